@@ -14,6 +14,7 @@ mod guards;
 mod host;
 mod inbound;
 mod kept;
+mod memory;
 mod node;
 mod output;
 mod storage;
@@ -105,4 +106,10 @@ pub extern "C" fn progress(group: u32) -> u32 {
 #[no_mangle]
 pub extern "C" fn output() -> *const u8 {
     with_core(|core| core.output.as_ptr())
+}
+
+/// Bytes of the module's memory that were ever needed.
+#[no_mangle]
+pub extern "C" fn used() -> u32 {
+    memory::used_bytes() as u32
 }

@@ -56,10 +56,11 @@ export class SimLine implements Line {
     this.#wake();
   }
 
-  send(request: Request, transfer: readonly ArrayBufferLike[]): void {
+  send(request: Request): void {
+    // Nothing follows from a piece, so it makes no difference when it arrives.
+    if (request.kind === "piece") return this.#service.take(structuredClone(request));
     if (request.kind === "write") {
-      // As a port does: who goes on using the batch finds nothing there.
-      this.#arrived.push(structuredClone(request, { transfer: transfer as ArrayBuffer[] }));
+      this.#arrived.push(structuredClone(request));
       if (this.#options.random.chance(SETTLE)) this.#arrived.push({ id: OWN_ID, kind: "settle" });
     } else this.#arrived.push(request);
     this.#wake();

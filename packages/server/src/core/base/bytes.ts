@@ -28,11 +28,33 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return out;
 }
 
-/** As `subarray`, within the bytes, in a third of the time: that looks up the constructor of what it makes. */
-export const viewOf = (bytes: Uint8Array, from: number, to: number): Uint8Array =>
-  new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from);
+/** From so many bytes on a view and a call copy faster than a loop. */
+const CALL_BYTES_MIN = 32;
+
+/** Copies a part of `source`. For all of it `set` is the fastest, however few bytes it has. */
+export function copyPart(target: Uint8Array, at: number, source: Uint8Array, from: number, to: number): void {
+  if (to - from >= CALL_BYTES_MIN) target.set(source.subarray(from, to), at);
+  else for (let i = from, next = at; i < to; i += 1, next += 1) target[next] = source[i] as number;
+}
 
 const TWO_32 = 0x1_0000_0000;
+
+/** Little-endian integers where they stand. */
+export const u16At = (bytes: Uint8Array, at: number): number =>
+  (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+
+export const u32At = (bytes: Uint8Array, at: number): number =>
+  ((bytes[at] as number) |
+    ((bytes[at + 1] as number) << 8) |
+    ((bytes[at + 2] as number) << 16) |
+    ((bytes[at + 3] as number) << 24)) >>>
+  0;
+
+export function u64At(bytes: Uint8Array, at: number): number {
+  const high = u32At(bytes, at + 4);
+  // Without the product V8 keeps a small number as an integer.
+  return high === 0 ? u32At(bytes, at) : high * TWO_32 + u32At(bytes, at);
+}
 
 /**
  * Appends little-endian fields to one growing buffer. Reused from pass to pass: `view()` is valid until the next
@@ -40,12 +62,15 @@ const TWO_32 = 0x1_0000_0000;
  */
 export class ByteWriter {
   #bytes: Uint8Array<ArrayBuffer>;
+  /** Of `#bytes`. An array looks for its own outside of JavaScript each time. */
+  #buffer: ArrayBuffer;
   #view: DataView;
   #length = 0;
 
   constructor(capacity = 256) {
     this.#bytes = new Uint8Array(capacity);
-    this.#view = new DataView(this.#bytes.buffer);
+    this.#buffer = this.#bytes.buffer;
+    this.#view = new DataView(this.#buffer);
   }
 
   get length(): number {
@@ -95,7 +120,7 @@ export class ByteWriter {
   u64(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, "a u64 field holds a safe, non-negative integer");
     const at = this.skip(8);
-    this.#view.setUint32(at, value % TWO_32, true);
+    this.#view.setUint32(at, value >>> 0, true);
     this.#view.setUint32(at + 4, Math.floor(value / TWO_32), true);
   }
 
@@ -126,8 +151,8 @@ export class ByteWriter {
     this.#view.setUint32(at, value, true);
   }
 
-  view(): Uint8Array<ArrayBuffer> {
-    return new Uint8Array(this.#bytes.buffer, 0, this.#length);
+  view(from = 0, to: number = this.#length): Uint8Array<ArrayBuffer> {
+    return new Uint8Array(this.#buffer, from, to - from);
   }
 
   copy(): Uint8Array<ArrayBuffer> {
@@ -140,7 +165,8 @@ export class ByteWriter {
     const bytes = new Uint8Array(capacity);
     bytes.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer);
+    this.#buffer = bytes.buffer;
+    this.#view = new DataView(this.#buffer);
   }
 }
 
@@ -152,15 +178,12 @@ export class ShortInput extends Error {
 /** Reads what a `ByteWriter` wrote. Throws `ShortInput` instead of ever reading past the end, and for what none writes. */
 export class ByteReader {
   readonly bytes: Uint8Array;
-  /** Of `bytes`. An array looks for its own outside of JavaScript each time. */
-  readonly #buffer: ArrayBufferLike;
-  readonly #view: DataView;
+  /** Of `bytes`, once a view was made. */
+  #buffer: ArrayBufferLike | undefined;
   at: number;
 
   constructor(bytes: Uint8Array, at = 0) {
     this.bytes = bytes;
-    this.#buffer = bytes.buffer;
-    this.#view = new DataView(this.#buffer, bytes.byteOffset, bytes.byteLength);
     this.at = at;
   }
 
@@ -176,32 +199,34 @@ export class ByteReader {
   }
 
   u8(): number {
-    return this.#view.getUint8(this.#take(1));
+    return this.bytes[this.#take(1)] as number;
   }
 
   u16(): number {
-    return this.#view.getUint16(this.#take(2), true);
+    return u16At(this.bytes, this.#take(2));
   }
 
   u32(): number {
-    return this.#view.getUint32(this.#take(4), true);
+    return u32At(this.bytes, this.#take(4));
   }
 
   u64(): number {
     const at = this.#take(8);
-    const value = this.#view.getUint32(at + 4, true) * TWO_32 + this.#view.getUint32(at, true);
+    const value = u64At(this.bytes, at);
     // Outside input may say anything; nothing that a ByteWriter wrote does.
     if (!Number.isSafeInteger(value)) throw new ShortInput(`The u64 at byte ${at} is larger than any that is written.`);
     return value;
   }
 
   f64(): number {
-    return this.#view.getFloat64(this.#take(8), true);
+    const { buffer, byteOffset } = this.bytes;
+    return new DataView(buffer).getFloat64(byteOffset + this.#take(8), true);
   }
 
   /** A view, not a copy: valid as long as the input is. */
   take(count: number): Uint8Array {
     const at = this.#take(count);
+    this.#buffer ??= this.bytes.buffer;
     return new Uint8Array(this.#buffer, this.bytes.byteOffset + at, count);
   }
 

@@ -20,9 +20,12 @@ export {
   bytesEqual,
   compareBytes,
   concatBytes,
+  copyPart,
   EMPTY_BYTES,
   ShortInput,
-  viewOf,
+  u16At,
+  u32At,
+  u64At,
 } from "./bytes.ts";
 export { Complaints } from "./complaints.ts";
 export { crc32 } from "./crc32.ts";
@@ -37,6 +40,6 @@ export { LEVEL_FIRST, LEVEL_NEWEST, type Level } from "./level.ts";
 export * from "./limits.ts";
 export { MARKS, type Mark, mark, observeMarks } from "./marks.ts";
 export { DATABASES, databaseOf, hashSlotOf, inAnySlots, inDatabase, saysAnySlots } from "./slots.ts";
-export { smallBytes } from "./small-buffers.ts";
+export { Pieces, smallBytes } from "./small-buffers.ts";
 export { latin1, latin1Bytes, utf8, utf8Bytes } from "./text.ts";
 export * from "./work-limits.ts";

@@ -1,22 +1,35 @@
 const KIB = 1024;
-const PIECE_BYTES = 8 * KIB;
-/** More has a buffer of its own, as whoever keeps a part of a piece keeps the piece. */
-const SHARED_BYTES_MAX: number = KIB;
 
-let piece = new ArrayBuffer(PIECE_BYTES);
-let taken = 0;
+/** Gives out the bytes of one piece of memory after the other, none twice. */
+export class Pieces {
+  readonly #pieceBytes: number;
+  #piece: ArrayBuffer;
+  #taken = 0;
+
+  constructor(pieceBytes: number) {
+    this.#pieceBytes = pieceBytes;
+    this.#piece = new ArrayBuffer(pieceBytes);
+  }
+
+  /** All zero. More than a quarter of a piece has a buffer of its own. */
+  take(length: number): Uint8Array<ArrayBuffer> {
+    if (length * 4 > this.#pieceBytes) return new Uint8Array(length);
+    if (this.#taken + length > this.#pieceBytes) {
+      this.#piece = new ArrayBuffer(this.#pieceBytes);
+      this.#taken = 0;
+    }
+    const at = this.#taken;
+    this.#taken = at + length;
+    return new Uint8Array(this.#piece, at, length);
+  }
+}
+
+/** Two sizes, because whoever keeps a part of a piece keeps the piece. */
+const short = new Pieces(8 * KIB);
+const long = new Pieces(32 * KIB);
 
 /**
  * New bytes, all zero. Small ones lie beside each other in a piece of memory: an allocation of their own costs more than all that is then
  * written there. For what lives shortly.
  */
-export function smallBytes(length: number): Uint8Array<ArrayBuffer> {
-  if (length > SHARED_BYTES_MAX) return new Uint8Array(length);
-  if (taken + length > PIECE_BYTES) {
-    piece = new ArrayBuffer(PIECE_BYTES);
-    taken = 0;
-  }
-  const at = taken;
-  taken += length;
-  return new Uint8Array(piece, at, length);
-}
+export const smallBytes = (length: number): Uint8Array<ArrayBuffer> => (length < KIB / 2 ? short : long).take(length);

@@ -8,7 +8,6 @@ import {
   type LendingWriter,
   ShortInput,
   term,
-  viewOf,
 } from "../base/index.ts";
 import type { Entry, EntryKind, HardState } from "../raft/index.ts";
 
@@ -131,7 +130,7 @@ export function finishFrame(
   writer.patchU32(FRAME_FIRST_LIVE_AT, frame.firstLive);
   let checksum: number | undefined;
   for (const part of writer.parts()) {
-    checksum = env.checksum(checksum === undefined ? viewOf(part, FRAME_LENGTH_AT, part.length) : part, checksum);
+    checksum = env.checksum(checksum === undefined ? part.subarray(FRAME_LENGTH_AT, part.length) : part, checksum);
   }
   writer.patchU32(0, checksum as number);
   const padding = alignFrame(length) - length;

@@ -5,7 +5,7 @@ import {
   PEER_FRAME_BYTES_TARGET,
   PEER_QUEUE_BYTES_MAX,
   UNSHARED_MESSAGE_BYTES_MIN,
-  viewOf,
+  u32At,
 } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import { FRAME_MESSAGES, MalformedPeerBytes } from "./codec.ts";
@@ -34,7 +34,7 @@ export function beginFrame(out: ByteWriter): number {
 }
 
 export function endFrame(out: ByteWriter, start: number, env: Checksummer): void {
-  const body = viewOf(out.raw, start + FRAME_HEADER_BYTES, out.length);
+  const body = out.raw.subarray(start + FRAME_HEADER_BYTES, out.length);
   assert(body.length <= PEER_FRAME_BYTES_MAX, "a frame is within its limit");
   out.patchU32(start, body.length);
   out.patchU32(start + 4, env.checksum(body));
@@ -206,7 +206,7 @@ export class FrameReader {
   /** Length of the frame that begins at `at`, header included, once its length field is there. */
   #frameLength(bytes: Uint8Array, at: number, end: number): number | undefined {
     if (end - at < FRAME_HEADER_BYTES) return undefined;
-    const length = readU32(bytes, at);
+    const length = u32At(bytes, at);
     if (length === 0 || length > this.bodyBytesMax) {
       throw new MalformedPeerBytes(`a frame of ${length} bytes, allowed are 1 to ${this.bodyBytesMax}`);
     }
@@ -214,8 +214,8 @@ export class FrameReader {
   }
 
   #body(bytes: Uint8Array, at: number, end: number): Uint8Array {
-    const body = viewOf(bytes, at + FRAME_HEADER_BYTES, end);
-    if (this.#env.checksum(body) !== readU32(bytes, at + 4))
+    const body = bytes.subarray(at + FRAME_HEADER_BYTES, end);
+    if (this.#env.checksum(body) !== u32At(bytes, at + 4))
       throw new MalformedPeerBytes("a frame with a wrong checksum");
     return body;
   }
@@ -260,23 +260,13 @@ export function eachMessage(body: Uint8Array, onMessage: (message: Uint8Array) =
   let at = 1;
   while (at < body.length) {
     if (at + MESSAGE_HEADER_BYTES > body.length) throw new MalformedPeerBytes("a message without its length");
-    at += MESSAGE_HEADER_BYTES + readU32(body, at);
+    at += MESSAGE_HEADER_BYTES + u32At(body, at);
   }
   if (at !== body.length) throw new MalformedPeerBytes("a message that is longer than its frame");
   at = 1;
   while (at < body.length) {
     const start = at + MESSAGE_HEADER_BYTES;
-    at = start + readU32(body, at);
-    if (!onMessage(viewOf(body, start, at))) return;
+    at = start + u32At(body, at);
+    if (!onMessage(body.subarray(start, at))) return;
   }
-}
-
-function readU32(bytes: Uint8Array, at: number): number {
-  return (
-    ((bytes[at] as number) |
-      ((bytes[at + 1] as number) << 8) |
-      ((bytes[at + 2] as number) << 16) |
-      ((bytes[at + 3] as number) << 24)) >>>
-    0
-  );
 }

@@ -7,7 +7,6 @@ import {
   type Index,
   type ReplicaId,
   type Term,
-  viewOf,
 } from "../base/index.ts";
 import type { CoreOutput } from "./instance.ts";
 import type { KeptData } from "./kept.ts";
@@ -251,6 +250,6 @@ export class EventReader {
     const length = this.#u32();
     const at = this.#at;
     this.#at = at + length;
-    return viewOf(this.#bytes, at, at + length);
+    return this.#bytes.subarray(at, at + length);
   }
 }

@@ -1,4 +1,4 @@
-import { assert, InvariantViolation, utf8, viewOf } from "../base/index.ts";
+import { assert, InvariantViolation, utf8 } from "../base/index.ts";
 import type { RaftCoreOptions, RaftImports } from "./types.ts";
 
 /** What `packages/raft-core/src/lib.rs` exports. Pointers are byte offsets into `memory`. */
@@ -17,6 +17,7 @@ interface Exports {
   exec(length: number): number;
   progress(group: number): number;
   output(): number;
+  used(): number;
 }
 
 const LEVELS = ["panic", "error", "warn"] as const;
@@ -71,7 +72,7 @@ export class CoreInstance {
   }
 
   get memoryBytes(): number {
-    return this.#exports.memory.buffer.byteLength;
+    return this.#exports.used() >>> 0;
   }
 
   /** The result is good until the next call, the bytes it points to for ever. */
@@ -108,7 +109,7 @@ export class CoreInstance {
       output.from = 0;
     }
     output.to = output.from + length;
-    output.bytes.set(viewOf(this.#bytes(), at, at + length), output.from);
+    output.bytes.set(this.#bytes().subarray(at, at + length), output.from);
     return output;
   }
 

@@ -1,4 +1,4 @@
-import { COMMAND_BYTES_MAX, EMPTY_BYTES, latin1, VALUE_BYTES_MAX, viewOf } from "../base/index.ts";
+import { COMMAND_BYTES_MAX, EMPTY_BYTES, latin1, VALUE_BYTES_MAX } from "../base/index.ts";
 import { INT64_TEXT_BYTES_MAX, parseInt64 } from "../command/index.ts";
 import { splitInline } from "./inline.ts";
 
@@ -140,7 +140,7 @@ export class RequestParser {
 
   /** A view; it stays valid. */
   arg(arg: number): Uint8Array {
-    return viewOf(this.#source, this.from(arg), this.to(arg));
+    return this.#source.subarray(this.from(arg), this.to(arg));
   }
 
   /** Takes the chunk over. */

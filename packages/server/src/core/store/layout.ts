@@ -1,4 +1,4 @@
-import { ByteWriter, latin1, SLOT_COUNT, type Slot, type SpaceId } from "../base/index.ts";
+import { ByteWriter, latin1, SLOT_COUNT, type Slot, type SpaceId, u32At, u64At } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import type { Home } from "./rows/home.ts";
 import type { Page } from "./rows/pages.ts";
@@ -124,12 +124,12 @@ export class RowCodec {
 
   /** The key of the row built last. Valid until the next one is built. */
   get key(): Uint8Array {
-    return this.#writer.raw.subarray(0, this.#keyLength);
+    return this.#writer.view(0, this.#keyLength);
   }
 
   /** The value of the row built last. Valid until the next one is built. */
   get value(): Uint8Array {
-    return this.#writer.raw.subarray(this.#keyLength, this.#writer.length);
+    return this.#writer.view(this.#keyLength);
   }
 
   buildKey(space: SpaceId, slot: Slot, rowClass: RowClass, key: string): void {
@@ -193,7 +193,7 @@ export class RowCodec {
   }
 
   #seal(): void {
-    const covered = this.#writer.view().subarray(SPACE_PREFIX_BYTES);
+    const covered = this.#writer.view(SPACE_PREFIX_BYTES);
     this.#writer.u32(this.#env.checksum(covered));
   }
 
@@ -201,12 +201,7 @@ export class RowCodec {
   sound(key: Uint8Array, value: Uint8Array): boolean {
     const end = value.length - CRC_BYTES;
     if (end < 0 || key.length < KEY_PREFIX_BYTES) return false;
-    const stored =
-      ((value[end] as number) |
-        ((value[end + 1] as number) << 8) |
-        ((value[end + 2] as number) << 16) |
-        ((value[end + 3] as number) << 24)) >>>
-      0;
+    const stored = u32At(value, end);
     const seed = this.#env.checksum(key.subarray(SPACE_PREFIX_BYTES));
     return this.#env.checksum(value.subarray(0, end), seed) === stored;
   }
@@ -219,15 +214,14 @@ export class RowCodec {
   /** Undefined when the row is damaged. The payload is a view of the value. */
   readRow(key: Uint8Array, value: Uint8Array): Row | undefined {
     if (value.length < ROW_HEADER_BYTES + CRC_BYTES || !this.sound(key, value)) return undefined;
-    const view = new DataView(value.buffer, value.byteOffset, value.length);
-    const expires = (view.getUint8(1) & FLAG_EXPIRES) !== 0;
+    const expires = this.ends(value);
     const start = expires ? ROW_HEADER_BYTES + 8 : ROW_HEADER_BYTES;
     const length = value.length - CRC_BYTES - start;
     if (length < 0) return undefined;
     return {
-      kind: view.getUint8(0) as RowKind,
-      version: readU64(view, 2),
-      expiresAtMs: expires ? readU64(view, ROW_HEADER_BYTES) : 0,
+      kind: value[0] as RowKind,
+      version: u64At(value, 2),
+      expiresAtMs: expires ? u64At(value, ROW_HEADER_BYTES) : 0,
       payload: value.subarray(start, start + length),
     };
   }
@@ -237,9 +231,6 @@ export class RowCodec {
     return this.sound(key, value) ? value.slice(0, value.length - CRC_BYTES) : undefined;
   }
 }
-
-const readU64 = (view: DataView, at: number): number =>
-  view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);
 
 const NO_BYTES = new Uint8Array(0);
 /** u64 and u16, big-endian. */

@@ -57,8 +57,8 @@ export class HeadEdit {
   /** `room` begins with the payload, and has room for what it becomes. */
   makeIn(room: Uint8Array): void {
     let length = this.before;
+    if (this.#added.length > 0) room.set(this.#added, this.#addedAt);
     // From the last one on, so that those before stand where they did.
-    for (let i = 0; i < this.#added.length; i += 1) room[this.#addedAt + i] = this.#added[i] as number;
     for (let i = this.#count - 1; i >= 0; i -= 1) {
       const start = this.#starts[i] as number;
       const edit = this.#edits[i];
@@ -81,7 +81,7 @@ function putCount(room: Uint8Array, at: number, delta: number): void {
 function makeRoot(room: Uint8Array, start: number, edit: PageEdit, length: number): void {
   const { before, after } = edit;
   const from = start + 2;
-  const root = new Uint8Array(room.buffer, room.byteOffset + from, Math.max(before, after));
+  const root = room.subarray(from, from + Math.max(before, after));
   const behind = from + before;
   const hasMore = behind < length && before !== after;
   if (hasMore && after > before) room.copyWithin(from + after, behind, length);

@@ -38,9 +38,9 @@ export class MemberList {
       this.#starts = grown(this.#starts, new Uint32Array(2 * count + 2));
       this.#values = grown(this.#values, new Uint8Array(2 * (count + 1) * valueBytes));
     }
-    copyTo(this.#bytes, start, key);
-    copyTo(this.#bytes, start + keyBytes, tail);
-    if (value !== undefined) copyTo(this.#values, count * valueBytes, value);
+    this.#bytes.set(key, start);
+    this.#bytes.set(tail, start + keyBytes);
+    if (value !== undefined) this.#values.set(value, count * valueBytes);
     this.count += 1;
     this.#starts[count + 1] = end;
   }
@@ -186,13 +186,4 @@ export class MemberList {
 function grown<T extends Uint8Array | Uint32Array>(from: T, to: T): T {
   to.set(from);
   return to;
-}
-
-/** `set` costs more than a few dozen steps. */
-const SET_BYTES_MIN = 96;
-
-function copyTo(target: Uint8Array, at: number, source: Uint8Array): void {
-  const { length } = source;
-  if (length >= SET_BYTES_MIN) target.set(source, at);
-  else for (let i = 0; i < length; i += 1) target[at + i] = source[i] as number;
 }

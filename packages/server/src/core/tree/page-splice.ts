@@ -1,3 +1,4 @@
+import { copyPart } from "../base/index.ts";
 import { bodyAt, entriesOf, HEAD_BYTES, keyBytesOf, type NewEntry, putU16, putU32, slotBytesOf, u16 } from "./page.ts";
 import { roomFor } from "./room.ts";
 
@@ -14,8 +15,8 @@ export function shortEntry(key: Uint8Array, tail: Uint8Array, value: Uint8Array)
   for (let i = 0; i < keyBytes; i += 1) entry[i] = key[i] as number;
   entry[keyBytes] = tailBytes;
   entry[keyBytes + 1] = tailBytes >>> 8;
-  copyBytes(entry, keyBytes + 2, tail, 0);
-  copyBytes(entry, keyBytes + 2 + tailBytes, value, 0);
+  entry.set(tail, keyBytes + 2);
+  entry.set(value, keyBytes + 2 + tailBytes);
   return entry;
 }
 
@@ -23,10 +24,10 @@ export function shortEntry(key: Uint8Array, tail: Uint8Array, value: Uint8Array)
 export function childEntry({ key, body, child, below }: NewEntry): Uint8Array {
   const keyBytes = key.length;
   const entry = roomFor(keyBytes + CHILD_BYTES + body.length);
-  copyBytes(entry, 0, key, 0);
+  entry.set(key, 0);
   putU32(entry, keyBytes, child);
   putU32(entry, keyBytes + 4, below);
-  copyBytes(entry, keyBytes + CHILD_BYTES, body, 0);
+  entry.set(body, keyBytes + CHILD_BYTES);
   return entry;
 }
 
@@ -73,7 +74,7 @@ export function spliceIn(
     for (let i = 0; i < keyBytes; i += 1) room[slot + i] = added[i] as number;
     putU16(room, slot + keyBytes, start);
     for (let i = keyBytes; i < bodyFrom; i += 1) room[slot + 2 + i] = added[i] as number;
-    copyBytes(room, from + bySlots, added, bodyFrom);
+    copyPart(room, from + bySlots, added, bodyFrom, added.length);
   }
   if (byBodies === 0) return;
   const end = HEAD_BYTES + entriesOf(room) * slotBytes;
@@ -96,14 +97,5 @@ export function giveValueIn(room: Uint8Array, length: number, entry: number, val
     if (to < length) room.copyWithin(to + by, to, length);
     for (let at = slot + slotBytes; at < bodies; at += slotBytes) putU16(room, at, u16(room, at) + by);
   }
-  copyBytes(room, from, value, 0);
-}
-
-/** `set` costs more than a few dozen steps. */
-const SET_BYTES_MIN = 96;
-
-function copyBytes(target: Uint8Array, at: number, source: Uint8Array, from: number): void {
-  const { length } = source;
-  if (length - from >= SET_BYTES_MIN) target.set(from === 0 ? source : source.subarray(from), at);
-  else for (let i = from, to = at; i < length; i += 1, to += 1) target[to] = source[i] as number;
+  room.set(value, from);
 }

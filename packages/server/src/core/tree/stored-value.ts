@@ -1,10 +1,10 @@
-import { assert, EMPTY_BYTES, type Slot } from "../base/index.ts";
+import { assert, EMPTY_BYTES, type Slot, u64At } from "../base/index.ts";
 import { HeadEdit } from "./head-edit.ts";
 import { childAt, emptyPage, entriesOf, u16, u32 } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
 import { INNER_BYTES, type Pages, Places, type Shape } from "./places.ts";
 import { areJoined, inserting, moving, removing, replacing, SMALL_PART } from "./small-edits.ts";
-import { HAS_ENDS, HAS_PAGES, ID_BYTES, rootNumber, u64At } from "./tree-value.ts";
+import { HAS_ENDS, HAS_PAGES, ID_BYTES, rootNumber } from "./tree-value.ts";
 import { missPage } from "./value-pages.ts";
 
 /** Of an inner page that is to be changed already. */
@@ -190,8 +190,7 @@ export class StoredValue implements Pages {
       at += 2;
       if (length === 0) tree.open(undefined, u32(head, at));
       else {
-        // Twice as fast as `subarray`.
-        const root = new Uint8Array(head.buffer, head.byteOffset + at, length);
+        const root = head.subarray(at, at + length);
         tree.open(root, entriesOf(root));
       }
       at += length === 0 ? 4 : length;

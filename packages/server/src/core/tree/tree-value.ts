@@ -1,4 +1,4 @@
-import { assert, ByteReader, ByteWriter, EMPTY_BYTES, type Slot } from "../base/index.ts";
+import { assert, ByteReader, ByteWriter, EMPTY_BYTES, type Slot, u16At, u32At, u64At } from "../base/index.ts";
 import { entriesOf } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 import type { Shape } from "./places.ts";
@@ -170,16 +170,6 @@ export class TreeValue {
     if (isLeaf) out.bytes(root);
     else out.u32(count);
   }
-}
-
-const u16At = (bytes: Uint8Array, at: number): number => (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
-const u32At = (bytes: Uint8Array, at: number): number => u16At(bytes, at) + u16At(bytes, at + 2) * 2 ** 16;
-
-/** Each change of a value asks for some: making a reader for one would cost more. */
-export function u64At(bytes: Uint8Array, at: number): number {
-  let value = 0;
-  for (let i = 7; i >= 0; i -= 1) value = value * 256 + (bytes[at + i] as number);
-  return value;
 }
 
 /** The id of a value by its head row; 0: it has no pages. */

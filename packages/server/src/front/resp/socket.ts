@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { ClientSocket } from "../../core/client/index.ts";
+import { SocketWriter } from "../../platform/net/index.ts";
 import type { Deferred } from "./inflow.ts";
 
 const address = (host: string | undefined, port: number | undefined): string =>
@@ -10,6 +11,7 @@ export class TcpClientSocket implements ClientSocket, Deferred {
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly #socket: Socket;
+  readonly #writer: SocketWriter;
   /** The connection does not want to read now. */
   #paused = false;
   /** Others have their turn to read. */
@@ -17,6 +19,7 @@ export class TcpClientSocket implements ClientSocket, Deferred {
 
   constructor(socket: Socket) {
     this.#socket = socket;
+    this.#writer = new SocketWriter(socket);
     this.remoteAddress = address(socket.remoteAddress, socket.remotePort);
     this.localAddress = address(socket.localAddress, socket.localPort);
   }
@@ -26,9 +29,7 @@ export class TcpClientSocket implements ClientSocket, Deferred {
   }
 
   write(bytes: Uint8Array): boolean {
-    this.#socket.write(bytes);
-    // The system usually takes all of it within the call, and then nobody looks at the buffer any more.
-    return this.#socket.writableLength === 0;
+    return this.#writer.write(bytes);
   }
 
   pause(): void {

@@ -2,29 +2,31 @@ import type { EngineBatch } from "../../core/env/index.ts";
 
 const PUT = 1;
 const DELETE = 0;
-/** LevelDB fills in the first eight bytes; the count of rows follows. */
-const COUNT_AT = 8;
-const HEAD_BYTES = 12;
 /** Most batches are small. */
 const FIRST_PIECE_BYTES = 4 << 10;
-const PIECE_BYTES = 1 << 20;
+const PIECE_BYTES = 256 << 10;
 /** Of a length in LevelDB's form, seven bits to a byte. */
 const LENGTH_BYTES_MAX = 5;
 
+/** Where a batch goes. Pieces are valid during the call only. */
+export interface BatchSink {
+  add(piece: Uint8Array): void;
+  write(last: Uint8Array, rows: number, done: (log: number) => void): void;
+}
+
 /**
- * Rows in LevelDB's own form, which its log takes as they are. In pieces: a buffer that doubled would stop the node for as long as it
- * takes to copy megabytes.
+ * Rows in LevelDB's own form, which its log takes as they are. They leave piece by piece through one buffer: all at once they would stop the node
+ * for as long as it takes to copy megabytes.
  */
 export class LevelBatch implements EngineBatch {
   rows = 0;
-  readonly #pieces: Uint8Array[] = [];
   /** The piece that takes rows, and how far it is full. */
   #bytes = new Uint8Array(FIRST_PIECE_BYTES);
-  #end = HEAD_BYTES;
-  readonly #send: (pieces: readonly Uint8Array[], done: (log: number) => void) => void;
+  #end = 0;
+  readonly #sink: BatchSink;
 
-  constructor(send: (pieces: readonly Uint8Array[], done: (log: number) => void) => void) {
-    this.#send = send;
+  constructor(sink: BatchSink) {
+    this.#sink = sink;
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
@@ -39,21 +41,15 @@ export class LevelBatch implements EngineBatch {
   }
 
   write(done: (log: number) => void): void {
-    this.#close();
-    const { buffer } = this.#pieces[0] as Uint8Array;
-    new DataView(buffer).setUint32(COUNT_AT, this.rows, true);
-    this.#send(this.#pieces, done);
-  }
-
-  #close(): void {
-    this.#pieces.push(this.#bytes.subarray(0, this.#end));
+    this.#sink.write(this.#bytes.subarray(0, this.#end), this.rows, done);
   }
 
   #begin(kind: number, bytes: number): void {
     const needed = 1 + bytes;
     if (this.#end + needed > this.#bytes.length) {
-      this.#close();
-      this.#bytes = new Uint8Array(Math.max(PIECE_BYTES, needed));
+      this.#sink.add(this.#bytes.subarray(0, this.#end));
+      const room = Math.max(PIECE_BYTES, needed);
+      if (room !== this.#bytes.length) this.#bytes = new Uint8Array(room);
       this.#end = 0;
     }
     this.#bytes[this.#end] = kind;

@@ -63,6 +63,10 @@ const REFUSED = -3;
 /** What the system says of bytes that were there and cannot be read any more. */
 const UNREADABLE_CODES: ReadonlySet<unknown> = new Set(["EIO", "EBADMSG", "EUCLEAN"]);
 
+/** LevelDB fills in the first eight bytes of a batch; the count of rows follows. */
+const BATCH_ROWS_AT = 8;
+const BATCH_HEAD_BYTES = 12;
+
 const WASM_PAGE_BYTES = 1 << 16;
 
 /**
@@ -116,14 +120,15 @@ export class Database {
     return this.#exports.writeWouldWait(rotate ? 1 : 0) !== 0;
   }
 
-  /** `pieces` are a batch in LevelDB's format. */
-  write(pieces: readonly Uint8Array[]): void {
-    let length = 0;
+  /** `pieces` are the rows of a batch in LevelDB's format. */
+  write(pieces: readonly Uint8Array[], rows: number): void {
+    let length = BATCH_HEAD_BYTES;
     for (const piece of pieces) length += piece.length;
     const at = this.#exports.malloc(length) >>> 0;
     assert(at !== 0, "a batch fits into the engine's memory");
     const bytes = this.#bytes();
-    let end = at;
+    new DataView(bytes.buffer).setUint32(at + BATCH_ROWS_AT, rows, true);
+    let end = at + BATCH_HEAD_BYTES;
     for (const piece of pieces) {
       bytes.set(piece, end);
       end += piece.length;

@@ -22,7 +22,8 @@ type Done = (answer: Answer) => void;
 
 /** Where requests go: to a thread, or in the simulator to a `Service` in this one. */
 export interface Line {
-  send(request: Request, transfer: readonly ArrayBufferLike[]): void;
+  /** Takes a copy. Handing a buffer over would detach it, which slows all of the node down (docs/inside/speed.md). */
+  send(request: Request): void;
   sizeBytes(done: (bytes: number) => void): void;
   /** Called when the database has closed. */
   end(done: () => void): void;
@@ -35,6 +36,7 @@ export class LevelEngine implements Engine {
   readonly #path: string;
   readonly #waiting: Map<number, Done> = new Map();
   #lastId = 0;
+  #batches = 0;
   #writing = false;
   /** Who waits for the end. */
   readonly #closing: (() => void)[] = [];
@@ -77,7 +79,7 @@ export class LevelEngine implements Engine {
     done: (values: (Uint8Array | null | undefined)[], damage?: string) => void,
   ): void {
     const bytes = encodeKeys(keys);
-    this.#ask({ kind: "getMany", count: keys.length, keys: bytes }, [bytes.buffer], (answer) => {
+    this.#ask({ kind: "getMany", count: keys.length, keys: bytes }, (answer) => {
       const { values, damage } = decodeValues((answer as Extract<Answer, { kind: "read" }>).bytes, keys.length);
       done(values, damage);
     });
@@ -101,21 +103,22 @@ export class LevelEngine implements Engine {
       values,
       snapshot,
     } as const;
-    this.#ask(request, [], (answer) => done(decodeRange((answer as Extract<Answer, { kind: "read" }>).bytes)));
+    this.#ask(request, (answer) => done(decodeRange((answer as Extract<Answer, { kind: "read" }>).bytes)));
   }
 
   batch(): EngineBatch {
-    return new LevelBatch((batch, done) => {
-      assert(!this.#writing, "one batch is written at a time");
-      this.#writing = true;
-      this.#ask(
-        { kind: "write", batch },
-        batch.map(({ buffer }) => buffer),
-        (answer) => {
+    this.#batches += 1;
+    const batch = this.#batches;
+    return new LevelBatch({
+      add: (bytes) => this.#tell({ kind: "piece", batch, bytes }),
+      write: (last, rows, done) => {
+        assert(!this.#writing, "one batch is written at a time");
+        this.#writing = true;
+        this.#ask({ kind: "write", batch, last, rows }, (answer) => {
           this.#writing = false;
           done((answer as Extract<Answer, { kind: "written" }>).log);
-        },
-      );
+        });
+      },
     });
   }
 
@@ -133,7 +136,7 @@ export class LevelEngine implements Engine {
   }
 
   settle(done: () => void): void {
-    this.#ask({ kind: "settle" }, [], () => done());
+    this.#ask({ kind: "settle" }, () => done());
   }
 
   snapshot(): EngineSnapshot {
@@ -160,7 +163,7 @@ export class LevelEngine implements Engine {
     if (this.#closed) return done();
     this.#closing.push(done);
     if (this.#closing.length > 1) return;
-    this.#ask({ kind: "close" }, [], () =>
+    this.#ask({ kind: "close" }, () =>
       this.#line.end(() => {
         this.#closed = true;
         for (const closed of this.#closing) closed();
@@ -169,14 +172,14 @@ export class LevelEngine implements Engine {
   }
 
   /** For what has no answer. Returns the request's number. */
-  #tell(body: RequestBody, transfer: readonly ArrayBufferLike[] = []): number {
+  #tell(body: RequestBody): number {
     this.#lastId = (this.#lastId % UINT32_MAX) + 1;
-    this.#line.send({ ...body, id: this.#lastId } as Request, transfer);
+    this.#line.send({ ...body, id: this.#lastId } as Request);
     return this.#lastId;
   }
 
-  #ask(body: RequestBody, transfer: readonly ArrayBufferLike[], done: Done): void {
-    this.#waiting.set(this.#tell(body, transfer), done);
+  #ask(body: RequestBody, done: Done): void {
+    this.#waiting.set(this.#tell(body), done);
   }
 }
 

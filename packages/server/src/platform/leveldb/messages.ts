@@ -16,7 +16,9 @@ export type Request = { readonly id: number } & (
     }
   | { readonly kind: "snapshot" }
   | { readonly kind: "release"; readonly snapshot: number }
-  | { readonly kind: "write"; readonly batch: readonly Uint8Array[] }
+  /** Rows of the batch with this number, which has no effect before its `write`. */
+  | { readonly kind: "piece"; readonly batch: number; readonly bytes: Uint8Array }
+  | { readonly kind: "write"; readonly batch: number; readonly last: Uint8Array; readonly rows: number }
   | { readonly kind: "settle" }
   | { readonly kind: "goOn" }
   | { readonly kind: "close" }

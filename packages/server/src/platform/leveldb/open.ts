@@ -86,8 +86,8 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
     hasEnded = true;
   });
   const line: Line = {
-    send: (request, transfer) => {
-      port.postMessage(request, transfer as ArrayBuffer[]);
+    send: (request) => {
+      port.postMessage(request);
       wake(words);
     },
     sizeBytes: (done) => void measure(env, given.path, done),

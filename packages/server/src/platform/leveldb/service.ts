@@ -4,7 +4,7 @@ import type { Answer, Request } from "./messages.ts";
 
 /** Which requests wait for others. Reads never do. */
 type Write = Extract<Request, { readonly kind: "write" | "settle" | "close" }>;
-type Read = Exclude<Request, Write>;
+type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
 
 /**
  * Does what is asked of a database, in the order in which it was asked: reads at once, writes when the database has room,
@@ -16,6 +16,8 @@ export class Service {
   readonly #answer: (answer: Answer) => void;
   readonly #reads: Read[] = [];
   readonly #writes: Write[] = [];
+  /** Of batches that are not written yet. */
+  readonly #pieces: Map<number, Uint8Array[]> = new Map();
   readonly #snapshots: Map<number, number> = new Map();
   /** Requests that are answered when all older logs than `log` have moved into tables. */
   readonly #settling: { readonly id: number; readonly log: number }[] = [];
@@ -29,8 +31,16 @@ export class Service {
   }
 
   take(request: Request): void {
-    if (request.kind === "write" || request.kind === "settle" || request.kind === "close") this.#writes.push(request);
+    if (request.kind === "piece") this.#piecesOf(request.batch).push(request.bytes);
+    else if (request.kind === "write" || request.kind === "settle" || request.kind === "close")
+      this.#writes.push(request);
     else this.#reads.push(request);
+  }
+
+  #piecesOf(batch: number): Uint8Array[] {
+    const pieces = this.#pieces.get(batch) ?? [];
+    this.#pieces.set(batch, pieces);
+    return pieces;
   }
 
   /** Everything before it is done, and nobody may ask for more: `close` is next, from outside of all calls. */
@@ -108,7 +118,9 @@ export class Service {
   #write(request: Write): void {
     const { id } = request;
     if (request.kind === "write") {
-      this.#database.write(request.batch);
+      const pieces = [...this.#piecesOf(request.batch), request.last];
+      this.#pieces.delete(request.batch);
+      this.#database.write(pieces, request.rows);
       this.#answer({ kind: "written", id, log: this.#database.currentLog });
     } else {
       this.#database.rotate();

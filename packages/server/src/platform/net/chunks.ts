@@ -4,27 +4,26 @@ import { smallBytes } from "../../core/base/index.ts";
 const KIB = 1024;
 /** What one read of a socket brings at most. */
 const READ_BYTES = 64 * KIB;
-/** From so many bytes on a call copies them faster than a loop. */
-const CALL_BYTES_MIN = 256;
 
 /** All sockets are read into this buffer: Node would allocate 64 KiB for each read, and most bring a short command. */
-const arrivals: Buffer = Buffer.allocUnsafeSlow(READ_BYTES);
+const arrivals = new ArrayBuffer(READ_BYTES);
 
 /**
- * Gives what the socket receives to `take`, for keeps, and as plain views: core relies on `slice` being a copy, and making views
+ * Gives what the socket receives to `take`, for the time of the call, and as plain views: core relies on `slice` being a copy, and making views
  * of them is twice as fast as of a Buffer. With TLS, what was read before a pause still comes: up to READ_BYTES.
  */
-export function onChunk(socket: Socket, take: (chunk: Uint8Array) => void): void {
-  if (readInto(arrivals, socket, (count) => take(copyOf(count)))) socket.resume();
+export function onLentChunk(socket: Socket, take: (chunk: Uint8Array) => void): void {
+  if (readInto(Buffer.from(arrivals), socket, (count) => take(new Uint8Array(arrivals, 0, count)))) socket.resume();
   else socket.on("data", (chunk) => take(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)));
 }
 
-/** The first bytes of `arrivals`, which the next read overwrites. */
-function copyOf(count: number): Uint8Array {
-  const copy = smallBytes(count);
-  if (count >= CALL_BYTES_MIN) copy.set(arrivals.subarray(0, count));
-  else for (let at = 0; at < count; at += 1) copy[at] = arrivals[at] as number;
-  return copy;
+/** The same for keeps. */
+export function onChunk(socket: Socket, take: (chunk: Uint8Array) => void): void {
+  onLentChunk(socket, (chunk) => {
+    const copy = smallBytes(chunk.length);
+    copy.set(chunk);
+    take(copy);
+  });
 }
 
 /**

@@ -11,3 +11,4 @@
  */
 export { onChunk } from "./chunks.ts";
 export { bindNetwork, type PlatformNetwork, type PlatformNetworkOptions } from "./network.ts";
+export { SocketWriter } from "./socket-writer.ts";

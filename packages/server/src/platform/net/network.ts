@@ -2,7 +2,8 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { Complaints, SherdError } from "../../core/base/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Env, Network } from "../../core/env/index.ts";
 import { createTlsServer, dialTls, type TlsIdentity, tlsFailureText } from "../tls/index.ts";
-import { onChunk } from "./chunks.ts";
+import { onLentChunk } from "./chunks.ts";
+import { SocketWriter } from "./socket-writer.ts";
 
 export interface PlatformNetworkOptions {
   readonly host: string;
@@ -126,6 +127,7 @@ type Opening = "accepted" | "connect" | "secureConnect";
 class NodeConnection implements Connection {
   readonly remote: string;
   readonly #socket: Socket;
+  readonly #writer: SocketWriter;
   readonly #handler: ConnectionHandler;
   #reason: CloseReason;
   #isOpen: boolean;
@@ -146,6 +148,7 @@ class NodeConnection implements Connection {
   ) {
     this.remote = remote;
     this.#socket = socket;
+    this.#writer = new SocketWriter(socket, this.#written);
     this.#isOpen = opening === "accepted";
     this.#reason = this.#isOpen ? "ended" : "failed";
     this.#handler = handler(this);
@@ -156,7 +159,7 @@ class NodeConnection implements Connection {
         if (!this.#done) this.#handler.onOpen();
       });
     }
-    onChunk(socket, (chunk) => {
+    onLentChunk(socket, (chunk) => {
       if (!this.#done) this.#handler.onData(chunk);
     });
     socket.on("error", (error: NodeJS.ErrnoException) => {
@@ -173,9 +176,7 @@ class NodeConnection implements Connection {
   }
 
   write(bytes: Uint8Array): boolean {
-    // The socket tries the system call within `write`: mostly nothing is left of it afterwards.
-    this.#socket.write(bytes, this.#written);
-    this.#full = this.#socket.writableLength > 0;
+    this.#full = !this.#writer.write(bytes);
     return !this.#full;
   }
 

@@ -19,7 +19,7 @@ const ENDED_BYTES: number = 1024 * 1024;
 /** Sorts as the moments do. */
 function endKey(endsAtMs: number): Uint8Array {
   const key = new Uint8Array(8);
-  new DataView(key.buffer).setBigUint64(0, BigInt(endsAtMs));
+  for (let at = 7, left = endsAtMs; at >= 0; at -= 1, left = Math.floor(left / 256)) key[at] = left;
   return key;
 }
 

@@ -1,4 +1,4 @@
-import { digitsOf, putDigits, REPLY_BYTES_MAX } from "../../base/index.ts";
+import { copyPart, digitsOf, putDigits, REPLY_BYTES_MAX } from "../../base/index.ts";
 import type { Places } from "../../tree/index.ts";
 import { PackedEntries, PackedItems } from "../packed.ts";
 import { REPLY_OVERHEAD_BYTES } from "../replies.ts";
@@ -9,8 +9,6 @@ import { REPLY_TOO_LARGE, Refusal } from "./value.ts";
 const BUFFER_BYTES = 64 * 1024;
 /** A longer value is not copied: the reply points to where it lies. */
 const COPIED_BYTES_MAX = 32 * 1024;
-/** `set` costs more than a few dozen steps. */
-const SET_BYTES_MIN = 48;
 /** `$`, up to 10 digits, and two line ends. */
 const BULK_BYTES = 15;
 
@@ -131,8 +129,7 @@ class Packer {
     const raw = this.#reserve(length + BULK_BYTES);
     this.#head(raw, DOLLAR, length);
     const at = this.#at;
-    if (length >= SET_BYTES_MIN) raw.set(page.subarray(from, end), at);
-    else for (let i = 0; i < length; i += 1) raw[at + i] = page[from + i] as number;
+    copyPart(raw, at, page, from, end);
     this.#at = at + length;
     this.#endLine(raw);
   }

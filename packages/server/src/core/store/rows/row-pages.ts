@@ -121,7 +121,7 @@ export class RowPages {
       // Whoever has a buffer to himself gives it away.
       words[body] = page.own.push(hasOwnBuffer(payload) ? payload : payload.slice()) - 1;
       this.#ownBytes += payload.length;
-    } else if (!headOnly) copyTo(page.bytes, body * 4, payload);
+    } else if (!headOnly) page.bytes.set(payload, body * 4);
     if (target === "changes") this.#countActive(size, own ? payload.length : 0);
     return place;
   }
@@ -157,7 +157,7 @@ export class RowPages {
     const place = this.#take(changed ? "changes" : "clean", size);
     const page = this.#pages.of(place);
     const to = wordOf(place);
-    copyWords(page.words, to, words, at, size);
+    page.words.set(words.subarray(at, at + size), to);
     const flags = words[at + At.flags] as number;
     let ownBytes = 0;
     if ((flags & Mark.own) !== 0) {
@@ -177,7 +177,7 @@ export class RowPages {
     const place = this.#take("clean", size);
     const page = this.#pages.of(place);
     const to = wordOf(place);
-    copyWords(page.words, to, words, at, size);
+    page.words.set(words.subarray(at, at + size), to);
     page.words[to + At.flags] = ((words[at + At.flags] as number) & ~Mark.own) | Mark.headOnly;
     return place;
   }
@@ -287,18 +287,4 @@ export class RowPages {
     if (this.#pages.find(number)?.generation === this.active) this.#activePages -= 1;
     this.#pages.remove(number);
   }
-}
-
-/** `set` costs more than a few dozen steps. */
-const SET_BYTES_MIN = 96;
-
-function copyTo(target: Uint8Array, at: number, source: Uint8Array): void {
-  const { length } = source;
-  if (length >= SET_BYTES_MIN) target.set(source, at);
-  else for (let i = 0; i < length; i += 1) target[at + i] = source[i] as number;
-}
-
-function copyWords(target: Int32Array, to: number, source: Int32Array, from: number, count: number): void {
-  if (count * 4 >= SET_BYTES_MIN) target.set(source.subarray(from, from + count), to);
-  else for (let i = 0; i < count; i += 1) target[to + i] = source[from + i] as number;
 }

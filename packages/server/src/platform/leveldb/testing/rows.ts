@@ -20,7 +20,11 @@ export class Rows {
 
   write(rows: Readonly<Record<string, string | Uint8Array>>): void {
     while (this.database.mustWait(false)) this.database.work();
-    const batch = new LevelBatch((bytes) => this.database.write(bytes));
+    const pieces: Uint8Array[] = [];
+    const batch = new LevelBatch({
+      add: (piece) => pieces.push(piece.slice()),
+      write: (last, count) => this.database.write([...pieces, last], count),
+    });
     for (const [key, value] of Object.entries(rows)) batch.put(Buffer.from(key), Buffer.from(value));
     batch.write(() => undefined);
   }
