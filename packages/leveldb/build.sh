@@ -16,7 +16,7 @@ trap 'rm -rf "$scratch"' EXIT
 source "$here/source.sh"
 unpack "$scratch/leveldb"
 
-flags=(--target=wasm32-wasi -std=c++17 -O2 -DNDEBUG -fno-exceptions -fno-rtti -mbulk-memory -msign-ext -mnontrapping-fptoint
+flags=(--target=wasm32-wasi -std=c++17 -O2 -DNDEBUG -fno-exceptions -fno-rtti -msign-ext -mnontrapping-fptoint
   -isystem /usr/include/wasm32-wasi/c++/v1 -I"$scratch/leveldb" -I"$scratch/leveldb/include" -I"$here/src"
   "-ffile-prefix-map=$scratch/leveldb=." "-ffile-prefix-map=$here/src=." -Wall -Wno-sign-compare)
 

@@ -42,7 +42,7 @@ NOT_WITH_SURVIVES_DAMAGE=(
 )
 
 # Those of build.sh, with assertions and less optimization.
-flags=(--target=wasm32-wasi -std=c++17 -O1 -fno-exceptions -fno-rtti -mbulk-memory -msign-ext -mnontrapping-fptoint
+flags=(--target=wasm32-wasi -std=c++17 -O1 -fno-exceptions -fno-rtti -msign-ext -mnontrapping-fptoint
   -isystem /usr/include/wasm32-wasi/c++/v1 -I"$scratch/leveldb" -I"$scratch/leveldb/include" -I"$here/src" -I"$here/test"
   -isystem "$googletest/googletest/include" -isystem "$googletest/googlemock/include"
   -I"$googletest/googletest" -I"$googletest/googlemock"

@@ -64,7 +64,7 @@ EXPORT("outSize") size_t OutSize() { return out.size(); }
 
 // room: the path. out: an error, or what the logs had lost.
 EXPORT("open")
-int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, int bloom_bits, int prefix) {
+int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, int bloom_bits, int prefix, int merged) {
   Options options;
   options.create_if_missing = true;
   options.paranoid_checks = true;
@@ -72,6 +72,11 @@ int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, in
   options.compression = kNoCompression;
   options.write_buffer_size = memtable;
   options.max_file_size = table;
+  options.level0_tables = merged;
+  // Tables of level 0 are up to two memtables large. With less room than a merge brings, all of it would move on at once.
+  options.first_level_bytes = 2 * merged * memtable;
+  // LevelDB reckons with a seek of the disk for each table that lacks the key. With filters it is a microsecond.
+  options.gets_per_seek = 256;
   options.max_open_files = files;
   options.prefix_bytes = prefix;
   options.block_cache = NewLRUCache(cache);
@@ -98,12 +103,13 @@ EXPORT("background") int Background() {
 EXPORT("writeWouldWait") int WriteWouldWait(int rotate) { return db->WriteWouldWait(rotate); }
 
 // batch: in LevelDB's own format, in memory that the host got from malloc(). It is freed here.
-EXPORT("write") int Write(char* batch, size_t n) {
+EXPORT("write") int Write(char* batch, size_t n, int as_table) {
   WriteBatch updates;
   WriteBatchInternal::SetContents(&updates, Slice(batch, n));
   free(batch);
   WriteOptions options;
-  options.sync = true;
+  options.sync = !as_table;
+  options.as_table = as_table;
   return CodeOf(db->Write(options, &updates));
 }
 

@@ -2,6 +2,10 @@
 #include <cstddef>
 #include <cstdint>
 
+__attribute__((target("bulk-memory"), noinline)) static void CopyByInstruction(void* to, const void* from, size_t n) {
+  __builtin_memmove(to, from, n);
+}
+
 extern "C" {
 
 // printf to files is linked, and never called.
@@ -17,11 +21,29 @@ __attribute__((no_builtin)) int memcmp(const void* a, const void* b, size_t n) {
     __builtin_memcpy(&x, p, 8);
     __builtin_memcpy(&y, q, 8);
     if (x == y) continue;
-    x = __builtin_bswap64(x), y = __builtin_bswap64(y);
-    return x < y ? -1 : 1;
+    const int first = __builtin_ctzll(x ^ y) & ~7;
+    return static_cast<uint8_t>(x >> first) - static_cast<uint8_t>(y >> first);
   }
   for (; n > 0; ++p, ++q, --n)
     if (*p != *q) return *p - *q;
   return 0;
 }
+
+// Its own ones shift words that are not aligned. The instruction for copies leaves WebAssembly, which pays for long ones only.
+__attribute__((no_builtin)) void* memmove(void* to, const void* from, size_t n) {
+  auto p = static_cast<char*>(to);
+  auto q = static_cast<const char*>(from);
+  if (n > 256) {
+    CopyByInstruction(to, from, n);
+  } else if (reinterpret_cast<uintptr_t>(p) - reinterpret_cast<uintptr_t>(q) >= n) {
+    for (; n >= 8; p += 8, q += 8, n -= 8) __builtin_memmove(p, q, 8);
+    for (; n > 0; --n) *p++ = *q++;
+  } else {
+    for (; n >= 8; n -= 8) __builtin_memmove(p + n - 8, q + n - 8, 8);
+    for (; n > 0; --n) p[n - 1] = q[n - 1];
+  }
+  return to;
+}
+
+void* memcpy(void* to, const void* from, size_t n) __attribute__((alias("memmove")));
 }

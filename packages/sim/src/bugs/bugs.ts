@@ -47,6 +47,7 @@ import {
   snapshotsMixed,
   staleBesideSnapshot,
   staleFetch,
+  tableNotAwaited,
 } from "./store-bugs.ts";
 import {
   takenForgotten,
@@ -228,6 +229,14 @@ export const bugs: readonly Bug[] = [
     make: () => repliesOverwritten,
     profile: "tight",
     foundBySeed: 2n,
+  },
+  {
+    name: "table-not-awaited",
+    what: "a batch that went to no log counts as durable before its table is written",
+    make: () => tableNotAwaited,
+    profile: "crashes",
+    engine: "leveldb",
+    foundBySeed: 1n,
   },
   {
     name: "deletions-lost",

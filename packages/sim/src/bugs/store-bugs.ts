@@ -298,3 +298,17 @@ export const repliesOverwritten: Sabotage = inSpaces((space) => {
   space.get = (slot, key) => get(slot, key, false);
   space.page = (slot, name) => page(slot, name, false);
 });
+
+/** A batch that went to no log counts as durable before its table is written. */
+export const tableNotAwaited: Sabotage = {
+  database(database) {
+    const write = database.write.bind(database);
+    let claimed = 0;
+    database.write = (pieces, rows, asTable) => {
+      write(pieces, rows, asTable);
+      if (asTable === true) claimed = database.currentLog;
+    };
+    const oldest = (): number => Reflect.get(Object.getPrototypeOf(database), "oldestLog", database) as number;
+    Object.defineProperty(database, "oldestLog", { get: () => Math.max(claimed, oldest()) });
+  },
+};

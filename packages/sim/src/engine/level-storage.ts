@@ -28,18 +28,22 @@ const DATABASE: DatabaseOptions = {
   cacheBytes: 8 * KIB,
   memtableBytes: 64 * KIB,
   tableBytes: 1024 * KIB,
+  ownTableBytesMin: 3 * KIB,
+  mergedTables: 4,
   otherBytes: 256 * KIB,
 };
 
 /** The engine of real nodes, on files of the simulated disk. */
 export class LevelStorage implements Storage {
   readonly #disk: SimDisk;
+  readonly #options: DatabaseOptions;
   readonly #random: Random;
   readonly #files: EngineFiles = new EngineFiles();
   /** The process that runs. */
   #host: EngineHost | undefined;
 
-  constructor(disk: SimDisk, random: Random) {
+  constructor(disk: SimDisk, random: Random, options: Partial<DatabaseOptions> = {}) {
+    this.#options = { ...DATABASE, ...options };
     this.#disk = disk;
     this.#random = random;
     disk.engineBytes = () => this.#files.bytes;
@@ -51,7 +55,8 @@ export class LevelStorage implements Storage {
     const line = new SimLine({
       files: this.#files,
       mounted: onDevice(this.#files.mount(), { disk: this.#disk, random, request }),
-      database: DATABASE,
+      database: this.#options,
+      spoil: host.spoilDatabase,
       random,
       later: (event) =>
         this.#disk.request(random.between(...engineMs), () => {
@@ -101,7 +106,7 @@ function readRows(files: EngineFiles): Rows {
   const fatal = (error: Error): never => {
     throw error;
   };
-  const service = new Service(database, (answer: Answer) => engine.onAnswer(answer));
+  const service = new Service(database, DATABASE, (answer: Answer) => engine.onAnswer(answer));
   const engine = new LevelEngine({ fatal }, DATABASE.path, {
     send: (request) => service.take(request),
     sizeBytes: () => {},

@@ -8,6 +8,7 @@ export interface SimLineOptions {
   /** The same, as the process reaches them. */
   readonly mounted: Files;
   readonly database: DatabaseOptions;
+  readonly spoil?: ((database: Database) => void) | undefined;
   readonly random: Random;
   /** Calls it when some time has passed, unless the process has ended. */
   readonly later: (event: () => void) => void;
@@ -52,7 +53,8 @@ export class SimLine implements Line {
     const meet = (): void => this.#meet();
     const database = new Database(levelModule(), options.mounted, meet, meet);
     this.lost = database.open(options.database);
-    this.#service = new Service(database, (answer) => this.#answer(answer));
+    options.spoil?.(database);
+    this.#service = new Service(database, options.database, (answer) => this.#answer(answer));
     this.#wake();
   }
 

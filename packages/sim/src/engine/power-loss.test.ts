@@ -32,24 +32,30 @@ function workUntilCrash(store: WorkingStore, kind: CrashKind): void {
 }
 
 const SEEDS = [1n, 2n, 3n, 4n];
-const ROUNDS = 25;
+const ROUNDS = 40;
+/** Batches from these sizes on become tables without the log: none, and about half of them. */
+const OWN_TABLES = [Number.POSITIVE_INFINITY, 12_000];
+const RUNS = OWN_TABLES.flatMap((bytes) => SEEDS.map((seed) => [seed, bytes] as const));
 
-test.each(SEEDS)("after a crash every durable flush is there, whole, and nothing of half a flush (seed %d)", (seed) => {
-  const store = new WorkingStore(seed);
-  store.open();
-  let [lost, kept] = [0, 0];
-  for (let round = 0; round < ROUNDS; round += 1) {
-    workUntilCrash(store, store.random.chance(0.8) ? "power" : "process");
+test.each(RUNS)(
+  "after a crash every durable flush is there, whole, and nothing of half a flush (seed %d, %d)",
+  (seed, bytes) => {
+    const store = new WorkingStore(seed, bytes);
     store.open();
-    const applied = expectState(store, store.durable);
-    if (applied < store.applied) lost += 1;
-    if (applied > store.durable) kept += 1;
-    store.goOnFrom(applied);
-  }
-  // Otherwise all crashes came at the wrong moments, and the test says nothing.
-  expect(lost).toBeGreaterThan(3);
-  expect(kept).toBeGreaterThan(0);
-});
+    let [lost, kept] = [0, 0];
+    for (let round = 0; round < ROUNDS; round += 1) {
+      workUntilCrash(store, store.random.chance(0.8) ? "power" : "process");
+      store.open();
+      const applied = expectState(store, store.durable);
+      if (applied < store.applied) lost += 1;
+      if (applied > store.durable) kept += 1;
+      store.goOnFrom(applied);
+    }
+    // Otherwise all crashes came at the wrong moments, and the test says nothing.
+    expect(lost).toBeGreaterThan(3);
+    expect(kept).toBeGreaterThan(0);
+  },
+);
 
 test.each(SEEDS)("damage in the engine's log gives an earlier state, never a mixture (seed %d)", (seed) => {
   const store = new WorkingStore(seed);
@@ -65,31 +71,35 @@ test.each(SEEDS)("damage in the engine's log gives an earlier state, never a mix
   expect(earlier).toBeGreaterThan(3);
 });
 
-test("a disk that is full, at whatever byte, is an error, and nothing durable is lost", { timeout: 120_000 }, () => {
-  const store = new WorkingStore(7n);
-  store.open();
-  let [whileWorking, whileOpening] = [0, 0];
-  for (let place = 0; place < 250; place += 1) {
-    store.disk.capacityBytes = store.disk.usedBytes() + store.random.below(50_000);
-    for (let flushes = 0; flushes < 8 && store.process.alive; flushes += 1) {
-      store.entry();
-      const flush = store.flush();
-      store.wait(() => flush.done);
-    }
-    if (store.error !== undefined) whileWorking += 1;
-    expectFull(store);
-    if (store.random.chance(0.3)) {
-      store.open();
-      if (store.error !== undefined) whileOpening += 1;
-      expectFull(store);
-    }
-    store.disk.capacityBytes = Number.POSITIVE_INFINITY;
+test.each(OWN_TABLES)(
+  "a disk that is full, at whatever byte, is an error, and nothing durable is lost (%d)",
+  { timeout: 120_000 },
+  (bytes) => {
+    const store = new WorkingStore(7n, bytes / 4);
     store.open();
-    store.goOnFrom(expectState(store, store.durable));
-  }
-  expect(whileWorking).toBeGreaterThan(150);
-  expect(whileOpening).toBeGreaterThan(5);
-});
+    let [whileWorking, whileOpening] = [0, 0];
+    for (let place = 0; place < 250; place += 1) {
+      store.disk.capacityBytes = store.disk.usedBytes() + store.random.below(50_000);
+      for (let flushes = 0; flushes < 8 && store.process.alive; flushes += 1) {
+        store.entry();
+        const flush = store.flush();
+        store.wait(() => flush.done);
+      }
+      if (store.error !== undefined) whileWorking += 1;
+      expectFull(store);
+      if (store.random.chance(0.3)) {
+        store.open();
+        if (store.error !== undefined) whileOpening += 1;
+        expectFull(store);
+      }
+      store.disk.capacityBytes = Number.POSITIVE_INFINITY;
+      store.open();
+      store.goOnFrom(expectState(store, store.durable));
+    }
+    expect(whileWorking).toBeGreaterThan(150);
+    expect(whileOpening).toBeGreaterThan(5);
+  },
+);
 
 /** Nothing but a full disk has ended the process. */
 function expectFull(store: WorkingStore): void {

@@ -1,4 +1,5 @@
 import type { Engine, Env } from "sherd/core/env";
+import type { Database } from "sherd/platform/leveldb";
 import type { Random } from "../world/index.ts";
 
 export const ENGINE_KINDS = ["memory", "leveldb"] as const;
@@ -16,6 +17,8 @@ export interface EngineHost extends Pick<Env, "fatal"> {
   /** Any request to the device may be the process's last: then this throws. */
   readonly request: (what: string) => void;
   readonly count: (what: string) => void;
+  /** For a deliberate bug in LevelDB. */
+  readonly spoilDatabase?: ((database: Database) => void) | undefined;
 }
 
 /** What a machine keeps of its engine from one process to the next. */

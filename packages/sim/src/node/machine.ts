@@ -348,6 +348,7 @@ export class Machine {
     const opened = this.#storage.open({
       random: this.#random.stream(`engine ${this.#starts}`),
       engineMs,
+      spoilDatabase: sabotage?.database,
       request: (what) => process.request(what),
       count: (what) => this.#world.coverage.count(what),
       fatal: (error) => process.fatal(error),

@@ -5,6 +5,7 @@ import type { Log } from "sherd/core/log";
 import type { Node } from "sherd/core/node";
 import type { RaftCore } from "sherd/core/raft";
 import type { Store } from "sherd/core/store";
+import type { Database } from "sherd/platform/leveldb";
 import type { World } from "../world/index.ts";
 import type { SimProcess } from "./process.ts";
 
@@ -20,6 +21,8 @@ export type CommandOf = (opcode: number) => CommandSpec | undefined;
 export interface Sabotage {
   disk?(disk: Disk, at: Sabotaged): Disk;
   engine?(engine: Engine, at: Sabotaged): Engine;
+  /** Of runs on LevelDB only. */
+  readonly database?: (database: Database) => void;
   /** How the marks of the directory are made durable. */
   marks?(save: (marks: LevelMarks) => void): (marks: LevelMarks) => void;
   log?(log: Log, at: Sabotaged): Log;

@@ -18,12 +18,13 @@ interface Exports {
     files: number,
     bloomBits: number,
     prefix: number,
+    merged: number,
   ): number;
   close(): void;
   scheduled(): number;
   background(): number;
   writeWouldWait(rotate: number): number;
-  write(batch: number, bytes: number): number;
+  write(batch: number, bytes: number, asTable: number): number;
   rotate(): number;
   currentLog(): number;
   oldestLog(): number;
@@ -42,6 +43,10 @@ export interface DatabaseOptions {
   /** Rows that are not in a table yet. Twice as many while a table of them is being written. */
   readonly memtableBytes: number;
   readonly tableBytes: number;
+  /** A batch from this size on becomes a table at once, instead of being written twice. */
+  readonly ownTableBytesMin: number;
+  /** So many new tables are merged with the older ones together. */
+  readonly mergedTables: number;
   readonly openTablesMax: number;
   /** Of each key in a table's filter. */
   readonly filterBits: number;
@@ -97,8 +102,10 @@ export class Database {
     // At once, before it is needed: each growth detaches `memory`. What is not used takes no memory of the machine.
     db.memory.grow((options.cacheBytes + 3 * options.memtableBytes + options.otherBytes) / WASM_PAGE_BYTES);
     const path = this.#give(Buffer.from(options.path));
-    const { cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes } = options;
-    this.#check(db.open(path, cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes));
+    const { cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes, mergedTables } = options;
+    this.#check(
+      db.open(path, cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes, mergedTables),
+    );
     return this.#text();
   }
 
@@ -120,8 +127,11 @@ export class Database {
     return this.#exports.writeWouldWait(rotate ? 1 : 0) !== 0;
   }
 
-  /** `pieces` are the rows of a batch in LevelDB's format. */
-  write(pieces: readonly Uint8Array[], rows: number): void {
+  /**
+   * `pieces` are the rows of a batch in LevelDB's format. `asTable`: they go to no log, and a new one begins, as with `rotate`. They are
+   * durable when that is the oldest, and nothing else may be written before.
+   */
+  write(pieces: readonly Uint8Array[], rows: number, asTable = false): void {
     let length = BATCH_HEAD_BYTES;
     for (const piece of pieces) length += piece.length;
     const at = this.#exports.malloc(length) >>> 0;
@@ -133,7 +143,7 @@ export class Database {
       bytes.set(piece, end);
       end += piece.length;
     }
-    this.#check(this.#exports.write(at, length));
+    this.#check(this.#exports.write(at, length, asTable ? 1 : 0));
   }
 
   /** Begins a new log, so that background work moves all that was written before into tables. */

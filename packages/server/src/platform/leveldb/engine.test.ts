@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -89,9 +89,32 @@ describe("the leveldb engine", () => {
     const path = await temporaryDirectory();
     const engine = await openLevelEngine(env, { path, writeBufferBytes: 64 << 10, restMs: Number.POSITIVE_INFINITY });
     onTestFinished(() => close(engine));
-    // Each fills a table that overlaps with the one before, and LevelDB takes no more writes while twelve are not merged.
+    // Each fills a table that overlaps with the one before, and LevelDB takes no more writes while twenty are not merged.
     for (let n = 0; n < 40; n += 1) await write(engine, { a: `${n}`, b: "x".repeat(64 << 10), c: `${n}` });
     await new Promise<void>((resolve) => engine.settle(resolve));
+  });
+
+  test("a large batch is in a table when it is answered, and in no log; it is newer than what came before it", async () => {
+    const path = await temporaryDirectory();
+    const under = await openIn(path);
+    const rows = Object.fromEntries(Array.from({ length: 9_000 }, (_, n) => [`k${n}`, `${n}`.padEnd(1_000)]));
+    await write(under.engine, { k1: "before", small: "stays" });
+    await write(under.engine, rows);
+    const names = (await readdir(path)).sort();
+    const bytesOfLast = async (end: string) =>
+      (await stat(join(path, names.findLast((name) => name.endsWith(end)) as string))).size;
+    expect(await bytesOfLast(".ldb")).toBeGreaterThan(9_000_000);
+    expect(await bytesOfLast(".log")).toBe(0);
+    await write(under.engine, { k2: "behind" });
+    const { engine } = await under.crash();
+    const keys = ["small", "k1", "k2", "k8999"].map((key) => Buffer.from(key));
+    const values = await new Promise<(Uint8Array | null | undefined)[]>((done) => engine.getMany(keys, done));
+    expect(values.map((value) => value && Buffer.from(value).toString().trim())).toEqual([
+      "stays",
+      "1",
+      "behind",
+      "8999",
+    ]);
   });
 
   test("a write that fails because the files are gone ends the node and names the directory", async () => {

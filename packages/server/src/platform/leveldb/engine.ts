@@ -17,6 +17,9 @@ const ABSENT = 0xffff_ffff;
 const UNREADABLE = 0xffff_fffe;
 const UINT32_MAX = 0xffff_ffff;
 
+/** A table in which all comes and goes is made anew now and then (docs/inside/speed.md): after so many requests. */
+const RENEWED_AFTER = 64;
+
 type RequestBody = Request extends infer R ? (R extends Request ? Omit<R, "id"> : never) : never;
 type Done = (answer: Answer) => void;
 
@@ -34,7 +37,7 @@ export class LevelEngine implements Engine {
   readonly #env: Pick<Env, "fatal">;
   readonly #line: Line;
   readonly #path: string;
-  readonly #waiting: Map<number, Done> = new Map();
+  #waiting: Map<number, Done> = new Map();
   #lastId = 0;
   #batches = 0;
   #writing = false;
@@ -69,6 +72,7 @@ export class LevelEngine implements Engine {
         const done = this.#waiting.get(answer.id);
         assert(done !== undefined, "each request is answered once");
         this.#waiting.delete(answer.id);
+        if (answer.id % RENEWED_AFTER === 0) this.#waiting = new Map(this.#waiting);
         done(answer);
       }
     }

@@ -3,7 +3,7 @@
  *
  * Invariants
  * - LevelDB has one thread and one stack. Background work lets reads and writes in, so that nobody waits for a merge.
- * - Every batch is synced. A second thread waits for the disk meanwhile.
+ * - Every batch is synced: a small one in LevelDB's log, a large one as a table. A second thread waits for the disk meanwhile.
  * - What is read is verified. Bytes that cannot be read are reported with the rows concerned, never left out silently.
  * - A failed write, or background work that fails, ends the node.
  *

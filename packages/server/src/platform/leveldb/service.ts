@@ -1,5 +1,5 @@
 import { SherdError } from "../../core/base/index.ts";
-import type { Database } from "./database.ts";
+import type { Database, DatabaseOptions } from "./database.ts";
 import type { Answer, Request } from "./messages.ts";
 
 /** Which requests wait for others. Reads never do. */
@@ -21,12 +21,16 @@ export class Service {
   readonly #snapshots: Map<number, number> = new Map();
   /** Requests that are answered when all older logs than `log` have moved into tables. */
   readonly #settling: { readonly id: number; readonly log: number }[] = [];
+  readonly #ownTableBytesMin: number;
+  /** The batch that is on its way into a table, and the log in whose time it came. */
+  #unlogged: { readonly id: number; readonly log: number } | undefined;
   #writing = false;
   #settled = 0;
   #damagesTold = false;
 
-  constructor(database: Database, answer: (answer: Answer) => void) {
+  constructor(database: Database, { ownTableBytesMin }: DatabaseOptions, answer: (answer: Answer) => void) {
     this.#database = database;
+    this.#ownTableBytesMin = ownTableBytesMin;
     this.#answer = answer;
   }
 
@@ -45,7 +49,7 @@ export class Service {
 
   /** Everything before it is done, and nobody may ask for more: `close` is next, from outside of all calls. */
   get closing(): boolean {
-    return this.#writes[0]?.kind === "close" && this.#settling.length === 0;
+    return this.#writes[0]?.kind === "close" && !this.#isTableAwaited;
   }
 
   get hasWork(): boolean {
@@ -54,14 +58,24 @@ export class Service {
 
   /** Somebody may be waiting for background work. */
   get isWorkAwaited(): boolean {
-    return this.#writes.length > 0 || this.#settling.length > 0;
+    return this.#writes.length > 0 || this.#isTableAwaited;
+  }
+
+  get #isTableAwaited(): boolean {
+    return this.#settling.length > 0 || this.#unlogged !== undefined;
+  }
+
+  /** A table is awaited, which background work may have written in the middle of a merge: `serve` would say so. */
+  get hasNews(): boolean {
+    return this.#isTableAwaited && this.#database.oldestLog - 1 > this.#settled;
   }
 
   serve(): void {
+    this.#tell();
     for (const request of this.#reads.splice(0)) this.#attempt(request.id, () => this.#read(request));
-    while (!this.#writing) {
+    while (!this.#writing && this.#unlogged === undefined) {
       const next = this.#writes[0];
-      if (next === undefined || next.kind === "close" || this.#database.mustWait(next.kind === "settle")) break;
+      if (next === undefined || next.kind === "close" || this.#database.mustWait(this.#makesTable(next))) break;
       this.#writes.shift();
       this.#writing = true;
       this.#attempt(next.id, () => this.#write(next));
@@ -115,13 +129,22 @@ export class Service {
     }
   }
 
+  #makesTable(request: Write): boolean {
+    if (request.kind !== "write") return true;
+    const bytes = this.#piecesOf(request.batch).reduce((sum, { length }) => sum + length, request.last.length);
+    return bytes >= this.#ownTableBytesMin;
+  }
+
   #write(request: Write): void {
     const { id } = request;
     if (request.kind === "write") {
+      const asTable = this.#makesTable(request);
+      const log = this.#database.currentLog;
       const pieces = [...this.#piecesOf(request.batch), request.last];
       this.#pieces.delete(request.batch);
-      this.#database.write(pieces, request.rows);
-      this.#answer({ kind: "written", id, log: this.#database.currentLog });
+      this.#database.write(pieces, request.rows, asTable);
+      if (asTable) this.#unlogged = { id, log };
+      else this.#answer({ kind: "written", id, log: this.#database.currentLog });
     } else {
       this.#database.rotate();
       this.#settling.push({ id, log: this.#database.currentLog });
@@ -131,6 +154,12 @@ export class Service {
   /** What has come to pass since it was last looked at. */
   #tell(): void {
     const oldest = this.#database.oldestLog;
+    // First, because who hears that a log is settled looks for the batches that it held.
+    if (this.#unlogged !== undefined && this.#unlogged.log < oldest) {
+      const written = this.#unlogged;
+      this.#unlogged = undefined;
+      this.#answer({ kind: "written", ...written });
+    }
     if (oldest - 1 > this.#settled) {
       this.#settled = oldest - 1;
       this.#answer({ kind: "settled", log: this.#settled });

@@ -39,7 +39,7 @@ function serve(): void {
 
 /** Half of the time at least is background work's, or it would never end under load. */
 function breathe(): void {
-  if (!sleeper.hasNews) return;
+  if (!sleeper.hasNews && service?.hasNews !== true) return;
   const beganMs = performance.now();
   if (beganMs < busyUntilMs) return;
   serve();
@@ -54,7 +54,7 @@ function answer(message: Answer): void {
 function open(database: Database): boolean {
   try {
     const lost = database.open(options);
-    service = new Service(database, answer);
+    service = new Service(database, options, answer);
     answer({ kind: "done", id: 0, lost });
     return true;
   } catch (error) {
