@@ -57,3 +57,22 @@ function processorTimes(): ProcessorTimes | undefined {
     .map(Number);
   return { stolen: times[STEAL] ?? 0, all: times.reduce((sum, time) => sum + time, 0) };
 }
+
+/** Processor seconds of processes since their start, of all their threads. */
+export function cpuSecondsOf(processIds: readonly number[]): number {
+  /** Of Linux' /proc; the same on all common systems. */
+  const CLOCK_TICKS_PER_SECOND = 100;
+  let ticks = 0;
+  for (const id of processIds) {
+    const fields = readFileSync(`/proc/${id}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
+    ticks += Number(fields[11]) + Number(fields[12]);
+  }
+  return ticks / CLOCK_TICKS_PER_SECOND;
+}
+
+/** `machine` as the last line of a report. */
+export function machineLine(): string {
+  const { processors, model, node, stolenPercent } = machine();
+  const stolen = `other guests of the host had ${stolenPercent ?? "?"} % of the processors' time`;
+  return `${processors} processors (${model}), Node ${node}; ${stolen}\n`;
+}

@@ -1,8 +1,10 @@
 /**
  * npm run bench -- PROGRAM [OPTIONS]: runs one of the benchmark programs of this folder.
  *
- *   cluster     three nodes on this machine under redis-benchmark: what the README quotes
+ *   cluster     three nodes on this machine under redis-benchmark
  *   redis       this build and Redis Cluster, in turn
+ *   keys        three nodes with more and more keys: rates, memory, and the time from kill -9 of all until they serve
+ *   idle        what nodes take while nobody uses them
  *   compare     this build and another, in turn
  *   restart     a node full of keys: memory, and the time from kill -9 until it serves again
  *   replace     the disk of one of three nodes is lost: the time until all is replicated again, and what others wait
@@ -17,6 +19,8 @@
 const PROGRAMS: Readonly<Record<string, string>> = {
   cluster: "./cluster/main.js",
   redis: "./redis/main.js",
+  keys: "./keys.js",
+  idle: "./idle.js",
   compare: "./cluster/compare.js",
   restart: "./restart/main.js",
   replace: "./replace/main.js",

@@ -1,18 +1,19 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { cpuSecondsOf } from "../machine.ts";
+import { freeOffset } from "../ports.ts";
 
 const CLI = fileURLToPath(import.meta.resolve("sherd/package.json")).replace("package.json", "bin/sherd.cjs");
 const PORTS = { resp: 26_379, cluster: 27_379, grpc: 27_000, peer: 27_100, http: 27_080 };
 /** All that a cluster of three nodes listens on. */
 export const CLUSTER_PORTS: readonly number[] = Object.values(PORTS).flatMap((port) => [port, port + 1, port + 2]);
 const NODES = 3;
-/** Of Linux' /proc; the same on all common systems. */
-const CLOCK_TICKS_PER_SECOND = 100;
 
 export interface ClusterOptions {
   /** 3 unless said otherwise. */
@@ -21,6 +22,8 @@ export interface ClusterOptions {
   readonly cli?: string;
   /** Added to every port, so that two clusters can run side by side. */
   readonly portOffset?: number;
+  /** Further options of `sherd start`. */
+  readonly more?: readonly string[];
 }
 
 /** A cluster of `sherd start`, on ports of its own. */
@@ -50,7 +53,16 @@ export class Cluster {
     const ports = Object.entries(PORTS).flatMap(([name, port]) => [`--${name}-port`, String(port + offset)]);
     const launcher = spawn(
       process.execPath,
-      [options.cli ?? CLI, "start", "--data", data, "--nodes", String(options.nodes ?? NODES), ...ports],
+      [
+        options.cli ?? CLI,
+        "start",
+        "--data",
+        data,
+        "--nodes",
+        String(options.nodes ?? NODES),
+        ...ports,
+        ...(options.more ?? []),
+      ],
       { stdio: ["ignore", "pipe", "inherit"] },
     );
     for await (const line of createInterface({ input: launcher.stdout })) {
@@ -65,6 +77,10 @@ export class Cluster {
   processId(node: number): number {
     const run = JSON.parse(readFileSync(join(this.directory(node), "run.json"), "utf8")) as { pid: number };
     return run.pid;
+  }
+
+  processIds(): number[] {
+    return Array.from({ length: this.#nodes }, (_, at) => this.processId(at + 1));
   }
 
   /** Of a node, from 1 on. */
@@ -93,20 +109,30 @@ export class Cluster {
 
   /** CPU seconds of all nodes since their start. */
   cpuSeconds(): number {
-    let seconds = 0;
-    for (let node = 1; node <= this.#nodes; node += 1) {
-      const fields =
-        readFileSync(`/proc/${this.processId(node)}/stat`, "utf8")
-          .split(") ")[1]
-          ?.split(" ") ?? [];
-      seconds += (Number(fields[11]) + Number(fields[12])) / CLOCK_TICKS_PER_SECOND;
-    }
-    return seconds;
+    return cpuSecondsOf(this.processIds());
   }
 
   async stop(): Promise<void> {
     const ended = once(this.#launcher, "exit");
     this.#launcher.kill("SIGINT");
     await ended;
+  }
+}
+
+/** Three nodes for as long as `use` takes, in a directory that is removed then. `more`: as in `ClusterOptions`. */
+export async function withCluster(
+  more: readonly string[],
+  use: (cluster: Cluster, data: string) => Promise<void>,
+): Promise<void> {
+  const data = mkdtempSync(join(tmpdir(), "sherd-bench-"));
+  try {
+    const cluster = await Cluster.start(join(data, "sherd"), { portOffset: await freeOffset(CLUSTER_PORTS), more });
+    try {
+      await use(cluster, data);
+    } finally {
+      await cluster.stop();
+    }
+  } finally {
+    rmSync(data, { recursive: true });
   }
 }

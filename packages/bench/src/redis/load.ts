@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { RespConnection } from "@sherd/client";
-import { keySlot } from "@sherd/client/protocol";
+import { textSlot } from "@sherd/client/protocol";
 import { ReplyCounter } from "./reply-counter.ts";
 import type { Test, Words } from "./tests.ts";
 
@@ -10,7 +10,7 @@ const DIGITS = 12;
 const SCORES = 1_000_000;
 const NEW_MEMBERS = 1e11;
 const READ_BUFFER_BYTES = 64 * 1024;
-const FILLING_CONNECTIONS = 3;
+const FILLING_CONNECTIONS = 12;
 
 export interface Measured {
   readonly operations: number;
@@ -20,7 +20,26 @@ export interface Measured {
 }
 
 /** The node does not lead the key any more: measured again, the load goes to the one that does. */
-export class LeaderMoved extends Error {}
+class LeaderMoved extends Error {}
+
+const TRIES_MAX = 10;
+
+/** Runs `use` with `Load.on`, and once more whenever a leader moves meanwhile. */
+export async function withLoad<Result>(
+  port: number,
+  keys: number,
+  members: number,
+  use: (load: Load) => Promise<Result>,
+): Promise<Result> {
+  for (let tries = 1; ; tries += 1) {
+    try {
+      return await use(await Load.on(port, keys, members));
+    } catch (error) {
+      if (!(error instanceof LeaderMoved) || tries === TRIES_MAX) throw error;
+      process.stderr.write(`${error.message.trim()}: once more\n`);
+    }
+  }
+}
 
 /** What of a cluster one node leads. */
 interface Share {
@@ -36,7 +55,15 @@ interface Draw {
   isOver(): boolean;
 }
 
-const textOf = (number: number): string => String(number).padStart(DIGITS, "0");
+/** For each shard its first and last slot, and the port of its leader. */
+export async function slotsOf(port: number): Promise<[number, number, [unknown, number]][]> {
+  const connection = await RespConnection.open({ host: HOST, port });
+  const slots = await connection.call(["CLUSTER", "SLOTS"]);
+  connection.close();
+  return slots as [number, number, [unknown, number]][];
+}
+
+export const textOf = (number: number): string => String(number).padStart(DIGITS, "0");
 const below = (end: number): number => Math.floor(Math.random() * end);
 
 /**
@@ -55,9 +82,7 @@ export class Load {
 
   /** `port`: of any node. Finds out which node leads which of the `keys`, each of which has so many members. */
   static async on(port: number, keys: number, members: number): Promise<Load> {
-    const connection = await RespConnection.open({ host: HOST, port });
-    const slots = (await connection.call(["CLUSTER", "SLOTS"])) as [number, number, [unknown, number]][];
-    connection.close();
+    const slots = await slotsOf(port);
     const shares = new Map<number, Share>();
     const owners: Share[] = [];
     for (const [from, to, [, leader]] of slots) {
@@ -65,9 +90,8 @@ export class Load {
       shares.set(leader, share);
       for (let slot = from; slot <= to; slot += 1) owners[slot] = share;
     }
-    const encoder = new TextEncoder();
     for (let number = 0; number < keys; number += 1) {
-      (owners[keySlot(encoder.encode(textOf(number)))] as Share).keys.push(number);
+      (owners[textSlot(textOf(number))] as Share).keys.push(number);
     }
     return new Load(
       [...shares.values()].filter((share) => share.keys.length > 0),

@@ -2,27 +2,32 @@
  * This build beside Redis Cluster on the same machine, in turn: three nodes with 5 shards x 3 replicas, and three masters with a
  * replica each and `appendfsync always`. Keys are drawn from all slots; values have 80 bytes.
  *
- *   npm run bench -- redis [--keys 100000] [--connections 64] [--rounds 5] [--seconds 2]
- *   npm run bench -- redis --types [--keys 100] [--members 1000] [--only HSET,HGET] ...
+ *   npm run bench -- redis [--keys 100000] [--connections 64] [--rounds 5] [--seconds 2] [--bystander]
+ *   npm run bench -- redis --types [--keys 100] [--members 1000] [--pipeline 16] [--only HSET,HGET] ...
  *
  * `--types`: hashes, lists, sets, sorted sets and streams, beside SET and GET; `--only`: of the tests those that begin so.
+ * `--bystander`: p99 is that of a second client, which sends one command at a time beside the load.
  * Needs redis-server and redis-cli (Debian: redis-server). Prints the table of docs/run/performance.md: medians of the rounds, and of
  * the ratios within each round.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+
+import { once } from "node:events";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { CLUSTER_PORTS, Cluster } from "../cluster/cluster.ts";
-import { machine } from "../machine.ts";
-import { freeOffset } from "../ports.ts";
-import { LeaderMoved, Load, type Measured } from "./load.ts";
-import { cpuSecondsOf, RedisCluster } from "./redis-cluster.ts";
-import { MEMBERS_AT_ONCE, STRING_FILLING, STRING_TESTS, type Test, TYPE_FILLING, TYPE_TESTS } from "./tests.ts";
+import { Worker } from "node:worker_threads";
+import { withCluster } from "../cluster/cluster.ts";
+import { cpuSecondsOf, machineLine } from "../machine.ts";
+import { wholeNumber } from "../options.ts";
+import type { Errand } from "./bystander.ts";
+import { type Measured, withLoad } from "./load.ts";
+import { RedisCluster } from "./redis-cluster.ts";
+import { MEMBERS_AT_ONCE, STRING_FILLING, STRING_TESTS, type Test, TYPE_FILLING, typeTests } from "./tests.ts";
 
 const { values } = parseArgs({
   options: {
     types: { type: "boolean", default: false },
+    bystander: { type: "boolean", default: false },
+    pipeline: { type: "string", default: "16" },
     keys: { type: "string" },
     members: { type: "string", default: "1000" },
     only: { type: "string", default: "" },
@@ -41,11 +46,10 @@ const [members, connections, rounds, seconds] = [
 ];
 
 const only = values.only.toUpperCase().split(",");
-const TESTS = (types ? TYPE_TESTS : STRING_TESTS).filter(({ name }) => only.some((start) => name.startsWith(start)));
+const TESTS = (types ? typeTests(count("pipeline", 1)) : STRING_TESTS).filter(({ name }) =>
+  only.some((start) => name.startsWith(start)),
+);
 if (TESTS.length === 0) throw new RangeError("--only takes names of commands, with commas between them");
-const NODES = 3;
-/** Of a measurement during which a leader moved. */
-const TRIES_MAX = 10;
 
 interface Target {
   readonly port: number;
@@ -58,32 +62,28 @@ interface Result extends Measured {
 
 type Round = readonly [sherd: Result, redis: Result];
 
-const data = mkdtempSync(join(tmpdir(), "sherd-bench-"));
-const stops: (() => Promise<void>)[] = [];
-try {
+const bystander = values.bystander ? new Worker(new URL("bystander.js", import.meta.url)) : undefined;
+await withCluster([], async (sherd, data) => {
   const redis = await RedisCluster.start(join(data, "redis"));
-  stops.push(() => redis.stop());
-  const portOffset = await freeOffset(CLUSTER_PORTS);
-  const sherd = await Cluster.start(join(data, "sherd"), { nodes: NODES, portOffset });
-  stops.push(() => sherd.stop());
-  const sherdIds = Array.from({ length: NODES }, (_, at) => sherd.processId(at + 1));
-  const targets: readonly Target[] = [
-    { port: sherd.clusterPort, processIds: sherdIds },
-    { port: redis.clusterPort, processIds: redis.processIds() },
-  ];
+  const targets = [sherd, redis].map((one): Target => ({ port: one.clusterPort, processIds: one.processIds() }));
+  try {
+    await compare(targets);
+  } finally {
+    await redis.stop();
+  }
+});
+await bystander?.terminate();
+
+async function compare(targets: readonly Target[]): Promise<void> {
   for (const { port } of targets) {
-    const load = await Load.on(port, keys, members);
-    await load.fill(STRING_FILLING, members);
-    if (types) await load.fill(TYPE_FILLING, MEMBERS_AT_ONCE);
+    await withLoad(port, keys, members, (load) => load.fill(STRING_FILLING, members));
+    if (types) await withLoad(port, keys, members, (load) => load.fill(TYPE_FILLING, MEMBERS_AT_ONCE));
   }
   // The first round measures the compiler of the runtime: it does not count.
   await measureRound(targets, 0);
   const measured: (readonly Round[])[] = [];
   for (let round = 1; round <= rounds; round += 1) measured.push(await measureRound(targets, round));
   process.stdout.write(table(measured));
-} finally {
-  await Promise.all(stops.map((stop) => stop()));
-  rmSync(data, { recursive: true });
 }
 
 /** Each test on both; who is first changes with the round. */
@@ -100,28 +100,21 @@ async function measureRound(targets: readonly Target[], round: number): Promise<
   return found;
 }
 
-async function measure(target: Target, test: Test): Promise<Result> {
-  for (let tries = 1; ; tries += 1) {
-    try {
-      return await measureOnce(target, test);
-    } catch (error) {
-      if (!(error instanceof LeaderMoved) || tries === TRIES_MAX) throw error;
-      process.stderr.write(`${error.message.trim()}: measured again\n`);
-    }
-  }
-}
-
-async function measureOnce({ port, processIds }: Target, test: Test): Promise<Result> {
-  // Anew each time: leaders may have moved.
-  const load = await Load.on(port, keys, members);
-  const before = cpuSecondsOf(processIds);
-  const measured = await load.measure(test, connections, seconds);
-  const cpuSeconds = cpuSecondsOf(processIds) - before;
-  return { ...measured, cpuMicros: (cpuSeconds * 1e6) / measured.operations };
+function measure({ port, processIds }: Target, test: Test): Promise<Result> {
+  return withLoad(port, keys, members, async (load) => {
+    const before = cpuSecondsOf(processIds);
+    bystander?.postMessage({ port, members, test, seconds } satisfies Errand);
+    const told = bystander && (once(bystander, "message") as Promise<[p99Ms: number]>);
+    const measuring = load.measure(test, connections, seconds);
+    // Also when the load fails, or the next one would get what is told of this.
+    await Promise.allSettled([measuring, told]);
+    const measured = await measuring;
+    const cpuMicros = ((cpuSecondsOf(processIds) - before) * 1e6) / measured.operations;
+    return { ...measured, cpuMicros, p99Ms: (await told)?.[0] ?? measured.p99Ms };
+  });
 }
 
 function table(measured: readonly (readonly Round[])[]): string {
-  const { processors, model, node, stolenPercent } = machine();
   const each = types ? ` with ${members.toLocaleString("en")} members each` : "";
   const lines = [
     `${keys.toLocaleString("en")} random keys${each}, ${connections} connections, medians of ${rounds} rounds of ${seconds} s`,
@@ -142,8 +135,7 @@ function table(measured: readonly (readonly Round[])[]): string {
       `| ${name} | ${rate(0)} | ${rate(1)} | ${ratio} | ${cpu} | ${cpuRatio} | ${both(({ p99Ms }) => p99Ms)} ms |`,
     );
   });
-  const stolen = `other guests of the host had ${stolenPercent ?? "?"} % of the processors' time`;
-  return `${lines.join("\n")}\n\n${processors} processors (${model}), Node ${node}; ${stolen}\n`;
+  return `${lines.join("\n")}\n\n${machineLine()}`;
 }
 
 function median(numbers: readonly number[]): number {
@@ -151,10 +143,6 @@ function median(numbers: readonly number[]): number {
   return sorted[Math.floor(sorted.length / 2)] as number;
 }
 
-function count(name: "keys" | "members" | "connections" | "rounds" | "seconds", least: number): number {
-  const number = Number(values[name]);
-  if (!Number.isSafeInteger(number) || number < least) {
-    throw new RangeError(`--${name} takes a whole number from ${least} on`);
-  }
-  return number;
+function count(name: "keys" | "members" | "connections" | "rounds" | "seconds" | "pipeline", least: number): number {
+  return wholeNumber(name, values[name], least);
 }

@@ -1,6 +1,6 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -88,16 +88,4 @@ async function until(port: number, command: readonly string[], expected: string)
     if (Date.now() >= endMs) throw new Error(`Redis at port ${port} does not serve: ${said.trim()}`);
     await delay(POLL_MS);
   }
-}
-
-/** Processor seconds of processes since their start, of all their threads. */
-export function cpuSecondsOf(processIds: readonly number[]): number {
-  /** Of Linux' /proc; the same on all common systems. */
-  const CLOCK_TICKS_PER_SECOND = 100;
-  let ticks = 0;
-  for (const id of processIds) {
-    const fields = readFileSync(`/proc/${id}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
-    ticks += Number(fields[11]) + Number(fields[12]);
-  }
-  return ticks / CLOCK_TICKS_PER_SECOND;
 }

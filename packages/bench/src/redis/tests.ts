@@ -37,32 +37,32 @@ export const STRING_TESTS: readonly Test[] = [1, 16].flatMap((pipeline) => [
 ]);
 
 /** Each family's everyday commands, beside SET and GET. */
-export const TYPE_TESTS: readonly Test[] = [
-  test("SET", 16, SET),
-  test("GET", 16, GET),
-  test("HSET, an old field", 16, "HSET hash:{<key>} <member> <value>"),
-  test("HSET, a new field", 16, "HSET hash:{<key>} <new> <value>"),
-  test("HGET", 16, "HGET hash:{<key>} <member>"),
-  test("HMGET, 5 fields", 16, "HMGET hash:{<key>} <member> <member> <member> <member> <member>"),
-  test("HGETALL, 20 fields", 16, "HGETALL small:hash:{<key>}"),
-  test("HLEN", 16, "HLEN hash:{<key>}"),
-  test("LPUSH and RPOP in turn", 16, "LPUSH list:{<key>} <value>", "RPOP list:{<key>}"),
-  test("LRANGE, the first 10", 16, "LRANGE list:{<key>} 0 9"),
-  test("SADD, a new member", 16, "SADD set:{<key>} <new>"),
-  test("SISMEMBER", 16, "SISMEMBER set:{<key>} <member>"),
-  test("SMEMBERS, 20 members", 16, "SMEMBERS small:set:{<key>}"),
-  test("ZADD, another score", 16, "ZADD sorted:{<key>} <score> <member>"),
-  test("ZRANGE, the first 10", 16, "ZRANGE sorted:{<key>} 0 9"),
-  test("ZREVRANGE, the last 10 with scores", 16, "ZREVRANGE sorted:{<key>} 0 9 WITHSCORES"),
-  test("ZRANGEBYSCORE, 10 from a score on", 16, "ZRANGEBYSCORE sorted:{<key>} <score> +inf LIMIT 0 10"),
-  test("ZSCORE", 16, "ZSCORE sorted:{<key>} <member>"),
-  test("ZRANK", 16, "ZRANK sorted:{<key>} <member>"),
-  test("XADD", 16, "XADD stream:{<key>} * field <value>"),
-  test("XREVRANGE, the last 10", 16, "XREVRANGE stream:{<key>} + - COUNT 10"),
-  test("XRANGE, the first 10", 16, "XRANGE stream:{<key>} - + COUNT 10"),
+export const typeTests = (pipeline: number): readonly Test[] => [
+  test("SET", pipeline, SET),
+  test("GET", pipeline, GET),
+  test("HSET, an old field", pipeline, "HSET hash:{<key>} <member> <value>"),
+  test("HSET, a new field", pipeline, "HSET hash:{<key>} <new> <value>"),
+  test("HGET", pipeline, "HGET hash:{<key>} <member>"),
+  test("HMGET, 5 fields", pipeline, "HMGET hash:{<key>} <member> <member> <member> <member> <member>"),
+  test("HGETALL, 20 fields", pipeline, "HGETALL small:hash:{<key>}"),
+  test("HLEN", pipeline, "HLEN hash:{<key>}"),
+  test("LPUSH and RPOP in turn", pipeline, "LPUSH list:{<key>} <value>", "RPOP list:{<key>}"),
+  test("LRANGE, the first 10", pipeline, "LRANGE list:{<key>} 0 9"),
+  test("SADD, a new member", pipeline, "SADD set:{<key>} <new>"),
+  test("SISMEMBER", pipeline, "SISMEMBER set:{<key>} <member>"),
+  test("SMEMBERS, 20 members", pipeline, "SMEMBERS small:set:{<key>}"),
+  test("ZADD, another score", pipeline, "ZADD sorted:{<key>} <score> <member>"),
+  test("ZRANGE, the first 10", pipeline, "ZRANGE sorted:{<key>} 0 9"),
+  test("ZREVRANGE, the last 10 with scores", pipeline, "ZREVRANGE sorted:{<key>} 0 9 WITHSCORES"),
+  test("ZRANGEBYSCORE, 10 from a score on", pipeline, "ZRANGEBYSCORE sorted:{<key>} <score> +inf LIMIT 0 10"),
+  test("ZSCORE", pipeline, "ZSCORE sorted:{<key>} <member>"),
+  test("ZRANK", pipeline, "ZRANK sorted:{<key>} <member>"),
+  test("XADD", pipeline, "XADD stream:{<key>} * field <value>"),
+  test("XREVRANGE, the last 10", pipeline, "XREVRANGE stream:{<key>} + - COUNT 10"),
+  test("XRANGE, the first 10", pipeline, "XRANGE stream:{<key>} - + COUNT 10"),
 ];
 
-export const STRING_FILLING: readonly Test[] = [test("filling", 16, SET)];
+export const STRING_FILLING: readonly Test[] = [test("filling", 64, SET)];
 
 /** Each command has MEMBERS_AT_ONCE members. */
 export const TYPE_FILLING: readonly Test[] = [

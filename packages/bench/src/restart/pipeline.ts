@@ -3,7 +3,7 @@ import { type Answer, ClientError, RespConnection, RespError } from "@sherd/clie
 import { pipeline } from "../pipeline.ts";
 import type { DataSet } from "./data-set.ts";
 
-const RETRY_MS = 5;
+const RETRY_MS = 50;
 const HOST = "127.0.0.1";
 
 export function load(port: number, data: DataSet): Promise<number> {
@@ -33,20 +33,25 @@ export async function firstAnswers(
   sinceMs: number,
 ): Promise<{ writeMs: number; readMs: number }> {
   const last = data.keys - 1;
-  const first = async (command: readonly (string | Uint8Array)[]): Promise<number> => {
-    for (;;) {
-      const answer = await once(port, command);
-      if (!(answer instanceof ClientError || answer instanceof RespError))
-        return Math.round(performance.now() - sinceMs);
-      // Nobody listens yet, or no leader is elected: the next try is the event waited for.
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
-    }
-  };
   const [writeMs, readMs] = await Promise.all([
-    first(["SET", data.key(last), data.value(last)]),
-    first(["GET", data.key(0)]),
+    firstAnswerMs(port, ["SET", data.key(last), data.value(last)], sinceMs),
+    firstAnswerMs(port, ["GET", data.key(0)], sinceMs),
   ]);
   return { writeMs, readMs };
+}
+
+/** The same of any command. */
+export async function firstAnswerMs(
+  port: number,
+  command: readonly (string | Uint8Array)[],
+  sinceMs: number,
+): Promise<number> {
+  for (;;) {
+    const answer = await once(port, command);
+    if (!(answer instanceof ClientError || answer instanceof RespError)) return Math.round(performance.now() - sinceMs);
+    // Nobody listens yet, or no leader is elected: the next try is the event waited for.
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+  }
 }
 
 function once(port: number, command: readonly (string | Uint8Array)[]): Promise<Answer> {

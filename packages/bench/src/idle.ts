@@ -1,0 +1,25 @@
+/**
+ * What three nodes take of a processor while nobody uses them: in each minute from their start on.
+ *
+ *   npm run bench -- idle [--shards 5] [--minutes 4]
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { withCluster } from "./cluster/cluster.ts";
+import { cpuSecondsOf, machineLine } from "./machine.ts";
+import { wholeNumber } from "./options.ts";
+
+const { values } = parseArgs({
+  options: { shards: { type: "string", default: "5" }, minutes: { type: "string", default: "4" } },
+});
+const minutes = wholeNumber("minutes", values.minutes, 1);
+
+await withCluster(["--shards", values.shards], async (cluster) => {
+  for (let minute = 1; minute <= minutes; minute += 1) {
+    const nodes = cluster.processIds().map((id) => ({ id, before: cpuSecondsOf([id]) }));
+    await delay(60_000);
+    const shares = nodes.map(({ id, before }) => `${(((cpuSecondsOf([id]) - before) * 100) / 60).toFixed(2)} %`);
+    process.stdout.write(`minute ${minute}: ${shares.join(", ")}\n`);
+  }
+});
+process.stdout.write(machineLine());

@@ -1,0 +1,96 @@
+/**
+ * Three nodes that get more and more keys: rates with each number beside those with the first, and memory. Each test runs without a pause, so
+ * that it pays for its flushes and merges.
+ *
+ *   npm run bench -- keys [--keys 100000,1000000] [--seconds 20] [--cache-mib N] [--kills 0]
+ *
+ * `--kills`: in the end all nodes are killed so often under load; it tells when each shard has answered a read and a write again.
+ */
+import { readFileSync } from "node:fs";
+import { performance } from "node:perf_hooks";
+import { setTimeout as delay } from "node:timers/promises";
+import { parseArgs } from "node:util";
+import { textSlot } from "@sherd/client/protocol";
+import { type Cluster, withCluster } from "./cluster/cluster.ts";
+import { machineLine } from "./machine.ts";
+import { wholeNumber } from "./options.ts";
+import { Load, slotsOf, textOf, withLoad } from "./redis/load.ts";
+import { STRING_FILLING, STRING_TESTS, type Test } from "./redis/tests.ts";
+import { firstAnswerMs } from "./restart/pipeline.ts";
+
+const CONNECTIONS = 64;
+/** The runtime compiles meanwhile. */
+const WARMING_SECONDS = 3;
+/** Nodes that have started have shared out their shards by then. */
+const SETTLING_MS = 15_000;
+
+const { values } = parseArgs({
+  options: {
+    keys: { type: "string", default: "100000,1000000" },
+    seconds: { type: "string", default: "20" },
+    "cache-mib": { type: "string" },
+    kills: { type: "string", default: "0" },
+  },
+});
+const sizes = values.keys.split(",").map((size) => wholeNumber("keys", size, 100));
+const seconds = wholeNumber("seconds", values.seconds, 1);
+const kills = wholeNumber("kills", values.kills, 0);
+const say = (line: string): boolean => process.stdout.write(`${line}\n`);
+const shown = (number: number): string => Math.round(number).toLocaleString("en");
+
+await withCluster(values["cache-mib"] === undefined ? [] : ["--cache-mib", values["cache-mib"]], async (cluster) => {
+  say(`| keys | ${STRING_TESTS.map(({ name }) => name).join(" | ")} | a node's memory once they were written |`);
+  say(`|${"---|".repeat(STRING_TESTS.length + 2)}`);
+  const first = new Map<Test, number>();
+  for (const keys of sizes) {
+    const rate = async (test: Test, forSeconds: number): Promise<number> =>
+      (await withLoad(cluster.clusterPort, keys, 1, (load) => load.measure(test, CONNECTIONS, forSeconds))).perSecond;
+    await withLoad(cluster.clusterPort, keys, 1, (load) => load.fill(STRING_FILLING, 1));
+    const mebibytes = residentMib(cluster.processId(1));
+    if (first.size === 0) for (const test of STRING_TESTS) await rate(test, WARMING_SECONDS);
+    const cells: string[] = [];
+    for (const test of STRING_TESTS) {
+      const now = await rate(test, seconds);
+      const before = first.get(test);
+      if (before === undefined) first.set(test, now);
+      cells.push(`${shown(now)}/s${before === undefined ? "" : ` (${(now / before).toFixed(2)})`}`);
+    }
+    say(`| ${shown(keys)} | ${cells.join(" | ")} | ${shown(mebibytes)} MiB |`);
+  }
+  for (let kill = 0; kill < kills; kill += 1) {
+    if (kill > 0) await delay(SETTLING_MS);
+    say(`all nodes killed: each shard has answered after ${shown(await killAll(cluster, sizes.at(-1) as number))} ms`);
+  }
+});
+say(`\n${machineLine()}`);
+
+function residentMib(processId: number): number {
+  return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${processId}/status`, "utf8"))?.[1]) / 1024;
+}
+
+async function killAll(cluster: Cluster, keys: number): Promise<number> {
+  const probes = (await slotsOf(cluster.clusterPort)).map(([from, to]) => keyIn(from, to));
+  const load = await Load.on(cluster.clusterPort, keys, 1);
+  const writes = STRING_TESTS.findLast(({ name }) => name.startsWith("SET")) as Test;
+  // It ends with its connections. Only a failure before the kill is one.
+  const writing = load.measure(writes, CONNECTIONS, Number.POSITIVE_INFINITY);
+  await Promise.race([writing, delay(seconds * 1_000)]);
+  const killedMs = performance.now();
+  for (const id of cluster.processIds()) process.kill(id, "SIGKILL");
+  await Promise.allSettled([writing]);
+  const commands = probes.flatMap((key) => [
+    ["GET", key],
+    ["SET", key, "again"],
+  ]);
+  return Math.max(
+    ...(await Promise.all(commands.map((command) => firstAnswerMs(cluster.respPort, command, killedMs)))),
+  );
+}
+
+/** The first key of the load in these slots. */
+function keyIn(from: number, to: number): string {
+  for (let number = 0; ; number += 1) {
+    const key = `key:{${textOf(number)}}`;
+    if (textSlot(key) >= from && textSlot(key) <= to) return key;
+  }
+}
