@@ -170,6 +170,10 @@ export class ByteWriter {
   }
 }
 
+/** A view of the input for each reader would cost more than most of them read. */
+const doubleBytes = new Uint8Array(8);
+const double = new DataView(doubleBytes.buffer);
+
 /** The end of the input came before the end of a field. Callers turn it into the coded error of their format. */
 export class ShortInput extends Error {
   override readonly name = "ShortInput";
@@ -219,8 +223,8 @@ export class ByteReader {
   }
 
   f64(): number {
-    const { buffer, byteOffset } = this.bytes;
-    return new DataView(buffer).getFloat64(byteOffset + this.#take(8), true);
+    copyPart(doubleBytes, 0, this.bytes, this.#take(8), this.at);
+    return double.getFloat64(0, true);
   }
 
   /** A view, not a copy: valid as long as the input is. */

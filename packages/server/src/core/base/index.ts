@@ -40,6 +40,6 @@ export { LEVEL_FIRST, LEVEL_NEWEST, type Level } from "./level.ts";
 export * from "./limits.ts";
 export { MARKS, type Mark, mark, observeMarks } from "./marks.ts";
 export { DATABASES, databaseOf, hashSlotOf, inAnySlots, inDatabase, saysAnySlots } from "./slots.ts";
-export { Pieces, smallBytes } from "./small-buffers.ts";
+export { Pieces, smallBytes, smallCopy } from "./small-buffers.ts";
 export { latin1, latin1Bytes, utf8, utf8Bytes } from "./text.ts";
 export * from "./work-limits.ts";

@@ -33,3 +33,10 @@ const long = new Pieces(32 * KIB);
  * written there. For what lives shortly.
  */
 export const smallBytes = (length: number): Uint8Array<ArrayBuffer> => (length < KIB / 2 ? short : long).take(length);
+
+/** The same bytes in such memory. */
+export function smallCopy(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
+  const copy = smallBytes(bytes.length);
+  copy.set(bytes);
+  return copy;
+}

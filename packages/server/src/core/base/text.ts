@@ -3,8 +3,15 @@
  * value and typed arrays by identity. The pair is lossless for every byte.
  */
 const CHUNK = 4096;
+/** So few, as of most options, are put together sooner than they are made arguments. */
+const FEW = 6;
 
 export function latin1(bytes: Uint8Array): string {
+  if (bytes.length <= FEW) {
+    let word = "";
+    for (let at = 0; at < bytes.length; at += 1) word += String.fromCharCode(bytes[at] as number);
+    return word;
+  }
   if (bytes.length <= CHUNK) return String.fromCharCode.apply(null, bytes as unknown as number[]);
   let text = "";
   for (let at = 0; at < bytes.length; at += CHUNK) {

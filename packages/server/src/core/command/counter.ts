@@ -1,7 +1,7 @@
 import { latin1Bytes, type Slot } from "../base/index.ts";
 import { addDecimals, decimalText, parseDecimal, rangeAt, ZERO } from "./decimal.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
-import { exact, INT64_MIN, isInt64, parseInt64, parseShortInteger } from "./integer-text.ts";
+import { exact, INT64_MIN, isInt64, parseInt64, parseShortInteger, parseWhole } from "./integer-text.ts";
 import { bulk } from "./replies.ts";
 import { isString, putString, WRONG_TYPE } from "./string-row.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, ONE_KEY, type Reply } from "./types.ts";
@@ -33,12 +33,6 @@ function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: numb
   if (!isInt64(sum)) return WOULD_OVERFLOW;
   putString(context, slot, key, latin1Bytes(String(sum)), expiresAtMs);
   return { type: "integer", value: exact(sum) };
-}
-
-/** NaN never: 16 digits and more are a bigint. Undefined: not a whole number. */
-function amount(text: Uint8Array): number | bigint | undefined {
-  const short = parseShortInteger(text);
-  return Number.isNaN(short) ? parseInt64(text) : short;
 }
 
 function addFloat(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
@@ -89,9 +83,9 @@ export const counterCommands: readonly CommandSpec[] = [
     opcode: 22,
     arity: 3,
     summary: "Adds to a 64-bit integer and answers the sum.",
-    check: (args) => (amount(args[1] as Uint8Array) === undefined ? NOT_AN_INTEGER : undefined),
+    check: (args) => (parseWhole(args[1] as Uint8Array) === undefined ? NOT_AN_INTEGER : undefined),
     run(context, slot, args) {
-      const by = amount(args[1] as Uint8Array);
+      const by = parseWhole(args[1] as Uint8Array);
       return by === undefined ? NOT_AN_INTEGER : add(context, slot, args[0] as Uint8Array, by);
     },
   },
@@ -102,13 +96,13 @@ export const counterCommands: readonly CommandSpec[] = [
     arity: 3,
     summary: "Subtracts from a 64-bit integer and answers the difference.",
     check(args) {
-      const by = amount(args[1] as Uint8Array);
+      const by = parseWhole(args[1] as Uint8Array);
       if (by === undefined) return NOT_AN_INTEGER;
       // Its opposite is no 64-bit integer.
       return by === INT64_MIN ? DECREMENT_WOULD_OVERFLOW : undefined;
     },
     run(context, slot, args) {
-      const by = amount(args[1] as Uint8Array);
+      const by = parseWhole(args[1] as Uint8Array);
       return by === undefined ? NOT_AN_INTEGER : add(context, slot, args[0] as Uint8Array, -by);
     },
   },

@@ -1,4 +1,5 @@
 import { assert, type Level, latin1, latin1Bytes, type Slot } from "../base/index.ts";
+import { alike } from "./alike.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { array, integer } from "./replies.ts";
@@ -111,19 +112,20 @@ export const evalCommands: readonly CommandSpec[] = KINDS.map((kind) => ({
   run: (context, slot, args) => run(kind, context, slot, args, undefined),
 }));
 
-const shard = (name: string, opcode: number, arity: number, write: boolean, run: CommandSpec["run"]): CommandSpec => ({
-  name,
-  opcode,
-  level: LEVEL_OF_SCRIPTS,
-  arity,
-  flags: [write ? "write" : "readonly", "noscript"],
-  keys: NO_KEYS,
-  keysIn: () => [],
-  since: "",
-  family: "internal",
-  summary: "",
-  run: run as NonNullable<CommandSpec["run"]>,
-});
+const shard = (name: string, opcode: number, arity: number, write: boolean, run: CommandSpec["run"]): CommandSpec =>
+  alike({
+    name,
+    opcode,
+    level: LEVEL_OF_SCRIPTS,
+    arity,
+    flags: [write ? "write" : "readonly", "noscript"],
+    keys: NO_KEYS,
+    keysIn: () => [],
+    since: "",
+    family: "internal",
+    summary: "",
+    run: run as NonNullable<CommandSpec["run"]>,
+  });
 
 /** What SCRIPT is on each shard. No client names them. */
 export const scripts: {

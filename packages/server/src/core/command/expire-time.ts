@@ -21,7 +21,12 @@ export const invalidExpireTime = (command: string): Reply => err(`invalid expire
  * The moment in log time (ms) that `value` means; undefined when it is beyond what a row can hold. `nowMs` is log time,
  * never a clock: every replica must come to the same moment. It may lie in the past, also before 1970.
  */
-export function expireMoment(value: bigint, form: ExpireForm, nowMs: number): number | undefined {
-  const moment = value * BigInt(form.unitMs) + (form.relative ? BigInt(nowMs) : 0n);
+export function expireMoment(value: number | bigint, form: ExpireForm, nowMs: number): number | undefined {
+  if (typeof value === "number") {
+    const ms = value * form.unitMs;
+    const near = ms + (form.relative ? nowMs : 0);
+    if (Number.isSafeInteger(ms) && Number.isSafeInteger(near)) return near;
+  }
+  const moment = BigInt(value) * BigInt(form.unitMs) + (form.relative ? BigInt(nowMs) : 0n);
   return moment > EXPIRES_AT_MS_MAX || moment < -EXPIRES_AT_MS_MAX ? undefined : Number(moment);
 }

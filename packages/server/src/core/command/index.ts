@@ -20,6 +20,7 @@ export {
   lastKey,
   type ShardOf,
 } from "./admit.ts";
+export { alike } from "./alike.ts";
 export { type Answer, type Answers, Later } from "./answer.ts";
 export { databaseNamed } from "./databases.ts";
 export { NUMBER_BYTES_MAX } from "./decimal.ts";

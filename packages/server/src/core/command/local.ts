@@ -1,3 +1,4 @@
+import { alike } from "./alike.ts";
 import type { CommandFlag, CommandSpec } from "./types.ts";
 
 const NO_KEYS = { first: 0, last: 0, step: 0 } as const;
@@ -15,7 +16,7 @@ interface LocalCommand {
 }
 
 /** A command that the connection answers itself: no opcode, no keys, never replicated. */
-export const local = (command: LocalCommand): CommandSpec => ({ ...command, opcode: 0, keys: NO_KEYS });
+export const local = (command: LocalCommand): CommandSpec => alike({ ...command, opcode: 0, keys: NO_KEYS });
 
 /** A command whose first argument chooses one of others. */
 export const container = (command: Omit<LocalCommand, "arity" | "flags">): CommandSpec =>

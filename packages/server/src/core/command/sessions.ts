@@ -1,3 +1,4 @@
+import { alike } from "./alike.ts";
 import { local } from "./local.ts";
 import { type CommandFlag, type CommandSpec, ONE_KEY } from "./types.ts";
 
@@ -16,7 +17,7 @@ export const once: CommandSpec = local({
     "under its number. `@sherd/client` does it.",
 });
 
-export const openSession: CommandSpec = {
+export const openSession: CommandSpec = alike({
   ...local({
     name: "sherd.open",
     arity: 3,
@@ -27,9 +28,9 @@ export const openSession: CommandSpec = {
       "key base: opens a session with the key's shard for SHERD.ONCE. Its numbers begin behind base. Answers its id.",
   }),
   keys: ONE_KEY,
-};
+});
 
-export const closeSession: CommandSpec = {
+export const closeSession: CommandSpec = alike({
   ...local({
     name: "sherd.close",
     arity: 4,
@@ -39,6 +40,6 @@ export const closeSession: CommandSpec = {
     summary: "key session base: ends a session. One that is not used for half an hour ends by itself.",
   }),
   keys: ONE_KEY,
-};
+});
 
 export const sessionCommands: readonly CommandSpec[] = [once, openSession, closeSession];

@@ -1,6 +1,6 @@
 import { NOT_AN_INTEGER } from "./errors.ts";
 import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "./expire-time.ts";
-import { parseInt64 } from "./integer-text.ts";
+import { parseWhole } from "./integer-text.ts";
 import type { Reply } from "./types.ts";
 import { word } from "./words.ts";
 
@@ -24,7 +24,7 @@ export interface StringOptions {
 /** Behind SET's key and value, and behind GETEX's key. */
 const FIRST = { set: 2, getex: 1 } as const;
 
-const FORMS: Readonly<Record<string, ExpireForm>> = { ex: EX, px: PX, exat: EXAT, pxat: PXAT };
+const FORMS: ReadonlyMap<string, ExpireForm> = new Map(Object.entries({ ex: EX, px: PX, exat: EXAT, pxat: PXAT }));
 
 /**
  * Undefined: a syntax error. As in Redis an option may be repeated, the last time counts, and what contradicts an option
@@ -49,7 +49,7 @@ export function stringOptions(command: "set" | "getex", args: readonly Uint8Arra
     else if (name === "keepttl" && set && given.form === undefined) given.keepTtl = true;
     else if (name === "persist" && !set && given.form === undefined) given.persist = true;
     else {
-      const form = Object.hasOwn(FORMS, name) ? FORMS[name] : undefined;
+      const form = FORMS.get(name);
       if (form === undefined || given.keepTtl || given.persist || at + 1 === args.length) return undefined;
       if (given.form !== undefined && given.form !== form) return undefined;
       at += 1;
@@ -62,8 +62,8 @@ export function stringOptions(command: "set" | "getex", args: readonly Uint8Arra
 
 /** The moment in log time that a time of `form` means, or the error that it is. Unlike EXPIRE's it must be positive. */
 export function endOf(command: string, form: ExpireForm, time: Uint8Array, nowMs: number): number | Reply {
-  const value = parseInt64(time);
+  const value = parseWhole(time);
   if (value === undefined) return NOT_AN_INTEGER;
-  if (value <= 0n) return invalidExpireTime(command);
+  if (value <= 0) return invalidExpireTime(command);
   return expireMoment(value, form, nowMs) ?? invalidExpireTime(command);
 }

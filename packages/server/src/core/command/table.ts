@@ -1,5 +1,6 @@
 import { assert } from "../base/index.ts";
 import { aclCommands } from "./acl.ts";
+import { alike } from "./alike.ts";
 import { bitfieldCommands } from "./bitfield.ts";
 import { bitmapCommands } from "./bitmap.ts";
 import { bitmapCountCommands } from "./bitmap-count.ts";
@@ -63,7 +64,9 @@ export const allCommands: readonly CommandSpec[] = [
   ...scriptingCommands,
   ...evalCommands,
   ...clusterCommands,
-].sort((left, right) => (left.name < right.name ? -1 : 1));
+]
+  .map(alike)
+  .sort((left, right) => (left.name < right.name ? -1 : 1));
 
 /** The replica's own commands (`machine/entry`) begin here. */
 const OPCODES_END = 0xff00;

@@ -1,5 +1,6 @@
 import { assert, LEVEL_FIRST, REPLY_BYTES_MAX, SherdError, type Slot, WORK_PER_ARGUMENT_BYTES } from "../base/index.ts";
 import { arityFits } from "./admit.ts";
+import { alike } from "./alike.ts";
 import { err, wrongArity } from "./errors.ts";
 import { runAtFirst } from "./level-1/transaction.ts";
 import { Overlay } from "./overlay.ts";
@@ -53,21 +54,22 @@ export function transactionCommands(commandOf: CommandOf): TransactionCommands {
     if (transaction === undefined) throw new SherdError("SHERD_ENTRY_UNREADABLE", "A transaction cannot be decoded.");
     return transaction;
   };
-  const internal = (opcode: number, flags: Flags): CommandSpec => ({
-    name: "exec",
-    opcode,
-    arity: 2,
-    flags,
-    keys: NO_KEYS,
-    since: "",
-    family: "internal",
-    summary: "",
-    keysIn: (args) => keysIn(decode(args)),
-    commandsIn: (args) => decode(args).commands,
-    check: (args) => check(decodeMaybe(args), flags.includes("write")),
-    run: (context, slot, args) =>
-      context.level === LEVEL_FIRST ? runAtFirst(context, slot, decode(args)) : run(context, slot, decode(args)),
-  });
+  const internal = (opcode: number, flags: Flags): CommandSpec =>
+    alike({
+      name: "exec",
+      opcode,
+      arity: 2,
+      flags,
+      keys: NO_KEYS,
+      since: "",
+      family: "internal",
+      summary: "",
+      keysIn: (args) => keysIn(decode(args)),
+      commandsIn: (args) => decode(args).commands,
+      check: (args) => check(decodeMaybe(args), flags.includes("write")),
+      run: (context, slot, args) =>
+        context.level === LEVEL_FIRST ? runAtFirst(context, slot, decode(args)) : run(context, slot, decode(args)),
+    });
   return {
     read: internal(200, ["readonly"]),
     write: internal(201, ["write"]),

@@ -372,4 +372,6 @@ export interface CommandSpec {
    * later time.
    */
   readonly isReplyOwn?: boolean;
+  /** It works on hashes, lists, sets, sorted sets or streams. */
+  readonly isOnMembers?: boolean;
 }

@@ -19,6 +19,8 @@ export interface LengthsAhead {
  */
 export function weightOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], lengths: LengthsAhead): number {
   if (spec.commandsIn !== undefined) return weightOfTransaction(spec.commandsIn(args), slot, args, lengths);
+  // The row of a value with members is short, however many it has, and nobody can tell which pages will be touched.
+  if (spec.isOnMembers === true) return 0;
   const values = valuePositions(spec, args);
   if (values.first === 0) return 0;
   let looked = 0;

@@ -154,9 +154,12 @@ export class ClientSessions {
       mark("client session: unknown");
       return errorReply(SESSION_ERROR.unknown, `session ${id} is not open here, or has other numbers`);
     }
-    session.usedMs = this.#clock.nowMs;
-    this.#sessions.delete(id);
-    this.#sessions.set(id, session);
+    // Among those of one millisecond the order decides nothing.
+    if (session.usedMs !== this.#clock.nowMs) {
+      session.usedMs = this.#clock.nowMs;
+      this.#sessions.delete(id);
+      this.#sessions.set(id, session);
+    }
     this.#changed.add(id);
     this.#acknowledge(session, Math.min(ackedBelow, sequence));
     const stored = session.replies?.get(sequence);

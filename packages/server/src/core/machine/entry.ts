@@ -7,7 +7,7 @@ import {
   SherdError,
   ShortInput,
   type Slot,
-  smallBytes,
+  smallCopy,
   slot as toSlot,
 } from "../base/index.ts";
 
@@ -151,13 +151,8 @@ export class EntryEncoder {
     out.patchU32(TIME_AT, logTimeMs % 2 ** 32);
     out.patchU32(TIME_AT + 4, Math.floor(logTimeMs / 2 ** 32));
     out.patchU16(COUNT_AT, this.#count);
-    let entry = out.view();
+    const entry = isLarge ? out.view() : smallCopy(out.view());
     if (isLarge) this.#out = new ByteWriter(ENCODER_BYTES_FIRST);
-    else {
-      const own = smallBytes(entry.length);
-      own.set(entry);
-      entry = own;
-    }
     this.#begin();
     return entry;
   }

@@ -1,10 +1,10 @@
 import { ByteWriter, LEVEL_FIRST, type Level } from "../base/index.ts";
-import type { CommandSpec } from "../command/index.ts";
+import { alike, type CommandSpec } from "../command/index.ts";
 import { Opcode } from "./entry.ts";
 
 function internal(name: string, opcode: number, keys: 0 | 1 = 0, level: Level = LEVEL_FIRST): CommandSpec {
   const positions = { first: keys, last: keys, step: keys };
-  return {
+  return alike({
     name,
     opcode,
     arity: -1,
@@ -14,7 +14,7 @@ function internal(name: string, opcode: number, keys: 0 | 1 = 0, level: Level = 
     since: "",
     family: "internal",
     summary: "",
-  };
+  });
 }
 
 /** Commands that nodes put into entries and send each other, never clients. */
@@ -25,8 +25,8 @@ export const CLIENT_SESSION_CLOSE: CommandSpec = internal("client-session.close"
 export const REFUSE: CommandSpec = internal("refuse", Opcode.refuse);
 export const ANNOUNCE: CommandSpec = internal("announce", Opcode.announce);
 export const USERS: CommandSpec = internal("users", Opcode.users);
-export const MEMBERS: CommandSpec = { ...internal("members", Opcode.members), level: 2 };
-export const MAP_VERSION: CommandSpec = { ...internal("map.version", Opcode.mapVersion), flags: ["readonly"] };
+export const MEMBERS: CommandSpec = internal("members", Opcode.members, 0, 2);
+export const MAP_VERSION: CommandSpec = alike({ ...internal("map.version", Opcode.mapVersion), flags: ["readonly"] });
 export const TIME: CommandSpec = internal("time.entry", Opcode.time);
 export const END: CommandSpec = internal("key.end", Opcode.end, 1);
 export const END_MEMBERS: CommandSpec = internal("members.end", Opcode.endMembers, 1, 2);

@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter, KEY_PAGE_KEYS_MAX, PATTERN_BYTES_MAX, SLOT_COUNT, type Slot } from "../base/index.ts";
-import { array, type Blocking, bulk, type CommandSpec, integer, type Reply, slotFor } from "../command/index.ts";
+import { alike, array, type Blocking, bulk, type CommandSpec, integer, type Reply, slotFor } from "../command/index.ts";
 import { RowKind } from "../store/index.ts";
 import { Opcode } from "./entry.ts";
 
@@ -9,7 +9,7 @@ import { Opcode } from "./entry.ts";
  */
 function read(name: string, opcode: number): CommandSpec {
   const keys = { first: 0, last: 0, step: 0 };
-  return { name, opcode, arity: -1, flags: ["readonly"], keys, since: "", family: "internal", summary: "" };
+  return alike({ name, opcode, arity: -1, flags: ["readonly"], keys, since: "", family: "internal", summary: "" });
 }
 
 /** Keys of some slots of the shard; the request's slot is the first of them. */

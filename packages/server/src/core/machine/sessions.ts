@@ -61,9 +61,12 @@ interface Session {
   ackedBelow: number;
   usedMs: number;
   replyBytes: number;
-  readonly replies: Map<number, StoredReply>;
+  /** Of its last commands, in their order: commands are taken, and acknowledged, without gaps. */
+  readonly replies: StoredReply[];
   dirty: boolean;
 }
+
+const firstKept = ({ last, replies }: Session): number => last + 1 - replies.length;
 
 const refusal = (kind: SessionErrorKind, text: string): Reply => ({ type: "error", kind, text });
 
@@ -90,7 +93,7 @@ export class Sessions {
       ackedBelow: 1,
       usedMs: nowMs,
       replyBytes: 0,
-      replies: new Map(),
+      replies: [],
       dirty: true,
     });
   }
@@ -109,13 +112,13 @@ export class Sessions {
       return refusal(SESSION_ERROR.gap, `command ${session.last + 1} of session ${id} is missing`);
     }
     if (sequence <= session.last) {
-      const stored = session.replies.get(sequence);
+      const stored = session.replies[sequence - firstKept(session)];
       mark(stored === undefined ? "session: acknowledged command again" : "session: reply given again");
       if (stored !== undefined) return decodeReply(new ByteReader(stored.bytes));
       return refusal(SESSION_ERROR.acknowledged, `command ${sequence} of session ${id} was acknowledged`);
     }
-    if (session.replies.size >= this.#limits.repliesMax || session.replyBytes >= SESSION_REPLY_BYTES_MAX) {
-      return refusal(SESSION_ERROR.full, `session ${id} keeps ${session.replies.size} replies`);
+    if (session.replies.length >= this.#limits.repliesMax || session.replyBytes >= SESSION_REPLY_BYTES_MAX) {
+      return refusal(SESSION_ERROR.full, `session ${id} keeps ${session.replies.length} replies`);
     }
     return undefined;
   }
@@ -126,7 +129,7 @@ export class Sessions {
     encodeReply(this.#scratch, reply);
     const bytes = this.#scratch.copy();
     session.last = sequence;
-    session.replies.set(sequence, { slot: hashSlotOf(slot), bytes });
+    session.replies.push({ slot: hashSlotOf(slot), bytes });
     session.replyBytes += bytes.length;
     session.dirty = true;
   }
@@ -165,19 +168,17 @@ export class Sessions {
   }
 
   #touch(session: Session, nowMs: number): void {
-    session.usedMs = nowMs;
     session.dirty = true;
+    // Among those of one millisecond the order decides nothing.
+    if (session.usedMs === nowMs) return;
+    session.usedMs = nowMs;
     this.#sessions.delete(session.id);
     this.#sessions.set(session.id, session);
   }
 
   #acknowledge(session: Session, below: number): void {
-    for (let sequence = session.ackedBelow; sequence < below && sequence <= session.last; sequence += 1) {
-      const stored = session.replies.get(sequence);
-      if (stored === undefined) continue;
-      session.replyBytes -= stored.bytes.length;
-      session.replies.delete(sequence);
-    }
+    const count = below - firstKept(session);
+    if (count > 0) for (const { bytes } of session.replies.splice(0, count)) session.replyBytes -= bytes.length;
     if (below > session.ackedBelow) session.ackedBelow = Math.min(below, session.last + 1);
   }
 
@@ -198,15 +199,15 @@ export class Sessions {
 }
 
 function encodeSession(session: Session): Uint8Array {
-  const out = new ByteWriter(64 + session.replyBytes + session.replies.size * 16);
+  const out = new ByteWriter(64 + session.replyBytes + session.replies.length * 16);
   out.u8(FORMAT);
   out.u64(session.id);
   out.u64(session.last);
   out.u64(session.ackedBelow);
   out.u64(session.usedMs);
-  out.u32(session.replies.size);
-  for (const [sequence, stored] of session.replies) {
-    out.u64(sequence);
+  out.u32(session.replies.length);
+  for (const [at, stored] of session.replies.entries()) {
+    out.u64(firstKept(session) + at);
     out.u16(stored.slot);
     out.block(stored.bytes);
   }
@@ -223,14 +224,14 @@ function decodeSession(bytes: Uint8Array): Session {
     ackedBelow: input.u64(),
     usedMs: input.u64(),
     replyBytes: 0,
-    replies: new Map(),
+    replies: [],
     dirty: false,
   };
   for (let left = input.u32(); left > 0; left -= 1) {
-    const sequence = input.u64();
+    if (input.u64() !== session.last + 1 - left) throw new RangeError("a session row with a gap in its replies");
     const slot = input.u16() as Slot;
     const stored = { slot, bytes: input.block().slice() };
-    session.replies.set(sequence, stored);
+    session.replies.push(stored);
     session.replyBytes += stored.bytes.length;
   }
   return session;

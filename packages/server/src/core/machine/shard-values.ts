@@ -235,7 +235,7 @@ export class ShardValues implements ValueRows {
     const high = Math.floor(value / 2 ** 32);
     name[0] = high >>> 8;
     name[1] = high;
-    putWord(name, 2, value % 2 ** 32);
+    putWord(name, 2, value >>> 0);
     putWord(name, 6, page);
     return name;
   }

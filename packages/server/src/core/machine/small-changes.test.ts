@@ -36,7 +36,14 @@ const FAMILIES = {
   hashes: [
     "hset",
     (n: number) => `member-${n} v`,
-    oneof(of("hset", member, text), of("hdel", member), of("hdel", member)),
+    oneof(
+      of("hset", member, oneof(text, score)),
+      of("hincrby", member, score),
+      of("hincrby", constant("sum"), constant("499999999999999")),
+      of("hdel", member),
+      of("hdel", member),
+      of("hdel", member),
+    ),
   ],
   lists: [
     "rpush",

@@ -12,6 +12,7 @@ import {
   replicaId,
   type Slot,
   smallBytes,
+  smallCopy,
   type Term,
   index as toIndex,
   term as toTerm,
@@ -67,7 +68,7 @@ export interface Forward {
   readonly slot: Slot;
   readonly origin: CommandOrigin | undefined;
   /** Of a read: its client, as the sender numbers them. */
-  readonly client?: number;
+  readonly client?: number | undefined;
   readonly args: readonly Uint8Array[];
 }
 
@@ -191,8 +192,24 @@ export function encodeTransferMessage(group: GroupId, from: ReplicaId, to: Repli
   return out.view();
 }
 
+/** Commands and their answers up to this size are written with one writer: one for each would cost more than the command. */
+const SHORT_BYTES_MAX = 8 * 1024;
+const short = new ByteWriter(SHORT_BYTES_MAX);
+
+/** For a message of about so many bytes, which `written` gives. */
+function writerFor(bytes: number): ByteWriter {
+  if (bytes > SHORT_BYTES_MAX) return new ByteWriter(bytes);
+  short.reset();
+  return short;
+}
+
+const written = (out: ByteWriter): Uint8Array => (out === short ? smallCopy(out.view()) : out.view());
+
+/** All fields but the arguments. */
+const FORWARD_OVERHEAD_BYTES = 48;
+
 export function encodeForward(forward: Forward): Uint8Array {
-  const out = new ByteWriter(128);
+  const out = writerFor(forward.args.reduce((bytes, { length }) => bytes + 4 + length, FORWARD_OVERHEAD_BYTES));
   out.u8(MessageTag.forward);
   out.u64(forward.id);
   out.u32(forward.group);
@@ -207,10 +224,11 @@ export function encodeForward(forward: Forward): Uint8Array {
   }
   encodeCommandArgs(out, forward.args);
   encodeDatabase(out, forward.slot);
-  return out.view();
+  return written(out);
 }
 
-const copyOf = (bytes: Uint8Array): Uint8Array => (bytes.length > UNSHARED_MESSAGE_BYTES_MIN ? bytes : bytes.slice());
+const copyOf = (bytes: Uint8Array): Uint8Array =>
+  bytes.length > UNSHARED_MESSAGE_BYTES_MIN ? bytes : smallCopy(bytes);
 const copiesOf = (input: ByteReader): Uint8Array[] => decodeCommandArgs(input).map(copyOf);
 
 /** Arguments outlive the frame. */
@@ -221,10 +239,10 @@ export function decodeForward(input: ByteReader): Forward {
   const field = input.u16();
   const session = input.u64();
   if (session === NO_SESSION) {
-    const client = input.u32();
-    const of = client === NO_CLIENT ? {} : { client };
+    const given = input.u32();
+    const client = given === NO_CLIENT ? undefined : given;
     const args = copiesOf(input);
-    return { id, group, opcode, slot: decodeDatabase(input, field), origin: undefined, ...of, args };
+    return { id, group, opcode, slot: decodeDatabase(input, field), origin: undefined, client, args };
   }
   const origin = { session, sequence: input.u64(), ackedBelow: input.u64() };
   const args = copiesOf(input);
@@ -233,7 +251,7 @@ export function decodeForward(input: ByteReader): Forward {
 
 export function encodeAnswer(answer: Answer): Uint8Array {
   const { reply, tooLargeBytes } = answer;
-  const out = new ByteWriter(ANSWER_OVERHEAD_BYTES + (reply === undefined ? 0 : replyBytes(reply)));
+  const out = writerFor(ANSWER_OVERHEAD_BYTES + (reply === undefined ? 0 : replyBytes(reply)));
   out.u8(MessageTag.answer);
   out.u64(answer.id);
   if (tooLargeBytes !== undefined) {
@@ -244,7 +262,7 @@ export function encodeAnswer(answer: Answer): Uint8Array {
     out.u8(answer.late === true ? AnswerKind.lateReply : AnswerKind.reply);
     encodeReply(out, reply);
   }
-  return out.view();
+  return written(out);
 }
 
 /** So does the reply: it may have to wait for earlier replies of its connection, longer than the frame lives. */
@@ -302,19 +320,19 @@ function decodeLevels(input: ByteReader): NodeLevels {
 export function decodeHints(input: ByteReader): Hints {
   const mapVersion = input.u64();
   const draining = input.u8() === 1;
-  const led: Omit<GroupHint, "last">[] = [];
+  const groups: (Omit<GroupHint, "last"> & { last: GroupHint["last"] })[] = [];
   for (let left = input.u32(); left > 0; left -= 1) {
-    led.push({
+    groups.push({
       group: groupId(input.u32()),
       term: toTerm(input.u64()),
       leader: replicaId(input.u64()),
       heldByAll: toIndex(input.u64()),
       keys: input.u64(),
+      last: undefined,
     });
   }
   const wallMs = input.remaining === 0 ? undefined : input.u64();
-  const told = input.remaining > 0;
-  const groups = led.map((hint): GroupHint => ({ ...hint, last: told ? toIndex(input.u64()) : undefined }));
+  if (input.remaining > 0) for (const hint of groups) hint.last = toIndex(input.u64());
   if (input.remaining === 0) return { mapVersion, draining, groups, wallMs };
   const abstains: GroupId[] = [];
   for (let left = input.u32(); left > 0; left -= 1) abstains.push(groupId(input.u32()));

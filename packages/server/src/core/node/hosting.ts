@@ -48,9 +48,10 @@ export class Hosting {
         continue;
       }
       const planned = members.find(({ node }) => node === self);
+      if (planned === undefined) continue;
       // One that has rows and does not run waits for others (`FirstContact`).
       const waits = store.spaces.some((space) => space.group === group);
-      if (planned !== undefined && !waits) this.#make(group, planned.replica);
+      if (!waits) this.#make(group, planned.replica);
     }
   }
 

@@ -50,6 +50,11 @@ export class ApplyQueue {
     return this.#entries.length - this.#head;
   }
 
+  /** Rows were missing of late: applying goes at the pace of the engine. */
+  get misses(): boolean {
+    return this.#looks > 0;
+  }
+
   /** An entry has been appended here; it may still be replaced by another at its index. */
   prefetch(entry: Entry): void {
     if (this.#looks === 0 || entry.kind !== EntryKind.normal || entry.data.length === 0) return;

@@ -38,6 +38,11 @@ export class Applying {
     return this.#queue.length;
   }
 
+  /** What is left to apply will have to read the engine. */
+  get needsEngine(): boolean {
+    return this.#queue.length > 0 && this.#queue.misses;
+  }
+
   prefetch(entry: Entry): void {
     this.#queue.prefetch(entry);
   }

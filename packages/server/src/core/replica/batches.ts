@@ -1,5 +1,6 @@
 import { ENTRY_WEIGHT_MAX, type Index, type Term } from "../base/index.ts";
 import { growthOf, type Reply } from "../command/index.ts";
+import type { Env } from "../env/index.ts";
 import { EntryDecoder, EntryEncoder, type ReplySink } from "../machine/index.ts";
 import type { Request, Rerouted } from "./types.ts";
 
@@ -87,6 +88,11 @@ export class Batch implements ReplySink {
   }
 }
 
+/** Read once for a batch: for each write they would cost as much as packing it. */
+export type Clocks = Pick<Env, "monotonicMs" | "wallMs">;
+
+export const logTimeOf = (clocks: Clocks): number => Math.max(0, Math.floor(clocks.wallMs()));
+
 /** What applying a command may cost: `weightOf`. Asked once for each, when it comes. */
 export type Weigh = (request: Request, args: readonly Uint8Array[]) => number;
 
@@ -129,16 +135,16 @@ export class BatchBuilder {
     return this.#gathered + this.#encoder.bytes + this.#growth;
   }
 
-  add(request: Request, args: readonly Uint8Array[], monotonicMs: number, logTimeMs: number): void {
+  add(request: Request, args: readonly Uint8Array[], clocks: Clocks): void {
     const weight = this.#weigh(request, args);
-    if (this.#weight + weight > this.#weightMax && this.#requests.length > 0) this.#seal(logTimeMs);
+    if (this.#weight + weight > this.#weightMax && this.#requests.length > 0) this.#seal(logTimeOf(clocks));
     this.#weight += weight;
     this.#encoder.add(request.spec.opcode, request.slot, request.origin, args);
-    if (this.#requests.length === 0) this.#bornMs = monotonicMs;
+    if (this.#requests.length === 0) this.#bornMs = clocks.monotonicMs();
     this.#requests.push(request);
     this.#growth += growthOf(request.spec, args);
     if (this.#encoder.bytes + this.#growth >= ENTRY_BYTES_TARGET || this.#requests.length >= ENTRY_COMMANDS_MAX) {
-      this.#seal(logTimeMs);
+      this.#seal(logTimeOf(clocks));
     }
   }
 

@@ -1,7 +1,7 @@
 import { assert, INFLIGHT_WEIGHT_MAX, type Index, mark, type Term } from "../base/index.ts";
 import { INDETERMINATE, type Reply, weightOf } from "../command/index.ts";
 import type { Entry } from "../raft/index.ts";
-import { type Batch, BatchBuilder } from "./batches.ts";
+import { type Batch, BatchBuilder, type Clocks } from "./batches.ts";
 import { type LengthNow, LengthsInFlight } from "./lengths-in-flight.ts";
 import type { Request, Rerouted } from "./types.ts";
 
@@ -39,8 +39,8 @@ export class Proposals {
     this.#builder = new BatchBuilder(({ spec, slot }, args) => weightOf(spec, slot, args, lengths), entryWeightMax);
   }
 
-  add(request: Request, args: readonly Uint8Array[], monotonicMs: number, logTimeMs: number): void {
-    this.#builder.add(request, args, monotonicMs, logTimeMs);
+  add(request: Request, args: readonly Uint8Array[], clocks: Clocks): void {
+    this.#builder.add(request, args, clocks);
   }
 
   // --- what waits to be proposed

@@ -71,7 +71,7 @@ export class ReadServing {
   readonly #replica: ServingReplica;
   readonly #keyReads: KeyReads;
   /** A fetch that meets a damaged row never ends: `takeAll` takes these elsewhere. */
-  readonly #fetching: Set<Serving> = new Set();
+  #fetching: Set<Serving> = new Set();
   /** Wait for an entry that moves log time on. Not empty: one is on its way. */
   #undecided: Serving[] = [];
   /** That entry is applied: to be tried again between entries. */
@@ -133,6 +133,8 @@ export class ReadServing {
   /** What another node forwarded, and waits for long, is asked for again: its client may have gone. */
   tick(nowMs: number): void {
     this.#keyReads.waits.tick(nowMs);
+    // A table in which all comes and goes is made anew now and then (docs/inside/speed.md).
+    if (this.#fetching.size > 0) this.#fetching = new Set(this.#fetching);
     if (this.#waiting === 0) return;
     const late = this.#takeWaiting(({ read: { bornMs, request }, parts }) => {
       // One that is being done will be answered soon.

@@ -17,6 +17,7 @@ import { type ConfState, DropReason, type Entry, type Ready, Role } from "../raf
 import type { Space, SpaceOwner } from "../store/index.ts";
 import { ActiveExpiry } from "./active-expiry.ts";
 import { Applying } from "./applying.ts";
+import { logTimeOf } from "./batches.ts";
 import { PageClearing } from "./page-clearing.ts";
 import { Proposals } from "./proposals.ts";
 import { ReadServing } from "./read-serving.ts";
@@ -159,8 +160,7 @@ export class Replica implements SpaceOwner {
   // --- requests
 
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
-    const env = this.#site.env;
-    this.#proposals.add(request, args, env.monotonicMs(), Math.max(0, Math.floor(env.wallMs())));
+    this.#proposals.add(request, args, this.#site.env);
     this.#site.wake(this);
   }
 
@@ -190,7 +190,7 @@ export class Replica implements SpaceOwner {
   #propose(): void {
     const { env, raft } = this.#site;
     const ticket = this.#site.nextNumber();
-    raft.propose(this.group, ticket, this.#proposals.next(ticket, Math.max(0, Math.floor(env.wallMs()))));
+    raft.propose(this.group, ticket, this.#proposals.next(ticket, logTimeOf(env)));
   }
 
   /** Something waits that `feed` could hand to the core now. */
@@ -287,6 +287,16 @@ export class Replica implements SpaceOwner {
   }
 
   // --- applying
+
+  /** It leads, and serves nobody before it has applied what its predecessors left, for which it reads the engine. */
+  get isAwaited(): boolean {
+    return this.#applying.needsEngine && this.leads && this.#machine.applied.term < this.term;
+  }
+
+  /** It reads the engine for entries that none of its clients waits for. */
+  get mayWait(): boolean {
+    return this.#applying.needsEngine && !this.leads && !this.unsettled;
+  }
 
   /**
    * Applies what can be applied, answers writes, serves reads. Called in the pass, after the messages left. True: it has

@@ -88,6 +88,8 @@ export class RequestParser {
   readonly #bounds: number[] = [];
   #argCount = 0;
   #source: Uint8Array = EMPTY_BYTES;
+  /** Of `#source`, once it was asked for. An array looks for its own outside of JavaScript each time. */
+  #sourceBuffer: ArrayBufferLike | undefined;
   #base = 0;
   /** The command was refused, and what is left of it is read past. */
   #skipping = false;
@@ -140,7 +142,15 @@ export class RequestParser {
 
   /** A view; it stays valid. */
   arg(arg: number): Uint8Array {
-    return this.#source.subarray(this.from(arg), this.to(arg));
+    const from = this.from(arg);
+    this.#sourceBuffer ??= this.#source.buffer;
+    return new Uint8Array(this.#sourceBuffer, this.#source.byteOffset + from, this.to(arg) - from);
+  }
+
+  #pointInto(source: Uint8Array): void {
+    if (source === this.#source) return;
+    this.#source = source;
+    this.#sourceBuffer = undefined;
   }
 
   /** Takes the chunk over. */
@@ -191,7 +201,7 @@ export class RequestParser {
         if (this.#at === this.#end) {
           // A client may be idle for long, and what it sent keeps memory that others use, too.
           this.close();
-          this.#source = EMPTY_BYTES;
+          this.#pointInto(EMPTY_BYTES);
           return Parsed.more;
         }
         if (this.#bytes[this.#at] !== STAR) {
@@ -216,7 +226,7 @@ export class RequestParser {
       this.#base = this.#start;
       this.#start = this.#at;
       if (!this.#skipping) {
-        this.#source = this.#bytes;
+        this.#pointInto(this.#bytes);
         return parsed;
       }
     }
@@ -344,7 +354,7 @@ export class RequestParser {
     }
     // A browser can be made to send an HTTP request here, with commands in its body.
     if (HTTP.test(latin1(first))) return this.#broken("this is not an HTTP server");
-    this.#source = new Uint8Array(first.buffer);
+    this.#pointInto(new Uint8Array(first.buffer));
     this.#base = 0;
     this.#argCount = args.length;
     for (const [i, arg] of args.entries()) {

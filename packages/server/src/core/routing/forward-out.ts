@@ -88,7 +88,7 @@ export class ForwardOut {
   readonly #site: ForwardSite;
   readonly #deliver: Deliver;
   readonly #streams: Map<GroupId, Stream> = new Map();
-  readonly #waiting: Map<number, Waiting> = new Map();
+  #waiting: Map<number, Waiting> = new Map();
   readonly #reads: ForwardReads;
   #held = 0;
   #heldBytes = 0;
@@ -178,6 +178,8 @@ export class ForwardOut {
       this.retarget(stream.group);
     }
     this.#reads.tick();
+    // A table in which all comes and goes is made anew now and then (docs/inside/speed.md).
+    this.#waiting = new Map(this.#waiting);
   }
 
   #hold(item: Rerouted, sign: 1 | -1): void {
@@ -229,7 +231,7 @@ export class ForwardOut {
       stream.nextSequence += 1;
     }
     const id = this.#site.numbers.next();
-    write.attempts = [...write.attempts, id];
+    write.attempts = write.attempts.length === 0 ? [id] : [...write.attempts, id];
     this.#waiting.set(id, { kind: "write", stream, write });
     write.sentMs = this.#site.env.monotonicMs();
     stream.activeMs = write.sentMs;

@@ -25,7 +25,7 @@ interface Read extends Rerouted {
 /** Reads of one group that are under way. */
 interface GroupReads {
   /** In the order in which they came. */
-  readonly open: Set<Read>;
+  open: Set<Read>;
   /** When an answer last came, ... */
   heardMs: number;
   /** ... and when the youngest read that has one was sent. */
@@ -45,9 +45,9 @@ export class ForwardReads {
   readonly #deliver: Deliver;
   readonly #returned: Requeue;
   readonly #hold: (item: Rerouted, sign: 1 | -1) => void;
-  readonly #byId: Map<number, Read> = new Map();
+  #byId: Map<number, Read> = new Map();
   /** A leader that changes must not cost a walk over all reads. */
-  readonly #groups: Map<GroupId, GroupReads> = new Map();
+  #groups: Map<GroupId, GroupReads> = new Map();
   /** In the order in which they came back. */
   #givenBack: Map<GroupId, Read[]> = new Map();
 
@@ -73,13 +73,14 @@ export class ForwardReads {
 
   #attempt(read: Read): void {
     const id = this.#site.numbers.next();
-    read.attempts = [...read.attempts, id];
+    read.attempts = read.attempts.length === 0 ? [id] : [...read.attempts, id];
     read.sentMs = this.#site.env.monotonicMs();
     this.#byId.set(id, read);
     const { group, target, args } = read;
     const { client, slot, spec } = read.request;
-    const of = typeof client === "number" ? { client } : {};
-    this.#deliver(target, { id, group, opcode: spec.opcode, slot, origin: read.request.origin, ...of, args });
+    const { origin } = read.request;
+    const of = typeof client === "number" ? client : undefined;
+    this.#deliver(target, { id, group, opcode: spec.opcode, slot, origin, client: of, args });
   }
 
   /** False: no answer to a read that is waited for. */
@@ -135,7 +136,11 @@ export class ForwardReads {
 
   tick(): void {
     const now = this.#site.env.monotonicMs();
+    // Tables in which all comes and goes are made anew now and then (docs/inside/speed.md).
+    this.#byId = new Map(this.#byId);
+    this.#groups = new Map(this.#groups);
     for (const [group, reads] of this.#groups) {
+      reads.open = new Set(reads.open);
       this.#expire(reads, now - REQUEST_MS_MAX);
       this.retarget(group);
       for (const read of reads.open) {

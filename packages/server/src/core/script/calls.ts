@@ -1,5 +1,5 @@
 import { denialOf, isAlwaysAllowed, type User } from "../access/index.ts";
-import { assert, databaseOf, inDatabase, type Slot } from "../base/index.ts";
+import { assert, databaseOf, inDatabase, type Slot, smallCopy, u32At } from "../base/index.ts";
 import {
   admit,
   arityFits,
@@ -119,7 +119,8 @@ export class Calls implements LuaHost {
   }
 
   #answer(given: readonly Uint8Array[]): Reply {
-    const [name, ...args] = given;
+    const name = given[0];
+    const args = given.slice(1);
     const found = commandByName(name as Uint8Array);
     if (found === undefined) return UNKNOWN;
     const spec = shardCommandOf(found, args);
@@ -214,19 +215,12 @@ function denialIn(user: User, spec: CommandSpec, args: readonly Uint8Array[]): E
   return denial && DENIED[denial.reason];
 }
 
-/** Little-endian, and below 2^31 as all lengths here. A DataView would cost more than most requests. */
-const uint32 = (bytes: Uint8Array, at: number): number =>
-  (bytes[at] as number) |
-  ((bytes[at + 1] as number) << 8) |
-  ((bytes[at + 2] as number) << 16) |
-  ((bytes[at + 3] as number) << 24);
-
 /** Copied in one piece: the request is overwritten by the next one, and rows keep what they are given. */
 function argumentsOf(request: Uint8Array): Uint8Array[] {
-  const bytes = request.slice();
-  const args = new Array<Uint8Array>(uint32(bytes, 0));
+  const bytes = smallCopy(request);
+  const args = new Array<Uint8Array>(u32At(bytes, 0));
   for (let i = 0, at = 4; i < args.length; i += 1) {
-    const length = uint32(bytes, at);
+    const length = u32At(bytes, at);
     args[i] = bytes.subarray(at + 4, at + 4 + length);
     at += 4 + length;
   }

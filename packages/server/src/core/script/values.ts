@@ -1,4 +1,4 @@
-import { assert, latin1, utf8 } from "../base/index.ts";
+import { assert, latin1, smallCopy, utf8 } from "../base/index.ts";
 import { NIL, OK, ONE, type Reply, ZERO } from "../command/index.ts";
 
 const CR = 0x0d;
@@ -24,7 +24,7 @@ class ReplyReader {
       case ":":
         return integer(line);
       case "$":
-        return { type: "bulk", bytes: this.#block(Number(line)).slice() };
+        return { type: "bulk", bytes: smallCopy(this.#block(Number(line))) };
       case "_":
         return NIL;
       case "+":

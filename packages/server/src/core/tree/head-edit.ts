@@ -1,5 +1,5 @@
-import { EMPTY_BYTES } from "../base/index.ts";
-import { putU16, u32 } from "./page.ts";
+import { EMPTY_BYTES, u32At } from "../base/index.ts";
+import { putU16 } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 
 /** A small change of a value's head row, which is made where the row stands (docs/formats/values.md). One object serves all. */
@@ -72,7 +72,7 @@ export class HeadEdit {
 }
 
 function putCount(room: Uint8Array, at: number, delta: number): void {
-  const count = u32(room, at) + delta;
+  const count = u32At(room, at) + delta;
   putU16(room, at, count);
   putU16(room, at + 2, count >>> 16);
 }

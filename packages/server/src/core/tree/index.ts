@@ -21,4 +21,4 @@ export { type StoredPages, StoredTree, StoredValue } from "./stored-value.ts";
 export { eachTogether } from "./together.ts";
 export { Tree } from "./tree.ts";
 export { idOf, nextEndOf, type Root, rootsOf, type Saved, TreeValue, valuePages, withId } from "./tree-value.ts";
-export { type CutPage, NO_STORE, PageMissing, type PageStore, pagesBelow } from "./value-pages.ts";
+export { type CutPage, missPage, NO_STORE, PageMissing, type PageStore, pagesBelow } from "./value-pages.ts";

@@ -1,3 +1,5 @@
+import { u32At } from "../base/index.ts";
+
 const T0 = 0x6c79_6765;
 const T1 = 0x7465_6462;
 
@@ -6,7 +8,8 @@ const T1 = 0x7465_6462;
  * HSCAN. Keyed, because members that a client chose to be equal in it would make HSCAN give all of them at once.
  */
 export function hashMember(member: Uint8Array, to: Uint8Array, seeds: readonly [number, number]): void {
-  const [seed0, seed1] = seeds;
+  const seed0 = seeds[0];
+  const seed1 = seeds[1];
   let v0 = seed0 | 0;
   let v1 = seed1 ^ 0xee;
   let v2 = T0 ^ seed0;
@@ -16,7 +19,7 @@ export function hashMember(member: Uint8Array, to: Uint8Array, seeds: readonly [
   // Behind the words come the rest with the length, and two steps that give the result.
   for (let i = 0; i <= full + 2; i += 1) {
     let word = 0;
-    if (i < full) word = wordAt(member, i * 4);
+    if (i < full) word = u32At(member, i * 4) | 0;
     else if (i === full) word = lastWord(member, full * 4);
     else if (i === full + 1) v2 ^= 0xee;
     else v1 ^= 0xdd;
@@ -38,12 +41,6 @@ export function hashMember(member: Uint8Array, to: Uint8Array, seeds: readonly [
     if (i === full + 2) putBytes(to, 4, v1 ^ v3, 2);
   }
 }
-
-const wordAt = (bytes: Uint8Array, at: number): number =>
-  (bytes[at] as number) |
-  ((bytes[at + 1] as number) << 8) |
-  ((bytes[at + 2] as number) << 16) |
-  ((bytes[at + 3] as number) << 24);
 
 function lastWord(bytes: Uint8Array, from: number): number {
   let word = bytes.length << 24;

@@ -1,5 +1,5 @@
-import { copyPart } from "../base/index.ts";
-import { bodyAt, entriesOf, HEAD_BYTES, keyBytesOf, type NewEntry, putU16, putU32, slotBytesOf, u16 } from "./page.ts";
+import { copyPart, u16At } from "../base/index.ts";
+import { bodyAt, entriesOf, HEAD_BYTES, keyBytesOf, type NewEntry, putU16, putU32, slotBytesOf } from "./page.ts";
 import { roomFor } from "./room.ts";
 
 /** Changes of one entry of a page, where the page stands. */
@@ -52,9 +52,9 @@ export function spliceIn(
   const entries = entriesOf(room);
   const bodies = HEAD_BYTES + entries * slotBytes;
   const slot = HEAD_BYTES + at * slotBytes;
-  const start = at === entries ? length - bodies : u16(room, slot + keyBytes);
+  const start = at === entries ? length - bodies : u16At(room, slot + keyBytes);
   const from = bodies + start;
-  const to = removed === 0 ? from : at + 1 === entries ? length : bodies + u16(room, slot + slotBytes + keyBytes);
+  const to = removed === 0 ? from : at + 1 === entries ? length : bodies + u16At(room, slot + slotBytes + keyBytes);
   /** Where the body begins in `added`. */
   const bodyFrom = slotBytes - 2;
   const bodyBytes = added === undefined ? 0 : added.length - bodyFrom;
@@ -79,7 +79,7 @@ export function spliceIn(
   if (byBodies === 0) return;
   const end = HEAD_BYTES + entriesOf(room) * slotBytes;
   for (let i = slot + (added === undefined ? 0 : slotBytes) + keyBytes; i < end; i += slotBytes)
-    putU16(room, i, u16(room, i) + byBodies);
+    putU16(room, i, u16At(room, i) + byBodies);
 }
 
 /** The same for a leaf in which an entry, which is wholly there, gets another value. */
@@ -89,13 +89,13 @@ export function giveValueIn(room: Uint8Array, length: number, entry: number, val
   const entries = entriesOf(room);
   const bodies = HEAD_BYTES + entries * slotBytes;
   const slot = HEAD_BYTES + entry * slotBytes + keyBytes;
-  const body = bodies + u16(room, slot);
-  const from = body + 2 + u16(room, body);
-  const to = entry + 1 === entries ? length : bodies + u16(room, slot + slotBytes);
+  const body = bodies + u16At(room, slot);
+  const from = body + 2 + u16At(room, body);
+  const to = entry + 1 === entries ? length : bodies + u16At(room, slot + slotBytes);
   const by = value.length - (to - from);
   if (by !== 0) {
     if (to < length) room.copyWithin(to + by, to, length);
-    for (let at = slot + slotBytes; at < bodies; at += slotBytes) putU16(room, at, u16(room, at) + by);
+    for (let at = slot + slotBytes; at < bodies; at += slotBytes) putU16(room, at, u16At(room, at) + by);
   }
   room.set(value, from);
 }

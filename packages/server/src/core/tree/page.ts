@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from "../base/index.ts";
+import { EMPTY_BYTES, u16At, u32At } from "../base/index.ts";
 import { roomFor } from "./room.ts";
 
 /**
@@ -20,9 +20,6 @@ const LONG_TAIL_BYTES = 64;
 /** An entry that would take more than this part of a page has its rest in a page of its own. */
 const LONG_PART = 4;
 
-export const u16 = (page: Uint8Array, at: number): number => (page[at] as number) | ((page[at + 1] as number) << 8);
-export const u32 = (page: Uint8Array, at: number): number => (u16(page, at) | (u16(page, at + 2) << 16)) >>> 0;
-
 export function putU16(page: Uint8Array, at: number, value: number): void {
   page[at] = value;
   page[at + 1] = value >>> 8;
@@ -34,19 +31,19 @@ export function putU32(page: Uint8Array, at: number, value: number): void {
 }
 
 export const levelOf = (page: Uint8Array): number => page[0] as number;
-export const entriesOf = (page: Uint8Array): number => u16(page, 2);
+export const entriesOf = (page: Uint8Array): number => u16At(page, 2);
 export const keyBytesOf = (page: Uint8Array): number => page[1] as number;
 export const slotBytesOf = (page: Uint8Array): number => keyBytesOf(page) + (levelOf(page) === 0 ? 2 : 10);
 export const slotAt = (page: Uint8Array, entry: number): number => HEAD_BYTES + entry * slotBytesOf(page);
 const bodiesAt = (page: Uint8Array): number => slotAt(page, entriesOf(page));
 
 export const bodyAt = (page: Uint8Array, entry: number): number =>
-  entry === entriesOf(page) ? page.length : bodiesAt(page) + u16(page, slotAt(page, entry) + keyBytesOf(page));
+  entry === entriesOf(page) ? page.length : bodiesAt(page) + u16At(page, slotAt(page, entry) + keyBytesOf(page));
 
 export const childAt = (page: Uint8Array, entry: number): number =>
-  u32(page, slotAt(page, entry) + keyBytesOf(page) + 2);
+  u32At(page, slotAt(page, entry) + keyBytesOf(page) + 2);
 export const belowAt = (page: Uint8Array, entry: number): number =>
-  u32(page, slotAt(page, entry) + keyBytesOf(page) + 6);
+  u32At(page, slotAt(page, entry) + keyBytesOf(page) + 6);
 
 /** Where the page stands: no reply points to a count. */
 export const setBelow = (page: Uint8Array, entry: number, members: number): void =>
@@ -65,7 +62,7 @@ export function membersBefore(page: Uint8Array, entry: number): number {
   const slotBytes = slotBytesOf(page);
   const first = HEAD_BYTES + keyBytesOf(page) + 6;
   let members = 0;
-  for (let at = first, end = first + entry * slotBytes; at < end; at += slotBytes) members += u32(page, at);
+  for (let at = first, end = first + entry * slotBytes; at < end; at += slotBytes) members += u32At(page, at);
   return members;
 }
 
@@ -121,7 +118,7 @@ function shiftBodies(page: Uint8Array, from: number, to: number, by: number): vo
   if (by === 0) return;
   const slotBytes = slotBytesOf(page);
   for (let i = from, at = slotAt(page, from) + keyBytesOf(page); i < to; i += 1, at += slotBytes)
-    putU16(page, at, u16(page, at) + by);
+    putU16(page, at, u16At(page, at) + by);
 }
 
 /** `slots` and `bodies` as they stand in a page. */
@@ -262,7 +259,7 @@ export function bodyOf(
 /** The page that has the rest of the entry; 0: there is none. */
 export function restPageAt(page: Uint8Array, entry: number): number {
   const body = bodyAt(page, entry);
-  return (u16(page, body) & LONG) === 0 ? 0 : u32(page, body + 10);
+  return (u16At(page, body) & LONG) === 0 ? 0 : u32At(page, body + 10);
 }
 
 /** What the pages with the rest of its entries have. */
@@ -278,34 +275,34 @@ export function restBytesOf(page: Uint8Array): number {
 
 /** Length of the whole tail. */
 export function tailLengthAt(page: Uint8Array, body: number): number {
-  const length = u16(page, body);
-  return (length & LONG) === 0 ? length : u32(page, body + 2);
+  const length = u16At(page, body);
+  return (length & LONG) === 0 ? length : u32At(page, body + 2);
 }
 
 /** What stands here of the tail. */
 export function tailHere(page: Uint8Array, body: number): Uint8Array {
-  const length = u16(page, body);
+  const length = u16At(page, body);
   if ((length & LONG) === 0) return page.subarray(body + 2, body + 2 + length);
   return page.subarray(body + LONG_HEAD_BYTES, body + LONG_HEAD_BYTES + (length & ~LONG));
 }
 
 /** Length of the tail of an entry that is wholly here; below 0: it is not. */
 export function tailBytesHere(page: Uint8Array, body: number): number {
-  const length = u16(page, body);
+  const length = u16At(page, body);
   return (length & LONG) === 0 ? length : -1;
 }
 
 /** Length of the value. */
 export function valueLengthAt(page: Uint8Array, entry: number): number {
   const body = bodyAt(page, entry);
-  const length = u16(page, body);
-  return (length & LONG) === 0 ? bodyAt(page, entry + 1) - body - 2 - length : u32(page, body + 6);
+  const length = u16At(page, body);
+  return (length & LONG) === 0 ? bodyAt(page, entry + 1) - body - 2 - length : u32At(page, body + 6);
 }
 
 /** What stands here of the value: its first bytes (`Shape.firstBytes`), or all of it. */
 export function valueStart(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
-  const length = u16(page, body);
+  const length = u16At(page, body);
   const tail = (length & LONG) === 0 ? 2 + length : LONG_HEAD_BYTES + (length & ~LONG);
   return page.subarray(body + tail, bodyAt(page, entry + 1));
 }
@@ -313,7 +310,7 @@ export function valueStart(page: Uint8Array, entry: number): Uint8Array {
 /** Of an entry that is wholly here. */
 export function valueHere(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
-  return page.subarray(body + 2 + u16(page, body), bodyAt(page, entry + 1));
+  return page.subarray(body + 2 + u16At(page, body), bodyAt(page, entry + 1));
 }
 
 /**
@@ -321,7 +318,7 @@ export function valueHere(page: Uint8Array, entry: number): Uint8Array {
  * here, and the rest decides.
  */
 export function compareHere(page: Uint8Array, body: number, tail: Uint8Array): number | undefined {
-  const length = u16(page, body);
+  const length = u16At(page, body);
   const isLong = (length & LONG) !== 0;
   const here = length & ~LONG;
   const at = body + (isLong ? LONG_HEAD_BYTES : 2);
@@ -330,8 +327,8 @@ export function compareHere(page: Uint8Array, body: number, tail: Uint8Array): n
     const difference = (page[at + i] as number) - (tail[i] as number);
     if (difference !== 0) return difference;
   }
-  if (here >= tail.length) return isLong ? u32(page, body + 2) - tail.length : here - tail.length;
-  return isLong && u32(page, body + 2) > here ? undefined : here - tail.length;
+  if (here >= tail.length) return isLong ? u32At(page, body + 2) - tail.length : here - tail.length;
+  return isLong && u32At(page, body + 2) > here ? undefined : here - tail.length;
 }
 
 /** A page in memory, and the rest of long entries, by their numbers. */

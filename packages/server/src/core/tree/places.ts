@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from "../base/index.ts";
+import { EMPTY_BYTES, u16At } from "../base/index.ts";
 import {
   belowAt,
   bodyAt,
@@ -6,6 +6,7 @@ import {
   compareHere,
   type EntryShape,
   entriesOf,
+  HEAD_BYTES,
   levelOf,
   membersBefore,
   restBytesOf,
@@ -361,13 +362,18 @@ export abstract class Places<From extends Pages = Pages> {
     const page = this.path[this.depth] as Uint8Array;
     const entry = this.at[this.depth] as number;
     this.page = page;
-    this.keyFrom = slotAt(page, entry);
-    const body = bodyAt(page, entry);
+    // As `slotAt` and `bodyAt`, which would read the page's head again and again for each member of a reply.
+    const { keyBytes } = this.shape;
+    const slotBytes = keyBytes + 2;
+    const slot = HEAD_BYTES + entry * slotBytes;
+    const bodies = HEAD_BYTES + entriesOf(page) * slotBytes;
+    this.keyFrom = slot;
+    const body = bodies + u16At(page, slot + keyBytes);
     const tailBytes = tailBytesHere(page, body);
     if (tailBytes < 0) return false;
     this.tailFrom = body + 2;
     this.valueFrom = body + 2 + tailBytes;
-    this.end = bodyAt(page, entry + 1);
+    this.end = slot + slotBytes === bodies ? page.length : bodies + u16At(page, slot + slotBytes + keyBytes);
     return true;
   }
 

@@ -1,6 +1,6 @@
-import { assert, EMPTY_BYTES, type Slot, u64At } from "../base/index.ts";
+import { assert, EMPTY_BYTES, type Slot, u16At, u32At, u64At } from "../base/index.ts";
 import { HeadEdit } from "./head-edit.ts";
-import { childAt, emptyPage, entriesOf, u16, u32 } from "./page.ts";
+import { childAt, emptyPage, entriesOf } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
 import { INNER_BYTES, type Pages, Places, type Shape } from "./places.ts";
 import { areJoined, inserting, moving, removing, replacing, SMALL_PART } from "./small-edits.ts";
@@ -185,10 +185,10 @@ export class StoredValue implements Pages {
         tree.openEmpty();
         continue;
       }
-      const length = u16(head, at);
+      const length = u16At(head, at);
       this.#starts[i] = at;
       at += 2;
-      if (length === 0) tree.open(undefined, u32(head, at));
+      if (length === 0) tree.open(undefined, u32At(head, at));
       else {
         const root = head.subarray(at, at + length);
         tree.open(root, entriesOf(root));

@@ -1,4 +1,5 @@
 import { arch, release, totalmem, type } from "node:os";
+import { performance } from "node:perf_hooks";
 import type { DebugCommand, ServerFacts } from "../../core/admin/index.ts";
 import { platformSecrets } from "../../platform/secrets.ts";
 

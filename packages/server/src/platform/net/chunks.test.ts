@@ -1,23 +1,9 @@
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import { onChunk } from "./chunks.ts";
+import { pair } from "./testing/pair.ts";
 
 const MIB = 1024 * 1024;
-
-async function pair(): Promise<{ client: Socket; server: Socket }> {
-  const listener = createServer({ allowHalfOpen: true });
-  listener.listen(0, "127.0.0.1");
-  await once(listener, "listening");
-  const client = connect((listener.address() as AddressInfo).port, "127.0.0.1");
-  const [server] = (await once(listener, "connection")) as [Socket];
-  onTestFinished(() => {
-    client.destroy();
-    server.destroy();
-    listener.close();
-  });
-  return { client, server };
-}
 
 test("everything arrives once and in order, however often the socket is paused, and then its end", async () => {
   const { client, server } = await pair();

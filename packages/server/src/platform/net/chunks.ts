@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { smallBytes } from "../../core/base/index.ts";
+import { smallCopy } from "../../core/base/index.ts";
 
 const KIB = 1024;
 /** What one read of a socket brings at most. */
@@ -19,11 +19,7 @@ export function onLentChunk(socket: Socket, take: (chunk: Uint8Array) => void): 
 
 /** The same for keeps. */
 export function onChunk(socket: Socket, take: (chunk: Uint8Array) => void): void {
-  onLentChunk(socket, (chunk) => {
-    const copy = smallBytes(chunk.length);
-    copy.set(chunk);
-    take(copy);
-  });
+  onLentChunk(socket, (chunk) => take(smallCopy(chunk)));
 }
 
 /**

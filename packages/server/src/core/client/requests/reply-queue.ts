@@ -116,7 +116,10 @@ export class ReplyQueue {
       if (place !== request) this.waitingBytes -= replyBytes(place.reply);
       this.#write(place.reply);
       this.length -= 1;
-      place = place.next;
+      const written: ReplyPlace = place;
+      place = written.next;
+      // One that has grown old would keep all behind it from the collector.
+      written.next = undefined;
     }
     this.#first = place;
     if (place === undefined) this.#last = undefined;

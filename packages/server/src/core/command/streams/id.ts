@@ -1,4 +1,4 @@
-import { latin1, latin1Bytes } from "../../base/index.ts";
+import { digitsOf, latin1, latin1Bytes, putDigits } from "../../base/index.ts";
 import { err } from "../errors.ts";
 import { bulk } from "../replies.ts";
 import type { Reply } from "../types.ts";
@@ -34,7 +34,7 @@ export const isZero = (id: EntryId): boolean => id.every((byte) => byte === 0);
 /** A number that a double holds exactly, into one half of an id. */
 function putNumber(id: Uint8Array, at: number, value: number): void {
   putWord(id, at, Math.floor(value / TWO_32));
-  putWord(id, at + 4, value % TWO_32);
+  putWord(id, at + 4, value >>> 0);
 }
 
 function putWord(id: Uint8Array, at: number, word: number): void {
@@ -49,7 +49,7 @@ const wordAt = (id: EntryId, at: number): number =>
   (((id[at + 1] as number) << 16) | ((id[at + 2] as number) << 8) | (id[at + 3] as number));
 
 /** Digits, also behind zeros or a plus, into one half of an id; false: it is no number of 64 bits. */
-function putDigits(id: Uint8Array, at: number, text: string): boolean {
+function putText(id: Uint8Array, at: number, text: string): boolean {
   if (!/^\+?\d+$/.test(text)) return false;
   const digits = text.length > SHORT_DIGITS_MAX ? text.replace(/^\+?0*(?=\d)/, "") : text;
   if (digits.length <= SHORT_DIGITS_MAX) {
@@ -112,9 +112,9 @@ export function idOf(text: Uint8Array, missing: "first" | "last" = "first"): Ent
   const id = new Uint8Array(ID_BYTES);
   const given = text.length > TEXT_BYTES_MAX ? "" : latin1(text);
   const dash = given.indexOf("-");
-  if (!putDigits(id, 0, dash < 0 ? given : given.slice(0, dash))) return undefined;
+  if (!putText(id, 0, dash < 0 ? given : given.slice(0, dash))) return undefined;
   if (dash < 0) return missing === "first" ? id : lastAlike(id);
-  return putDigits(id, HALF, given.slice(dash + 1)) ? id : undefined;
+  return putText(id, HALF, given.slice(dash + 1)) ? id : undefined;
 }
 
 /** The same; throws what Redis answers to what is none. */
@@ -198,4 +198,15 @@ export function packId(page: Uint8Array, at: number): void {
 }
 
 export const idText = (id: EntryId): string => `${halfText(id, 0)}-${halfText(id, HALF)}`;
-export const idReply = (id: EntryId): Reply => bulk(latin1Bytes(idText(id)));
+
+/** Every replica makes one for each XADD, so without a string where numbers do. */
+export function idReply(id: EntryId): Reply {
+  const ms = wordAt(id, 0) * TWO_32 + wordAt(id, 4);
+  const number = wordAt(id, HALF) * TWO_32 + wordAt(id, HALF + 4);
+  if (!Number.isSafeInteger(ms) || !Number.isSafeInteger(number)) return bulk(latin1Bytes(idText(id)));
+  const dash = digitsOf(ms);
+  const text = new Uint8Array(dash + 1 + digitsOf(number));
+  text[putDigits(text, 0, dash, ms)] = DASH;
+  putDigits(text, dash + 1, text.length - dash - 1, number);
+  return bulk(text);
+}

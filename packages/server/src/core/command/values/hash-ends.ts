@@ -1,5 +1,5 @@
 import type { Slot } from "../../base/index.ts";
-import { PageMissing } from "../../tree/index.ts";
+import { missPage } from "../../tree/index.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
 import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "../expire-time.ts";
 import { type Conditions, conditionsOf, holds } from "../expiry.ts";
@@ -219,7 +219,7 @@ function setWithEnds(context: CommandContext, slot: Slot, args: Args): Reply {
 /** Throws when the key's row is not in memory. */
 function hashWithEnded(context: CommandContext, slot: Slot, key: Uint8Array): Hash | undefined {
   const row = context.get(slot, key);
-  if (row === undefined) throw new PageMissing("a row is not in memory");
+  if (row === undefined) missPage();
   const hash = row?.kind === HASH.kind ? new Hash(context, slot, key, row) : undefined;
   return hash?.mayHaveEnded === true ? hash : undefined;
 }

@@ -1,17 +1,16 @@
 import type { Slot } from "../../base/index.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { type CommandContext, NIL, type Reply, ZERO } from "../types.ts";
-import { endOfField, headBytesOf } from "./hash-value.ts";
+import { endOfField, HashChanging, headBytesOf } from "./hash-value.ts";
 import { packer } from "./packer.ts";
-import { Reading } from "./reading.ts";
 import { HASH } from "./types.ts";
 import { eachMember } from "./value.ts";
 import { arg } from "./value-command.ts";
 
 type Args = readonly Uint8Array[];
 
-/** A hash that is only read: see `Reading`, and `Hash` for one that is changed. */
-class HashReading extends Reading {
+/** A hash that is read, or changed a little: see `Changing`, and `Hash` for one that is changed more. */
+class HashReading extends HashChanging {
   /** Goes to the field; false: there is none, or it has ended. */
   hasField(field: Uint8Array): boolean {
     return this.seek(field) && this.isLive;
@@ -43,6 +42,7 @@ class HashReading extends Reading {
 }
 
 const hash = new HashReading(HASH);
+export const changing: HashChanging = hash;
 
 export const getField = (context: CommandContext, slot: Slot, args: Args): Reply =>
   hash.find(context, slot, arg(args, 0)) && hash.hasField(arg(args, 1)) ? bulk(hash.shown) : NIL;

@@ -1,6 +1,7 @@
-import type { Slot } from "../../base/index.ts";
+import { latin1Bytes, type Slot } from "../../base/index.ts";
 import type { Row } from "../../store/index.ts";
 import type { Tree } from "../../tree/index.ts";
+import { parseShortInteger } from "../integer-text.ts";
 import type { CommandContext } from "../types.ts";
 import { Changing } from "./changing.ts";
 import { HASH } from "./types.ts";
@@ -40,14 +41,25 @@ const scratch = new Uint8Array(1024);
 const { buffer: scratchBuffer } = scratch;
 
 /** A hash while a command changes one field that does not end, of one in which none does. */
-class HashChanging extends Changing {
+export abstract class HashChanging extends Changing {
   override begin(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     return super.begin(context, slot, key) && this.nextEndMs === 0;
   }
 
   /** Whether the field is new; undefined: it takes more than a small change, and nothing is done. */
   set(field: Uint8Array, value: Uint8Array): boolean | undefined {
+    return this.#put(field, value, this.seek(field));
+  }
+
+  /** Adds a short integer to a field that is one, or is not there, and answers the sum; undefined: as above. */
+  add(field: Uint8Array, by: number): number | undefined {
     const isThere = this.seek(field);
+    const sum = by + (isThere ? parseShortInteger(this.tree.value, PLAIN_BYTES) : 0);
+    if (Number.isNaN(sum)) return undefined;
+    return this.#put(field, latin1Bytes(String(sum)), isThere) === undefined ? undefined : sum;
+  }
+
+  #put(field: Uint8Array, value: Uint8Array, isThere: boolean): boolean | undefined {
     const bytes = stored(value, 0);
     const edit = isThere ? this.tree.replacing(bytes) : this.inserting(field, bytes);
     if (edit === undefined) return undefined;
@@ -64,8 +76,6 @@ class HashChanging extends Changing {
     return true;
   }
 }
-
-export const changing: HashChanging = new HashChanging(HASH);
 
 /** Valid until the next one is asked for. */
 function stored(value: Uint8Array, endsAtMs: number): Uint8Array {

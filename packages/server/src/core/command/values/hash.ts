@@ -1,14 +1,14 @@
 import { latin1Bytes, type Slot } from "../../base/index.ts";
 import { addDecimals, decimalText, parseDecimal, ZERO as ZERO_DECIMAL } from "../decimal.ts";
 import { err, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
-import { exact, isInt64, parseInt64 } from "../integer-text.ts";
+import { exact, isInt64, parseInt64, parseShortInteger } from "../integer-text.ts";
 import { bulk, integer } from "../replies.ts";
 import { CHANGES, UNORDERED } from "../tips.ts";
 import { type CommandContext, type CommandSpec, OK, ONE, type Reply, ZERO } from "../types.ts";
 import { hashEndCommands } from "./hash-ends.ts";
 import { randomFields, randomOptions } from "./hash-random.ts";
-import { countFields, getAll, getField, getFields, hasField, lengthOfField } from "./hash-reading.ts";
-import { changing, Hash } from "./hash-value.ts";
+import { changing, countFields, getAll, getField, getFields, hasField, lengthOfField } from "./hash-reading.ts";
+import { Hash } from "./hash-value.ts";
 import { scanMembers, scanOptions } from "./members.ts";
 import { eachMember, Refusal } from "./value.ts";
 import { arg, type ValueCommand, valueCommands } from "./value-command.ts";
@@ -61,6 +61,10 @@ function removeFields(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
+  if (changing.begin(context, slot, arg(args, 0))) {
+    const short = changing.add(arg(args, 1), parseShortInteger(arg(args, 2)));
+    if (short !== undefined) return integer(short);
+  }
   const hash = Hash.of(context, slot, arg(args, 0));
   const isThere = hash.has(arg(args, 1));
   const before = isThere ? parseInt64(hash.shown) : 0n;

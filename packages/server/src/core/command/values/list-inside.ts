@@ -4,10 +4,10 @@ import { err } from "../errors.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { type CommandContext, NIL, OK, type Reply, ZERO } from "../types.ts";
 import { word } from "../words.ts";
+import { Changing } from "./changing.ts";
 import { insertAt } from "./list-ends.ts";
 import { parseFrom, parseInteger } from "./members.ts";
 import { packer } from "./packer.ts";
-import { Reading } from "./reading.ts";
 import { LIST } from "./types.ts";
 import { findValue, mustFit, Refusal } from "./value.ts";
 import { arg, command, refuseSyntax, type ValueCommand } from "./value-command.ts";
@@ -26,7 +26,7 @@ const RANK_ZERO = err(
 const absolute = (index: number, count: number): number => (index < 0 ? index + count : index);
 
 /** Of commands that only read: see `Reading`. */
-const reading = new Reading(LIST);
+const reading = new Changing(LIST);
 
 function range(context: CommandContext, slot: Slot, args: Args): Reply {
   const [first, last] = [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))];

@@ -6,9 +6,9 @@ import { rowOf, type ValueType } from "./value.ts";
 
 /**
  * The value of a key while a command only reads it. Each type has one of these: it serves one command after the other, and means nothing
- * once another key was looked for.
+ * once another key was looked for. The same one makes small changes (`Changing`): all types together have four classes, as many as V8 tells apart quickly.
  */
-export class Reading extends StoredValue {
+export abstract class Reading extends StoredValue {
   readonly type: ValueType;
   /** The first of its trees, by which its members are counted. */
   readonly tree: StoredTree;

@@ -1,5 +1,5 @@
 import { bytesEqual, EMPTY_BYTES, type Slot } from "../../base/index.ts";
-import { eachTogether, MemberList, PageMissing, type Tree } from "../../tree/index.ts";
+import { eachTogether, MemberList, missPage, type Tree } from "../../tree/index.ts";
 import { array, integer } from "../replies.ts";
 import { CHANGES, UNORDERED } from "../tips.ts";
 import { type CommandContext, type CommandSpec, NIL, ONE, type Reply, ZERO } from "../types.ts";
@@ -7,7 +7,6 @@ import { Changing } from "./changing.ts";
 import { eachRandom, parseCount, parseInteger, scanMembers, scanOptions } from "./members.ts";
 import { keysBehindNumber } from "./numbered-keys.ts";
 import { packer } from "./packer.ts";
-import { Reading } from "./reading.ts";
 import { HASH_BYTES } from "./sorted-set.ts";
 import { cardOptions } from "./sorted-set-combine.ts";
 import { replacing } from "./sorted-set-store.ts";
@@ -82,7 +81,7 @@ function move(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 /** Of commands that only read: see `Reading`. */
-const reading = new Reading(SET);
+const reading = new Changing(SET);
 
 function allMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   packer.begin();
@@ -140,7 +139,7 @@ type Operation = "union" | "inter" | "diff";
 /** Those of all keys; undefined where there is none. */
 function setsOf(context: CommandContext, slot: Slot, keys: Args): (Value | undefined)[] {
   const isThere = keys.map((key) => context.get(slot, key) !== undefined);
-  if (isThere.includes(false)) throw new PageMissing("a row is not in memory");
+  if (isThere.includes(false)) missPage();
   return keys.map((key) => findValue(context, slot, key, SET));
 }
 

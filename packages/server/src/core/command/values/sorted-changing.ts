@@ -72,4 +72,4 @@ class SortedChanging extends SortedReading {
   }
 }
 
-export const changing: SortedChanging = new SortedChanging(SORTED_SET);
+export const sorted: SortedChanging = new SortedChanging(SORTED_SET);

@@ -5,10 +5,9 @@ import { Changing } from "./changing.ts";
 import { packer } from "./packer.ts";
 import { scoreAt, scoreKey, scoreOfKey } from "./score.ts";
 import { double } from "./sorted-set.ts";
-import { SORTED_SET } from "./types.ts";
 
 /** A sorted set that is read, or changed a little: see `Changing`, and `SortedSet` for one that is changed more. */
-export class SortedReading extends Changing {
+export abstract class SortedReading extends Changing {
   /** The tree in which members are found by their names: that by their hashes, if there is one. */
   get byMember(): StoredTree {
     const members = this.trees[1] as StoredTree;
@@ -53,5 +52,3 @@ export class SortedReading extends Changing {
     return withScore ? array([place, double(score)]) : place;
   }
 }
-
-export const sorted: SortedReading = new SortedReading(SORTED_SET);

@@ -7,9 +7,8 @@ import { word } from "../words.ts";
 import { eachRandom, parseCount, parseFrom, parseInteger, scanMembers, scanOptions, scanWhole } from "./members.ts";
 import { keysBehindNumber, NUMKEYS_POSITIVE, numberedKeys } from "./numbered-keys.ts";
 import { parseScore, scoreOfKey } from "./score.ts";
-import { changing } from "./sorted-changing.ts";
+import { sorted } from "./sorted-changing.ts";
 import { eachFrom } from "./sorted-places.ts";
-import { sorted } from "./sorted-reading.ts";
 import { double, SortedSet, scoreText } from "./sorted-set.ts";
 import { eachMember, Items, Refusal } from "./value.ts";
 import { arg, command, refuseSyntax, type ValueCommand } from "./value-command.ts";
@@ -95,10 +94,10 @@ function addScores(set: SortedSet, { options, scores, members }: Adding): Added 
 /** One member without options. Undefined: it takes more than a small change, and nothing is done. */
 function addOne(context: CommandContext, slot: Slot, args: Args): Reply | undefined {
   const score = parseScore(arg(args, 1));
-  if (!changing.begin(context, slot, arg(args, 0))) return undefined;
+  if (!sorted.begin(context, slot, arg(args, 0))) return undefined;
   const member = arg(args, 2);
-  const before = changing.scoreOf(member);
-  if (score !== before && !changing.set(member, score, before)) return undefined;
+  const before = sorted.scoreOf(member);
+  if (score !== before && !sorted.set(member, score, before)) return undefined;
   return before === undefined ? ONE : ZERO;
 }
 
@@ -114,11 +113,11 @@ function add(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (changing.begin(context, slot, arg(args, 0))) {
+  if (sorted.begin(context, slot, arg(args, 0))) {
     const member = arg(args, 2);
-    const before = changing.scoreOf(member);
+    const before = sorted.scoreOf(member);
     const score = (before ?? 0) + parseScore(arg(args, 1));
-    if (!Number.isNaN(score) && (score === before || changing.set(member, score, before))) return double(score);
+    if (!Number.isNaN(score) && (score === before || sorted.set(member, score, before))) return double(score);
   }
   const set = SortedSet.of(context, slot, arg(args, 0));
   const by = parseScore(arg(args, 1));
@@ -132,10 +131,10 @@ function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function remove(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (args.length === 2 && changing.begin(context, slot, arg(args, 0))) {
-    const score = changing.scoreOf(arg(args, 1));
+  if (args.length === 2 && sorted.begin(context, slot, arg(args, 0))) {
+    const score = sorted.scoreOf(arg(args, 1));
     if (score === undefined) return ZERO;
-    if (changing.remove(arg(args, 1), score)) return ONE;
+    if (sorted.remove(arg(args, 1), score)) return ONE;
   }
   const set = SortedSet.find(context, slot, arg(args, 0));
   if (set === undefined) return ZERO;

@@ -1,6 +1,6 @@
 import type { Slot } from "../../base/index.ts";
 import { RowKind } from "../../store/index.ts";
-import { eachTogether, MemberList, NO_STORE, PageMissing, type Tree, TreeValue } from "../../tree/index.ts";
+import { eachTogether, MemberList, missPage, NO_STORE, type Tree, TreeValue } from "../../tree/index.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
 import { array, integer } from "../replies.ts";
 import { WRONG_TYPE } from "../string-row.ts";
@@ -69,7 +69,7 @@ const EMPTY = new TreeValue(SET.shapes, undefined, NO_STORE, 0 as Slot).tree(0);
 
 function sourcesOf(context: CommandContext, slot: Slot, keys: Args): Source[] {
   const rows = keys.map((key) => context.get(slot, key));
-  if (rows.includes(undefined)) throw new PageMissing("a row is not in memory");
+  if (rows.includes(undefined)) missPage();
   return keys.map((key, at) => {
     const row = rows[at] ?? null;
     if (row === null) return { tree: EMPTY, score: () => 0 };

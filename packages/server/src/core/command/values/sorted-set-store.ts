@@ -1,5 +1,5 @@
 import type { Slot } from "../../base/index.ts";
-import { PageMissing } from "../../tree/index.ts";
+import { missPage } from "../../tree/index.ts";
 import { integer } from "../replies.ts";
 import type { CommandContext, Reply } from "../types.ts";
 import { SortedSet } from "./sorted-set.ts";
@@ -8,7 +8,7 @@ import { Value, type ValueType } from "./value.ts";
 
 /** A new value in the place of whatever the key holds: nothing of that is looked at. */
 export function replacing(context: CommandContext, slot: Slot, key: Uint8Array, type: ValueType): Value {
-  if (context.exists(slot, key) === undefined) throw new PageMissing("a row is not in memory");
+  if (context.exists(slot, key) === undefined) missPage();
   return new Value(context, slot, key, type, null);
 }
 

@@ -49,6 +49,7 @@ export function valueCommands(family: string, commands: readonly ValueCommand[])
   return commands.map(({ replies, complexity, uses, flags, parse, run, keys, isReplyOwn, ...rest }) => ({
     ...rest,
     isReplyOwn: isReplyOwn ?? replies.split(" ").every((type) => PLAIN.includes(type)),
+    isOnMembers: true,
     family,
     level: LEVEL_OF_VALUES,
     flags: flags.split(" ") as CommandFlag[],

@@ -1,6 +1,6 @@
 import { REPLY_BYTES_MAX, type Slot, VALUE_BYTES_MAX } from "../../base/index.ts";
 import type { Row, RowKind } from "../../store/index.ts";
-import { hashMember, PageMissing, type Saved, type Shape, type Tree, TreeValue } from "../../tree/index.ts";
+import { hashMember, missPage, PageMissing, type Saved, type Shape, type Tree, TreeValue } from "../../tree/index.ts";
 import { err } from "../errors.ts";
 import { replyBytes } from "../replies.ts";
 import { slotFor } from "../slots.ts";
@@ -119,7 +119,7 @@ export class Value {
 /** Throws when the key's row is not in memory, or of another type. Null: there is none. */
 export function rowOf(context: CommandContext, slot: Slot, key: Uint8Array, { kind }: ValueType): Row | null {
   const row = context.get(slot, key);
-  if (row === undefined) throw new PageMissing("a row is not in memory");
+  if (row === undefined) missPage();
   if (row !== null && row.kind !== kind) throw new Refusal(WRONG_TYPE);
   return row;
 }
