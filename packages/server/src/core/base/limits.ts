@@ -125,7 +125,7 @@ export const COMPLAINT_KEYS_MAX = 256;
 
 // --- the store
 /** A flush begins when so much has changed, ... */
-export const FLUSH_BYTES: number = 16 * MIB;
+export const FLUSH_BYTES: number = 32 * MIB;
 /** ... when applying has taken so long since the last one, because a node that starts again after a kill does all that again, ... */
 export const FLUSH_APPLIED_MS = 2_000;
 /** ... or when the oldest change is so old: what changes often is written once in this time. */
@@ -143,7 +143,7 @@ export const HEAD_VALUE_BYTES_MAX: number = 4 * KIB;
  * needed first is read (see `Fetches`): at most COMMAND_VALUES_BYTES_MAX for a command, ENTRY_WEIGHT_MAX for an entry.
  */
 export const FETCHED_BYTES_MAX: number = 256 * MIB;
-/** Below this much free disk a node refuses writes that add data; deletes still pass. */
+/** Below this much free disk, beside what a merge of tables needs, a node refuses writes that add data; deletes still pass. */
 export const DISK_RESERVE_BYTES: number = 128 * MIB;
 
 /** How often the free space is looked at. */

@@ -1,21 +1,25 @@
 import { expect, test } from "vitest";
-import { AwakeReplicas } from "./awake-replicas.ts";
+import { AwakeReplicas, LEADERS_FIRST_MS_MAX } from "./awake-replicas.ts";
 
 /** Replicas that note their turns. */
 class World {
   readonly worked: string[] = [];
   passes = 0;
+  nowMs = 0;
   readonly awake: AwakeReplicas = new AwakeReplicas({
+    monotonicMs: () => this.nowMs,
     requestPass: () => void (this.passes += 1),
   });
 
   /** `passes`: so many are needed for what it has to apply. */
-  replica(name: string, passes = 1): Parameters<AwakeReplicas["wake"]>[0] {
+  replica(name: string, passes = 1) {
     let left = passes;
     const replica = {
       wantsFeed: false,
+      isAwaited: false,
+      mayWait: false,
       feed: () => {},
-      work: () => {
+      work: (): boolean => {
         this.worked.push(name);
         left -= 1;
         if (left > 0) this.awake.wake(replica);
@@ -57,4 +61,19 @@ test("who is woken by what the core tells has its turn in the same pass", () => 
   expect(world.passes).toBe(0);
   world.awake.work();
   expect(world.worked).toEqual(["a"]);
+});
+
+test.each(["has caught up", "takes too long"])("followers leave the engine to a new leader until it %s", (end) => {
+  const world = new World();
+  const [leader, follower, other] = [world.replica("leader"), world.replica("follower"), world.replica("other")];
+  leader.isAwaited = true;
+  follower.mayWait = true;
+  world.awake.wake(leader);
+  world.pass();
+  for (const replica of [follower, other, leader]) world.awake.wake(replica);
+  expect(world.pass()).toEqual(["other", "leader"]);
+  expect(world.pass()).toEqual([]);
+  if (end === "has caught up") leader.isAwaited = false;
+  else world.nowMs += LEADERS_FIRST_MS_MAX;
+  expect(world.pass()).toEqual(["follower"]);
 });

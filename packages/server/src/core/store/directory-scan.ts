@@ -1,4 +1,4 @@
-import { latin1, mark, SLOT_COUNT, type Slot } from "../base/index.ts";
+import { mark, SLOT_COUNT, type Slot } from "../base/index.ts";
 import type { Engine, EngineSnapshot, Env, RangeResult } from "../env/index.ts";
 import { KEY_PREFIX_BYTES, RowClass, readEnding, rowKey, SPACE_PREFIX_BYTES, systemStart } from "./layout.ts";
 import type { MemorySpace } from "./memory-space.ts";
@@ -94,7 +94,9 @@ export class DirectoryScan {
     this.#read(scan, from, to, ({ rows, complete }) => {
       for (const [key] of rows) {
         const ending = readEnding(key);
-        if (ending !== undefined) this.#take(home, ending.slot, ending.key, true);
+        if (ending === undefined) continue;
+        this.#rows.key.readText(ending.key);
+        this.#rows.addCold(home, ending.slot, true);
       }
       const last = rows.at(-1);
       const primary = rowKey(home.spaceId, 0 as Slot, RowClass.primary, "");
@@ -111,7 +113,8 @@ export class DirectoryScan {
       let slot = 0;
       for (const [key] of rows) {
         slot = ((key[SPACE_PREFIX_BYTES] as number) << 8) | (key[SPACE_PREFIX_BYTES + 1] as number);
-        this.#take(home, slot, latin1(key.subarray(KEY_PREFIX_BYTES)), false);
+        this.#rows.key.read(key.subarray(KEY_PREFIX_BYTES));
+        this.#rows.addCold(home, slot, false);
       }
       // There was no room for all of them.
       if (!home.scanning) return this.#end(scan, 0);
@@ -120,11 +123,6 @@ export class DirectoryScan {
       home.knownBelow = slot;
       this.#next = () => this.#readKeys(successor(last[0]));
     });
-  }
-
-  #take(home: Home, slot: number, key: string, ends: boolean): void {
-    this.#rows.key.readText(key);
-    this.#rows.addCold(home, slot, ends);
   }
 
   #read(scan: Scan, from: Uint8Array, to: Uint8Array, take: (result: RangeResult) => void): void {

@@ -7,7 +7,7 @@ const MIB = 1024 * 1024;
 
 /** Pages that a node reads at a time. Each holds its rows, and begins with a walk over the memtable: 10 ms if that is full. */
 export const KEY_PAGES_AT_ONCE_MAX = 4;
-export const MEMTABLE_BYTES_MAX: number = 64 * MIB;
+export const MEMTABLE_BYTES_MAX: number = 96 * MIB;
 /**
  * Numbered markers, one in each engine batch, that must all be there when an engine is opened: an engine that lost a batch
  * may have lost everything behind it, too, but nothing else.

@@ -21,6 +21,7 @@ import { DirectoryScan } from "./directory-scan.ts";
 import { Endings } from "./endings.ts";
 import { Fetches } from "./fetches.ts";
 import { FlushJob, type Generations, putFrozenSystem } from "./flush.ts";
+import { isFlushSize } from "./flush-size.ts";
 import { KeyPages } from "./key-pages.ts";
 import { RowCodec } from "./layout.ts";
 import { DIRECTORY_BYTES_MAX, MEMTABLE_BYTES_MAX, SNAPSHOT_CHUNK_BYTES } from "./limits.ts";
@@ -380,7 +381,7 @@ class NodeStore implements Store {
     if (evicting) this.#env.requestPass();
     this.#fetches.pass(evicting);
     this.#directory.pass();
-    if (this.#rows.pages.activeBytes >= this.#flushBytes) this.#requestFlush();
+    if (isFlushSize(this.#rows.pages, this.#flushBytes)) this.#requestFlush();
     this.#writes.pass();
   }
 

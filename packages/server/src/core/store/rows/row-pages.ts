@@ -39,6 +39,9 @@ export class RowPages {
   /** Bytes of their rows that the tables point to. */
   #activeBytes = 0;
   #frozenBytes = 0;
+  /** Rows that no flush has taken, and how often they were written. */
+  activeRows = 0;
+  activeWrites = 0;
   /** Grows when there may be something to tidy: a page was begun, a flush ended, or a read of the engine that held pages. */
   version = 0;
   /** Since `Tidying` last came by: rows that were written, and their words. */
@@ -122,7 +125,10 @@ export class RowPages {
       words[body] = page.own.push(hasOwnBuffer(payload) ? payload : payload.slice()) - 1;
       this.#ownBytes += payload.length;
     } else if (!headOnly) page.bytes.set(payload, body * 4);
-    if (target === "changes") this.#countActive(size, own ? payload.length : 0);
+    if (target === "changes") {
+      this.#countActive(size, own ? payload.length : 0);
+      this.activeWrites += 1;
+    }
     return place;
   }
 
@@ -143,8 +149,9 @@ export class RowPages {
     return placeOf(number, at);
   }
 
-  /** A row came to a page with changes; or, of a negative size, went. */
+  /** A row came to a page with changes. */
   #countActive(words: number, ownBytes: number): void {
+    this.activeRows += 1;
     this.#activeBytes += words * 4 + ownBytes;
     this.#activeOwnBytes += ownBytes;
   }
@@ -201,7 +208,11 @@ export class RowPages {
     words[at + At.flags] = flags | (generation === this.active ? Mark.dead : Mark.left);
     page.live -= size;
     const ownBytes = (flags & Mark.own) === 0 ? 0 : (words[at + At.length] as number);
-    if (generation === this.active) this.#countActive(-size, -ownBytes);
+    if (generation === this.active) {
+      this.activeRows -= 1;
+      this.#activeBytes -= size * 4 + ownBytes;
+      this.#activeOwnBytes -= ownBytes;
+    }
     if (ownBytes === 0) return;
     const number = words[payloadAt(words, at)] as number;
     if (generation > this.#flushed && generation !== this.active) this.#leftOwn.push({ page, number });
@@ -227,6 +238,8 @@ export class RowPages {
     this.#frozenBytes = this.#activeBytes;
     this.#frozenOwnBytes = this.#activeOwnBytes;
     this.#frozenPages = this.#activePages;
+    this.activeRows = 0;
+    this.activeWrites = 0;
     this.#activeBytes = 0;
     this.#activeOwnBytes = 0;
     this.#activePages = 0;

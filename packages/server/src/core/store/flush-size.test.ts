@@ -1,0 +1,25 @@
+import { expect, test } from "vitest";
+import { FLUSH_BYTES, spaceId } from "../base/index.ts";
+import { FLUSH_ROWS, FLUSH_ROWS_REWRITTEN, isFlushSize } from "./flush-size.ts";
+import { Rows } from "./rows/rows.ts";
+import { RowKind } from "./types.ts";
+
+test("a flush begins by the number of rows, later where they are written again, and sooner where they are large", () => {
+  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 4_096, directoryBytesMax: 2 ** 30 });
+  const home = rows.addHome(spaceId(1), true);
+  const keysUntilFlush = (times: number, bytes: number): number => {
+    const row = { kind: RowKind.string, expiresAtMs: 0, version: 1, payload: new Uint8Array(bytes) };
+    let keys = 0;
+    for (; !isFlushSize(rows.pages, FLUSH_BYTES); keys += 1) {
+      rows.key.readText(`${keys}`);
+      for (let time = 0; time < times; time += 1) rows.put(home, keys % 100, row);
+      if (keys % 1_000 === 0) rows.tidy(2_000, 2 ** 30);
+    }
+    rows.freeze();
+    rows.flushed();
+    return keys;
+  };
+  expect(keysUntilFlush(5, 10)).toBe(FLUSH_ROWS_REWRITTEN);
+  expect(keysUntilFlush(1, 10)).toBe(FLUSH_ROWS);
+  expect(keysUntilFlush(1, FLUSH_BYTES / 8)).toBe(8);
+});
