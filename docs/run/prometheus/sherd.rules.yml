@@ -36,12 +36,12 @@ groups:
           summary: The disk of {{ $labels.instance }} is full
           description: Writes that add data are refused where the node leads. Free some space.
       - alert: SherdDiskFillsUp
-        expr: sherd_disk_free_bytes < 2147483648 or predict_linear(sherd_disk_free_bytes[6h], 86400) < 1207959552
+        expr: sherd_disk_free_bytes < 1073741824 or predict_linear(sherd_disk_free_bytes[6h], 86400) < 134217728
         for: 30m
         labels: { severity: warning }
         annotations:
           summary: The disk of {{ $labels.instance }} will soon be full
-          description: Less than 2 GiB is free, or it will be full within a day. Below 1.1 GiB writes that add data may be refused.
+          description: Less than 1 GiB is free, or it will be full within a day. Below 128 MiB writes that add data are refused.
       - alert: SherdNodeDown
         expr: up{job="sherd"} == 0
         for: 2m

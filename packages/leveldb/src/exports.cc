@@ -64,7 +64,7 @@ EXPORT("outSize") size_t OutSize() { return out.size(); }
 
 // room: the path. out: an error, or what the logs had lost.
 EXPORT("open")
-int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, int bloom_bits, int prefix, int merged) {
+int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, int bloom_bits, int prefix) {
   Options options;
   options.create_if_missing = true;
   options.paranoid_checks = true;
@@ -72,9 +72,6 @@ int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, in
   options.compression = kNoCompression;
   options.write_buffer_size = memtable;
   options.max_file_size = table;
-  options.level0_tables = merged;
-  // Tables of level 0 are up to two memtables large. With less room than a merge brings, all of it would move on at once.
-  options.first_level_bytes = 2 * merged * memtable;
   // LevelDB reckons with a seek of the disk for each table that lacks the key. With filters it is a microsecond.
   options.gets_per_seek = 256;
   options.max_open_files = files;
@@ -113,6 +110,7 @@ EXPORT("write") int Write(char* batch, size_t n, int as_table) {
   return CodeOf(db->Write(options, &updates));
 }
 
+EXPORT("setMerging") void SetMerging(int tables, size_t first_level) { db->SetMerging(tables, first_level); }
 EXPORT("rotate") int Rotate() { return CodeOf(db->Rotate()); }
 EXPORT("currentLog") double CurrentLog() { return static_cast<double>(db->CurrentLog()); }
 EXPORT("oldestLog") double OldestLog() { return static_cast<double>(db->OldestLog()); }

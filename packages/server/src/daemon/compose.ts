@@ -1,7 +1,14 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { hasPasswords } from "../core/access/index.ts";
-import { DISK_CHECK_MS, LOG_WRITE_SLOW_MS, SherdError, TICK_MS, utf8Bytes } from "../core/base/index.ts";
+import {
+  DISK_CHECK_MS,
+  DISK_RESERVE_BYTES,
+  LOG_WRITE_SLOW_MS,
+  SherdError,
+  TICK_MS,
+  utf8Bytes,
+} from "../core/base/index.ts";
 import { type ClusterMap, type NodeInfo, SavedMap } from "../core/cluster/index.ts";
 import { commandByOpcode } from "../core/command/index.ts";
 import type { Disk, Engine, Env } from "../core/env/index.ts";
@@ -18,7 +25,6 @@ import { LoopTimer } from "../platform/loop-timer.ts";
 import { bindNetwork, type PlatformNetwork } from "../platform/net/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
 import { ChangedMark } from "./changed-mark.ts";
-import { lookAtRoom } from "./disk-room.ts";
 import { checkExposure } from "./exposure.ts";
 import { openFronts } from "./fronts.ts";
 import { BOOTSTRAPPED, REMOVED } from "./identity.ts";
@@ -46,7 +52,6 @@ interface Parts {
   readonly disk: Disk;
   readonly network: PlatformNetwork;
   readonly log: Log;
-  readonly engine: Engine;
   readonly store: Store;
   readonly raft: RaftCore;
   readonly peers: Peers;
@@ -148,7 +153,7 @@ async function openParts(given: NodeConfig, opened: Opened): Promise<Parts> {
     savedUsers,
   });
   if (!bootstrapped) node.firstContact.whenBegun(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
-  return { config, env, scheduler, tls, disk, engine, network, log, store, raft, peers, node };
+  return { config, env, scheduler, tls, disk, network, log, store, raft, peers, node };
 }
 
 /** By then a node that was killed has usually caught up with its log, for which it needs the engine. */
@@ -170,7 +175,7 @@ function flushStore(store: Store, scheduler: PassScheduler): Promise<void> {
 }
 
 async function openNodeOn(
-  parts: Omit<Parts, "engine" | "scheduler" | "peers" | "node"> & {
+  parts: Omit<Parts, "scheduler" | "peers" | "node"> & {
     readonly events: LateEvents;
     readonly bootstrapped: boolean;
     readonly opened: Opened;
@@ -364,8 +369,9 @@ class ComposedNode implements RunningNode {
   }
 
   #checkDisk(): void {
-    const { disk, engine, node, env } = this.#parts;
-    lookAtRoom(disk, engine, (free, full) => {
+    const { disk, node, env } = this.#parts;
+    disk.freeBytes((free) => {
+      const full = free < DISK_RESERVE_BYTES;
       if (full !== node.diskFull)
         env.log("warn", full ? "the disk is nearly full" : "the disk has room again", { free });
       node.diskFull = full;

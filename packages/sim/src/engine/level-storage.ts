@@ -29,7 +29,6 @@ const DATABASE: DatabaseOptions = {
   memtableBytes: 64 * KIB,
   tableBytes: 1024 * KIB,
   ownTableBytesMin: 3 * KIB,
-  mergedTables: 4,
   otherBytes: 256 * KIB,
 };
 

@@ -29,6 +29,10 @@ const LET_IN = [0.5, 0.1, 0.02] as const;
 const ALONE = 0.9;
 /** LevelDB begins a table when it has 64 KiB of rows. Runs of seconds write less. */
 const SETTLE = 0.1;
+/** How tables are merged changes after so many turns, as with the room on a real disk. */
+const MERGING_TURNS = 200;
+const ROOMY = { tables: 4, firstLevelBytes: 512 * 1024 };
+const SCARCE = { tables: 2, firstLevelBytes: 32 * 1024 };
 /** Of requests that nobody has made. */
 const OWN_ID = 0;
 
@@ -38,7 +42,9 @@ const OWN_ID = 0;
  */
 export class SimLine implements Line {
   readonly #options: SimLineOptions;
+  readonly #database: Database;
   readonly #service: Service;
+  #turns = 0;
   /** What the logs had lost, for people. */
   readonly lost: string;
   readonly #arrived: Request[] = [];
@@ -53,6 +59,7 @@ export class SimLine implements Line {
     const meet = (): void => this.#meet();
     const database = new Database(levelModule(), options.mounted, meet, meet);
     this.lost = database.open(options.database);
+    this.#database = database;
     options.spoil?.(database);
     this.#service = new Service(database, options.database, (answer) => this.#answer(answer));
     this.#wake();
@@ -85,6 +92,8 @@ export class SimLine implements Line {
   #turn(): void {
     const { random } = this.#options;
     this.#awake = false;
+    this.#turns += 1;
+    this.#database.setMerging(Math.floor(this.#turns / MERGING_TURNS) % 2 === 0 ? ROOMY : SCARCE);
     this.#letIn = random.pick(LET_IN);
     if (this.#service.hasWork && !random.chance(this.#arrived.length === 0 ? ALONE : 0.3)) {
       // Who is not served before it can meet it.

@@ -22,21 +22,24 @@ export class Pieces {
     this.#taken = at + length;
     return new Uint8Array(this.#piece, at, length);
   }
+
+  copy(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
+    const copy = this.take(bytes.length);
+    copy.set(bytes);
+    return copy;
+  }
 }
 
 /** Two sizes, because whoever keeps a part of a piece keeps the piece. */
 const short = new Pieces(8 * KIB);
 const long = new Pieces(32 * KIB);
+const piecesFor = (length: number): Pieces => (length < KIB / 2 ? short : long);
 
 /**
  * New bytes, all zero. Small ones lie beside each other in a piece of memory: an allocation of their own costs more than all that is then
  * written there. For what lives shortly.
  */
-export const smallBytes = (length: number): Uint8Array<ArrayBuffer> => (length < KIB / 2 ? short : long).take(length);
+export const smallBytes = (length: number): Uint8Array<ArrayBuffer> => piecesFor(length).take(length);
 
 /** The same bytes in such memory. */
-export function smallCopy(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
-  const copy = smallBytes(bytes.length);
-  copy.set(bytes);
-  return copy;
-}
+export const smallCopy = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => piecesFor(bytes.length).copy(bytes);

@@ -1,4 +1,4 @@
-import { assert, databaseOf, hashSlotOf, hasOwnBuffer, type Level, type Slot, smallCopy } from "../base/index.ts";
+import { assert, databaseOf, hashSlotOf, hasOwnBuffer, type Level, Pieces, type Slot } from "../base/index.ts";
 import { type FoundKey, type Row, type RowHead, RowKind } from "../store/index.ts";
 import { idOf } from "../tree/index.ts";
 import { OverlayValues } from "./overlay-values.ts";
@@ -7,6 +7,9 @@ import type { CommandContext, RowChange, Scripts, TransactionRows } from "./type
 
 /** Shorter values are copied sooner than they are asked for their buffer, which the engine then has to make. */
 const COPIED_BYTES_MAX = 1_024;
+
+/** Small, because each changed row may keep one until the command ends. */
+const pieces = new Pieces(2_048);
 
 interface Change extends RowChange {
   /** The key has had a value since the beginning, if only for a while. */
@@ -75,7 +78,7 @@ export class Overlay implements TransactionRows {
     // A later command may answer with these bytes, and the reply outlives the entry that they came with. A value that was
     // made by a command, or stands in a row, is no view of it.
     const isWhole = this.own.has(payload) || (payload.length >= COPIED_BYTES_MAX && hasOwnBuffer(payload));
-    this.#change(slot, key, isWhole ? row : { ...row, payload: smallCopy(payload) });
+    this.#change(slot, key, isWhole ? row : { ...row, payload: pieces.copy(payload) });
   }
 
   #change(slot: Slot, key: Uint8Array, row: Row | null): void {

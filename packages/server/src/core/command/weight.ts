@@ -13,7 +13,7 @@ export interface LengthsAhead {
 }
 
 /**
- * What applying a write may cost every replica, never less than it does cost: bytes of values that it brings into memory
+ * What applying a write may cost every replica, of strings never less than it does cost: bytes of values that it brings into memory
  * and makes, beyond its arguments and its `growth`. Of a transaction also all that its commands look at or copy
  * (`workWith`), which may be much more; any other command does at most twice its weight, because it copies a value once.
  */

@@ -87,7 +87,8 @@ export interface EngineBatch {
   readonly rows: number;
   /**
    * All of it or nothing, and durable (synced), when `done` is called. One batch is written at a time.
-   * `log`: of the engine's own logs, the one that holds the batch until it has moved into tables.
+   * `log`: of the engine's own logs, the one that holds the batch until it has moved into tables; if it went there at once, the one
+   * that is told to be settled next.
    */
   write(done: (log: number) => void): void;
 }

@@ -7,8 +7,8 @@ import type { Problem } from "./types.ts";
 
 const MIB = 1024 * 1024;
 
-/** A disk with fewer free bytes gets a warning: the log of a node that keeps entries for an absent one may grow by half of it, and a merge of tables needs the rest. */
-const DISK_LOW_BYTES = 2_048 * MIB;
+/** A disk with fewer free bytes gets a warning: the log of a node that keeps entries for an absent one may grow by so much. */
+const DISK_LOW_BYTES = 1_024 * MIB;
 
 /** What the node's parts know that the node itself does not show. */
 export interface Watches {

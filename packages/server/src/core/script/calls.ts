@@ -1,5 +1,5 @@
 import { denialOf, isAlwaysAllowed, type User } from "../access/index.ts";
-import { assert, databaseOf, inDatabase, type Slot, smallCopy, u32At } from "../base/index.ts";
+import { assert, databaseOf, inDatabase, Pieces, type Slot, u32At } from "../base/index.ts";
 import {
   admit,
   arityFits,
@@ -215,9 +215,12 @@ function denialIn(user: User, spec: CommandSpec, args: readonly Uint8Array[]): E
   return denial && DENIED[denial.reason];
 }
 
+/** Small, because the key of each changed row may keep one until the script ends. */
+const pieces = new Pieces(2_048);
+
 /** Copied in one piece: the request is overwritten by the next one, and rows keep what they are given. */
 function argumentsOf(request: Uint8Array): Uint8Array[] {
-  const bytes = smallCopy(request);
+  const bytes = pieces.copy(request);
   const args = new Array<Uint8Array>(u32At(bytes, 0));
   for (let i = 0, at = 4; i < args.length; i += 1) {
     const length = u32At(bytes, at);

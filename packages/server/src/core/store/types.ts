@@ -158,7 +158,7 @@ export interface Space {
   delete(slot: Slot, key: Uint8Array): void;
   /**
    * What a value's key has no room for: rows of names of their own, which no walk over keys meets. Null: there is none; undefined: not
-   * in memory. `isShown`: its bytes stay as they are, because a reply may point to them; else they are valid until the page changes.
+   * in memory. `isShown`: its bytes stay as they are, because a reply may point to them; else they are valid until the page changes or the event ends.
    */
   page(slot: Slot, name: Uint8Array, isShown: boolean): Uint8Array | null | undefined;
   /**

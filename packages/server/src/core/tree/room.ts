@@ -7,8 +7,4 @@ const pieces = new Pieces(64 * 1024);
 export const roomFor = (bytes: number): Uint8Array => pieces.take(bytes);
 
 /** The same bytes, to be changed. */
-export function copyOf(page: Uint8Array): Uint8Array {
-  const copy = roomFor(page.length);
-  copy.set(page);
-  return copy;
-}
+export const copyOf = (page: Uint8Array): Uint8Array => pieces.copy(page);

@@ -1,6 +1,7 @@
 import { assert, concatBytes, type ErrorCode, SherdError } from "../../core/base/index.ts";
 import type { Damage } from "../../core/env/index.ts";
 import type { Files } from "./files.ts";
+import type { Merging } from "./merging.ts";
 
 /** What `packages/leveldb/src/exports.cc` exports. Pointers are byte offsets into `memory`. */
 interface Exports {
@@ -18,13 +19,13 @@ interface Exports {
     files: number,
     bloomBits: number,
     prefix: number,
-    merged: number,
   ): number;
   close(): void;
   scheduled(): number;
   background(): number;
   writeWouldWait(rotate: number): number;
   write(batch: number, bytes: number, asTable: number): number;
+  setMerging(tables: number, firstLevelBytes: number): void;
   rotate(): number;
   currentLog(): number;
   oldestLog(): number;
@@ -45,8 +46,6 @@ export interface DatabaseOptions {
   readonly tableBytes: number;
   /** A batch from this size on becomes a table at once, instead of being written twice. */
   readonly ownTableBytesMin: number;
-  /** So many new tables are merged with the older ones together. */
-  readonly mergedTables: number;
   readonly openTablesMax: number;
   /** Of each key in a table's filter. */
   readonly filterBits: number;
@@ -102,10 +101,8 @@ export class Database {
     // At once, before it is needed: each growth detaches `memory`. What is not used takes no memory of the machine.
     db.memory.grow((options.cacheBytes + 3 * options.memtableBytes + options.otherBytes) / WASM_PAGE_BYTES);
     const path = this.#give(Buffer.from(options.path));
-    const { cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes, mergedTables } = options;
-    this.#check(
-      db.open(path, cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes, mergedTables),
-    );
+    const { cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes } = options;
+    this.#check(db.open(path, cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes));
     return this.#text();
   }
 
@@ -144,6 +141,11 @@ export class Database {
       end += piece.length;
     }
     this.#check(this.#exports.write(at, length, asTable ? 1 : 0));
+  }
+
+  /** From now on; at first as LevelDB does by itself. */
+  setMerging({ tables, firstLevelBytes }: Merging): void {
+    this.#exports.setMerging(tables, firstLevelBytes);
   }
 
   /** Begins a new log, so that background work moves all that was written before into tables. */

@@ -37,8 +37,6 @@ export const DATABASE_DEFAULTS: Omit<DatabaseOptions, "path"> = {
   tableBytes: 8 * MIB,
   /** Smaller ones would make many small tables, and so many merges. */
   ownTableBytesMin: 8 * MIB,
-  /** Twice as many as LevelDB's own, so half as many merges. A read of a row that is not in memory asks the filter of each. */
-  mergedTables: 8,
   /** Each keeps its index and filter in memory, some 160 KiB. With fewer than there are, most reads open one. */
   openTablesMax: 256,
   /** One in a hundred keys that a table lacks is looked for in it. */

@@ -1,10 +1,12 @@
 /** The thread that runs LevelDB. All of its work is done on one stack: background work lets requests in. */
+
 import { type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
-import { SherdError } from "../../core/base/index.ts";
+import { DISK_CHECK_MS, SherdError } from "../../core/base/index.ts";
 import { Aside } from "./aside.ts";
 import { Database, type DatabaseOptions } from "./database.ts";
 import { diskFiles } from "./disk-files.ts";
 import type { Files } from "./files.ts";
+import { mergingIn } from "./merging.ts";
 import type { Answer, Request } from "./messages.ts";
 import { Service } from "./service.ts";
 import { Sleeper, type Words } from "./wake.ts";
@@ -51,7 +53,7 @@ function answer(message: Answer): void {
   port.postMessage(message, message.kind === "read" ? [message.bytes.buffer as ArrayBuffer] : []);
 }
 
-function open(database: Database): boolean {
+function open(): boolean {
   try {
     const lost = database.open(options);
     service = new Service(database, options, answer);
@@ -67,7 +69,12 @@ function open(database: Database): boolean {
 
 function run(running: Service): void {
   const restedAtMs = performance.now() + restMs;
+  let lookAtMs = 0;
   while (true) {
+    if (performance.now() >= lookAtMs) {
+      database.setMerging(mergingIn(options.path));
+      lookAtMs = performance.now() + DISK_CHECK_MS;
+    }
     serve();
     if (running.closing) return running.close();
     const leftMs = restedAtMs - performance.now();
@@ -82,7 +89,7 @@ const files: Files = {
   // Until the database is open there is nobody to serve, so this thread waits for the disk itself, and not for the second one to start.
   sync: (file, created, others) => disk.sync(file, created, service === undefined ? undefined : others),
 };
-const opened = open(new Database(module, files, breathe, serve));
-if (opened) run(service as unknown as Service);
+const database = new Database(module, files, breathe, serve);
+if (open()) run(service as unknown as Service);
 aside.end();
 port.close();

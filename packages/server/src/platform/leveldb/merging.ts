@@ -1,0 +1,30 @@
+import { statfsSync } from "node:fs";
+
+const MIB = 1 << 20;
+
+/** When tables are merged. A merge takes all new tables, and writes them and all of the first level again before it removes any. */
+export interface Merging {
+  /** So many new ones begin a merge; writes wait at twice as many, and four. */
+  readonly tables: number;
+  readonly firstLevelBytes: number;
+}
+
+/** Few and large merges write least. A read of a row that is not in memory asks the filter of each new table. */
+export const SELDOM: Merging = { tables: 8, firstLevelBytes: 256 * MIB };
+/** Small merges need little room, and soon give back what old versions of rows take. */
+export const SOON: Merging = { tables: 2, firstLevelBytes: 10 * MIB };
+
+/** More than the largest merge of SELDOM writes: twenty of the largest flushes, and the first level. */
+const ROOMY_BYTES = 4096 * MIB;
+
+/** By what is free on the disk of this directory. */
+export function mergingIn(path: string): Merging {
+  try {
+    const { bavail, bsize } = statfsSync(path);
+    return bavail * bsize >= ROOMY_BYTES ? SELDOM : SOON;
+  } catch (error) {
+    // What is wrong with the directory the next write tells, with the file that it is about.
+    if ((error as NodeJS.ErrnoException).syscall === "statfs") return SOON;
+    throw error;
+  }
+}
