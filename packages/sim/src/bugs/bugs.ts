@@ -101,7 +101,7 @@ export const bugs: readonly Bug[] = [
     what: "the mark that keeps older versions from a directory is not durable",
     make: () => marksUnsaved,
     profile: "crashes",
-    foundBySeed: 13n,
+    foundBySeed: 19n,
   },
   {
     name: "level-of-node",
@@ -228,7 +228,7 @@ export const bugs: readonly Bug[] = [
     what: "other bytes are written where replies point before they are sent",
     make: () => repliesOverwritten,
     profile: "tight",
-    foundBySeed: 2n,
+    foundBySeed: 3n,
   },
   {
     name: "table-not-awaited",
@@ -236,7 +236,7 @@ export const bugs: readonly Bug[] = [
     make: () => tableNotAwaited,
     profile: "crashes",
     engine: "leveldb",
-    foundBySeed: 1n,
+    foundBySeed: 12n,
   },
   {
     name: "deletions-lost",
@@ -350,7 +350,7 @@ export const bugs: readonly Bug[] = [
     make: () => takenForgotten,
     profile: "tight",
     words: ["mset", "bitop", "del"],
-    foundBySeed: 3n,
+    foundBySeed: 7n,
   },
   {
     name: "scan-skips",
@@ -399,7 +399,7 @@ export const bugs: readonly Bug[] = [
     what: "the count of keys that end is not written with them",
     make: () => endingsMiscounted,
     profile: "calm",
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "version-kept",

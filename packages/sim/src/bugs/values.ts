@@ -45,7 +45,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => changedInFlush,
     profile: "tight",
     words: HASHES,
-    foundBySeed: 7n,
+    foundBySeed: 11n,
   },
   {
     name: "version-kept",
@@ -53,7 +53,7 @@ export const valueBugs: readonly Bug[] = [
     make: () => versionKept,
     profile: "crashes",
     words: HASHES,
-    foundBySeed: 2n,
+    foundBySeed: 1n,
   },
   {
     name: "page-forgotten",
