@@ -110,7 +110,7 @@ EXPORT("write") int Write(char* batch, size_t n, int as_table) {
   return CodeOf(db->Write(options, &updates));
 }
 
-EXPORT("setMerging") void SetMerging(int tables, size_t first_level) { db->SetMerging(tables, first_level); }
+EXPORT("setMerging") void SetMerging(int tables, int tables_max, size_t first_level) { db->SetMerging(tables, tables_max, first_level); }
 EXPORT("rotate") int Rotate() { return CodeOf(db->Rotate()); }
 EXPORT("currentLog") double CurrentLog() { return static_cast<double>(db->CurrentLog()); }
 EXPORT("oldestLog") double OldestLog() { return static_cast<double>(db->OldestLog()); }

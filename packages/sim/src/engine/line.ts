@@ -31,8 +31,8 @@ const ALONE = 0.9;
 const SETTLE = 0.1;
 /** How tables are merged changes after so many turns, as with the room on a real disk. */
 const MERGING_TURNS = 200;
-const ROOMY = { tables: 4, firstLevelBytes: 512 * 1024 };
-const SCARCE = { tables: 2, firstLevelBytes: 32 * 1024 };
+const ROOMY = { tables: 4, tablesMax: 12, firstLevelBytes: 512 * 1024 };
+const SCARCE = { tables: 2, tablesMax: 3, firstLevelBytes: 32 * 1024 };
 /** Of requests that nobody has made. */
 const OWN_ID = 0;
 

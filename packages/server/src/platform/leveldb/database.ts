@@ -25,7 +25,7 @@ interface Exports {
   background(): number;
   writeWouldWait(rotate: number): number;
   write(batch: number, bytes: number, asTable: number): number;
-  setMerging(tables: number, firstLevelBytes: number): void;
+  setMerging(tables: number, tablesMax: number, firstLevelBytes: number): void;
   rotate(): number;
   currentLog(): number;
   oldestLog(): number;
@@ -144,8 +144,8 @@ export class Database {
   }
 
   /** From now on; at first as LevelDB does by itself. */
-  setMerging({ tables, firstLevelBytes }: Merging): void {
-    this.#exports.setMerging(tables, firstLevelBytes);
+  setMerging({ tables, tablesMax, firstLevelBytes }: Merging): void {
+    this.#exports.setMerging(tables, tablesMax, firstLevelBytes);
   }
 
   /** Begins a new log, so that background work moves all that was written before into tables. */

@@ -19,3 +19,18 @@ test("tables that waited for more are merged once room is scarce, without a furt
   expect(tables()).toBe(2);
   expect(rows.get("a").values).toEqual([new TextEncoder().encode("9")]);
 });
+
+test("where room is scarce, a flush waits for the merge of the tables before it", () => {
+  const rows = new Rows(new MemoryFiles());
+  rows.database.setMerging(SELDOM);
+  for (let n = 1; n <= 2 + SOON.tablesMax; n += 1) {
+    rows.write({ a: `${n}` });
+    rows.settle();
+  }
+  rows.write({ a: "last" });
+  expect(rows.database.mustWait(true)).toBe(false);
+  rows.database.setMerging(SOON);
+  expect(rows.database.mustWait(true)).toBe(true);
+  rows.work();
+  expect(rows.database.mustWait(true)).toBe(false);
+});

@@ -4,15 +4,17 @@ const MIB = 1 << 20;
 
 /** When tables are merged. A merge takes all new tables, and writes them and all of the first level again before it removes any. */
 export interface Merging {
-  /** So many new ones begin a merge; writes wait at twice as many, and four. */
+  /** So many new ones begin a merge. */
   readonly tables: number;
+  /** Writes wait at so many, which bounds the room that old versions of rows take. */
+  readonly tablesMax: number;
   readonly firstLevelBytes: number;
 }
 
 /** Few and large merges write least. A read of a row that is not in memory asks the filter of each new table. */
-export const SELDOM: Merging = { tables: 8, firstLevelBytes: 256 * MIB };
+export const SELDOM: Merging = { tables: 8, tablesMax: 20, firstLevelBytes: 256 * MIB };
 /** Small merges need little room, and soon give back what old versions of rows take. */
-export const SOON: Merging = { tables: 2, firstLevelBytes: 10 * MIB };
+export const SOON: Merging = { tables: 2, tablesMax: 3, firstLevelBytes: 10 * MIB };
 
 /** More than the largest merge of SELDOM writes: twenty of the largest flushes, and the first level. */
 const ROOMY_BYTES = 4096 * MIB;
