@@ -48,12 +48,12 @@ export const valueBugs: readonly Bug[] = [
     foundBySeed: 11n,
   },
   {
-    name: "version-kept",
+    name: "value-version-kept",
     what: "a small change of a value leaves its key the version that it had",
     make: () => versionKept,
     profile: "crashes",
     words: HASHES,
-    foundBySeed: 1n,
+    foundBySeed: 2n,
   },
   {
     name: "page-forgotten",
