@@ -48,6 +48,7 @@ export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./integer-text.ts";
 export { levelOf } from "./level.ts";
 export { exceedsValues, needsSeveralValues, VALUES_TOO_LARGE, valuePositions, valuesOf } from "./level-1/values.ts";
 export { TOO_MUCH_WORK, workOf } from "./level-1/work.ts";
+export { movedReply } from "./moved-reply.ts";
 export { Overlay } from "./overlay.ts";
 export { Packed } from "./packed.ts";
 export { array, bulk, bulkText, integer, mapOf, replyBytes, verbatim } from "./replies.ts";

@@ -1,5 +1,5 @@
 import type { GroupId, Slot } from "../base/index.ts";
-import { type ErrorReply, errorReply } from "../command/index.ts";
+import { type ErrorReply, movedReply } from "../command/index.ts";
 import type { NodeApi } from "./types.ts";
 
 /** What a client of the cluster port is told when another node leads the slot's shard; undefined: it is served here. */
@@ -7,5 +7,5 @@ export function movedTo(node: NodeApi, slot: Slot, group: GroupId | undefined): 
   const leader = group === undefined ? undefined : node.leaderOf(group)?.node;
   if (leader === undefined || leader === node.id || !node.isUp(leader)) return undefined;
   const addresses = node.map.nodes.get(leader)?.addresses;
-  return addresses && errorReply("MOVED", `${slot} ${addresses.host}:${addresses.clusterPort}`);
+  return addresses && movedReply(slot, addresses);
 }

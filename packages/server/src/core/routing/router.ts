@@ -9,7 +9,7 @@ import {
   WAITING_REQUESTS_MAX,
 } from "../base/index.ts";
 import { membersOf } from "../cluster/index.ts";
-import { type ErrorReply, err, errorReply, levelOf, type Reply } from "../command/index.ts";
+import { type ErrorReply, err, errorReply, levelOf, movedReply, type Reply } from "../command/index.ts";
 import type { Replica, Request, Rerouted } from "../replica/index.ts";
 import type { ArrivalClock } from "./arrival-clock.ts";
 import { ForwardedRequest, Refusal } from "./forward-in.ts";
@@ -226,9 +226,7 @@ export class Router {
     const node = hints.reachableLeader(group);
     if (node === undefined || node === self) return false;
     if (request.redirect) {
-      const addresses = map.current.nodes.get(node)?.addresses;
-      const address = addresses === undefined ? "" : `${addresses.host}:${addresses.clusterPort}`;
-      request.complete({ type: "error", kind: "MOVED", text: `${request.slot} ${address}` });
+      request.complete(movedReply(request.slot, map.current.nodes.get(node)?.addresses));
       return true;
     }
     if (this.#out.full) return false;

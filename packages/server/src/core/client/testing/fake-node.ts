@@ -21,7 +21,7 @@ import {
   term,
 } from "../../base/index.ts";
 import { type ClusterMap, NEW_MARKS, type NodeInfo, type ShardInfo } from "../../cluster/index.ts";
-import { type CommandContext, errorReply, NOT_RESIDENT, OK, type Reply } from "../../command/index.ts";
+import { type CommandContext, movedReply, NOT_RESIDENT, OK, type Reply } from "../../command/index.ts";
 import { MapValues } from "../../command/testing/map-values.ts";
 import { databaseIn, keyIn, keysInMap, nameOf } from "../../command/testing/names.ts";
 import { Gate } from "../../gate/index.ts";
@@ -329,7 +329,7 @@ export class FakeNode implements NodeApi {
     const leader = group === undefined ? undefined : this.leaderOf(group);
     if (request.redirect && leader !== undefined && leader.node !== this.id) {
       const { addresses } = this.map.nodes.get(leader.node) as NodeInfo;
-      request.complete(errorReply("MOVED", `${request.slot} ${addresses.host}:${addresses.clusterPort}`));
+      request.complete(movedReply(request.slot, addresses));
       return;
     }
     this.#version += 1;
