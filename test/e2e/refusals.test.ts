@@ -74,7 +74,7 @@ test("a data directory of another cluster, of another node or of another format 
   expect(load.violations).toEqual([]);
 });
 
-test("files of another user are refused by the names of both users", () => {
+test("files of another user are refused by the names of both users", (context) => {
   const parent = mkdtempSync(join(tmpdir(), "sherd-owners-"));
   onTestFinished(() => rmSync(parent, { recursive: true }));
   const clusterFile = join(parent, "cluster.json");
@@ -93,6 +93,8 @@ test("files of another user are refused by the names of both users", () => {
   }
   // Root may do everything, so it starts the node as nobody.
   const nobody = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {};
+  const reads = spawnSync("test", ["-r", CLI], { ...nobody, cwd: "/" });
+  if (reads.status === 1) context.skip(`the user nobody may not read ${CLI}`);
   const start = (name: string, data: string) => {
     const args = [CLI, "node", "--cluster", clusterFile, "--name", name, "--data", data];
     const { status, stderr } = spawnSync(process.execPath, args, { ...nobody, cwd: "/", encoding: "utf8" });
