@@ -20,7 +20,7 @@ PROGRAMS=(
   helpers/memenv/memenv_test issues/issue{178,200,320}_test table/{filter_block,table}_test
   util/{arena,bloom,cache,coding,crc32c,env,hash,logging,no_destructor,status}_test
 )
-# Run once more with Options::survives_damage and prefix_bytes.
+# Run once more with Options::survives_damage, prefix_bytes and wide_filters.
 PROGRAMS_OF_DATABASES=(corruption_test db_test fault_injection_test recovery_test)
 
 NOT_HERE=(

@@ -74,6 +74,7 @@ int Open(size_t path, size_t cache, size_t memtable, size_t table, int files, in
   options.max_file_size = table;
   // LevelDB reckons with a seek of the disk for each table that lacks the key. With filters it is a microsecond.
   options.gets_per_seek = 256;
+  options.wide_filters = true;
   options.max_open_files = files;
   options.prefix_bytes = prefix;
   options.block_cache = NewLRUCache(cache);

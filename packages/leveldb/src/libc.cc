@@ -6,6 +6,34 @@ __attribute__((target("bulk-memory"), noinline)) static void CopyByInstruction(v
   __builtin_memmove(to, from, n);
 }
 
+template <class Word>
+static inline Word Load(const char* at) {
+  Word word;
+  __builtin_memcpy(&word, at, sizeof word);
+  return word;
+}
+
+template <class Word>
+static inline void Store(char* at, Word word) {
+  __builtin_memcpy(at, &word, sizeof word);
+}
+
+// Of one to two words, without a loop whose end the processor would have to guess. Both are read before either is written.
+template <class Word>
+static inline void CopyEnds(char* to, const char* from, size_t n) {
+  const Word first = Load<Word>(from), last = Load<Word>(from + n - sizeof(Word));
+  Store(to, first);
+  Store(to + n - sizeof(Word), last);
+}
+
+// Of more than 16 bytes, to a place that does not begin within them.
+__attribute__((no_builtin)) static inline void CopyForward(char* to, const char* from, size_t n) {
+  const uint64_t before_last = Load<uint64_t>(from + n - 16), last = Load<uint64_t>(from + n - 8);
+  for (size_t at = 0; at < n - 16; at += 16) CopyEnds<uint64_t>(to + at, from + at, 16);
+  Store(to + n - 16, before_last);
+  Store(to + n - 8, last);
+}
+
 extern "C" {
 
 // printf to files is linked, and never called.
@@ -33,15 +61,13 @@ __attribute__((no_builtin)) int memcmp(const void* a, const void* b, size_t n) {
 __attribute__((no_builtin)) void* memmove(void* to, const void* from, size_t n) {
   auto p = static_cast<char*>(to);
   auto q = static_cast<const char*>(from);
-  if (n > 256) {
-    CopyByInstruction(to, from, n);
-  } else if (reinterpret_cast<uintptr_t>(p) - reinterpret_cast<uintptr_t>(q) >= n) {
-    for (; n >= 8; p += 8, q += 8, n -= 8) __builtin_memmove(p, q, 8);
-    for (; n > 0; --n) *p++ = *q++;
-  } else {
-    for (; n >= 8; n -= 8) __builtin_memmove(p + n - 8, q + n - 8, 8);
-    for (; n > 0; --n) p[n - 1] = q[n - 1];
-  }
+  if (n > 256) CopyByInstruction(to, from, n);
+  else if (n > 16 && reinterpret_cast<uintptr_t>(p) - reinterpret_cast<uintptr_t>(q) < n) CopyByInstruction(to, from, n);
+  else if (n > 16) CopyForward(p, q, n);
+  else if (n >= 8) CopyEnds<uint64_t>(p, q, n);
+  else if (n >= 4) CopyEnds<uint32_t>(p, q, n);
+  else if (n >= 2) CopyEnds<uint16_t>(p, q, n);
+  else if (n == 1) *p = *q;
   return to;
 }
 

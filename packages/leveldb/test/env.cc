@@ -61,6 +61,7 @@ leveldb::Options* __wrap__ZN7leveldb7OptionsC1Ev(leveldb::Options* options) {
   __real__ZN7leveldb7OptionsC1Ev(options);
   options->survives_damage = std::getenv("SURVIVES_DAMAGE") != nullptr;
   options->prefix_bytes = options->survives_damage ? 4 : 0;
+  options->wide_filters = options->survives_damage;
   return options;
 }
 }

@@ -9,6 +9,8 @@ import {
   type Slot,
   smallCopy,
   slot as toSlot,
+  u16At,
+  u32At,
 } from "../base/index.ts";
 
 /**
@@ -23,6 +25,8 @@ const VERSION = 1;
 const HEADER_BYTES = 11;
 const TIME_AT = 1;
 const COUNT_AT = 9;
+/** Of one without session and arguments. */
+const COMMAND_BYTES_MIN = 14;
 
 /** Commands of the replica itself. Clients' commands have the opcodes of the command table, all below 0xff00. */
 export const Opcode = {
@@ -176,6 +180,10 @@ export interface CommandView {
   args: Uint8Array[];
 }
 
+export interface FirstArguments {
+  first(opcode: number, slot: Slot, bytes: Uint8Array, from: number, to: number): void;
+}
+
 /** Walks over an entry. One object serves all entries: `open`, then `next` until false. */
 export class EntryDecoder {
   #input: ByteReader = new ByteReader(new Uint8Array(0));
@@ -223,6 +231,37 @@ export class EntryDecoder {
       throw error;
     }
     return true;
+  }
+
+  /**
+   * Tells where the first arguments of up to so many next commands stand, and stays where it is. Returns how many it has come by. What cannot be read ends
+   * that: `next` says so when it is there.
+   */
+  skim(commandsMax: number, to: FirstArguments): number {
+    const { bytes } = this.#input;
+    const count = Math.min(commandsMax, this.#left);
+    let { at } = this.#input;
+    for (let done = 0; done < count; done += 1) {
+      if (at + COMMAND_BYTES_MIN > bytes.length) return done;
+      const opcode = u16At(bytes, at);
+      const field = u16At(bytes, at + 2);
+      at += (u32At(bytes, at + 4) | u32At(bytes, at + 8)) === NO_SESSION ? 12 : 28;
+      const args = u16At(bytes, at);
+      const first = at + 6;
+      at += 2;
+      for (let left = args; left > 0 && at <= bytes.length; left -= 1) at += 4 + u32At(bytes, at);
+      const database = field > SLOT_BITS ? (bytes[at] ?? 0) : 0;
+      if (field > SLOT_BITS) at += 1;
+      if (at > bytes.length || database >= DATABASES) return done;
+      const slot = inDatabase(database, toSlot(field & SLOT_BITS));
+      if (args > 0) to.first(opcode, slot, bytes, first, first + u32At(bytes, first - 4));
+    }
+    return count;
+  }
+
+  /** Commands behind the one that it stands at. */
+  get left(): number {
+    return this.#left;
   }
 
   #command(): void {

@@ -46,7 +46,7 @@ import { type ReadParts, Transactions } from "./parts.ts";
 import { COMMAND_LIMITS, type CommandLimits, NO_LIMITS, RowContext } from "./row-context.ts";
 import { RowsAhead } from "./rows-ahead.ts";
 import { Sessions } from "./sessions.ts";
-import type { DatabaseKeys, ReplySink, ShardLimits, StateMachine } from "./types.ts";
+import type { DatabaseKeys, Read, ReplySink, ShardLimits, StateMachine } from "./types.ts";
 
 const NOTHING: readonly RowNeed[] = [];
 
@@ -204,7 +204,8 @@ export class ShardMachine implements StateMachine {
     if (context.level === LEVEL_FIRST && !this.#judge(entry)) return context.missing;
     this.#sessions.expire(now);
     this.#clientSessions.begin(now);
-    while (this.#more) {
+    for (let warmed = 0; this.#more; warmed -= 1) {
+      if (warmed <= 0) warmed = this.#ahead.warmBehind(decoder);
       const reply = this.#command(decoder.command, entry);
       if (reply === NOT_RESIDENT) {
         this.#countEnded(replies);
@@ -420,6 +421,10 @@ export class ShardMachine implements StateMachine {
     if (context.valuesLeft < 0) return VALUES_TOO_LARGE;
     assert(!context.walk(0), "a command whose rows are in memory ends, or meets a limit");
     return TOO_MUCH_WORK;
+  }
+
+  warmReads(reads: readonly Read[], from: number): void {
+    this.#ahead.warmReads(reads, from);
   }
 
   read(

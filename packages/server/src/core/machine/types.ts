@@ -35,6 +35,12 @@ export interface DatabaseKeys {
 
 export const NO_KEYS_AT_ALL: DatabaseKeys = { keys: 0, expiring: 0, number: 0 };
 
+/** A read that is about to run. */
+export interface Read {
+  readonly request: { readonly spec: CommandSpec; readonly slot: Slot };
+  readonly args: readonly Uint8Array[];
+}
+
 /** What a replica needs of the state it replicates: a shard's keys, or the cluster map. */
 export interface StateMachine {
   readonly applied: AppliedState;
@@ -84,6 +90,8 @@ export interface StateMachine {
   readonly keysWanted: number | undefined;
   /** As they are while the command waits. They are forgotten when it is done. */
   takeKeys(database: number, keys: readonly FoundKey[]): void;
+  /** These reads come next, from one of them on: up to WARMED_KEYS_MAX of them will find their keys sooner. */
+  warmReads?(reads: readonly Read[], from: number): void;
   /**
    * A read at the state as it is. Rows that have ended by log time, or by `clockMs`, are not there. When it would do more than
    * `workMax` (gate/limits.ts), it is `stopped`, as if a row were not in memory.

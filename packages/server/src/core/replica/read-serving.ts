@@ -2,7 +2,7 @@ import { CONNECTION_OUTPUT_BYTES_MAX, type GroupId, mark, type Slot, slot } from
 import { NOT_RESIDENT, type Reply } from "../command/index.ts";
 import type { Turn } from "../gate/index.ts";
 import { Opcode, ReadParts, type StateMachine, TIME } from "../machine/index.ts";
-import type { Pins, Space } from "../store/index.ts";
+import { type Pins, type Space, WARMED_KEYS_MAX } from "../store/index.ts";
 import { KeyReads } from "./key-reads.ts";
 import type { NodeSite, Request, Rerouted } from "./types.ts";
 
@@ -101,6 +101,7 @@ export class ReadServing {
     let untilMs = Number.POSITIVE_INFINITY;
     let isLate = false;
     for (const read of reads) {
+      if (count % WARMED_KEYS_MAX === 0 && !isLate) this.#replica.machine.warmReads?.(reads, count);
       this.#seed = (this.#seed + 0x9e37_79b9) | 0;
       const seed = (this.#seed + nowMs) | 0;
       if (isLate || !this.#answer(read, stale, nowMs, seed)) {

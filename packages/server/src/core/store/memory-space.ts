@@ -7,6 +7,7 @@ import {
   hashSlotOf,
   type Index,
   index,
+  KEY_BYTES_MAX,
   latin1,
   mark,
   type ReplicaId,
@@ -233,6 +234,18 @@ export class MemorySpace implements Space {
     return place > 0 ? ((this.#rows.kindOf(place) || undefined) as RowKind | undefined) : undefined;
   }
 
+  expect(slot: Slot, bytes: Uint8Array, from: number, to: number): void {
+    const space = this.database(databaseOf(slot));
+    if (space === undefined || to - from > KEY_BYTES_MAX) return;
+    const { key, warming } = this.#rows;
+    key.read(bytes, from, to);
+    warming.add(space.#home, hashSlotOf(slot), key.tag);
+  }
+
+  warm(): void {
+    this.#rows.warming.run();
+  }
+
   usesOf(key: Uint8Array): number {
     this.#rows.key.read(key);
     return this.#rows.uses.of(this.#rows.key.tag);
@@ -275,6 +288,7 @@ export class MemorySpace implements Space {
     rows.key.read(name);
     const place = rows.find(this.#pages, slot);
     if (place <= 0) return place === ABSENT ? null : undefined;
+    rows.warming.page(place);
     rows.keep(this.#pages, place);
     if (isShown) rows.show(place);
     return rows.payload(place);

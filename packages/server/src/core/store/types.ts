@@ -147,6 +147,10 @@ export interface Space {
   endOf(slot: Slot, key: Uint8Array): number | undefined;
   /** What the key's row is of; undefined: it is not in memory, or there is none. */
   kindOf(slot: Slot, key: Uint8Array): RowKind | undefined;
+  /** The key that these bytes are will be looked for soon. Up to WARMED_KEYS_MAX are named, ... */
+  expect(slot: Slot, bytes: Uint8Array, from: number, to: number): void;
+  /** ... and then brought into the processor's cache together. It changes nothing but how long the look-ups take. */
+  warm(): void;
   /** About how often the key was used here lately: another number on each replica. */
   usesOf(key: Uint8Array): number;
   /** The same for who does not look at the value. Known also of rows whose value is too large to be kept for nothing. */

@@ -1,6 +1,7 @@
 import { statfsSync } from "node:fs";
 
 const MIB = 1 << 20;
+const GIB = 1024 * MIB;
 
 /** When tables are merged. A merge takes all new tables, and writes them and all of the first level again before it removes any. */
 export interface Merging {
@@ -12,18 +13,22 @@ export interface Merging {
 }
 
 /** Few and large merges write least. A read of a row that is not in memory asks the filter of each new table. */
+export const RARELY: Merging = { tables: 24, tablesMax: 60, firstLevelBytes: 256 * MIB };
 export const SELDOM: Merging = { tables: 8, tablesMax: 20, firstLevelBytes: 256 * MIB };
 /** Small merges need little room, and soon give back what old versions of rows take. */
 export const SOON: Merging = { tables: 2, tablesMax: 3, firstLevelBytes: 10 * MIB };
 
-/** More than the largest merge of SELDOM writes: twenty of the largest flushes, and the first level. */
-const ROOMY_BYTES = 4096 * MIB;
+/** With so much free there is room for the largest merge, about twice: as many of the largest flushes as may wait, and the first level. */
+export function mergingWith(freeBytes: number): Merging {
+  if (freeBytes >= 12 * GIB) return RARELY;
+  return freeBytes >= 4 * GIB ? SELDOM : SOON;
+}
 
 /** By what is free on the disk of this directory. */
 export function mergingIn(path: string): Merging {
   try {
     const { bavail, bsize } = statfsSync(path);
-    return bavail * bsize >= ROOMY_BYTES ? SELDOM : SOON;
+    return mergingWith(bavail * bsize);
   } catch (error) {
     // What is wrong with the directory the next write tells, with the file that it is about.
     if ((error as NodeJS.ErrnoException).syscall === "statfs") return SOON;

@@ -29,12 +29,12 @@ export class KeyHash {
   }
 
   /** The key that these bytes are. A command asks for its key several times: it is hashed once. */
-  read(bytes: Uint8Array): void {
-    const { length } = bytes;
+  read(bytes: Uint8Array, from = 0, to: number = bytes.length): void {
+    const length = to - from;
     const full = length >> 2;
     const { words } = this;
     let differs = length !== this.length;
-    for (let i = 0, at = 0; i < full; i += 1, at += 4) {
+    for (let i = 0, at = from; i < full; i += 1, at += 4) {
       const word =
         (bytes[at] as number) |
         ((bytes[at + 1] as number) << 8) |
@@ -45,7 +45,7 @@ export class KeyHash {
       differs = true;
     }
     let last = 0;
-    for (let i = length - 1, end = full * 4; i >= end; i -= 1) last = (last << 8) | (bytes[i] as number);
+    for (let i = to - 1, end = from + full * 4; i >= end; i -= 1) last = (last << 8) | (bytes[i] as number);
     if (words[full] === last && !differs) return;
     words[full] = last;
     this.#hash(length);

@@ -41,7 +41,7 @@ export class KeyTable {
 
   /** Word of the first entry with this tag, or -1. */
   seek(slot: number, tag: number): number {
-    const table = this.#tableOf(slot, tag);
+    const table = this.tableOf(slot, tag);
     if (table === 0) {
       this.#mask = 0;
       return -1;
@@ -98,7 +98,7 @@ export class KeyTable {
     this.size -= 1;
     words[base] = (words[base] as number) - 4;
     if (words[base] === NO_ENTRIES) {
-      this.#memory.release(this.#tableOf(slot, tag));
+      this.#memory.release(this.tableOf(slot, tag));
       return this.#setTable(slot, tag, 0);
     }
     let hole = (found - base) / ENTRY_WORDS;
@@ -132,7 +132,7 @@ export class KeyTable {
 
   #grow(slot: number, tag: number): void {
     const memory = this.#memory;
-    const old = this.#tableOf(slot, tag);
+    const old = this.tableOf(slot, tag);
     const log = old === 0 ? LOG_MIN - 1 : memory.logOf(old);
     if (log === LOG_MAX) this.#split(this.#directoryOf(slot, old), old, tag);
     else {
@@ -149,7 +149,8 @@ export class KeyTable {
     return table;
   }
 
-  #tableOf(slot: number, tag: number): number {
+  /** 0: there is none. */
+  tableOf(slot: number, tag: number): number {
     const heads = this.#heads[slot >>> 8];
     const head = heads === undefined ? 0 : (heads[slot & 0xff] as number);
     if (head >= 0) return head;

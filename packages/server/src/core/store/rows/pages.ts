@@ -7,6 +7,9 @@ export const PAGE_WORDS = 65_536;
 const OFFSET_BITS = 15;
 const PAGES_MAX = 2 ** 16;
 
+/** What the processor reads from memory together. */
+const LINE_WORDS = 16;
+
 export const pageOf = (place: number): number => place >>> OFFSET_BITS;
 export const wordOf = (place: number): number => (place & ((1 << OFFSET_BITS) - 1)) << 1;
 export const placeOf = (page: number, word: number): number => (page << OFFSET_BITS) | (word >> 1);
@@ -47,6 +50,8 @@ const SPARE_WORDS_MAX = FLUSH_BYTES / 4;
 export class Pages {
   readonly words: number;
   readonly #pages: (Page | undefined)[] = [];
+  /** Theirs, by the same numbers: `touch` has no time to go through a page. */
+  readonly #memory: (Int32Array | undefined)[] = [];
   readonly #free: number[] = [];
   /** With what their last rows left there. */
   readonly #spare: Int32Array[] = [];
@@ -69,10 +74,38 @@ export class Pages {
     return this.#pages[number];
   }
 
+  /** Reads the beginnings of the rows at so many places, and what stands for their pages: see `Warming`. */
+  touch(places: Int32Array, count: number): number {
+    const memory = this.#memory;
+    const last = this.words - 1;
+    let seen = 0;
+    for (let i = 0; i < count; i += 1) seen ^= this.of(places[i] as number).pins;
+    for (let i = 0; i < count; i += 1) {
+      const place = places[i] as number;
+      const words = memory[pageOf(place)] as Int32Array;
+      const at = wordOf(place);
+      seen ^= (words[at] as number) ^ (words[(at + LINE_WORDS) & last] as number);
+      seen ^= words[(at + 2 * LINE_WORDS) & last] as number;
+    }
+    return seen;
+  }
+
+  /** The same of so many words from one place on. */
+  touchAll(place: number, count: number): number {
+    const words = this.#memory[pageOf(place)] as Int32Array;
+    const from = wordOf(place);
+    const end = Math.min(this.words, from + count);
+    let seen = 0;
+    for (let at = from; at < end; at += LINE_WORDS) seen ^= words[at] as number;
+    return seen;
+  }
+
   add(generation: number): number {
     const number = this.#free.pop() ?? this.#pages.length;
     assert(number < PAGES_MAX, "rows in memory are bounded far below what places can name");
-    this.#pages[number] = new Page(this.#spare.pop() ?? new Int32Array(this.words), generation);
+    const words = this.#spare.pop() ?? new Int32Array(this.words);
+    this.#memory[number] = words;
+    this.#pages[number] = new Page(words, generation);
     this.count += 1;
     return number;
   }
@@ -81,6 +114,7 @@ export class Pages {
     const { isShown, words } = this.#pages[number] as Page;
     if (!isShown && this.#spare.length * this.words < SPARE_WORDS_MAX) this.#spare.push(words);
     this.#pages[number] = undefined;
+    this.#memory[number] = undefined;
     this.#free.push(number);
     this.count -= 1;
   }

@@ -1,7 +1,7 @@
 import { hasOwnBuffer } from "../../base/index.ts";
 import type { Row } from "../types.ts";
 import type { KeyHash } from "./key-hash.ts";
-import { type Page, Pages, placeOf, wordOf } from "./pages.ts";
+import { type Page, type Pages, placeOf, wordOf } from "./pages.ts";
 import { At, endAt, FIRST_WORD, HEAD_WORDS, Mark, payloadAt, roomOf, sizeAt } from "./row-words.ts";
 
 /** Generation of pages whose rows the engine has. */
@@ -49,10 +49,10 @@ export class RowPages {
   /** The most that `cacheBytes` was when a page was added to it. */
   cacheBytesPeak = 0;
 
-  constructor(pageWords: number) {
-    this.#pages = new Pages(pageWords);
+  constructor(pages: Pages) {
+    this.#pages = pages;
     // Pages of tests are small, and the longest key has to fit, too.
-    this.ownBytesMin = Math.max(1_024, pageWords * 4 * OWN_PART);
+    this.ownBytesMin = Math.max(1_024, pages.words * 4 * OWN_PART);
   }
 
   /** Rows that are not in the engine. */

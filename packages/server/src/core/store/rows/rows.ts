@@ -4,7 +4,7 @@ import { ENDS, MARKS, REMOVED, USED } from "./entry.ts";
 import type { Home } from "./home.ts";
 import { Homes } from "./homes.ts";
 import { KeyHash } from "./key-hash.ts";
-import { PAGE_WORDS, type Page, wordOf } from "./pages.ts";
+import { PAGE_WORDS, type Page, Pages, wordOf } from "./pages.ts";
 import { RowPages } from "./row-pages.ts";
 import {
   At,
@@ -30,6 +30,7 @@ import {
 import { TableMemory } from "./table-memory.ts";
 import { Tidying } from "./tidying.ts";
 import { Uses } from "./uses.ts";
+import { Warming } from "./warming.ts";
 
 /** What changes in place once will again: a payload that had to move for it gets so much more room. */
 const SPARE_PART = 0.25;
@@ -95,12 +96,15 @@ export class Rows {
   /** That `find` found last. */
   place = 0;
   readonly uses: Uses = new Uses();
+  readonly warming: Warming;
   /** Look-ups that were answered from memory. */
   hits = 0;
 
   constructor({ seeds, headValueBytesMax, directoryBytesMax, pageWords }: RowsOptions) {
     this.key = new KeyHash(...seeds);
-    this.pages = new RowPages(pageWords ?? PAGE_WORDS);
+    const pages = new Pages(pageWords ?? PAGE_WORDS);
+    this.pages = new RowPages(pages);
+    this.warming = new Warming(this.#tables, pages, this.uses);
     this.#headValueBytesMax = headValueBytesMax;
     this.#roomBytesMax = Math.min(this.pages.ownBytesMin - 1, ROOM_BYTES_MAX);
     this.#directoryBytesMax = directoryBytesMax;

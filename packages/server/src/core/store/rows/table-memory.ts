@@ -37,6 +37,22 @@ export class TableMemory {
     return this.#logs[table >>> 16] as number;
   }
 
+  /** Where in this table the search for a tag begins, named as a table is. */
+  startOf(table: number, tag: number): number {
+    return table + ((tag >>> 2) & ((1 << this.logOf(table)) - 1)) * ENTRY_WORDS;
+  }
+
+  /** Reads so many of such places: see `Warming`. */
+  touch(starts: Int32Array, count: number): number {
+    const chunks = this.#chunks;
+    let seen = 0;
+    for (let i = 0; i < count; i += 1) {
+      const start = starts[i] as number;
+      seen ^= (chunks[start >>> 16] as Int32Array)[start & 0xffff] as number;
+    }
+    return seen;
+  }
+
   allocate(log: number): number {
     const size = ENTRY_WORDS << log;
     const list = this.#partial[log] as number[];

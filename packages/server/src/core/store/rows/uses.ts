@@ -25,6 +25,18 @@ export class Uses {
     return Math.min(this.#first[(tag >>> 2) & (COUNTERS - 1)] as number, this.#second[tag >>> 17] as number);
   }
 
+  /** Reads the counters of so many tags: see `Warming`. */
+  touch(tags: Int32Array, count: number): number {
+    const first = this.#first;
+    const second = this.#second;
+    let seen = 0;
+    for (let i = 0; i < count; i += 1) {
+      const tag = tags[i] as number;
+      seen ^= (first[(tag >>> 2) & (COUNTERS - 1)] as number) ^ (second[tag >>> 17] as number);
+    }
+    return seen;
+  }
+
   tick(nowMs: number): void {
     if (nowMs - this.#halvedMs < HALF_LIFE_MS) return;
     this.#halvedMs = nowMs;
