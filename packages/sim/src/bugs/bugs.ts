@@ -13,6 +13,7 @@ import {
   logDropsUnsettled,
   logLosesLastEntry,
   logPersistsEarly,
+  pageFilledBeforeFrame,
   voteForgotten,
 } from "./log-bugs.ts";
 import { memberBugs } from "./member-bugs.ts";
@@ -149,6 +150,13 @@ export const bugs: readonly Bug[] = [
     name: "log-tail-lost",
     what: "the last durable entry is gone after a restart",
     make: () => logLosesLastEntry,
+    profile: "crashes",
+    foundBySeed: 1n,
+  },
+  {
+    name: "page-filled-before-frame",
+    what: "the zeros that fill a page of the log cover earlier frames, too",
+    make: () => pageFilledBeforeFrame,
     profile: "crashes",
     foundBySeed: 1n,
   },

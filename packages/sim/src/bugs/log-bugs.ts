@@ -37,6 +37,24 @@ export const diskAcknowledgesEarly: Sabotage = {
   disk: (disk: Disk, at) => replaceMethods(disk, { open: (path) => eagerFile(disk.open(path), at) }),
 };
 
+const PAGE_BYTES = 4_096;
+
+/** Zeros fill a page also before a frame, where those stand that were written earlier. */
+export const pageFilledBeforeFrame: Sabotage = {
+  disk: (disk: Disk) =>
+    replaceMethods(disk, {
+      open(path) {
+        const file = disk.open(path);
+        return replaceMethods(file, {
+          write(position, parts, done) {
+            const before = position % PAGE_BYTES;
+            file.write(position - before, [new Uint8Array(before), ...parts], done);
+          },
+        });
+      },
+    }),
+};
+
 /** Every other completion is delivered without waiting for the write. */
 export const logPersistsEarly: Sabotage = {
   log: (log: Log, { world, process }) =>

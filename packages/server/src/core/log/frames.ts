@@ -54,6 +54,19 @@ export class Frame {
   }
 }
 
+/** What the system caches a file in. */
+const PAGE_BYTES = 4_096;
+export const PAGE_OF_ZEROS: Uint8Array = new Uint8Array(PAGE_BYTES);
+
+/**
+ * So many zeros are written behind a frame that begins a page, and fill it. Given a part of a page that it has not cached, as those of a file that is used again,
+ * the system would first read the rest from the disk.
+ */
+export function zerosBehind({ position, end }: Pick<Frame, "position" | "end">, segmentBytes: number): number {
+  const pageEnd = Math.ceil(end / PAGE_BYTES) * PAGE_BYTES;
+  return pageEnd - PAGE_BYTES < position ? 0 : Math.min(pageEnd, segmentBytes) - end;
+}
+
 /**
  * Lays records out in frames and frames in segments, and hands the frames out one by one in the order of the log.
  *

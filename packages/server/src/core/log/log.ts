@@ -27,7 +27,7 @@ import {
   writeRecordHeader,
   writeRemove,
 } from "./format.ts";
-import { type Frame, FrameQueue } from "./frames.ts";
+import { type Frame, FrameQueue, PAGE_OF_ZEROS, zerosBehind } from "./frames.ts";
 import { GroupState } from "./group.ts";
 import { EntryReader } from "./reader.ts";
 import { recover } from "./recovery.ts";
@@ -337,6 +337,8 @@ class NodeLog implements Log {
     if (missing) return;
     this.#writeStarted = true;
     const parts = finishFrame(frame.writer, segment, frame, this.#env);
+    const zeros = zerosBehind(frame, segment.bytes);
+    if (zeros > 0) parts.push(PAGE_OF_ZEROS.subarray(0, zeros));
     this.#stats.writes += 1;
     this.#stats.writtenBytes += frame.end - frame.position;
     this.#syncingSinceMs = this.#env.monotonicMs();

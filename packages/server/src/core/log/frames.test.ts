@@ -1,0 +1,12 @@
+import { expect, test } from "vitest";
+import { zerosBehind } from "./frames.ts";
+
+test.each([
+  { what: "begins a page", position: 4_096, end: 4_200, zeros: 3_992 },
+  { what: "goes on into the next page", position: 8_000, end: 8_200, zeros: 4_088 },
+  { what: "stays in the page of the frame before it", position: 4_200, end: 4_400, zeros: 0 },
+  { what: "ends with a page", position: 4_200, end: 12_288, zeros: 0 },
+  { what: "begins the part of a page with which its segment ends", position: 16_000, end: 16_400, zeros: 600 },
+])("behind a frame that $what, $zeros zeros are written", ({ position, end, zeros }) => {
+  expect(zerosBehind({ position, end }, 17_000)).toBe(zeros);
+});
