@@ -194,6 +194,7 @@ export class Boot {
           clientSessions: sizes.clientSessions,
           command: sizes.command,
           lookBytes: sizes.lookBytes,
+          warmedFromKeys: 0,
         },
         gateLimits: sizes.gate,
       },

@@ -111,14 +111,14 @@ export class CommandIntake {
 
   /** Whether another command may begin: what is open, and what the client has not read, leave room for its reply. */
   get mayTake(): boolean {
-    if (this.#later !== undefined || this.#isSelecting) return false;
+    if (this.#later !== undefined || this.#isSelecting()) return false;
     const { unread, repeats, length } = this.#replies;
     if (unread || repeats > 0 || length >= CONNECTION_INFLIGHT_MAX) return false;
     const left = CONNECTIONS_INFLIGHT_MAX - this.#shared.openRequests;
     return length === 0 || length < left;
   }
 
-  get #isSelecting(): boolean {
+  #isSelecting(): boolean {
     if (this.#selecting?.reply !== undefined) this.#selecting = undefined;
     return this.#selecting !== undefined;
   }

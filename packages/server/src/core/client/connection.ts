@@ -98,7 +98,7 @@ export class Connection extends Client implements Turn {
     this.parser.push(chunk);
     // Most waits end within the pass, so only a client that goes on sending is stopped. What cannot be taken stays in
     // the system's buffers then, where the client feels it.
-    if (this.#waiting && !this.#paused && !this.#isWatched) {
+    if (this.#waiting && !this.#paused && !this.#isWatched()) {
       this.#paused = true;
       this.socket.pause();
     }
@@ -218,7 +218,7 @@ export class Connection extends Client implements Turn {
     if (over) this.#finishing = true;
     // The rest of the input is read also when the connection is over: a socket that closes with unread input is reset, and
     // the last replies may be lost with it.
-    if (this.#paused && (over || !this.#waiting || this.#isWatched)) {
+    if (this.#paused && (over || !this.#waiting || this.#isWatched())) {
       this.#paused = false;
       this.socket.resume();
     }
@@ -227,17 +227,17 @@ export class Connection extends Client implements Turn {
   }
 
   /** It waits, maybe for ever, and is read meanwhile: if it goes away, others get what it waits for. */
-  get #isWatched(): boolean {
+  #isWatched(): boolean {
     return this.blockedBy !== undefined && this.parser.bufferedBytes <= BLOCKED_INPUT_BYTES_MAX;
   }
 
   #isOver(more: boolean): boolean {
     if (this.#finishing) return true;
-    return !more && (this.#ended || (this.#retiring && this.parser.empty && this.#isSilent));
+    return !more && (this.#ended || (this.#retiring && this.parser.empty && this.#isSilent()));
   }
 
   /** Its next command, sent at the sight of the last reply, could cross with the end of the connection and be lost. */
-  get #isSilent(): boolean {
+  #isSilent(): boolean {
     return this.#shared.nowMs - this.activeMs >= RETIRED_SILENT_MS;
   }
 

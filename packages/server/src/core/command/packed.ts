@@ -34,8 +34,15 @@ export abstract class Packed {
 export class PackedItems extends Packed {
   readonly type: "array" | "set";
 
-  constructor(type: "array" | "set", ...packed: ConstructorParameters<typeof Packed>) {
-    super(...packed);
+  constructor(
+    type: "array" | "set",
+    count: number,
+    before: readonly Uint8Array[],
+    bytes: Uint8Array,
+    isOfResp2: boolean,
+    weight: number,
+  ) {
+    super(count, before, bytes, isOfResp2, weight);
     this.type = type;
   }
 
@@ -53,8 +60,15 @@ export class PackedItems extends Packed {
 export class PackedEntries extends Packed {
   readonly type: "map" | "pairs";
 
-  constructor(type: "map" | "pairs", ...packed: ConstructorParameters<typeof Packed>) {
-    super(...packed);
+  constructor(
+    type: "map" | "pairs",
+    count: number,
+    before: readonly Uint8Array[],
+    bytes: Uint8Array,
+    isOfResp2: boolean,
+    weight: number,
+  ) {
+    super(count, before, bytes, isOfResp2, weight);
     this.type = type;
   }
 

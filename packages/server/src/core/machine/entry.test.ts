@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { SherdError, slot, utf8Bytes } from "../base/index.ts";
+import { inDatabase, SherdError, slot, utf8Bytes } from "../base/index.ts";
 import { type CommandOrigin, EntryDecoder, EntryEncoder } from "./entry.ts";
 
 const golden = fileURLToPath(new URL("golden/entry.hex", import.meta.url));
@@ -71,5 +71,41 @@ test("damaged entries are refused with a code, never misread past their end", ()
       const damaged = longer ? new Uint8Array([...whole, 1]) : whole.slice(0, at % whole.length);
       expect(() => decode(damaged)).toThrow(SherdError);
     }),
+  );
+});
+
+/** What `skim` tells of the commands behind the first one. */
+function skimmed(data: Uint8Array, commandsMax: number) {
+  const decoder = new EntryDecoder();
+  decoder.open(data, "shard 1, index 1");
+  decoder.next();
+  const firsts: { opcode: number; slot: number; first: number[] }[] = [];
+  const count = decoder.skim(commandsMax, {
+    first: (opcode, at, all, from, to) => firsts.push({ opcode, slot: at, first: [...all.subarray(from, to)] }),
+  });
+  return { count, firsts, left: decoder.left };
+}
+
+test("skimming tells the first arguments that decoding finds, and of an entry that is cut those before the cut", () => {
+  const anywhere = fc.tuple(command, fc.nat(15));
+  fc.assert(
+    fc.property(fc.array(anywhere, { minLength: 1, maxLength: 20 }), fc.nat(25), fc.nat(), (commands, max, cut) => {
+      const encoder = new EntryEncoder();
+      const ends = commands.map(([one, database]) => {
+        encoder.add(one.opcode, inDatabase(database, slot(one.slot)), one.origin, one.args);
+        return encoder.bytes;
+      });
+      const whole = encoder.finish(1);
+      const firstEnd = ends[0] as number;
+      for (const length of [whole.length, firstEnd + (cut % (whole.length - firstEnd + 1))]) {
+        const behind = decode(whole).commands.slice(1, Math.min(1 + max, ends.filter((end) => end <= length).length));
+        expect(skimmed(whole.slice(0, length), max)).toEqual({
+          count: behind.length,
+          firsts: behind.flatMap(({ opcode, slot: at, args: [first] }) => (first ? [{ opcode, slot: at, first }] : [])),
+          left: commands.length - 1,
+        });
+      }
+    }),
+    { seed: 1 },
   );
 });

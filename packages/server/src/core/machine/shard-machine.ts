@@ -36,12 +36,11 @@ import { CLIENT_SESSION_LIMITS, ClientSessions, decodeSessionNumber } from "./cl
 import { KeyCounts } from "./counts.ts";
 import { Databases } from "./databases.ts";
 import { type CommandView, EntryDecoder, NO_SESSION, Opcode } from "./entry.ts";
-import { isInternal } from "./internal-commands.ts";
 import type { KeyWatch } from "./key-watch.ts";
 import { KeyspaceCounts } from "./keyspace-counts.ts";
-import { lookForRows } from "./level-1/judge.ts";
+import { FirstLevelJudge } from "./level-1/judge.ts";
 import { decodeLevel, LevelState } from "./level-state.ts";
-import { APPLY_COMMAND_BYTES, APPLY_LOOK_BYTES } from "./limits.ts";
+import { APPLY_COMMAND_BYTES, APPLY_LOOK_BYTES, WARMED_FROM_KEYS } from "./limits.ts";
 import { type ReadParts, Transactions } from "./parts.ts";
 import { COMMAND_LIMITS, type CommandLimits, NO_LIMITS, RowContext } from "./row-context.ts";
 import { RowsAhead } from "./rows-ahead.ts";
@@ -58,6 +57,7 @@ export class ShardMachine implements StateMachine {
   readonly #context: RowContext;
   readonly #limits: CommandLimits;
   readonly #lookBytes: number;
+  readonly #warmedFromKeys: number;
   readonly #counts: KeyCounts = new KeyCounts();
   readonly #databases: Databases = new Databases();
   readonly #keyspace: KeyspaceCounts;
@@ -71,16 +71,13 @@ export class ShardMachine implements StateMachine {
   readonly #level: LevelState;
   /** Stands behind the command that is next in the entry that is being applied. */
   readonly #decoder: EntryDecoder = new EntryDecoder();
-  /** At level 1: looks at an entry before it is applied. */
-  readonly #scout: EntryDecoder = new EntryDecoder();
+  readonly #judge: FirstLevelJudge;
   readonly #ahead: RowsAhead;
   readonly #transactions: Transactions;
   /** The entry that is being applied; 0: none. */
   #open: Index = 0 as Index;
   /** It has a next command. */
   #more = false;
-  /** At level 1: positions of commands that are not run, because they need too many values. */
-  readonly #refused: number[] = [];
   #stopped = false;
   #keysWanted: number | undefined;
   /** The entry was proposed here. */
@@ -117,9 +114,11 @@ export class ShardMachine implements StateMachine {
     this.#scripts = new ShardScripts(site, this.#texts);
     this.#onEffect = site?.onEffect;
     this.#context = new RowContext(env, space, this.#counts, this.#databases, this.#scripts);
+    this.#judge = new FirstLevelJudge(this.#context);
     this.#ahead = new RowsAhead(env, space, commands, this.#databases);
     this.#limits = limits.command ?? COMMAND_LIMITS;
     this.#lookBytes = limits.lookBytes ?? APPLY_LOOK_BYTES;
+    this.#warmedFromKeys = limits.warmedFromKeys ?? WARMED_FROM_KEYS;
     this.#transactions = new Transactions(this.#context, this.#scripts, this.#lookBytes);
   }
 
@@ -201,11 +200,14 @@ export class ShardMachine implements StateMachine {
     // Again, if reads came in between.
     context.judgeBy(now, now);
     context.level = this.#level.current;
-    if (context.level === LEVEL_FIRST && !this.#judge(entry)) return context.missing;
+    if (context.level === LEVEL_FIRST) {
+      this.#judge.look(entry.data, this.#where(entry), (opcode) => this.#specOf(opcode, entry));
+      if (context.missing.length > 0) return context.missing;
+    }
     this.#sessions.expire(now);
     this.#clientSessions.begin(now);
     for (let warmed = 0; this.#more; warmed -= 1) {
-      if (warmed <= 0) warmed = this.#ahead.warmBehind(decoder);
+      if (warmed <= 0 && this.keys >= this.#warmedFromKeys) warmed = this.#ahead.warmBehind(decoder);
       const reply = this.#command(decoder.command, entry);
       if (reply === NOT_RESIDENT) {
         this.#countEnded(replies);
@@ -257,26 +259,6 @@ export class ShardMachine implements StateMachine {
     for (let left = this.applied.done; left > 0; left -= 1) decoder.next();
     this.#more = decoder.next();
     this.#open = entry.index;
-  }
-
-  /**
-   * At level 1, before the first command: false if rows of the entry are not in memory. What cannot be followed is found here, too:
-   * nodes of that level know no place within an entry, so they begin none that they cannot end.
-   */
-  #judge(entry: Entry): boolean {
-    const scout = this.#scout;
-    const context = this.#context;
-    this.#refused.length = 0;
-    context.begin(NO_LIMITS);
-    scout.open(entry.data, this.#where(entry));
-    for (let position = 0; scout.next(); position += 1) {
-      const { opcode, slot, args } = scout.command;
-      if (opcode === Opcode.end) context.head(slot, args[0] as Uint8Array);
-      else if (opcode === Opcode.level) decodeLevel(args[0], this.#where(entry));
-      if (isInternal(opcode)) continue;
-      if (!lookForRows(context, this.#specOf(opcode, entry), slot, args)) this.#refused.push(position);
-    }
-    return context.missing.length === 0;
   }
 
   #countEnded(replies: ReplySink | undefined): void {
@@ -385,7 +367,7 @@ export class ShardMachine implements StateMachine {
     const context = this.#context;
     const slot = this.#databases.placeOf(given);
     if (context.level === LEVEL_FIRST) {
-      if (this.#refused.length > 0 && this.#refused.includes(position)) return VALUES_TOO_LARGE;
+      if (this.#judge.refuses(position)) return VALUES_TOO_LARGE;
       context.version = index;
       context.begin(NO_LIMITS);
       const reply = spec.run(context, slot, args);
@@ -424,7 +406,7 @@ export class ShardMachine implements StateMachine {
   }
 
   warmReads(reads: readonly Read[], from: number): void {
-    this.#ahead.warmReads(reads, from);
+    if (this.keys >= this.#warmedFromKeys) this.#ahead.warmReads(reads, from);
   }
 
   read(

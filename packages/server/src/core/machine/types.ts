@@ -17,6 +17,8 @@ export interface ShardLimits {
   readonly command?: CommandLimits | undefined;
   /** APPLY_LOOK_BYTES. */
   readonly lookBytes?: number | undefined;
+  /** WARMED_FROM_KEYS. */
+  readonly warmedFromKeys?: number | undefined;
 }
 
 /** Takes the replies of an entry, one for each command in the order of the entry. */

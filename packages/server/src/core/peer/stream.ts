@@ -135,7 +135,7 @@ export class PeerStream implements ConnectionHandler {
     this.#connection = connection;
   }
 
-  get #dialed(): boolean {
+  #dialed(): boolean {
     return this.target !== undefined;
   }
 
@@ -313,10 +313,10 @@ export class PeerStream implements ConnectionHandler {
       this.heard = hello.cluster;
       if (hello.levels !== undefined) this.newest = hello.levels.newest;
       this.#owner.onHello(this, hello);
-    } else if (kind === FRAME_KNOCK && !this.#helloSeen && !this.#dialed) {
+    } else if (kind === FRAME_KNOCK && !this.#helloSeen && !this.#dialed()) {
       this.#helloSeen = true;
       this.#owner.onKnock(this, readKnock(rest));
-    } else if (kind === FRAME_VERDICT && this.#dialed && !this.#helloSeen) {
+    } else if (kind === FRAME_VERDICT && this.#dialed() && !this.#helloSeen) {
       this.#helloSeen = true;
       this.#owner.onVerdict(this, readVerdict(rest));
     } else if (kind === FRAME_REFUSE) {
@@ -325,7 +325,7 @@ export class PeerStream implements ConnectionHandler {
       this.#owner.onGossip(this, readGossip(rest));
     } else if (kind === FRAME_PING && this.peer !== undefined && rest.length === 0) {
       this.#send((out) => out.bytes(PONG_BODY));
-    } else if (kind !== FRAME_PONG || !this.#dialed || rest.length > 0) {
+    } else if (kind !== FRAME_PONG || !this.#dialed() || rest.length > 0) {
       throw new MalformedPeerBytes(`a frame of kind ${kind} where none may be`);
     }
     return !this.closed;

@@ -74,13 +74,13 @@ export class ShardScripts implements Scripts {
     this.#texts = texts;
   }
 
-  get #lua(): Pick<ScriptSite, "engine" | "shardOf"> {
+  #lua(): Pick<ScriptSite, "engine" | "shardOf"> {
     assert(this.#site !== undefined, "a shard that is asked for scripts was opened with Lua");
     return this.#site;
   }
 
-  get #engine(): ScriptEngine {
-    return this.#lua.engine;
+  #engine(): ScriptEngine {
+    return this.#lua().engine;
   }
 
   /** A command begins, or begins again. */
@@ -126,7 +126,7 @@ export class ShardScripts implements Scripts {
 
   run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
     this.#runs += 1;
-    const script = call.bySha ? this.#named(call.script, context) : this.#engine.compile(call.script);
+    const script = call.bySha ? this.#named(call.script, context) : this.#engine().compile(call.script);
     if ("type" in script) return script;
     const { declared, noWrites } = script.shebang;
     if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;
@@ -141,14 +141,14 @@ export class ShardScripts implements Scripts {
 
   #execute(script: Compiled, overlay: Overlay, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
     const calls = this.#calls;
-    const { instance, instructionsMax, stopped } = this.#engine;
+    const { instance, instructionsMax, stopped } = this.#engine();
     const readOnly = call.readOnly || script.shebang.noWrites;
     const budget = Math.min(instructionsMax, Math.floor(overlay.workLeft / INSTRUCTION_WORK_BYTES));
     calls.begin(
       {
         context: overlay,
         slot,
-        shardOf: this.#lua.shardOf,
+        shardOf: this.#lua().shardOf,
         readOnly,
         reads: this.#reads,
         user: this.#userOf(call.rules),
@@ -157,7 +157,7 @@ export class ShardScripts implements Scripts {
       budget,
     );
     try {
-      const result = this.#engine.run(script, call.keys, call.args, this.#seed(overlay.version), budget, calls);
+      const result = this.#engine().run(script, call.keys, call.args, this.#seed(overlay.version), budget, calls);
       if (calls.missed > 0) return NOT_RESIDENT;
       if (result === "budget" && budget < instructionsMax) {
         // The command has met its limit, not the script.
@@ -186,7 +186,7 @@ export class ShardScripts implements Scripts {
     const sha = context.latin1(name).toLowerCase();
     const text = this.#texts.get(sha) ?? this.#brought(sha);
     if (text === undefined) return NO_SCRIPT;
-    return this.#engine.known(sha) ?? this.#engine.compile(text);
+    return this.#engine().known(sha) ?? this.#engine().compile(text);
   }
 
   /** By this command, or by a read that this node answered. */
@@ -208,7 +208,7 @@ export class ShardScripts implements Scripts {
   }
 
   load(text: Uint8Array): Reply {
-    const script = this.#engine.compile(text);
+    const script = this.#engine().compile(text);
     if ("type" in script) return script;
     return this.#texts.keep(script.sha, text) ? bulk(utf8Bytes(script.sha)) : NO_ROOM;
   }

@@ -23,3 +23,9 @@ test("a flush begins by the number of rows, later where they are written again, 
   expect(keysUntilFlush(1, 10)).toBe(FLUSH_ROWS);
   expect(keysUntilFlush(1, FLUSH_BYTES / 8)).toBe(8);
 });
+
+test("one hot key among many others puts a flush off by little", () => {
+  const isDue = (activeRows: number): boolean =>
+    isFlushSize({ activeBytes: 0, activeRows, activeWrites: activeRows * 1.1 }, FLUSH_BYTES);
+  expect([isDue(FLUSH_ROWS), isDue(2.1 * FLUSH_ROWS)]).toEqual([false, true]);
+});

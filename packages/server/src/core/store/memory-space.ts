@@ -1,8 +1,6 @@
 import {
   assert,
   databaseOf,
-  type ErrorCode,
-  errorCatalogue,
   type GroupId,
   hashSlotOf,
   type Index,
@@ -11,14 +9,13 @@ import {
   latin1,
   mark,
   type ReplicaId,
-  SherdError,
+  type SherdError,
   SLOT_COUNT,
   type Slot,
   type SpaceId,
-  utf8,
-  utf8Bytes,
 } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
+import { DAMAGE_ROW, decodeDamage, encodeDamage } from "./damage.ts";
 import type { Fetches } from "./fetches.ts";
 import { SYSTEM_NAME_BYTES_MAX } from "./limits.ts";
 import type { Home } from "./rows/home.ts";
@@ -60,10 +57,6 @@ export interface FrozenSystem {
   /** By latin1 of the keys. */
   readonly memberEnds: ReadonlyMap<string, MemberEnd>;
 }
-
-/** Why the rows of a damaged space were given up: the code of the error and what it says. */
-const DAMAGE_ROW = "damage";
-const NO_REASON = utf8Bytes("SHERD_STORE_DAMAGED\nThe reason was not written down.");
 
 /**
  * A space as it is in memory. Keys of other databases than 0 lie in spaces of their own, which hang on this one: they begin with
@@ -288,7 +281,6 @@ export class MemorySpace implements Space {
     rows.key.read(name);
     const place = rows.find(this.#pages, slot);
     if (place <= 0) return place === ABSENT ? null : undefined;
-    rows.warming.page(place);
     rows.keep(this.#pages, place);
     if (isShown) rows.show(place);
     return rows.payload(place);
@@ -464,7 +456,7 @@ export class MemorySpace implements Space {
     this.state = "damaged";
     this.damage = error;
     this.renew();
-    this.putSystem(DAMAGE_ROW, utf8Bytes(`${error.code}\n${error.detail}`));
+    this.putSystem(DAMAGE_ROW, encodeDamage(error));
     this.owner?.onDamaged(error);
   }
 
@@ -477,9 +469,7 @@ export class MemorySpace implements Space {
   /** It was given up before this start: its system rows are there. */
   loadDamage(): void {
     this.state = "damaged";
-    const [code, ...detail] = utf8(this.#system.get(DAMAGE_ROW) ?? NO_REASON).split("\n");
-    const known = code !== undefined && code in errorCatalogue ? (code as ErrorCode) : "SHERD_STORE_DAMAGED";
-    this.damage = new SherdError(known, detail.join("\n"));
+    this.damage = decodeDamage(this.#system.get(DAMAGE_ROW));
   }
 
   /** The space was dropped or replaced: its memory is given back. */

@@ -58,10 +58,10 @@ export class Upgrade {
   /** What this node tells the others. */
   get levels(): NodeLevels {
     const { newest, marks } = this.#directory;
-    return { newest, ...marks, inForce: this.#inForce };
+    return { newest, ...marks, inForce: this.#inForce() };
   }
 
-  get #inForce(): Level {
+  #inForce(): Level {
     let level = LEVEL_FIRST;
     for (const { machine } of this.#at.replicas.values()) level = Math.max(level, machine.level);
     return level;
@@ -90,7 +90,7 @@ export class Upgrade {
     const stranger = without.find((name) => !dead.some((node) => node.name === name));
     if (stranger !== undefined) return `no node of the cluster is called ${stranger}`;
     // From there it goes on by itself, whoever is away.
-    if (this.#inForce >= this.#directory.newest) return undefined;
+    if (this.#inForce() >= this.#directory.newest) return undefined;
     const alive = dead.find(({ id }) => id === self || this.#at.links.isUp(id));
     if (alive !== undefined) return `${alive.name} runs, so it is not dead: leave out --without ${alive.name}`;
     for (const node of nodes.values()) {
@@ -150,7 +150,7 @@ export class Upgrade {
   /** Raises what is led here, when it is time. */
   tick(): void {
     const directory = this.#directory;
-    const inForce = this.#inForce;
+    const inForce = this.#inForce();
     // A directory that began with the level is told so by its groups.
     if (inForce > directory.marks.least) directory.raise(inForce, []);
     let agreed: Level | undefined;

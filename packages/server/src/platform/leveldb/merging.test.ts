@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { SELDOM, SOON } from "./merging.ts";
+import { MEMTABLE_BYTES_MAX } from "../../core/store/limits.ts";
+import { mergingWith, RARELY, SELDOM, SOON } from "./merging.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { Rows } from "./testing/rows.ts";
 
@@ -33,4 +34,26 @@ test("where room is scarce, a flush waits for the merge of the tables before it"
   expect(rows.database.mustWait(true)).toBe(true);
   rows.work();
   expect(rows.database.mustWait(true)).toBe(false);
+});
+
+test("the more room there is, the more tables wait, and their merge always fits", () => {
+  const free = [1, 4, 11, 12, 1_000].map((gibibytes) => gibibytes * 2 ** 30);
+  expect(free.map(mergingWith)).toEqual([SOON, SELDOM, SELDOM, RARELY, RARELY]);
+  for (const bytes of free) {
+    const { tablesMax, firstLevelBytes } = mergingWith(bytes);
+    expect(1.8 * (tablesMax * MEMTABLE_BYTES_MAX + firstLevelBytes)).toBeLessThan(bytes);
+  }
+});
+
+test("each row is found in a table that has several filters, beside tables that lack it", () => {
+  const rows = new Rows(new MemoryFiles());
+  rows.database.setMerging(RARELY);
+  const keys = Array.from({ length: 40 }, (_, at) => `key ${at}`);
+  rows.write(Object.fromEntries(keys.map((key, at) => [key, new Uint8Array(2 ** 20).fill(at)])));
+  for (let n = 1; n <= 5; n += 1) {
+    rows.settle();
+    rows.write({ a: `${n}`, z: `${n}` });
+  }
+  expect(keys.map((key) => rows.get(key).values[0]?.at(-1))).toEqual(keys.map((_, at) => at));
+  expect(rows.get("key 40").values).toEqual([undefined]);
 });

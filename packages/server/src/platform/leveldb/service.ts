@@ -49,7 +49,7 @@ export class Service {
 
   /** Everything before it is done, and nobody may ask for more: `close` is next, from outside of all calls. */
   get closing(): boolean {
-    return this.#writes[0]?.kind === "close" && !this.#isTableAwaited;
+    return this.#writes[0]?.kind === "close" && !this.#isTableAwaited();
   }
 
   get hasWork(): boolean {
@@ -58,16 +58,16 @@ export class Service {
 
   /** Somebody may be waiting for background work. */
   get isWorkAwaited(): boolean {
-    return this.#writes.length > 0 || this.#isTableAwaited;
+    return this.#writes.length > 0 || this.#isTableAwaited();
   }
 
-  get #isTableAwaited(): boolean {
+  #isTableAwaited(): boolean {
     return this.#settling.length > 0 || this.#unlogged !== undefined;
   }
 
   /** A table is awaited, which background work may have written in the middle of a merge: `serve` would say so. */
   get hasNews(): boolean {
-    return this.#isTableAwaited && this.#database.oldestLog - 1 > this.#settled;
+    return this.#isTableAwaited() && this.#database.oldestLog - 1 > this.#settled;
   }
 
   serve(): void {

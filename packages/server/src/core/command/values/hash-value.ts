@@ -101,7 +101,7 @@ export class Hash extends Value {
     super(context, slot, key, HASH, row);
   }
 
-  get #ends(): Tree {
+  #ends(): Tree {
     return this.stored.tree(1);
   }
 
@@ -182,17 +182,17 @@ export class Hash extends Value {
   #move(field: Uint8Array, beforeMs: number, afterMs: number): void {
     if (beforeMs === afterMs) return;
     this.#endsChanged = true;
-    if (beforeMs !== 0 && this.#ends.seek(endKey(beforeMs), field)) this.#ends.remove();
+    if (beforeMs !== 0 && this.#ends().seek(endKey(beforeMs), field)) this.#ends().remove();
     if (afterMs === 0) return;
     const key = endKey(afterMs);
-    this.#ends.seek(key, field);
-    this.#ends.insert(key, field, new Uint8Array(0));
+    this.#ends().seek(key, field);
+    this.#ends().insert(key, field, new Uint8Array(0));
   }
 
   /** Up to so many that have ended, the earliest first. */
   ended(fieldsMax: number): Uint8Array[] {
     const fields: Uint8Array[] = [];
-    const ends = this.#ends;
+    const ends = this.#ends();
     let bytes = 0;
     for (let isThere = ends.seekAt(0); isThere && fields.length < fieldsMax; isThere = ends.next()) {
       if (endIn(ends.key, 0) > this.context.nowMs || bytes > ENDED_BYTES) break;
@@ -207,24 +207,24 @@ export class Hash extends Value {
     eachMember(this, fields, (field) => {
       if (this.seek(field)) this.tree.remove();
     });
-    this.#ends.removeRange(0, fields.length);
+    this.#ends().removeRange(0, fields.length);
     this.#endsChanged = true;
   }
 
   /** All fields have ended. */
   get isOver(): boolean {
-    const ends = this.#ends;
+    const ends = this.#ends();
     const last = this.tree.count - 1;
     return ends.count > last && ends.seekAt(last) && endIn(ends.key, 0) <= this.context.nowMs;
   }
 
   /** Of a value that is about to be changed the place among the ends is needed, too. */
   override look(field: Uint8Array): void {
-    if (this.seek(field) && this.#endsChanged && this.endsAtMs !== 0) this.#ends.seek(endKey(this.endsAtMs), field);
+    if (this.seek(field) && this.#endsChanged && this.endsAtMs !== 0) this.#ends().seek(endKey(this.endsAtMs), field);
   }
 
   override save(expiresAtMs?: number): void {
-    if (this.#endsChanged) this.stored.nextEndMs = this.#ends.seekAt(0) ? endIn(this.#ends.key, 0) : 0;
+    if (this.#endsChanged) this.stored.nextEndMs = this.#ends().seekAt(0) ? endIn(this.#ends().key, 0) : 0;
     super.save(expiresAtMs);
   }
 }

@@ -30,7 +30,7 @@ export class SortedSet {
     this.tree = value.tree;
   }
 
-  get #members(): Tree {
+  #members(): Tree {
     return this.value.stored.tree(1);
   }
 
@@ -45,7 +45,7 @@ export class SortedSet {
 
   /** The tree in which members are found by their hashes. */
   get byMember(): Tree | undefined {
-    return this.value.stored.countOf(1) > 0 ? this.#members : undefined;
+    return this.value.stored.countOf(1) > 0 ? this.#members() : undefined;
   }
 
   scoreOf(member: Uint8Array): number | undefined {
@@ -87,14 +87,14 @@ export class SortedSet {
     if (count <= 0) return 0;
     if (count > this.tree.count / 2) {
       // It is made anew, from the few that stay.
-      this.#members.clear();
+      this.#members().clear();
     } else if (this.byMember !== undefined) {
       const gone = new MemberList(HASH_BYTES, count);
       eachFrom(this.tree, from, count, 1, () => {
         const { tail } = this.tree;
         gone.add(this.value.hash(tail), tail);
       });
-      this.#members.removeAll(gone, gone.sorted());
+      this.#members().removeAll(gone, gone.sorted());
     }
     this.tree.removeRange(from, to);
     this.#balance();
@@ -104,8 +104,8 @@ export class SortedSet {
   /** The tree by member comes and goes with the second page. */
   #balance(): void {
     if (this.tree.isLeaf) {
-      if (this.#members.count > 0) this.#members.clear();
-    } else if (this.#members.count === 0) this.#fillByMember(this.#members);
+      if (this.#members().count > 0) this.#members().clear();
+    } else if (this.#members().count === 0) this.#fillByMember(this.#members());
   }
 
   #fillByMember(to: Tree): void {
@@ -130,7 +130,7 @@ export class SortedSet {
   fill(members: MemberList): void {
     const byScore = inOrderOfScores(members);
     this.tree.fill(byScore, byScore.sorted());
-    if (!this.tree.isLeaf) this.#members.fill(members, members.asGiven());
+    if (!this.tree.isLeaf) this.#members().fill(members, members.asGiven());
   }
 
   /** The same in any order, with the scores as their keys. */

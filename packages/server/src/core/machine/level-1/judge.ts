@@ -8,14 +8,53 @@ import {
   valuePositions,
   valuesOf,
 } from "../../command/index.ts";
-import type { RowContext } from "../row-context.ts";
+import { EntryDecoder, Opcode } from "../entry.ts";
+import { isInternal } from "../internal-commands.ts";
+import { decodeLevel } from "../level-state.ts";
+import { NO_LIMITS, type RowContext } from "../row-context.ts";
+
+/** Looks at an entry of level 1 before its first command runs. */
+export class FirstLevelJudge {
+  readonly #context: RowContext;
+  readonly #scout: EntryDecoder = new EntryDecoder();
+  /** Positions of commands that are not run, because they need too many values. */
+  readonly #refused: number[] = [];
+
+  constructor(context: RowContext) {
+    this.#context = context;
+  }
+
+  /**
+   * `context.missing` then names the rows of the entry that are not in memory. What cannot be followed is found here, too: nodes of that
+   * level know no place within an entry, so they begin none that they cannot end. `where`: for the error then.
+   */
+  look(data: Uint8Array, where: string, specOf: (opcode: number) => CommandSpec): void {
+    const scout = this.#scout;
+    const context = this.#context;
+    this.#refused.length = 0;
+    context.begin(NO_LIMITS);
+    scout.open(data, where);
+    for (let position = 0; scout.next(); position += 1) {
+      const { opcode, slot, args } = scout.command;
+      if (opcode === Opcode.end) context.head(slot, args[0] as Uint8Array);
+      else if (opcode === Opcode.level) decodeLevel(args[0], where);
+      if (isInternal(opcode)) continue;
+      if (!lookForRows(context, specOf(opcode), slot, args)) this.#refused.push(position);
+    }
+  }
+
+  /** Of the entry that it looked at last. */
+  refuses(position: number): boolean {
+    return this.#refused.length > 0 && this.#refused.includes(position);
+  }
+}
 
 /**
  * Looks for the rows that a command of level 1 needs; `context.missing` names those that are not in memory. At that level all rows
  * of an entry are in memory before its first command runs, and by that state it is decided which commands need too many
  * values. False: this one does, and is not run.
  */
-export function lookForRows(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
+function lookForRows(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
   if (needsSeveralValues(spec)) return lookForSeveral(context, spec, slot, args);
   const { keys } = spec;
   if (keys.first === 0) return true;

@@ -72,7 +72,7 @@ export class KeyTable {
   /** Makes an entry, also beside equal ones. Returns its word. */
   add(slot: number, tag: number): number {
     this.seek(slot, tag);
-    while (this.#mask === 0 || this.#count >= ((this.#mask + 1) * 3) >> 2) {
+    while (this.#mask === 0 || this.#count() >= ((this.#mask + 1) * 3) >> 2) {
       this.#grow(slot, tag);
       this.seek(slot, tag);
     }
@@ -82,7 +82,7 @@ export class KeyTable {
   }
 
   /** Entry 0 of a table is its head: the count, shifted so that it is neither empty nor a tag. */
-  get #count(): number {
+  #count(): number {
     return (this.words[this.#base] as number) >> 2;
   }
 

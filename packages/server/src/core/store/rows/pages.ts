@@ -90,16 +90,6 @@ export class Pages {
     return seen;
   }
 
-  /** The same of so many words from one place on. */
-  touchAll(place: number, count: number): number {
-    const words = this.#memory[pageOf(place)] as Int32Array;
-    const from = wordOf(place);
-    const end = Math.min(this.words, from + count);
-    let seen = 0;
-    for (let at = from; at < end; at += LINE_WORDS) seen ^= words[at] as number;
-    return seen;
-  }
-
   add(generation: number): number {
     const number = this.#free.pop() ?? this.#pages.length;
     assert(number < PAGES_MAX, "rows in memory are bounded far below what places can name");

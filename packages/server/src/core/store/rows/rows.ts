@@ -5,6 +5,7 @@ import type { Home } from "./home.ts";
 import { Homes } from "./homes.ts";
 import { KeyHash } from "./key-hash.ts";
 import { PAGE_WORDS, type Page, Pages, wordOf } from "./pages.ts";
+import { roomToGrow } from "./room-to-grow.ts";
 import { RowPages } from "./row-pages.ts";
 import {
   At,
@@ -31,9 +32,6 @@ import { TableMemory } from "./table-memory.ts";
 import { Tidying } from "./tidying.ts";
 import { Uses } from "./uses.ts";
 import { Warming } from "./warming.ts";
-
-/** What changes in place once will again: a payload that had to move for it gets so much more room. */
-const SPARE_PART = 0.25;
 
 const UNCHANGEABLE = GONE | Mark.own | Mark.shown;
 
@@ -272,8 +270,7 @@ export class Rows {
       const roomBytesMax = this.#roomBytesMax;
       if (((words[at + At.flags] as number) & Mark.own) !== 0 || Math.max(length, before) > roomBytesMax)
         return undefined;
-      const spare = length > before ? Math.floor(length * SPARE_PART) : 0;
-      const roomBytes = Math.min(roomBytesMax, Math.max(length, before) + spare);
+      const roomBytes = Math.min(roomBytesMax, length > before ? roomToGrow(home.hasPages, before, length) : before);
       this.put(home, slot, this.row(place) as Row, roomBytes);
       place = this.find(home, slot);
     }

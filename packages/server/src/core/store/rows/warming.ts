@@ -5,8 +5,6 @@ import type { Uses } from "./uses.ts";
 
 /** So many keys are warmed together at most: their rows stay in the processor's cache until their commands have run. */
 export const WARMED_KEYS_MAX = 128;
-/** Of the leaves of those trees in which members are looked for at random. */
-const LEAF_WORDS = 256;
 
 /**
  * Brings what look-ups will read into the processor's cache. A look-up waits for memory several times in a row, together longer than all the rest of its command
@@ -47,11 +45,6 @@ export class Warming {
     seen ^= this.#pages.touch(this.#found, this.#findRows());
     this.#seen[0] = seen ^ this.#uses.touch(this.#tags, this.#count);
     this.#count = 0;
-  }
-
-  /** A search in the page of a value at this place would wait for one part of it after the other. */
-  page(place: number): void {
-    this.#seen[0] = this.#pages.touchAll(place, LEAF_WORDS);
   }
 
   #findTables(): number {
