@@ -54,7 +54,7 @@ pair() { printf '%s\n' "$@"; }
 # compile [FLAG...]: reads pairs of lines, an object and its source.
 compile() { xargs -d '\n' -P "$(nproc)" -n 2 nice clang++-16 "@$scratch/flags" "$@" -c -o; }
 
-programs=("$here/test/damage_test" "${PROGRAMS[@]/#/$scratch/leveldb/}")
+programs=("$here"/test/{damage,libc}_test "${PROGRAMS[@]/#/$scratch/leveldb/}")
 if [ $# -gt 0 ]; then
   wanted=" $* "
   for i in "${!programs[@]}"; do

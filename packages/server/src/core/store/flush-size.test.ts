@@ -24,7 +24,7 @@ test("a flush begins by the number of rows, later where they are written again, 
   expect(keysUntilFlush(1, FLUSH_BYTES / 8)).toBe(8);
 });
 
-test("one hot key among many others puts a flush off by little", () => {
+test("where a tenth of the writes comes back to a row, a flush takes twice as many rows", () => {
   const isDue = (activeRows: number): boolean =>
     isFlushSize({ activeBytes: 0, activeRows, activeWrites: activeRows * 1.1 }, FLUSH_BYTES);
   expect([isDue(FLUSH_ROWS), isDue(2.1 * FLUSH_ROWS)]).toEqual([false, true]);

@@ -13,6 +13,6 @@ export function isFlushSize(
   flushBytes: number,
 ): boolean {
   if (activeBytes >= flushBytes || activeRows >= FLUSH_ROWS_REWRITTEN) return true;
-  // So a few keys that are written all the time do not keep a flush from beginning.
+  // The more rows there are, the larger the part of the writes has to be that comes back to one of them.
   return activeRows >= FLUSH_ROWS && activeWrites - activeRows < (activeRows * activeRows) / (2 * REWRITTEN_KEYS);
 }

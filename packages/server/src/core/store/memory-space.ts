@@ -230,9 +230,8 @@ export class MemorySpace implements Space {
   expect(slot: Slot, bytes: Uint8Array, from: number, to: number): void {
     const space = this.database(databaseOf(slot));
     if (space === undefined || to - from > KEY_BYTES_MAX) return;
-    const { key, warming } = this.#rows;
-    key.read(bytes, from, to);
-    warming.add(space.#home, hashSlotOf(slot), key.tag);
+    this.#rows.key.read(bytes, from, to);
+    this.#rows.warming.add(space.#home, hashSlotOf(slot), this.#rows.key.tag);
   }
 
   warm(): void {

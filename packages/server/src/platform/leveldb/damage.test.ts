@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { SherdError } from "../../core/base/index.ts";
+import { SELDOM } from "./merging.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { PATH, Rows } from "./testing/rows.ts";
 
@@ -223,4 +224,25 @@ describe("what cannot be opened names the file", () => {
     });
     expect([...files.contents.keys()]).toEqual(before);
   });
+});
+
+test("when a merge of as many tables as may wait meets damage, there is room for the flushes that give the rows up", () => {
+  const addTables = (rows: Rows, count: number): void => {
+    for (let n = 0; n < count; n += 1) {
+      rows.write({ aaaa1: valueOf(`${n}`), bbbb1: valueOf(`${n}`) });
+      rows.settle();
+    }
+  };
+  const before = new Rows(files);
+  before.database.setMerging({ ...SELDOM, tables: 1_000, tablesMax: 1_000 });
+  // The first two go to deeper levels at once.
+  addTables(before, 2 + SELDOM.tablesMax);
+  before.database.close();
+  files.flip(names(".ldb").at(-1) as string, 30);
+  const rows = new Rows(files);
+  rows.database.setMerging(SELDOM);
+  rows.work();
+  expect(rows.database.unreadable()).toHaveLength(1);
+  addTables(rows, 6);
+  expect(rows.get("bbbb1").values).toEqual([new TextEncoder().encode(valueOf("5"))]);
 });

@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
-import { MEMTABLE_BYTES_MAX } from "../../core/store/limits.ts";
-import { mergingWith, RARELY, SELDOM, SOON } from "./merging.ts";
+import { SELDOM, SOON } from "./merging.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { Rows } from "./testing/rows.ts";
 
@@ -36,18 +35,22 @@ test("where room is scarce, a flush waits for the merge of the tables before it"
   expect(rows.database.mustWait(true)).toBe(false);
 });
 
-test("the more room there is, the more tables wait, and their merge always fits", () => {
-  const free = [1, 4, 11, 12, 1_000].map((gibibytes) => gibibytes * 2 ** 30);
-  expect(free.map(mergingWith)).toEqual([SOON, SELDOM, SELDOM, RARELY, RARELY]);
-  for (const bytes of free) {
-    const { tablesMax, firstLevelBytes } = mergingWith(bytes);
-    expect(1.8 * (tablesMax * MEMTABLE_BYTES_MAX + firstLevelBytes)).toBeLessThan(bytes);
-  }
+test("few tables are merged when they are as large as the first level", () => {
+  const files = new MemoryFiles();
+  const rows = new Rows(files);
+  rows.database.setMerging({ ...SELDOM, firstLevelBytes: 2 ** 20 });
+  const tables = Array.from({ length: 6 }, () => {
+    rows.write({ a: new Uint8Array(300_000) });
+    rows.settle();
+    return [...files.contents.keys()].filter((name) => name.endsWith(".ldb")).length;
+  });
+  // The first two went to deeper levels at once.
+  expect(tables).toEqual([1, 2, 3, 4, 5, 2]);
 });
 
 test("each row is found in a table that has several filters, beside tables that lack it", () => {
   const rows = new Rows(new MemoryFiles());
-  rows.database.setMerging(RARELY);
+  rows.database.setMerging(SELDOM);
   const keys = Array.from({ length: 40 }, (_, at) => `key ${at}`);
   rows.write(Object.fromEntries(keys.map((key, at) => [key, new Uint8Array(2 ** 20).fill(at)])));
   for (let n = 1; n <= 5; n += 1) {

@@ -1,34 +1,32 @@
 import { statfsSync } from "node:fs";
 
 const MIB = 1 << 20;
-const GIB = 1024 * MIB;
 
 /** When tables are merged. A merge takes all new tables, and writes them and all of the first level again before it removes any. */
 export interface Merging {
-  /** So many new ones begin a merge. */
+  /** So many new ones begin a merge; so do fewer that are as large as the first level. */
   readonly tables: number;
-  /** Writes wait at so many, which bounds the room that old versions of rows take. */
+  /**
+   * Writes wait at so many, which bounds the room that old versions of rows take. Well below 40, at which a merge that has met damage ends all writes, and at which a
+   * block of each, with values of the largest size, would take most of the engine's memory.
+   */
   readonly tablesMax: number;
   readonly firstLevelBytes: number;
 }
 
 /** Few and large merges write least. A read of a row that is not in memory asks the filter of each new table. */
-export const RARELY: Merging = { tables: 24, tablesMax: 60, firstLevelBytes: 256 * MIB };
-export const SELDOM: Merging = { tables: 8, tablesMax: 20, firstLevelBytes: 256 * MIB };
+export const SELDOM: Merging = { tables: 20, tablesMax: 32, firstLevelBytes: 256 * MIB };
 /** Small merges need little room, and soon give back what old versions of rows take. */
 export const SOON: Merging = { tables: 2, tablesMax: 3, firstLevelBytes: 10 * MIB };
 
-/** With so much free there is room for the largest merge, about twice: as many of the largest flushes as may wait, and the first level. */
-export function mergingWith(freeBytes: number): Merging {
-  if (freeBytes >= 12 * GIB) return RARELY;
-  return freeBytes >= 4 * GIB ? SELDOM : SOON;
-}
+/** More than the largest merge of SELDOM writes: 32 of the largest flushes, and the first level. */
+const ROOMY_BYTES = 4096 * MIB;
 
 /** By what is free on the disk of this directory. */
 export function mergingIn(path: string): Merging {
   try {
     const { bavail, bsize } = statfsSync(path);
-    return mergingWith(bavail * bsize);
+    return bavail * bsize >= ROOMY_BYTES ? SELDOM : SOON;
   } catch (error) {
     // What is wrong with the directory the next write tells, with the file that it is about.
     if ((error as NodeJS.ErrnoException).syscall === "statfs") return SOON;
