@@ -299,16 +299,26 @@ export const repliesOverwritten: Sabotage = inSpaces((space) => {
   space.page = (slot, name) => page(slot, name, false);
 });
 
-/** A batch that went to no log counts as durable before its table is written. */
+/** A batch that went to no log counts as durable before its table is written, which is then done only when somebody needs the room. */
 export const tableNotAwaited: Sabotage = {
   database(database) {
     const write = database.write.bind(database);
+    const mustWait = database.mustWait.bind(database);
     let claimed = 0;
+    let rests = false;
+    database.mustWait = (rotate) => {
+      const waits = mustWait(rotate);
+      if (waits) rests = false;
+      return waits;
+    };
     database.write = (pieces, rows, asTable) => {
       write(pieces, rows, asTable);
-      if (asTable === true) claimed = database.currentLog;
+      if (asTable !== true) return;
+      claimed = database.currentLog;
+      rests = true;
     };
-    const oldest = (): number => Reflect.get(Object.getPrototypeOf(database), "oldestLog", database) as number;
-    Object.defineProperty(database, "oldestLog", { get: () => Math.max(claimed, oldest()) });
+    const real = (name: string): unknown => Reflect.get(Object.getPrototypeOf(database), name, database);
+    Object.defineProperty(database, "oldestLog", { get: () => Math.max(claimed, real("oldestLog") as number) });
+    Object.defineProperty(database, "hasWork", { get: () => !rests && real("hasWork") });
   },
 };

@@ -238,7 +238,7 @@ test("when a merge of as many tables as may wait meets damage, there is room for
   // The first two go to deeper levels at once.
   addTables(before, 2 + SELDOM.tablesMax);
   before.database.close();
-  files.flip(names(".ldb").at(-1) as string, 30);
+  (files.contents.get(names(".ldb").at(-1) as string) as Uint8Array).fill(0, 30, 40);
   const rows = new Rows(files);
   rows.database.setMerging(SELDOM);
   rows.work();
