@@ -18,7 +18,8 @@ export async function historyHasRelease(): Promise<boolean> {
 export async function releasedSherd(): Promise<string> {
   const program = join("packages", "server", "bin", "sherd.cjs");
   if (existsSync(CACHE)) return join(CACHE, program);
-  const beside = `${CACHE}.new`;
+  // Test files run beside each other, and each may find it missing.
+  const beside = `${CACHE}.${process.pid}`;
   rmSync(beside, { recursive: true, force: true });
   mkdirSync(beside, { recursive: true });
   const archive = `${beside}.tar`;
@@ -26,7 +27,8 @@ export async function releasedSherd(): Promise<string> {
   await must("tar", ["xf", archive, "-C", beside], ROOT);
   rmSync(archive);
   await must(process.execPath, ["-e", INSTALL], beside);
-  renameSync(beside, CACHE);
+  if (existsSync(CACHE)) rmSync(beside, { recursive: true });
+  else renameSync(beside, CACHE);
   return join(CACHE, program);
 }
 
