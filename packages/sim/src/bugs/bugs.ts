@@ -244,7 +244,7 @@ export const bugs: readonly Bug[] = [
     make: () => tableNotAwaited,
     profile: "crashes",
     engine: "leveldb",
-    foundBySeed: 12n,
+    foundBySeed: 2n,
   },
   {
     name: "deletions-lost",

@@ -299,25 +299,37 @@ export const repliesOverwritten: Sabotage = inSpaces((space) => {
   space.page = (slot, name) => page(slot, name, false);
 });
 
-/** A batch that went to no log counts as durable before its table is written, which is then done only when somebody needs the room. */
+/**
+ * A batch that went to no log counts as durable, also for who asks that all be settled. Its table is written when the next batch needs the room: else it would
+ * be there before the node's log has dropped anything.
+ */
 export const tableNotAwaited: Sabotage = {
   database(database) {
     const write = database.write.bind(database);
     const mustWait = database.mustWait.bind(database);
+    const rotate = database.rotate.bind(database);
+    const work = database.work.bind(database);
+    const real = (name: string): unknown => Reflect.get(Object.getPrototypeOf(database), name, database);
     let claimed = 0;
     let rests = false;
-    database.mustWait = (rotate) => {
-      const waits = mustWait(rotate);
-      if (waits) rests = false;
-      return waits;
+    let works = false;
+    database.work = () => {
+      works = true;
+      work();
+      works = false;
     };
-    database.write = (pieces, rows, asTable) => {
+    database.mustWait = (rotates) => !rests && mustWait(rotates);
+    database.rotate = () => {
+      if (rests) claimed = database.currentLog;
+      else rotate();
+    };
+    database.write = (pieces, rows, asTable = false) => {
+      while (rests && mustWait(asTable) && real("hasWork") === true) work();
       write(pieces, rows, asTable);
-      if (asTable !== true) return;
+      if (!asTable) return;
       claimed = database.currentLog;
-      rests = true;
+      rests = !works;
     };
-    const real = (name: string): unknown => Reflect.get(Object.getPrototypeOf(database), name, database);
     Object.defineProperty(database, "oldestLog", { get: () => Math.max(claimed, real("oldestLog") as number) });
     Object.defineProperty(database, "hasWork", { get: () => !rests && real("hasWork") });
   },
