@@ -323,7 +323,8 @@ export const tableNotAwaited: Sabotage = {
       if (rests) claimed = database.currentLog;
       else rotate();
     };
-    database.write = (pieces, rows, asTable = false) => {
+    database.write = (pieces, rows, given) => {
+      const asTable = given === true;
       while (rests && mustWait(asTable) && real("hasWork") === true) work();
       write(pieces, rows, asTable);
       if (!asTable) return;
