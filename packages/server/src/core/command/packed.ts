@@ -31,6 +31,7 @@ export abstract class Packed {
   }
 }
 
+/** Here and below the constructor names each argument: V8 passes spread ones on by a slow way. */
 export class PackedItems extends Packed {
   readonly type: "array" | "set";
 
