@@ -147,7 +147,8 @@ export class Load {
 
 /** One connection: sends a batch, waits for all of its replies, notes how long that took, sends the next. */
 function loop(port: number, test: Test, draw: Draw, waits: number[]): Promise<void> {
-  const batches = test.commands.map((_, first) => new Batch(test, first, draw));
+  const draws = drawsOf(draw);
+  const batches = test.commands.map((_, first) => new Batch(test, first, draws));
   let next = 0;
   let awaited = 0;
   let sentMs = 0;
@@ -155,7 +156,7 @@ function loop(port: number, test: Test, draw: Draw, waits: number[]): Promise<vo
   return new Promise((resolve, reject) => {
     const send = (socket: Socket): void => {
       const batch = batches[next % batches.length] as Batch;
-      next += 1;
+      next += test.pipeline;
       awaited += test.pipeline;
       sentMs = performance.now();
       socket.write(batch.drawn());
@@ -180,19 +181,31 @@ function loop(port: number, test: Test, draw: Draw, waits: number[]): Promise<vo
   });
 }
 
+/** By the marks that stand for them. */
+type Draws = Readonly<Record<string, () => number>>;
+
+/** Of one connection. */
+function drawsOf(draw: Draw): Draws {
+  let key = 0;
+  return {
+    "<key>": () => {
+      key = draw.key();
+      return key;
+    },
+    "<same>": () => key,
+    "<member>": draw.member,
+    "<new>": () => below(NEW_MEMBERS),
+    "<score>": () => below(SCORES),
+  };
+}
+
 /** The bytes of commands that are sent at once, and where numbers stand in them. */
 class Batch {
   readonly #bytes: Buffer;
   readonly #places: { readonly lastAt: number; readonly draw: () => number }[] = [];
 
   /** `first`: which of the test's commands is the first one. */
-  constructor({ commands, pipeline }: Test, first: number, draw: Draw) {
-    const draws: Record<string, () => number> = {
-      "<key>": draw.key,
-      "<member>": draw.member,
-      "<new>": () => below(NEW_MEMBERS),
-      "<score>": () => below(SCORES),
-    };
+  constructor({ commands, pipeline }: Test, first: number, draws: Draws) {
     let text = "";
     for (let at = 0; at < pipeline; at += 1) {
       const command = commands[(first + at) % commands.length] as Words;

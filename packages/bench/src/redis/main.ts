@@ -21,7 +21,7 @@ import { wholeNumber } from "../options.ts";
 import type { Errand } from "./bystander.ts";
 import { type Measured, withLoad } from "./load.ts";
 import { RedisCluster } from "./redis-cluster.ts";
-import { MEMBERS_AT_ONCE, STRING_FILLING, STRING_TESTS, type Test, TYPE_FILLING, typeTests } from "./tests.ts";
+import { MEMBERS_AT_ONCE_MAX, STRING_FILLING, STRING_TESTS, type Test, typeFilling, typeTests } from "./tests.ts";
 
 const { values } = parseArgs({
   options: {
@@ -39,7 +39,7 @@ const { values } = parseArgs({
 const { types } = values;
 const keys = values.keys === undefined ? (types ? 100 : 100_000) : count("keys", 100);
 const [members, connections, rounds, seconds] = [
-  count("members", MEMBERS_AT_ONCE),
+  count("members", 1),
   count("connections", 3),
   count("rounds", 1),
   count("seconds", 1),
@@ -75,9 +75,10 @@ await withCluster([], async (sherd, data) => {
 await bystander?.terminate();
 
 async function compare(targets: readonly Target[]): Promise<void> {
+  const atOnce = Math.min(members, MEMBERS_AT_ONCE_MAX);
   for (const { port } of targets) {
     await withLoad(port, keys, members, (load) => load.fill(STRING_FILLING, members));
-    if (types) await withLoad(port, keys, members, (load) => load.fill(TYPE_FILLING, MEMBERS_AT_ONCE));
+    if (types) await withLoad(port, keys, members, (load) => load.fill(typeFilling(atOnce), atOnce));
   }
   // The first round measures the compiler of the runtime: it does not count.
   await measureRound(targets, 0);

@@ -1,6 +1,6 @@
 /**
  * What is sent, as words. Numbers of 12 digits, drawn anew for each command, take the place of `<key>`, `<member>` (one that is there),
- * `<new>` (one that nearly never is) and `<score>`.
+ * `<new>` (one that nearly never is) and `<score>`. `<same>` is the key of the command before.
  */
 export type Words = readonly string[];
 
@@ -13,8 +13,10 @@ export interface Test {
 }
 
 const VALUE = "v".repeat(80);
-/** Members that one command of a filling has. */
-export const MEMBERS_AT_ONCE = 50;
+/** Members that one command of a filling has at most. */
+export const MEMBERS_AT_ONCE_MAX = 50;
+
+const FILLING_PIPELINE = 16;
 
 const test = (name: string, pipeline: number, ...commands: readonly string[]): Test => ({
   name: pipeline === 1 ? name : `${name}, pipeline ${pipeline}`,
@@ -24,8 +26,6 @@ const test = (name: string, pipeline: number, ...commands: readonly string[]): T
 
 /** Of the small hash and set that each key has beside it. */
 const FEW: readonly string[] = Array.from({ length: 20 }, (_, at) => `name:${at}`);
-
-const many = (start: string, member: string): string => `${start}${` ${member}`.repeat(MEMBERS_AT_ONCE)}`;
 
 const SET = "SET key:{<key>} <value>";
 const GET = "GET key:{<key>}";
@@ -46,7 +46,7 @@ export const typeTests = (pipeline: number): readonly Test[] => [
   test("HMGET, 5 fields", pipeline, "HMGET hash:{<key>} <member> <member> <member> <member> <member>"),
   test("HGETALL, 20 fields", pipeline, "HGETALL small:hash:{<key>}"),
   test("HLEN", pipeline, "HLEN hash:{<key>}"),
-  test("LPUSH and RPOP in turn", pipeline, "LPUSH list:{<key>} <value>", "RPOP list:{<key>}"),
+  test("LPUSH and RPOP in turn", pipeline, "LPUSH list:{<key>} <value>", "RPOP list:{<same>}"),
   test("LRANGE, the first 10", pipeline, "LRANGE list:{<key>} 0 9"),
   test("SADD, a new member", pipeline, "SADD set:{<key>} <new>"),
   test("SISMEMBER", pipeline, "SISMEMBER set:{<key>} <member>"),
@@ -64,14 +64,14 @@ export const typeTests = (pipeline: number): readonly Test[] => [
 
 export const STRING_FILLING: readonly Test[] = [test("filling", 64, SET)];
 
-/** Each command has MEMBERS_AT_ONCE members. */
-export const TYPE_FILLING: readonly Test[] = [
-  test("filling", 1, many("HSET hash:{<key>}", "<member> <value>")),
-  test("filling", 1, many("RPUSH list:{<key>}", "<value>")),
-  test("filling", 1, many("SADD set:{<key>}", "<member>")),
-  test("filling", 1, many("ZADD sorted:{<key>}", "<score> <member>")),
-  test("filling", 1, `HSET small:hash:{<key>} ${FEW.map((name) => `${name} <value>`).join(" ")}`),
-  test("filling", 1, `SADD small:set:{<key>} ${FEW.join(" ")}`),
+/** Each command has so many members. */
+export const typeFilling = (members: number): readonly Test[] => [
+  test("filling", FILLING_PIPELINE, `HSET hash:{<key>}${" <member> <value>".repeat(members)}`),
+  test("filling", FILLING_PIPELINE, `RPUSH list:{<key>}${" <value>".repeat(members)}`),
+  test("filling", FILLING_PIPELINE, `SADD set:{<key>}${" <member>".repeat(members)}`),
+  test("filling", FILLING_PIPELINE, `ZADD sorted:{<key>}${" <score> <member>".repeat(members)}`),
+  test("filling", FILLING_PIPELINE, `HSET small:hash:{<key>} ${FEW.map((name) => `${name} <value>`).join(" ")}`),
+  test("filling", FILLING_PIPELINE, `SADD small:set:{<key>} ${FEW.join(" ")}`),
   // One, so that it exists.
-  test("filling", 1, "XADD stream:{<key>} * field <value>"),
+  test("filling", FILLING_PIPELINE, "XADD stream:{<key>} * field <value>"),
 ];
