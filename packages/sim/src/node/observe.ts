@@ -94,10 +94,9 @@ function watchValues(values: ValueRows, rows: string[]): ValueRows {
       values.putPage(slot, value, page, bytes);
     },
     editPage(slot, value, edit) {
-      const { number, at, removed, counts } = edit;
-      const added = edit.added ?? edit.value;
-      const entry = added === undefined ? "none" : crc32(added);
-      rows.push(`edit ${slot} ${value} ${number} ${at} ${removed} ${entry} ${counts?.join()}`);
+      const { number, at, after, counts } = edit;
+      const entry = [edit.key, edit.tail, edit.value].map((bytes) => crc32(bytes)).join();
+      rows.push(`edit ${slot} ${value} ${number} ${at} ${after} ${entry} ${counts?.join()}`);
       values.editPage(slot, value, edit);
     },
     cut(slot, value, pages) {

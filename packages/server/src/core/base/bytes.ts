@@ -50,6 +50,14 @@ export const u32At = (bytes: Uint8Array, at: number): number =>
     ((bytes[at + 3] as number) << 24)) >>>
   0;
 
+/** Big-endian, so that words sort as their bytes do. */
+export function putWord(bytes: Uint8Array, at: number, word: number): void {
+  bytes[at] = word >>> 24;
+  bytes[at + 1] = word >>> 16;
+  bytes[at + 2] = word >>> 8;
+  bytes[at + 3] = word;
+}
+
 export function u64At(bytes: Uint8Array, at: number): number {
   const high = u32At(bytes, at + 4);
   // Without the product V8 keeps a small number as an integer.

@@ -22,6 +22,7 @@ export {
   concatBytes,
   copyPart,
   EMPTY_BYTES,
+  putWord,
   ShortInput,
   u16At,
   u32At,

@@ -1,4 +1,13 @@
-import { assert, ByteReader, ByteWriter, databaseOf, inDatabase, type Slot, slot as toSlot } from "../base/index.ts";
+import {
+  assert,
+  ByteReader,
+  ByteWriter,
+  databaseOf,
+  inDatabase,
+  putWord,
+  type Slot,
+  slot as toSlot,
+} from "../base/index.ts";
 import type { ValueRows } from "../command/index.ts";
 import type { RowNeed, Space } from "../store/index.ts";
 import { type CutPage, type PageEdit, pagesBelow } from "../tree/index.ts";
@@ -239,13 +248,6 @@ export class ShardValues implements ValueRows {
     putWord(name, 6, page);
     return name;
   }
-}
-
-function putWord(bytes: Uint8Array, at: number, word: number): void {
-  bytes[at] = word >>> 24;
-  bytes[at + 1] = word >>> 16;
-  bytes[at + 2] = word >>> 8;
-  bytes[at + 3] = word;
 }
 
 function itemName(number: number): Uint8Array {

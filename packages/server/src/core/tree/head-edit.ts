@@ -81,11 +81,10 @@ function putCount(room: Uint8Array, at: number, delta: number): void {
 function makeRoot(room: Uint8Array, start: number, edit: PageEdit, length: number): void {
   const { before, after } = edit;
   const from = start + 2;
-  const root = room.subarray(from, from + Math.max(before, after));
   const behind = from + before;
   const hasMore = behind < length && before !== after;
   if (hasMore && after > before) room.copyWithin(from + after, behind, length);
-  edit.makeIn(root);
+  edit.makeIn(room, from);
   if (hasMore && after < before) room.copyWithin(from + after, behind, length);
   putU16(room, start, after);
 }

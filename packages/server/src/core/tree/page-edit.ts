@@ -1,13 +1,17 @@
-import { belowAt, type NewEntry, setBelow, valueLengthAt } from "./page.ts";
-import { childEntry, giveValueIn, splicedLength, spliceIn } from "./page-splice.ts";
-import { roomFor } from "./room.ts";
+import { EMPTY_BYTES } from "../base/index.ts";
+import { addBelow, belowAt, CHILD_BYTES, entryBytesAt, type NewEntry, valueLengthAt } from "./page.ts";
+import { giveValueIn, insertChildIn, insertIn, removeIn } from "./page-splice.ts";
+import { copyOf, roomFor } from "./room.ts";
 
 /** Of finding the place, and of what moves. */
 const EDIT_BYTES = 16;
 
+/** What happens to an entry of a leaf; or it is a change of an inner page. */
+type Kind = "insert" | "remove" | "move" | "value" | "inner";
+
 /**
  * A small change of a page that can be made where the page stands: most commands change one entry of a leaf, and count above it. So nobody
- * copies a page for it.
+ * copies a page for it. Nor is what it writes copied: that has to stay as it is until the change is made, or `keep` is called.
  */
 export class PageEdit {
   readonly number: number;
@@ -16,86 +20,117 @@ export class PageEdit {
   /** How long the page was, and how long it is with the change. */
   readonly before: number;
   readonly after: number;
-  /** The entry that goes, or before which another one comes. */
-  readonly at: number;
-  readonly removed: 0 | 1;
-  /** An entry as `shortEntry` or `childEntry` makes it. */
-  readonly added: Uint8Array | undefined;
-  /** What the entry has from now on, which stays. */
-  readonly value: Uint8Array | undefined;
-  /** Of a leaf: the entry that goes comes back before this one, as `added`; below 0: it does not. */
-  readonly to: number;
+  /** What is written, as commands pay for it. */
+  readonly bytes: number;
   /** Of an inner page: entries as it has them, each with how many more members there are below it. */
-  readonly counts: number[] | undefined;
+  counts: number[] | undefined = undefined;
+  readonly #kind: Kind;
+  /** The entry that changes or goes, or before which another one comes. */
+  readonly at: number;
+  /** Before this one the entry comes back that moves. */
+  #to = 0;
+  /** What the entry has from now on; of one that stays, only the value is given. */
+  key: Uint8Array = EMPTY_BYTES;
+  tail: Uint8Array = EMPTY_BYTES;
+  value: Uint8Array = EMPTY_BYTES;
+  #child: NewEntry | undefined = undefined;
 
-  private constructor(
-    number: number,
-    page: Uint8Array,
-    at: number,
-    removed: 0 | 1,
-    added: Uint8Array | undefined,
-    value: Uint8Array | undefined,
-    counts: number[] | undefined,
-    to = -1,
-  ) {
+  /** `growth`: of the page; `written`: bytes that come to it. */
+  private constructor(kind: Kind, number: number, page: Uint8Array, at: number, growth: number, written: number) {
     this.number = number;
     this.page = page;
     this.before = page.length;
-    if (removed === 0 && added === undefined && value === undefined) this.after = page.length;
-    else if (value === undefined) this.after = splicedLength(page, at, removed, added);
-    else this.after = page.length + value.length - valueLengthAt(page, at);
+    this.after = page.length + growth;
+    this.bytes = EDIT_BYTES + written;
+    this.#kind = kind;
     this.at = at;
-    this.removed = removed;
-    this.added = added;
-    this.value = value;
-    this.to = to;
-    this.counts = counts;
   }
 
-  /** Of a leaf: with a new entry before one of its own; not given: without that. */
-  static ofEntry(number: number, page: Uint8Array, at: number, added?: Uint8Array): PageEdit {
-    return new PageEdit(number, page, at, added === undefined ? 1 : 0, added, undefined, undefined);
+  /** Of a leaf: with a new entry before one of its own. */
+  static ofNew(
+    number: number,
+    page: Uint8Array,
+    entry: number,
+    key: Uint8Array,
+    tail: Uint8Array,
+    value: Uint8Array,
+  ): PageEdit {
+    const written = key.length + 2 + tail.length + value.length;
+    const edit = new PageEdit("insert", number, page, entry, written + 2, written);
+    edit.key = key;
+    edit.tail = tail;
+    edit.value = value;
+    return edit;
   }
 
-  /** Of a leaf: an entry comes to stand before another one, as `added`, which is as long. */
-  static ofMove(number: number, page: Uint8Array, entry: number, to: number, added: Uint8Array): PageEdit {
-    return new PageEdit(number, page, entry, 1, added, undefined, undefined, to);
+  /** Of a leaf: without one of its entries. */
+  static ofGone(number: number, page: Uint8Array, entry: number): PageEdit {
+    return new PageEdit("remove", number, page, entry, -entryBytesAt(page, entry), 0);
+  }
+
+  /** Of a leaf: the entry, which has this tail and no value, comes to stand before another one, with another key. */
+  static ofMove(
+    number: number,
+    page: Uint8Array,
+    entry: number,
+    to: number,
+    key: Uint8Array,
+    tail: Uint8Array,
+  ): PageEdit {
+    const edit = new PageEdit("move", number, page, entry, 0, key.length + 2 + tail.length);
+    edit.#to = to > entry ? to - 1 : to;
+    edit.key = key;
+    edit.tail = tail;
+    return edit;
   }
 
   /** Of a leaf: an entry that is wholly there has another value. */
   static ofValue(number: number, page: Uint8Array, entry: number, value: Uint8Array): PageEdit {
-    return new PageEdit(number, page, entry, 0, undefined, value, undefined);
+    const edit = new PageEdit("value", number, page, entry, value.length - valueLengthAt(page, entry), value.length);
+    edit.value = value;
+    return edit;
   }
 
   /** Of an inner page: so many more members below an entry. */
   static ofCount(number: number, page: Uint8Array, entry: number, members: number): PageEdit {
-    return new PageEdit(number, page, 0, 0, undefined, undefined, [entry, members]);
+    const edit = new PageEdit("inner", number, page, entry, 0, 0);
+    edit.counts = [entry, members];
+    return edit;
   }
 
   /** Of an inner page: an entry keeps so many members, and another one comes behind it. */
   static ofSplit(number: number, page: Uint8Array, entry: number, added: NewEntry, kept: number): PageEdit {
-    const more = kept - belowAt(page, entry);
-    return new PageEdit(number, page, entry + 1, 0, childEntry(added), undefined, [entry, more]);
+    const written = added.key.length + CHILD_BYTES + added.body.length;
+    const edit = new PageEdit("inner", number, page, entry + 1, written + 2, written);
+    edit.counts = [entry, kept - belowAt(page, entry)];
+    edit.#child = added;
+    return edit;
   }
 
-  /** What is written, as commands pay for it. */
-  get bytes(): number {
-    return EDIT_BYTES + ((this.added ?? this.value)?.length ?? 0);
+  /** It is made later, when what it was given may be something else. */
+  keep(): void {
+    if (this.key.length > 0) this.key = copyOf(this.key);
+    if (this.tail.length > 0) this.tail = copyOf(this.tail);
+    if (this.value.length > 0) this.value = copyOf(this.value);
   }
 
-  /** Changes the page where it stands: `room` begins with its bytes, and has room for what it becomes. */
-  makeIn(room: Uint8Array): void {
-    const { counts, value, removed, added } = this;
-    if (value !== undefined) return giveValueIn(room, this.before, this.at, value);
-    if (this.to >= 0) return this.#moveIn(room);
-    if (counts !== undefined) addCounts(room, counts);
-    if (removed === 1 || added !== undefined) spliceIn(room, this.before, this.at, removed, added);
-  }
-
-  #moveIn(room: Uint8Array): void {
-    const { before, at, to, added } = this;
-    spliceIn(room, before, at, 1, undefined);
-    spliceIn(room, before - 2 - (added as Uint8Array).length, to > at ? to - 1 : to, 0, added);
+  /** Changes the page where it stands: `room` has its bytes, those of a leaf perhaps from `start` on, and room for what it becomes. */
+  makeIn(room: Uint8Array, start = 0): void {
+    const { before, at, counts } = this;
+    switch (this.#kind) {
+      case "value":
+        return giveValueIn(room, start, before, at, this.value);
+      case "insert":
+        return insertIn(room, start, before, at, this.key, this.tail, this.value);
+      case "remove":
+        removeIn(room, start, before, at);
+        return;
+      case "move":
+        return insertIn(room, start, removeIn(room, start, before, at), this.#to, this.key, this.tail, EMPTY_BYTES);
+      case "inner":
+        addCounts(room, counts as number[]);
+        if (this.#child !== undefined) insertChildIn(room, before, at, this.#child);
+    }
   }
 
   /** A copy of the page with the change. */
@@ -109,8 +144,5 @@ export class PageEdit {
 }
 
 function addCounts(page: Uint8Array, counts: readonly number[]): void {
-  for (let i = 0; i < counts.length; i += 2) {
-    const entry = counts[i] as number;
-    setBelow(page, entry, belowAt(page, entry) + (counts[i + 1] as number));
-  }
+  for (let i = 0; i < counts.length; i += 2) addBelow(page, counts[i] as number, counts[i + 1] as number);
 }

@@ -1,101 +1,105 @@
-import { copyPart, u16At } from "../base/index.ts";
-import { bodyAt, entriesOf, HEAD_BYTES, keyBytesOf, type NewEntry, putU16, putU32, slotBytesOf } from "./page.ts";
-import { roomFor } from "./room.ts";
-
-/** Changes of one entry of a page, where the page stands. */
-
-/** What a slot of an inner page has more than one of a leaf. */
-const CHILD_BYTES = 8;
-
-/** Key and body of an entry that is wholly there. */
-export function shortEntry(key: Uint8Array, tail: Uint8Array, value: Uint8Array): Uint8Array {
-  const keyBytes = key.length;
-  const tailBytes = tail.length;
-  const entry = roomFor(keyBytes + 2 + tailBytes + value.length);
-  for (let i = 0; i < keyBytes; i += 1) entry[i] = key[i] as number;
-  entry[keyBytes] = tailBytes;
-  entry[keyBytes + 1] = tailBytes >>> 8;
-  entry.set(tail, keyBytes + 2);
-  entry.set(value, keyBytes + 2 + tailBytes);
-  return entry;
-}
-
-/** The same of an entry of an inner page; between them stand the child and its members. */
-export function childEntry({ key, body, child, below }: NewEntry): Uint8Array {
-  const keyBytes = key.length;
-  const entry = roomFor(keyBytes + CHILD_BYTES + body.length);
-  entry.set(key, 0);
-  putU32(entry, keyBytes, child);
-  putU32(entry, keyBytes + 4, below);
-  entry.set(body, keyBytes + CHILD_BYTES);
-  return entry;
-}
-
-/** How long a page is without `removed` entries from `at` on, and with `added`, another one as `shortEntry` or `childEntry` makes it. */
-export const splicedLength = (page: Uint8Array, at: number, removed: 0 | 1, added: Uint8Array | undefined): number =>
-  page.length +
-  (added === undefined ? 0 : added.length + 2) -
-  (removed === 0 ? 0 : slotBytesOf(page) + bodyAt(page, at + 1) - bodyAt(page, at));
+import { u16At } from "../base/index.ts";
+import { CHILD_BYTES, HEAD_BYTES, type NewEntry, putU16, putU32 } from "./page.ts";
 
 /**
- * As `splice`, where the page stands: its bytes are the first `length` ones of `room`, which has room for what it becomes.
+ * Changes of one entry of a page, where the page stands: from `start` on in `room`, with `length` bytes, and with room behind it for what it
+ * becomes.
  */
-export function spliceIn(
+
+const slotBytesIn = (room: Uint8Array, start: number): number =>
+  (room[start + 1] as number) + (room[start] === 0 ? 2 : 2 + CHILD_BYTES);
+
+/** Of a leaf: an entry that is wholly there comes before one of its own. */
+export function insertIn(
+  room: Uint8Array,
+  start: number,
+  length: number,
+  at: number,
+  key: Uint8Array,
+  tail: Uint8Array,
+  value: Uint8Array,
+): void {
+  const body = makeWay(room, start, length, at, key, 2 + tail.length + value.length);
+  putU16(room, body, tail.length);
+  if (tail.length > 0) room.set(tail, body + 2);
+  if (value.length > 0) room.set(value, body + 2 + tail.length);
+}
+
+/** The same of an inner page, with which `room` begins. */
+export function insertChildIn(
   room: Uint8Array,
   length: number,
   at: number,
-  removed: 0 | 1,
-  added: Uint8Array | undefined,
+  { key, body, child, below }: NewEntry,
 ): void {
-  const keyBytes = keyBytesOf(room);
-  const slotBytes = slotBytesOf(room);
-  const entries = entriesOf(room);
-  const bodies = HEAD_BYTES + entries * slotBytes;
-  const slot = HEAD_BYTES + at * slotBytes;
-  const start = at === entries ? length - bodies : u16At(room, slot + keyBytes);
-  const from = bodies + start;
-  const to = removed === 0 ? from : at + 1 === entries ? length : bodies + u16At(room, slot + slotBytes + keyBytes);
-  /** Where the body begins in `added`. */
-  const bodyFrom = slotBytes - 2;
-  const bodyBytes = added === undefined ? 0 : added.length - bodyFrom;
-  /** By so much the slots and bodies before the entry's body move, and those behind it. */
-  const bySlots = ((added === undefined ? 0 : 1) - removed) * slotBytes;
-  const byBodies = bodyBytes - (to - from);
-  const behind = slot + removed * slotBytes;
-  if (bySlots + byBodies > 0) {
-    if (to < length) room.copyWithin(to + bySlots + byBodies, to, length);
-    if (bySlots !== 0) room.copyWithin(behind + bySlots, behind, from);
-  } else {
-    if (bySlots !== 0) room.copyWithin(behind + bySlots, behind, from);
-    if (bySlots + byBodies !== 0 && to < length) room.copyWithin(to + bySlots + byBodies, to, length);
-  }
-  if (bySlots !== 0) putU16(room, 2, bySlots > 0 ? entries + 1 : entries - 1);
-  if (added !== undefined) {
-    for (let i = 0; i < keyBytes; i += 1) room[slot + i] = added[i] as number;
-    putU16(room, slot + keyBytes, start);
-    for (let i = keyBytes; i < bodyFrom; i += 1) room[slot + 2 + i] = added[i] as number;
-    copyPart(room, from + bySlots, added, bodyFrom, added.length);
-  }
-  if (byBodies === 0) return;
-  const end = HEAD_BYTES + entriesOf(room) * slotBytes;
-  for (let i = slot + (added === undefined ? 0 : slotBytes) + keyBytes; i < end; i += slotBytes)
-    putU16(room, i, u16At(room, i) + byBodies);
+  room.set(body, makeWay(room, 0, length, at, key, body.length));
+  const childAt = HEAD_BYTES + at * slotBytesIn(room, 0) + key.length + 2;
+  putU32(room, childAt, child);
+  putU32(room, childAt + 4, below);
 }
 
-/** The same for a leaf in which an entry, which is wholly there, gets another value. */
-export function giveValueIn(room: Uint8Array, length: number, entry: number, value: Uint8Array): void {
-  const keyBytes = keyBytesOf(room);
+/** Gives a new entry its slot, with its key, and answers where its body is to stand. */
+function makeWay(
+  room: Uint8Array,
+  start: number,
+  length: number,
+  at: number,
+  key: Uint8Array,
+  bodyBytes: number,
+): number {
+  const keyBytes = key.length;
+  const slotBytes = slotBytesIn(room, start);
+  const entries = u16At(room, start + 2);
+  const slot = start + HEAD_BYTES + at * slotBytes;
+  const bodies = start + HEAD_BYTES + entries * slotBytes;
+  const end = start + length;
+  const body = at === entries ? end : bodies + u16At(room, slot + keyBytes);
+  if (body < end) room.copyWithin(body + slotBytes + bodyBytes, body, end);
+  if (slot < body) room.copyWithin(slot + slotBytes, slot, body);
+  putU16(room, start + 2, entries + 1);
+  for (let i = 0; i < keyBytes; i += 1) room[slot + i] = key[i] as number;
+  putU16(room, slot + keyBytes, body - bodies);
+  shiftBodies(room, slot + slotBytes + keyBytes, bodies + slotBytes, slotBytes, bodyBytes);
+  return body + slotBytes;
+}
+
+/** Answers how long the page is without the entry. */
+export function removeIn(room: Uint8Array, start: number, length: number, at: number): number {
+  const keyBytes = room[start + 1] as number;
+  const slotBytes = slotBytesIn(room, start);
+  const entries = u16At(room, start + 2);
+  const slot = start + HEAD_BYTES + at * slotBytes;
+  const bodies = start + HEAD_BYTES + entries * slotBytes;
+  const end = start + length;
+  const body = bodies + u16At(room, slot + keyBytes);
+  const behind = at + 1 === entries ? end : bodies + u16At(room, slot + slotBytes + keyBytes);
+  room.copyWithin(slot, slot + slotBytes, body);
+  if (behind < end) room.copyWithin(body - slotBytes, behind, end);
+  putU16(room, start + 2, entries - 1);
+  shiftBodies(room, slot + keyBytes, bodies - slotBytes, slotBytes, body - behind);
+  return length - slotBytes - (behind - body);
+}
+
+/** Of a leaf: an entry that is wholly there gets another value. */
+export function giveValueIn(room: Uint8Array, start: number, length: number, at: number, value: Uint8Array): void {
+  const keyBytes = room[start + 1] as number;
   const slotBytes = keyBytes + 2;
-  const entries = entriesOf(room);
-  const bodies = HEAD_BYTES + entries * slotBytes;
-  const slot = HEAD_BYTES + entry * slotBytes + keyBytes;
-  const body = bodies + u16At(room, slot);
+  const entries = u16At(room, start + 2);
+  const bodies = start + HEAD_BYTES + entries * slotBytes;
+  const place = start + HEAD_BYTES + at * slotBytes + keyBytes;
+  const end = start + length;
+  const body = bodies + u16At(room, place);
   const from = body + 2 + u16At(room, body);
-  const to = entry + 1 === entries ? length : bodies + u16At(room, slot + slotBytes);
+  const to = at + 1 === entries ? end : bodies + u16At(room, place + slotBytes);
   const by = value.length - (to - from);
   if (by !== 0) {
-    if (to < length) room.copyWithin(to + by, to, length);
-    for (let at = slot + slotBytes; at < bodies; at += slotBytes) putU16(room, at, u16At(room, at) + by);
+    if (to < end) room.copyWithin(to + by, to, end);
+    shiftBodies(room, place + slotBytes, bodies, slotBytes, by);
   }
   room.set(value, from);
+}
+
+/** Of the slots from one place up to another, in which it stands where their bodies begin. */
+function shiftBodies(room: Uint8Array, from: number, to: number, slotBytes: number, by: number): void {
+  for (let at = from; at < to; at += slotBytes) putU16(room, at, u16At(room, at) + by);
 }

@@ -13,6 +13,8 @@ import { roomFor } from "./room.ts";
  * Functions that change a page give another one: bytes that a row or a reply may point to never change.
  */
 export const HEAD_BYTES = 4;
+/** What a slot of an inner page has more than one of a leaf. */
+export const CHILD_BYTES = 8;
 const LONG = 0x8000;
 const LONG_HEAD_BYTES = 14;
 /** Of a long tail so much stands in its page: nearly always enough to tell it from others. */
@@ -30,24 +32,41 @@ export function putU32(page: Uint8Array, at: number, value: number): void {
   putU16(page, at + 2, value >>> 16);
 }
 
+// These are asked many times in each command, so they read the page's head themselves: each call between them would be compiled into all callers.
+
 export const levelOf = (page: Uint8Array): number => page[0] as number;
-export const entriesOf = (page: Uint8Array): number => u16At(page, 2);
+export const entriesOf = (page: Uint8Array): number => (page[2] as number) | ((page[3] as number) << 8);
 export const keyBytesOf = (page: Uint8Array): number => page[1] as number;
-export const slotBytesOf = (page: Uint8Array): number => keyBytesOf(page) + (levelOf(page) === 0 ? 2 : 10);
+export const slotBytesOf = (page: Uint8Array): number => (page[1] as number) + (page[0] === 0 ? 2 : 2 + CHILD_BYTES);
 export const slotAt = (page: Uint8Array, entry: number): number => HEAD_BYTES + entry * slotBytesOf(page);
 const bodiesAt = (page: Uint8Array): number => slotAt(page, entriesOf(page));
 
-export const bodyAt = (page: Uint8Array, entry: number): number =>
-  entry === entriesOf(page) ? page.length : bodiesAt(page) + u16At(page, slotAt(page, entry) + keyBytesOf(page));
+export function bodyAt(page: Uint8Array, entry: number): number {
+  const entries = entriesOf(page);
+  if (entry === entries) return page.length;
+  const slotBytes = slotBytesOf(page);
+  return HEAD_BYTES + entries * slotBytes + u16At(page, HEAD_BYTES + entry * slotBytes + (page[1] as number));
+}
 
-export const childAt = (page: Uint8Array, entry: number): number =>
-  u32At(page, slotAt(page, entry) + keyBytesOf(page) + 2);
-export const belowAt = (page: Uint8Array, entry: number): number =>
-  u32At(page, slotAt(page, entry) + keyBytesOf(page) + 6);
+/** Of its slot and its body. */
+export const entryBytesAt = (page: Uint8Array, entry: number): number =>
+  slotBytesOf(page) + bodyAt(page, entry + 1) - bodyAt(page, entry);
+
+/** Of an inner page. */
+const slotEndAt = (page: Uint8Array, entry: number): number =>
+  HEAD_BYTES + (entry + 1) * ((page[1] as number) + 2 + CHILD_BYTES);
+
+export const childAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - CHILD_BYTES);
+export const belowAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - 4);
 
 /** Where the page stands: no reply points to a count. */
 export const setBelow = (page: Uint8Array, entry: number, members: number): void =>
-  putU32(page, slotAt(page, entry) + keyBytesOf(page) + 6, members);
+  putU32(page, slotEndAt(page, entry) - 4, members);
+
+export function addBelow(page: Uint8Array, entry: number, members: number): void {
+  const at = slotEndAt(page, entry) - 4;
+  putU32(page, at, u32At(page, at) + members);
+}
 
 export function membersOf(page: Uint8Array): number {
   const entries = entriesOf(page);

@@ -12,6 +12,7 @@ import {
   restBytesOf,
   restPageAt,
   slotAt,
+  slotBytesOf,
   tailAt,
   tailBytesHere,
   valueAt,
@@ -138,14 +139,13 @@ export abstract class Places<From extends Pages = Pages> {
   /** The first entry not below the member; `found` says whether it is equal. */
   protected lower(page: Uint8Array, key: Uint8Array, tail: Uint8Array): number {
     const { keyBytes } = this.shape;
-    const first = slotAt(page, 0);
-    const slotBytes = slotAt(page, 1) - first;
+    const slotBytes = slotBytesOf(page);
     let low = 0;
     let high = entriesOf(page);
     this.found = false;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const slot = first + middle * slotBytes;
+      const slot = HEAD_BYTES + middle * slotBytes;
       let order = 0;
       for (let i = 0; i < keyBytes && order === 0; i += 1) order = (page[slot + i] as number) - (key[i] as number);
       if (order === 0) order = this.#compareTail(page, middle, tail);
@@ -212,9 +212,19 @@ export abstract class Places<From extends Pages = Pages> {
     const { root } = this;
     const entries = entriesOf(root);
     let entry = 0;
-    while (entry < entries && this.#compareTail(root, entry, tail) !== 0) entry += 1;
+    while (entry < entries && !this.#hasTail(root, entry, tail)) entry += 1;
     this.#enter(0, this.rootNumber, root, entry);
     return entry < entries;
+  }
+
+  /** Members often begin alike, so they are compared from their ends. */
+  #hasTail(page: Uint8Array, entry: number, tail: Uint8Array): boolean {
+    const body = bodyAt(page, entry);
+    const length = tailBytesHere(page, body);
+    if (length < 0) return this.#compareTail(page, entry, tail) === 0;
+    if (length !== tail.length) return false;
+    for (let i = length - 1; i >= 0; i -= 1) if (page[body + 2 + i] !== tail[i]) return false;
+    return true;
   }
 
   /** Goes to the member at an index, or behind the last one: then it is false. */

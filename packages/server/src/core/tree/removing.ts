@@ -1,5 +1,6 @@
 import type { MemberList } from "./member-list.ts";
 import {
+  addBelow,
   belowAt,
   bodyAt,
   childAt,
@@ -59,11 +60,7 @@ export abstract class Removing extends Places<ValuePages> {
   }
 
   protected changeBelow(number: number, page: Uint8Array, entry: number, delta: number): void {
-    if (this.isOwn(number)) {
-      const own = this.pageOf(number);
-      setBelow(own, entry, belowAt(own, entry) + delta);
-      return;
-    }
+    if (this.isOwn(number)) return addBelow(this.pageOf(number), entry, delta);
     for (const { number: other, counts } of this.pages.edits) {
       if (other !== number || counts === undefined) continue;
       counts.push(entry, delta);
@@ -119,8 +116,9 @@ export abstract class Removing extends Places<ValuePages> {
 
   protected editLeaf(edit: PageEdit): void {
     const { number, page } = edit;
-    if (number === this.rootNumber || this.pages.isOwn(number)) this.put(number, edit.madeOf(page));
-    else this.edit(edit);
+    if (number === this.rootNumber || this.pages.isOwn(number)) return this.put(number, edit.madeOf(page));
+    edit.keep();
+    this.edit(edit);
   }
 
   /** There are more members below the page on the path. */

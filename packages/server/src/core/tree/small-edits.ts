@@ -1,6 +1,5 @@
-import { bodyAt, entriesOf, isLong, restPageAt, tailBytesHere, tailHere, valueHere } from "./page.ts";
+import { bodyAt, entriesOf, isLong, restPageAt, tailBytesHere } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
-import { shortEntry } from "./page-splice.ts";
 import type { Shape } from "./places.ts";
 
 /** A leaf that keeps less than this part of what it may have is joined with a neighbour. */
@@ -17,7 +16,6 @@ export const areJoined = (first: number, second: number, limit: number): boolean
  * the entry is long, or the neighbours, because the leaf becomes too large or too small.
  */
 
-/** `value` stays until the change is made. */
 export function replacing(
   shape: Shape,
   number: number,
@@ -41,7 +39,7 @@ export function inserting(
   value: Uint8Array,
 ): PageEdit | undefined {
   if (isLong(shape, tail.length, value.length, shape.leafBytes)) return undefined;
-  const edit = PageEdit.ofEntry(number, page, entry, shortEntry(key, tail, value));
+  const edit = PageEdit.ofNew(number, page, entry, key, tail, value);
   return edit.after > shape.leafBytes ? undefined : edit;
 }
 
@@ -54,13 +52,7 @@ export function removing(
   isRoot: boolean,
 ): PageEdit | undefined {
   if (restPageAt(page, entry) !== 0) return undefined;
-  const edit = PageEdit.ofEntry(number, page, entry);
+  const edit = PageEdit.ofGone(number, page, entry);
   const mayStay = isRoot ? entriesOf(page) > 1 : edit.after >= shape.leafBytes / SMALL_PART;
   return mayStay ? edit : undefined;
-}
-
-/** An entry that `removing` would remove goes to before another one, with another key. */
-export function moving(number: number, page: Uint8Array, entry: number, to: number, key: Uint8Array): PageEdit {
-  const tail = tailHere(page, bodyAt(page, entry));
-  return PageEdit.ofMove(number, page, entry, to, shortEntry(key, tail, valueHere(page, entry)));
 }

@@ -3,7 +3,7 @@ import { HeadEdit } from "./head-edit.ts";
 import { childAt, emptyPage, entriesOf } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
 import { INNER_BYTES, type Pages, Places, type Shape } from "./places.ts";
-import { areJoined, inserting, moving, removing, replacing, SMALL_PART } from "./small-edits.ts";
+import { areJoined, inserting, removing, replacing, SMALL_PART } from "./small-edits.ts";
 import { HAS_ENDS, HAS_PAGES, ID_BYTES, rootNumber } from "./tree-value.ts";
 import { missPage } from "./value-pages.ts";
 
@@ -99,10 +99,9 @@ export class StoredTree extends Places {
     return true;
   }
 
-  /** The member, which could be removed, goes to before another entry of its leaf, with another key. */
-  moving(to: number, key: Uint8Array): PageEdit {
-    const { depth } = this;
-    return moving(this.numbers[depth] as number, this.path[depth] as Uint8Array, this.at[depth] as number, to, key);
+  /** The member, which could be removed and has no value, goes to before another entry of its leaf, with another key. */
+  moving(to: number, key: Uint8Array, tail: Uint8Array): PageEdit {
+    return PageEdit.ofMove(this.leafNumber, this.path[this.depth] as Uint8Array, this.entry, to, key, tail);
   }
 
   /** What a change at the place takes, which gives the tree so many more members: of its leaf, and of the numbers above it. */

@@ -17,7 +17,6 @@ import {
 import { PageEdit } from "./page-edit.ts";
 import { INNER_BYTES } from "./places.ts";
 import { Removing } from "./removing.ts";
-import { copyOf } from "./room.ts";
 import { inserting, replacing } from "./small-edits.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 
@@ -33,7 +32,7 @@ export class Tree extends Removing {
     const page = this.path[depth] as Uint8Array;
     const entry = this.at[depth] as number;
     const { shape } = this;
-    const edit = replacing(shape, this.numbers[depth] as number, page, entry, copyOf(value));
+    const edit = replacing(shape, this.numbers[depth] as number, page, entry, value);
     if (edit !== undefined) return this.editLeaf(edit);
     const body = this.pages.bodyOf(shape, this.tail, value, shape.leafBytes);
     this.pages.deleteRests(page, entry, entry + 1);

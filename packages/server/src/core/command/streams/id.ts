@@ -1,4 +1,4 @@
-import { digitsOf, latin1, latin1Bytes, putDigits } from "../../base/index.ts";
+import { digitsOf, latin1, latin1Bytes, putDigits, putWord } from "../../base/index.ts";
 import { err } from "../errors.ts";
 import { bulk } from "../replies.ts";
 import type { Reply } from "../types.ts";
@@ -35,13 +35,6 @@ export const isZero = (id: EntryId): boolean => id.every((byte) => byte === 0);
 function putNumber(id: Uint8Array, at: number, value: number): void {
   putWord(id, at, Math.floor(value / TWO_32));
   putWord(id, at + 4, value >>> 0);
-}
-
-function putWord(id: Uint8Array, at: number, word: number): void {
-  id[at] = word >>> 24;
-  id[at + 1] = word >>> 16;
-  id[at + 2] = word >>> 8;
-  id[at + 3] = word;
 }
 
 const wordAt = (id: EntryId, at: number): number =>

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, latin1 } from "../../base/index.ts";
+import { EMPTY_BYTES, latin1, putWord } from "../../base/index.ts";
 import { err } from "../errors.ts";
 import type { Reply } from "../types.ts";
 import { Refusal } from "./value.ts";
@@ -47,14 +47,14 @@ export function parseScore(bytes: Uint8Array, refusal: Reply = NOT_A_FLOAT): num
 
 const view = new DataView(new ArrayBuffer(SCORE_KEY_BYTES));
 
-/** Eight bytes that are in order as scores are. */
-export function scoreKey(score: number): Uint8Array {
+/** Eight bytes that are in order as scores are. `key`: gets them. */
+export function scoreKey(score: number, key: Uint8Array = new Uint8Array(SCORE_KEY_BYTES)): Uint8Array {
   // There is one zero.
   view.setFloat64(0, score === 0 ? 0 : score);
-  const key = new Uint8Array(SCORE_KEY_BYTES);
-  const flip = view.getUint8(0) >= 0x80 ? 0xff : 0;
-  for (let i = 0; i < SCORE_KEY_BYTES; i += 1) key[i] = view.getUint8(i) ^ flip;
-  if (flip === 0) key[0] = (key[0] as number) ^ 0x80;
+  const high = view.getInt32(0);
+  const low = view.getInt32(4);
+  putWord(key, 0, high < 0 ? ~high : high ^ 0x8000_0000);
+  putWord(key, 4, high < 0 ? ~low : low);
   return key;
 }
 

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "../../base/index.ts";
-import { scoreKey } from "./score.ts";
+import { SCORE_KEY_BYTES, scoreKey } from "./score.ts";
 import { SortedReading } from "./sorted-reading.ts";
 import { SORTED_SET } from "./types.ts";
 
@@ -9,6 +9,9 @@ const MEMBERS = 1;
 
 /** A sorted set while a command gives one member a score, or removes it: see `Changing`, and `SortedSet` for what takes more. */
 class SortedChanging extends SortedReading {
+  /** Of the score that a member gets. */
+  readonly #key = new Uint8Array(SCORE_KEY_BYTES);
+
   /** Undefined: there is no such member. */
   scoreOf(member: Uint8Array): number | undefined {
     return this.seekMember(member) ? this.score : undefined;
@@ -16,8 +19,8 @@ class SortedChanging extends SortedReading {
 
   /** Gives a member a score, behind a `scoreOf` that said `before`. False: it takes more than a small change, and nothing is done. */
   set(member: Uint8Array, score: number, before: number | undefined): boolean {
-    const key = scoreKey(score);
-    const isNoted = before === undefined ? this.#insert(key, member) : this.#move(scoreKey(before), key, member);
+    const key = scoreKey(score, this.#key);
+    const isNoted = before === undefined ? this.#insert(key, member) : this.#move(before, key, member);
     if (!isNoted) return false;
     const { byMember } = this;
     if (byMember !== this.tree) {
@@ -38,11 +41,11 @@ class SortedChanging extends SortedReading {
     return true;
   }
 
-  #move(before: Uint8Array, after: Uint8Array, member: Uint8Array): boolean {
+  #move(before: number, after: Uint8Array, member: Uint8Array): boolean {
     const { tree } = this;
     const isInserted = this.#insert(after, member);
     const { leafNumber, entry } = tree;
-    tree.seek(before, member);
+    this.seekScore(before, member);
     const removed = tree.removing();
     if (removed === undefined) return false;
     if (tree.leafNumber !== leafNumber) {
@@ -51,7 +54,7 @@ class SortedChanging extends SortedReading {
     }
     // Two changes of one page are made as one.
     this.beginChange();
-    this.note(SCORES, tree.moving(entry, after), 0);
+    this.note(SCORES, tree.moving(entry, after, member), 0);
     return true;
   }
 
@@ -63,7 +66,7 @@ class SortedChanging extends SortedReading {
       if (edit === undefined) return false;
       this.note(MEMBERS, edit, -1);
     }
-    tree.seek(scoreKey(score), member);
+    this.seekScore(score, member);
     const edit = tree.removing();
     if (edit === undefined) return false;
     this.note(SCORES, edit, -1);
