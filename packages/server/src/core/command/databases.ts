@@ -1,4 +1,5 @@
 import { DATABASES, databaseOf } from "../base/index.ts";
+import { newRow } from "../store/index.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { slotFor } from "./slots.ts";
@@ -45,7 +46,7 @@ export const databaseCommands: readonly CommandSpec[] = [
       // The pages of a value lie in its database.
       const moved = copied(context, slotFor(slot, key), row, slotFor(to, key));
       if (moved === undefined) return NOT_RESIDENT;
-      context.put(to, key, { ...moved, version: context.version });
+      context.put(to, key, newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload));
       context.delete(slot, key);
       return ONE;
     },

@@ -1,4 +1,5 @@
 import type { Slot } from "../base/index.ts";
+import { newRow } from "../store/index.ts";
 import { err, NOT_AN_INTEGER, quoted } from "./errors.ts";
 import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "./expire-time.ts";
 import { parseInt64 } from "./integer-text.ts";
@@ -62,7 +63,7 @@ function expire(
   if (momentMs === undefined) return invalidExpireTime(name);
   if (row === null || !holds(conditions, row.expiresAtMs, momentMs)) return ZERO;
   if (momentMs <= context.nowMs) context.delete(slot, key);
-  else context.put(slot, key, { ...row, expiresAtMs: momentMs, version: context.version });
+  else context.put(slot, key, newRow(row.kind, momentMs, context.version, row.payload));
   return ONE;
 }
 
@@ -135,7 +136,7 @@ export const expiryCommands: readonly CommandSpec[] = [
       const row = context.get(slot, key);
       if (row === undefined) return NOT_RESIDENT;
       if (row === null || row.expiresAtMs === 0) return ZERO;
-      context.put(slot, key, { ...row, expiresAtMs: 0, version: context.version });
+      context.put(slot, key, newRow(row.kind, 0, context.version, row.payload));
       return ONE;
     },
   },

@@ -1,5 +1,5 @@
 import { bytesEqual, databaseOf, LEVEL_FIRST, type Slot } from "../base/index.ts";
-import { RowKind } from "../store/index.ts";
+import { newRow, RowKind } from "../store/index.ts";
 import { databaseNamed, LEVEL_OF_DATABASES, SAME_OBJECTS } from "./databases.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { integer } from "./replies.ts";
@@ -74,7 +74,7 @@ function rename(
     const moved = before === after ? row : copied(context, before, row, after);
     if (moved === undefined) return NOT_RESIDENT;
     context.change([
-      { slot, key: to, row: { ...moved, version: context.version } },
+      { slot, key: to, row: newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload) },
       { slot, key: from, row: null },
     ]);
   }
@@ -220,7 +220,7 @@ export const genericCommands: readonly CommandSpec[] = [
       if (row === null || (target !== null && !options.replaces)) return ZERO;
       const copy = copied(context, slotFor(slot, from), row, slotFor(at, to));
       if (copy === undefined) return NOT_RESIDENT;
-      context.put(at, to, { ...copy, version: context.version });
+      context.put(at, to, newRow(copy.kind, copy.expiresAtMs, context.version, copy.payload));
       return ONE;
     },
   },

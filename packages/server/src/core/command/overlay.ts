@@ -1,5 +1,5 @@
 import { assert, databaseOf, hashSlotOf, hasOwnBuffer, type Level, Pieces, type Slot } from "../base/index.ts";
-import { type FoundKey, type Row, type RowHead, RowKind } from "../store/index.ts";
+import { type FoundKey, newRow, type Row, type RowHead, RowKind } from "../store/index.ts";
 import { idOf } from "../tree/index.ts";
 import { OverlayValues } from "./overlay-values.ts";
 import { slotFor } from "./slots.ts";
@@ -78,7 +78,7 @@ export class Overlay implements TransactionRows {
     // A later command may answer with these bytes, and the reply outlives the entry that they came with. A value that was
     // made by a command, or stands in a row, is no view of it.
     const isWhole = this.own.has(payload) || (payload.length >= COPIED_BYTES_MAX && hasOwnBuffer(payload));
-    this.#change(slot, key, isWhole ? row : { ...row, payload: pieces.copy(payload) });
+    this.#change(slot, key, isWhole ? row : newRow(row.kind, row.expiresAtMs, row.version, pieces.copy(payload)));
   }
 
   #change(slot: Slot, key: Uint8Array, row: Row | null): void {

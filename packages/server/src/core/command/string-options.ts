@@ -2,7 +2,7 @@ import { NOT_AN_INTEGER } from "./errors.ts";
 import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "./expire-time.ts";
 import { parseWhole } from "./integer-text.ts";
 import type { Reply } from "./types.ts";
-import { word } from "./words.ts";
+import { isWord } from "./words.ts";
 
 /** Options of SET and GETEX. */
 export interface StringOptions {
@@ -24,7 +24,12 @@ export interface StringOptions {
 /** Behind SET's key and value, and behind GETEX's key. */
 const FIRST = { set: 2, getex: 1 } as const;
 
-const FORMS: ReadonlyMap<string, ExpireForm> = new Map(Object.entries({ ex: EX, px: PX, exat: EXAT, pxat: PXAT }));
+function formOf(name: Uint8Array): ExpireForm | undefined {
+  if (isWord(name, "ex")) return EX;
+  if (isWord(name, "px")) return PX;
+  if (isWord(name, "exat")) return EXAT;
+  return isWord(name, "pxat") ? PXAT : undefined;
+}
 
 /**
  * Undefined: a syntax error. As in Redis an option may be repeated, the last time counts, and what contradicts an option
@@ -42,14 +47,14 @@ export function stringOptions(command: "set" | "getex", args: readonly Uint8Arra
   };
   const set = command === "set";
   for (let at = FIRST[command]; at < args.length; at += 1) {
-    const name = word(args[at] as Uint8Array);
-    if (name === "nx" && set && !given.xx) given.nx = true;
-    else if (name === "xx" && set && !given.nx) given.xx = true;
-    else if (name === "get" && set) given.get = true;
-    else if (name === "keepttl" && set && given.form === undefined) given.keepTtl = true;
-    else if (name === "persist" && !set && given.form === undefined) given.persist = true;
+    const name = args[at] as Uint8Array;
+    if (isWord(name, "nx") && set && !given.xx) given.nx = true;
+    else if (isWord(name, "xx") && set && !given.nx) given.xx = true;
+    else if (isWord(name, "get") && set) given.get = true;
+    else if (isWord(name, "keepttl") && set && given.form === undefined) given.keepTtl = true;
+    else if (isWord(name, "persist") && !set && given.form === undefined) given.persist = true;
     else {
-      const form = FORMS.get(name);
+      const form = formOf(name);
       if (form === undefined || given.keepTtl || given.persist || at + 1 === args.length) return undefined;
       if (given.form !== undefined && given.form !== form) return undefined;
       at += 1;

@@ -1,5 +1,5 @@
 import { type Slot, VALUE_BYTES_MAX } from "../base/index.ts";
-import { type Row, type RowHead, RowKind } from "../store/index.ts";
+import { newRow, type Row, type RowHead, RowKind } from "../store/index.ts";
 import { err, errorReply } from "./errors.ts";
 import { type CommandContext, NIL, type Reply } from "./types.ts";
 
@@ -56,5 +56,5 @@ export function putString(
   expiresAtMs: number,
 ): void {
   if (expiresAtMs !== 0 && expiresAtMs <= context.nowMs) context.delete(slot, key);
-  else context.put(slot, key, { kind: RowKind.string, expiresAtMs, version: context.version, payload });
+  else context.put(slot, key, newRow(RowKind.string, expiresAtMs, context.version, payload));
 }

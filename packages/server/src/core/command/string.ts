@@ -1,5 +1,5 @@
 import { assert, type Slot } from "../base/index.ts";
-import { RowKind } from "../store/index.ts";
+import { newRow, RowKind } from "../store/index.ts";
 import { SYNTAX_ERROR } from "./errors.ts";
 import { EX, type ExpireForm, PX } from "./expire-time.ts";
 import { endOf, stringOptions } from "./string-options.ts";
@@ -134,7 +134,7 @@ export const stringCommands: readonly CommandSpec[] = [
       if (context.exists(slot, key) === undefined) return NOT_RESIDENT;
       // The store copies it.
       const payload = args[1] as Uint8Array;
-      context.put(slot, key, { kind: RowKind.string, expiresAtMs: 0, version: context.version, payload });
+      context.put(slot, key, newRow(RowKind.string, 0, context.version, payload));
       return OK;
     },
   },

@@ -18,6 +18,7 @@ import {
   type FoundKey,
   NEVER_MS,
   NO_ROW,
+  newRow,
   type Row,
   type RowHead,
   RowKind,
@@ -223,7 +224,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     if (row !== null && row.expiresAtMs > 0 && !this.#knowsPages(slot, key)) return undefined;
     if (row !== null && this.lives(row.expiresAtMs)) {
       this.found += 1;
-      return row.expiresAtMs === NEVER_MS ? { ...row, expiresAtMs: 0 } : row;
+      return row.expiresAtMs === NEVER_MS ? withEnd(row, 0) : row;
     }
     this.missed += 1;
     return null;
@@ -318,7 +319,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     const payload = new Uint8Array(Math.max(edit.before, edit.after));
     payload.set(row.payload);
     edit.makeIn(payload);
-    this.#space.put(slot, key, { ...row, version: this.version, payload: payload.subarray(0, edit.after) });
+    this.#space.put(slot, key, newRow(row.kind, row.expiresAtMs, this.version, payload.subarray(0, edit.after)));
   }
 
   /** The value that the key has is given up, unless it is the one of this id. Answers when its next member would have ended. */
@@ -409,12 +410,8 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   }
 }
 
-const withEnd = ({ kind, version, payload }: Row, expiresAtMs: number): Row => ({
-  kind,
-  expiresAtMs,
-  version,
-  payload,
-});
+const withEnd = <Bytes extends RowHead["payload"]>(row: RowHead & { readonly payload: Bytes }, expiresAtMs: number) =>
+  newRow<Bytes>(row.kind, expiresAtMs, row.version, row.payload);
 
 /** 0: it has no pages. */
 const valueIdOf = ({ kind, payload }: Row): number => (kind === RowKind.string ? 0 : idOf(payload));

@@ -19,6 +19,7 @@
  * crash, and the log applies it again.
  */
 export { MemoryEngine, type MemoryImage } from "./memory-engine.ts";
+export { newRow } from "./row.ts";
 export { WARMED_KEYS_MAX } from "./rows/warming.ts";
 export { openStore } from "./store.ts";
 export { type StoredPart, type StoredRow, StoredRows, type StoredSpace } from "./stored-rows.ts";

@@ -1,5 +1,6 @@
 import { ByteWriter, latin1, SLOT_COUNT, type Slot, type SpaceId, u32At, u64At } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
+import { newRow } from "./row.ts";
 import type { Home } from "./rows/home.ts";
 import type { Page } from "./rows/pages.ts";
 import { At, DELETED, endAt, HEAD_WORDS, keyBytesAt, kindIn, payloadOf, slotIn, versionAt } from "./rows/row-words.ts";
@@ -218,12 +219,8 @@ export class RowCodec {
     const start = expires ? ROW_HEADER_BYTES + 8 : ROW_HEADER_BYTES;
     const length = value.length - CRC_BYTES - start;
     if (length < 0) return undefined;
-    return {
-      kind: value[0] as RowKind,
-      version: u64At(value, 2),
-      expiresAtMs: expires ? u64At(value, ROW_HEADER_BYTES) : 0,
-      payload: value.subarray(start, start + length),
-    };
+    const expiresAtMs = expires ? u64At(value, ROW_HEADER_BYTES) : 0;
+    return newRow(value[0] as RowKind, expiresAtMs, u64At(value, 2), value.subarray(start, start + length));
   }
 
   /** The bytes of a row that belongs to no slot; undefined when it is damaged. */

@@ -18,6 +18,7 @@ import type { Env } from "../env/index.ts";
 import { DAMAGE_ROW, decodeDamage, encodeDamage } from "./damage.ts";
 import type { Fetches } from "./fetches.ts";
 import { SYSTEM_NAME_BYTES_MAX } from "./limits.ts";
+import { newRow } from "./row.ts";
 import type { Home } from "./rows/home.ts";
 import { ABSENT, type Rows } from "./rows/rows.ts";
 import { SpaceFate } from "./space-table.ts";
@@ -302,8 +303,7 @@ export class MemorySpace implements Space {
     if (slot >= SLOT_COUNT) return this.databaseToFill(databaseOf(slot)).putPage(hashSlotOf(slot), name, page);
     this.#beginChange();
     this.#rows.key.read(name);
-    const row = page === null ? null : { kind: RowKind.page, expiresAtMs: 0, version: 0, payload: page };
-    this.#rows.put(this.#pages, slot, row);
+    this.#rows.put(this.#pages, slot, page === null ? null : newRow(RowKind.page, 0, 0, page));
   }
 
   memberEnds(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {

@@ -1,5 +1,5 @@
 import type { Slot } from "../../base/index.ts";
-import { type Row, RowKind } from "../../store/index.ts";
+import { newRow, type Row, RowKind } from "../../store/index.ts";
 import { idOf, pagesBelow, valuePages, withId } from "../../tree/index.ts";
 import type { CommandContext } from "../types.ts";
 
@@ -26,5 +26,5 @@ export function copied(context: CommandContext, from: Slot, row: Row, to: Slot):
   if (!isComplete || !context.walk(bytes)) return undefined;
   const copy = context.values.newValue();
   for (const [page, found] of pages) context.values.putPage(to, copy, page, found);
-  return { ...row, payload: withId(row.payload, copy) };
+  return newRow(row.kind, row.expiresAtMs, row.version, withId(row.payload, copy));
 }

@@ -1,5 +1,5 @@
 import { REPLY_BYTES_MAX, type Slot, VALUE_BYTES_MAX } from "../../base/index.ts";
-import type { Row, RowKind } from "../../store/index.ts";
+import { newRow, type Row, type RowKind } from "../../store/index.ts";
 import { hashMember, missPage, PageMissing, type Saved, type Shape, type Tree, TreeValue } from "../../tree/index.ts";
 import { err } from "../errors.ts";
 import { replyBytes } from "../replies.ts";
@@ -178,7 +178,7 @@ function keep(
   for (const edit of edits) context.values.editPage(slot, id, edit);
   if (cut.length > 0) context.values.cut(slot, id, cut);
   const end = expiresAtMs ?? (row === null ? 0 : row.expiresAtMs);
-  context.put(slot, key, { kind: type.kind, expiresAtMs: end, version: context.version, payload });
+  context.put(slot, key, newRow(type.kind, end, context.version, payload));
 }
 
 export const REPLY_TOO_LARGE: Reply = err(`the reply exceeds ${REPLY_BYTES_MAX} bytes; ask for less at once`);

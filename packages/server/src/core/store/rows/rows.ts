@@ -1,4 +1,5 @@
 import { assert, type Slot, type SpaceId } from "../../base/index.ts";
+import { newRow } from "../row.ts";
 import { NO_ROW, type Row, type RowHead, type RowKind } from "../types.ts";
 import { ENDS, MARKS, REMOVED, USED } from "./entry.ts";
 import type { Home } from "./home.ts";
@@ -202,12 +203,7 @@ export class Rows {
     const kind = kindIn(flags);
     if (kind === DELETED) return null;
     if ((flags & Mark.headOnly) !== 0) return undefined;
-    return {
-      kind: kind as RowKind,
-      expiresAtMs: endAt(words, at),
-      version: versionAt(words, at),
-      payload: payloadOf(page, at),
-    };
+    return newRow(kind as RowKind, endAt(words, at), versionAt(words, at), payloadOf(page, at));
   }
 
   /** The same without what a page has no use for. */
@@ -224,12 +220,7 @@ export class Rows {
     const at = wordOf(place);
     const kind = kindIn(words[at + At.flags] as number);
     if (kind === DELETED) return null;
-    return {
-      kind: kind as RowKind,
-      expiresAtMs: endAt(words, at),
-      version: versionAt(words, at),
-      payload: { length: words[at + At.length] as number },
-    };
+    return newRow(kind as RowKind, endAt(words, at), versionAt(words, at), { length: words[at + At.length] as number });
   }
 
   /** When the key's row ends, 0: never; NO_ROW: there is none; undefined: that is not known. */
@@ -451,4 +442,4 @@ export class Rows {
 
 const NO_BYTES = new Uint8Array(0);
 /** `DELETED` is no kind of a row that anybody puts. */
-const DELETED_ROW: Row = { kind: DELETED as unknown as RowKind, expiresAtMs: 0, version: 0, payload: NO_BYTES };
+const DELETED_ROW: Row = newRow(DELETED as unknown as RowKind, 0, 0, NO_BYTES);
