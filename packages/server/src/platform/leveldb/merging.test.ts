@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { SELDOM, SOON } from "./merging.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { Rows } from "./testing/rows.ts";
@@ -59,4 +60,23 @@ test("each row is found in a table that has several filters, beside tables that 
   }
   expect(keys.map((key) => rows.get(key).values[0]?.at(-1))).toEqual(keys.map((_, at) => at));
   expect(rows.get("key 40").values).toEqual([undefined]);
+});
+
+test("as many tables as may wait are merged, each with values of the largest size", { timeout: 60_000 }, () => {
+  const files = new MemoryFiles();
+  const tables = (): number => [...files.contents.keys()].filter((name) => name.endsWith(".ldb")).length;
+  const rows = new Rows(files);
+  rows.database.setMerging({ tables: 100, tablesMax: 100, firstLevelBytes: 2 ** 30 });
+  const value = new Uint8Array(VALUE_BYTES_MAX);
+  // The first two go to deeper levels at once.
+  const last = 2 + SELDOM.tablesMax;
+  for (let n = 1; n <= last; n += 1) {
+    rows.write({ a: value.fill(n) });
+    rows.settle();
+  }
+  expect(tables()).toBe(last);
+  rows.database.setMerging(SELDOM);
+  rows.work();
+  expect(tables()).toBe(2);
+  expect(rows.get("a").values[0]?.at(-1)).toBe(last);
 });
