@@ -17,10 +17,7 @@ namespace {
 DBImpl* db = nullptr;
 std::string out;
 
-enum Code { kOk = 0, kDamaged = 1, kFailed = 2, kMore = 3 };
-
-// An answer that has so much takes no further value: memory that the module has taken once it never gives back.
-constexpr size_t kAnswerBytes = 16 << 20;
+enum Code { kOk = 0, kDamaged = 1, kFailed = 2 };
 
 int CodeOf(const Status& status) {
   if (status.ok()) return kOk;
@@ -29,7 +26,7 @@ int CodeOf(const Status& status) {
 }
 
 // In the place of a value's length.
-constexpr uint32_t kAbsent = 0xffffffff, kUnreadable = 0xfffffffe;
+constexpr uint32_t kAbsent = 0xffffffff, kUnreadable = 0xfffffffe, kNotRead = 0xfffffffd;
 
 uint32_t Number(const char* at) {
   uint32_t value;
@@ -116,38 +113,32 @@ EXPORT("rotate") int Rotate() { return CodeOf(db->Rotate()); }
 EXPORT("currentLog") double CurrentLog() { return static_cast<double>(db->CurrentLog()); }
 EXPORT("oldestLog") double OldestLog() { return static_cast<double>(db->OldestLog()); }
 
-// room: {length, key}... out: a length for each, then the values, then the place of the first damage. kMore: there are more
-// values than one answer takes. Then the call is repeated with `go_on`, before any other: the lengths of the last part hold.
-EXPORT("getMany") int GetMany(uint32_t count, int go_on) {
-  static std::string value, lengths, damage;
-  static uint32_t next;
-  static const char* at;
-  if (!go_on) {
-    lengths.assign(4 * count, 0);
-    damage.clear();
-    next = 0;
-    at = room.data();
-  }
+// room: {length, key}... out: a length for each, then the values, then the place of the first damage. Behind the value by which
+// there are `bytes_max`, keys are not read.
+EXPORT("getMany") int GetMany(uint32_t count, uint32_t bytes_max) {
+  static std::string value;
   reading = true;
   Damages damages;
-  out = lengths;
+  out.assign(4 * count, 0);
   const ReadOptions options = Reading(nullptr, true);
-  Status status;
-  for (; next < count && out.size() < kAnswerBytes; ++next) {
-    const uint32_t n = Number(at);
-    status = db->Get(options, Slice(at + 4, n), &value);
-    at += 4 + n;
-    if (status.ok()) out += value;
-    else if (!status.IsNotFound() && !status.IsCorruption()) break;
-    const uint32_t length = status.ok() ? value.size() : status.IsNotFound() ? kAbsent : kUnreadable;
-    std::memcpy(&lengths[4 * next], &length, 4);
+  const char* at = room.data();
+  for (uint32_t next = 0; next < count; ++next) {
+    uint32_t length = kNotRead;
+    if (next == 0 || out.size() - 4 * count < bytes_max) {
+      const uint32_t n = Number(at);
+      const Status status = db->Get(options, Slice(at + 4, n), &value);
+      at += 4 + n;
+      if (!status.ok() && !status.IsNotFound() && !status.IsCorruption()) {
+        reading = false;
+        return CodeOf(status);
+      }
+      if (status.ok()) out += value;
+      length = status.ok() ? value.size() : status.IsNotFound() ? kAbsent : kUnreadable;
+    }
+    std::memcpy(&out[4 * next], &length, 4);
   }
   reading = false;
-  if (!status.ok() && !status.IsNotFound() && !status.IsCorruption()) return CodeOf(status);
-  out.replace(0, lengths.size(), lengths);
-  if (damage.empty() && !damages.list.empty()) damage = damages.list[0].where;
-  if (next < count) return kMore;
-  out += damage;
+  if (!damages.list.empty()) out += damages.list[0].where;
   return kOk;
 }
 

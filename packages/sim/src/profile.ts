@@ -149,6 +149,7 @@ function tighten(random: Random, profile: Profile): Profile {
         flushBytes: 2 * KIB,
         flushAgeMs: 200,
         fetchedBytesMax: KIB,
+        engineReadBytes: KIB / 8,
         headValueBytesMax: 0,
         directoryBytesMax: 0,
         pageWords: 1_024,

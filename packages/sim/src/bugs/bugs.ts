@@ -49,6 +49,7 @@ import {
   staleBesideSnapshot,
   staleFetch,
   tableNotAwaited,
+  unreadTakenForAbsent,
 } from "./store-bugs.ts";
 import {
   takenForgotten,
@@ -252,6 +253,13 @@ export const bugs: readonly Bug[] = [
     make: () => deletionsLost,
     profile: "crashes",
     foundBySeed: 1n,
+  },
+  {
+    name: "unread-taken-for-absent",
+    what: "keys that a read of the engine has not come to are taken for keys without rows",
+    make: () => unreadTakenForAbsent,
+    profile: "tight",
+    foundBySeed: 2n,
   },
   {
     name: "stale-fetch",

@@ -43,6 +43,24 @@ export const deletionsLost: Sabotage = {
     }),
 };
 
+/** Keys that a read has not come to are taken for keys without rows. */
+export const unreadTakenForAbsent: Sabotage = {
+  engine: (engine) =>
+    replaceMethods(engine, {
+      getMany(keys, done, bytesMax) {
+        engine.getMany(
+          keys,
+          (values, damage) =>
+            done(
+              keys.map((_, at) => values[at]),
+              damage,
+            ),
+          bytesMax,
+        );
+      },
+    }),
+};
+
 /** An engine without sync, as it was measured: an older batch is gone while younger ones survive. */
 export const olderBatchLost: Sabotage = {
   engine: (engine, { world, process }) => {
@@ -93,11 +111,9 @@ function withOlderVersions(engine: Engine, { world }: Sabotaged, may: (snapshots
         },
       });
     },
-    getMany(keys, done) {
+    getMany(keys, done, bytesMax) {
       const names = keys.map(latin1);
-      engine.getMany(keys, (values) => {
-        done(values.map((value, at) => older(names[at] as string, value)));
-      });
+      engine.getMany(keys, (values) => done(values.map((value, at) => older(names[at] as string, value))), bytesMax);
     },
     batch() {
       const batch = engine.batch();

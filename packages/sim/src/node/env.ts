@@ -122,10 +122,10 @@ export class ObservedEngine implements Engine {
     this.#device = device;
   }
 
-  getMany(keys: Parameters<Engine["getMany"]>[0], done: Parameters<Engine["getMany"]>[1]): void {
+  getMany(...[keys, done, bytesMax]: Parameters<Engine["getMany"]>): void {
     this.#process.request("engine getMany");
     const fails = this.#device?.takeFailure("read");
-    this.#engine.getMany(keys, fails ? () => this.#failed("SHERD_DISK_READ_FAILED") : done);
+    this.#engine.getMany(keys, fails ? () => this.#failed("SHERD_DISK_READ_FAILED") : done, bytesMax);
   }
 
   range(options: Parameters<Engine["range"]>[0], done: Parameters<Engine["range"]>[1]): void {

@@ -75,6 +75,7 @@ export const MARKS = [
   "store: damaged rows given up",
   "store: damaged space written anew",
   "store: fetches wait for memory",
+  "store: a read of the engine ends early",
   "store: half-arrived snapshot cleared",
   "store: half-arrived snapshot goes on",
   "store: memtable full",

@@ -13,11 +13,13 @@
 export interface Engine {
   /**
    * Values in the order of the keys; undefined where there is none, null where the engine cannot read the bytes. Then
-   * `damage` says for people which file they lie in, and where.
+   * `damage` says for people which file they lie in, and where. The values end with the one by which they have `bytesMax`, or
+   * as much as the engine gives at once: there are fewer than keys then, one at least, and nothing is said of the other keys.
    */
   getMany(
     keys: readonly Uint8Array[],
     done: (values: (Uint8Array | null | undefined)[], damage?: string) => void,
+    bytesMax?: number,
   ): void;
   range(options: RangeOptions, done: (result: RangeResult) => void): void;
   batch(): EngineBatch;

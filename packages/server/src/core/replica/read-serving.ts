@@ -192,16 +192,20 @@ export class ReadServing {
     return Math.floor(this.#site.env.wallMs());
   }
 
-  /** Most reads find their rows and cost little. False: it had no effect, and is for `#begin`. */
-  #answer({ request, args }: Rerouted, stale: boolean, nowMs: number, seed: number): boolean {
+  /** Most reads cost little, and find their rows or fetch them. False: it had no effect, and is for `#begin`. */
+  #answer(read: Rerouted, stale: boolean, nowMs: number, seed: number): boolean {
+    const { request, args } = read;
     const { gate } = this.#site;
     if (request.spec.opcode >= Opcode.keyPage || gate.holds(request.client)) return false;
     const { machine } = this.#replica;
     const reply = machine.read(request.spec, request.slot, args, nowMs, gate.limits.freeReadBytes, seed);
-    if (reply === NOT_RESIDENT || (machine.undecided && !stale)) return false;
+    if (reply === NOT_RESIDENT ? machine.stopped : machine.undecided && !stale) return false;
     gate.others.reads += 1;
-    machine.countRead();
-    request.complete(reply);
+    if (reply === NOT_RESIDENT) this.#fetch(new Serving(this, read, stale, seed));
+    else {
+      machine.countRead();
+      request.complete(reply);
+    }
     return true;
   }
 

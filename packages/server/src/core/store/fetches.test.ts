@@ -1,7 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { HEAD_VALUE_BYTES_MAX, index, latin1Bytes } from "../base/index.ts";
-import { FETCH_BATCH_BYTES_TARGET, FETCH_KEYS_PER_BATCH_MAX } from "./fetches.ts";
+import { FETCH_KEYS_PER_BATCH_MAX } from "./fetches.ts";
 import type { FetchUrgency, Pins, RowNeed, Space, StoreOptions } from "./index.ts";
+import { ENGINE_READ_BYTES } from "./limits.ts";
 import { flush, makeSpace, peek, put } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
@@ -44,15 +45,19 @@ class Cold {
   #watch(): void {
     const { engine } = this.world;
     const getMany = engine.getMany.bind(engine);
-    engine.getMany = (keys, done) => {
+    engine.getMany = (keys, done, bytesMax) => {
       const read = { keys: keys.length, bytes: 0 };
       this.reads.push(read);
       this.inflight += 1;
-      getMany(keys, (values) => {
-        this.inflight -= 1;
-        for (const value of values) read.bytes += value?.length ?? 0;
-        done(values);
-      });
+      getMany(
+        keys,
+        (values) => {
+          this.inflight -= 1;
+          for (const value of values) read.bytes += value?.length ?? 0;
+          done(values);
+        },
+        bytesMax,
+      );
     };
   }
 
@@ -123,31 +128,45 @@ describe("heads", () => {
   });
 });
 
-test("heavy reads are followed by small ones, one at a time; light ones by larger ones again", () => {
-  const value = new Uint8Array(FETCH_BATCH_BYTES_TARGET / 2 - 100);
-  const light = Object.keys(many(200, "")).map((key) => `light ${key}`);
-  const cold = new Cold({ ...many(40, value), ...Object.fromEntries(light.map((key) => [key, "1"])) });
-  cold.fetch(...Object.keys(many(40, "")).map((key) => need(key, { headOnly: true }))).release();
-  const [first, second, ...later] = cold.reads.map(({ keys }) => keys);
-  // Both had begun before anything was known.
-  expect([first, second]).toEqual([FETCH_KEYS_PER_BATCH_MAX, 40 - FETCH_KEYS_PER_BATCH_MAX]);
-  expect(later).toEqual([]);
-  cold.reads.length = 0;
-  cold.fetch(...Object.keys(many(40, "")).map((key) => need(key))).release();
-  // Now their lengths are known.
-  expect(cold.reads.map(({ keys }) => keys)).toEqual(Array.from({ length: 20 }, () => 2));
-  cold.reads.length = 0;
-  cold.fetch(...light.map((key) => need(key))).release();
-  expect(cold.reads[0]?.keys).toBeLessThanOrEqual(2);
-  expect(cold.reads.at(-2)?.keys).toBe(FETCH_KEYS_PER_BATCH_MAX);
+describe("a read of the engine ends when it has enough bytes", () => {
+  const value = new Uint8Array(ENGINE_READ_BYTES / 2);
+  const keys = Object.keys(many(9, ""));
+
+  test("and the keys that are left are read next, in their order", () => {
+    const cold = new Cold(many(9, value));
+    const ended: string[] = [];
+    for (const key of keys) cold.space.fetch([need(key)], () => ended.push(key));
+    cold.world.settle();
+    expect(ended).toEqual(keys);
+    expect(cold.reads.map(({ keys }) => keys)).toEqual([9, 7, 5, 3, 1]);
+    for (const { bytes } of cold.reads) expect(bytes).toBeLessThan(ENGINE_READ_BYTES + value.length);
+    expect(cold.stats.cacheMisses).toBe(9);
+  });
+
+  test("and a key that has become urgent meanwhile is read although memory is short", () => {
+    const cold = new Cold(many(9, value), { cacheBytesMax: 0, fetchedBytesMax: 1_000 });
+    const ended: string[] = [];
+    const needs = keys.map((key) => need(key));
+    cold.space.fetch(needs, () => ended.push("ahead"), "ahead");
+    while (cold.inflight === 0) cold.world.step();
+    cold.space.fetch([need("k8")], () => ended.push("now"));
+    cold.world.settle();
+    expect(ended).toEqual(["now"]);
+  });
+});
+
+test("small rows are read many at a time", () => {
+  const cold = new Cold(many(200, "1"));
+  cold.fetch(...Object.keys(many(200, "")).map((key) => need(key))).release();
+  expect(cold.reads.map(({ keys }) => keys)).toEqual([FETCH_KEYS_PER_BATCH_MAX, 200 - FETCH_KEYS_PER_BATCH_MAX]);
 });
 
 describe("what is fetched in the background", () => {
-  const keys = Object.keys(many(200, ""));
+  const keys = Object.keys(many(400, ""));
 
   /** In which order fetches end. */
   function order(...asks: readonly (readonly [urgency: FetchUrgency, from: number, to: number])[]): string {
-    const cold = new Cold(many(200, "1"));
+    const cold = new Cold(many(400, "1"));
     const ended: string[] = [];
     for (const [urgency, from, to] of asks) {
       const needs = keys.slice(from, to).map((key) => need(key));
@@ -158,7 +177,7 @@ describe("what is fetched in the background", () => {
   }
 
   test("is read alone, one read at a time, when nobody wants anything else", () => {
-    const cold = new Cold(many(200, "1"));
+    const cold = new Cold(many(400, "1"));
     let ended = false;
     cold.space.fetch(
       keys.map((key) => need(key)),
@@ -173,16 +192,16 @@ describe("what is fetched in the background", () => {
   });
 
   test("lets all others go before it", () => {
-    expect(order(["background", 0, 100], ["now", 100, 200])).toBe("now 100, background 0");
-    expect(order(["background", 0, 100], ["ahead", 100, 200])).toBe("ahead 100, background 0");
+    expect(order(["background", 0, 200], ["now", 200, 400])).toBe("now 200, background 0");
+    expect(order(["background", 0, 200], ["ahead", 200, 400])).toBe("ahead 200, background 0");
   });
 
   test("goes sooner when somebody else needs it", () => {
-    expect(order(["background", 0, 100], ["background", 100, 200], ["now", 150, 160])).toBe(
-      "now 150, background 0, background 100",
+    expect(order(["background", 0, 200], ["background", 200, 400], ["now", 300, 310])).toBe(
+      "now 300, background 0, background 200",
     );
-    expect(order(["background", 0, 100], ["background", 100, 200], ["ahead", 150, 160], ["now", 150, 160])).toBe(
-      "ahead 150, now 150, background 0, background 100",
+    expect(order(["background", 0, 200], ["background", 200, 400], ["ahead", 300, 310], ["now", 300, 310])).toBe(
+      "ahead 300, now 300, background 0, background 200",
     );
   });
 });

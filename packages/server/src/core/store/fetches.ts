@@ -8,16 +8,10 @@ import type { Page } from "./rows/pages.ts";
 import { ABSENT, type Rows } from "./rows/rows.ts";
 import type { FetchUrgency, Pins, RowNeed } from "./types.ts";
 
-const MIB = 1024 * 1024;
-/**
- * Keys of one read of the engine; more wait for the next. Nobody knows beforehand how large the values are: with those of
- * the largest size all reads under way bring FETCH_BATCHES_INFLIGHT_MAX times as many.
- */
-export const FETCH_KEYS_PER_BATCH_MAX = 32;
-/** Reads of the engine under way at once for fetches; one when the last one was heavy. */
+/** Keys of one read of the engine; more wait for the next. Each read costs two messages between threads, and a pass. */
+export const FETCH_KEYS_PER_BATCH_MAX = 128;
+/** Reads of the engine under way at once for fetches. */
 const FETCH_BATCHES_INFLIGHT_MAX = 2;
-/** A read that brought more than this is heavy; the next ones ask for so few keys that they should bring about so much. */
-export const FETCH_BATCH_BYTES_TARGET: number = 2 * MIB;
 
 /** One call of `Space.fetch`, and the pages that it keeps in memory. */
 class Fetch implements Pins {
@@ -79,20 +73,28 @@ const isMoreUrgent = (one: FetchUrgency, other: FetchUrgency): boolean =>
 class AskQueue {
   #asks: Ask[] = [];
   #head = 0;
+  /** Those that were put back, the first one last. */
+  readonly #again: Ask[] = [];
 
   get length(): number {
-    return this.#asks.length - this.#head;
+    return this.#again.length + this.#asks.length - this.#head;
   }
 
   get first(): Ask | undefined {
-    return this.#asks[this.#head];
+    return this.#again.at(-1) ?? this.#asks[this.#head];
   }
 
   push(ask: Ask): void {
     this.#asks.push(ask);
   }
 
+  /** Before all others. */
+  putBack(asks: readonly Ask[]): void {
+    this.#again.push(...asks.toReversed());
+  }
+
   shift(): void {
+    if (this.#again.pop() !== undefined) return;
     this.#head += 1;
     if (this.#head < this.#asks.length / 2) return;
     this.#asks = this.#asks.slice(this.#head);
@@ -112,8 +114,7 @@ interface Question {
  * What that takes in memory has bounds, whatever is asked for:
  * - Values of which only the head is needed are let go as they come.
  * - Who needs many values asks for their heads first, and knows then how much it asks for.
- * - A read that was heavy is followed by smaller ones, one at a time. A heavy one behind light ones brings at most
- *   FETCH_BATCHES_INFLIGHT_MAX × FETCH_KEYS_PER_BATCH_MAX rows.
+ * - A read of the engine ends with the value by which it has so many bytes.
  * - All together: when the rows in memory are so far beyond the cache's limit and the cache can free no more, only the
  *   oldest fetch of those that are needed now goes on. It ends, runs, and is released. What was asked for ahead waits: the
  *   entry for which it is may never be committed, and when its turn comes it asks again. So does the background.
@@ -125,6 +126,7 @@ export class Fetches {
   readonly #rows: Rows;
   readonly #cacheBytesMax: number;
   readonly #bytesOverMax: number;
+  readonly #readBytes: number;
   readonly #queues: Record<FetchUrgency, AskQueue> = {
     now: new AskQueue(),
     ahead: new AskQueue(),
@@ -136,10 +138,6 @@ export class Fetches {
   #ready: Fetch[] = [];
   /** Oldest first. */
   #questions: Question[] = [];
-  /** Of the next read. */
-  #keysMax: number = FETCH_KEYS_PER_BATCH_MAX;
-  /** The last read was. */
-  #heavy = false;
   #fetches = 0;
   /** Pages that fetches keep, each as often as it is kept. */
   pinnedPages = 0;
@@ -150,7 +148,7 @@ export class Fetches {
     engine: Engine,
     codec: RowCodec,
     rows: Rows,
-    limits: { readonly cacheBytesMax: number; readonly bytesOverMax: number },
+    limits: { readonly cacheBytesMax: number; readonly bytesOverMax: number; readonly readBytes: number },
   ) {
     this.#env = env;
     this.#engine = engine;
@@ -158,6 +156,7 @@ export class Fetches {
     this.#rows = rows;
     this.#cacheBytesMax = limits.cacheBytesMax;
     this.#bytesOverMax = limits.bytesOverMax;
+    this.#readBytes = limits.readBytes;
   }
 
   add(space: MemorySpace, needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency): void {
@@ -208,9 +207,10 @@ export class Fetches {
       ask = new Ask(space, home, slot, key, name, urgency);
       asks.set(name, ask);
       this.#queues[urgency].push(ask);
-    } else if (!ask.begun && isMoreUrgent(urgency, ask.urgency)) {
+    } else if (isMoreUrgent(urgency, ask.urgency)) {
+      // Also of one that has begun: it may have to be asked again.
       ask.urgency = urgency;
-      this.#queues[urgency].push(ask);
+      if (!ask.begun) this.#queues[urgency].push(ask);
     }
     if (headOnly !== true) ask.withValue = true;
     ask.fetches.push(fetch);
@@ -229,7 +229,7 @@ export class Fetches {
   pass(evicting: boolean): void {
     const crowded = this.#rows.pages.cacheBytes > this.#cacheBytesMax + this.#bytesOverMax;
     if (crowded) mark("store: fetches wait for memory");
-    const readsMax = crowded || this.#heavy ? 1 : FETCH_BATCHES_INFLIGHT_MAX;
+    const readsMax = crowded ? 1 : FETCH_BATCHES_INFLIGHT_MAX;
     while (this.#questions.length < readsMax && !(crowded && evicting)) {
       const asks = this.#next(crowded);
       if (asks.length === 0) break;
@@ -244,7 +244,7 @@ export class Fetches {
   /** The asks of the next read. `oneFetch`: all of the oldest fetch that is needed now. */
   #next(oneFetch: boolean): Ask[] {
     const asks: Ask[] = [];
-    while (asks.length < this.#keysMax) {
+    while (asks.length < FETCH_KEYS_PER_BATCH_MAX) {
       const queue = this.#queue(oneFetch, asks.length);
       const ask = queue.first;
       if (ask === undefined) break;
@@ -278,30 +278,30 @@ export class Fetches {
   #start(asks: readonly Ask[]): void {
     const question: Question = { generation: this.#rows.pages.asked() };
     this.#questions.push(question);
-    this.misses += asks.length;
     const keys = primaryKeys(asks);
-    this.#engine.getMany(keys, (values, damage) => {
-      let bytes = 0;
+    const take = (values: readonly (Uint8Array | null | undefined)[], damage?: string): void => {
       const complete: Fetch[] = [];
-      for (let i = 0; i < asks.length; i += 1) {
-        bytes += values[i]?.length ?? 0;
+      this.misses += values.length;
+      if (values.length < asks.length) this.#askAgain(asks.slice(values.length));
+      for (let i = 0; i < values.length; i += 1) {
         this.#keep(asks[i] as Ask, keys[i] as Uint8Array, values[i], damage);
         this.#leave(asks[i] as Ask, complete);
       }
       this.#questions = this.#questions.filter((other) => other !== question);
       this.#rows.pages.answered(this.#questions[0]?.generation);
-      this.#adapt(asks.length, bytes);
       complete.sort((one, other) => one.number - other.number);
       for (const fetch of complete) tell(fetch);
       // For the next read, and for the cache, which this one may have filled beyond its limit.
       this.#env.requestPass();
-    });
+    };
+    this.#engine.getMany(keys, take, this.#readBytes);
   }
 
-  #adapt(keys: number, bytes: number): void {
-    this.#heavy = bytes > FETCH_BATCH_BYTES_TARGET;
-    const fitting = Math.floor((FETCH_BATCH_BYTES_TARGET * keys) / Math.max(1, bytes));
-    this.#keysMax = Math.max(1, Math.min(fitting, this.#keysMax * 2, FETCH_KEYS_PER_BATCH_MAX));
+  /** The engine had enough bytes before it came to them: they are the next ones again. */
+  #askAgain(asks: readonly Ask[]): void {
+    mark("store: a read of the engine ends early");
+    for (const ask of asks) ask.begun = false;
+    for (const urgency of URGENCIES) this.#queues[urgency].putBack(asks.filter((ask) => ask.urgency === urgency));
   }
 
   /** Its row, or that there is none, is in memory: all who waited for it keep it there. */

@@ -7,6 +7,8 @@ const MIB = 1024 * 1024;
 
 /** Pages that a node reads at a time. Each holds its rows, and begins with a walk over the memtable: 10 ms if that is full. */
 export const KEY_PAGES_AT_ONCE_MAX = 4;
+/** A read of keys takes no further value when it has so much: nothing tells beforehand how long they are. */
+export const ENGINE_READ_BYTES: number = 2 * MIB;
 export const MEMTABLE_BYTES_MAX: number = 96 * MIB;
 /**
  * Numbered markers, one in each engine batch, that must all be there when an engine is opened: an engine that lost a batch

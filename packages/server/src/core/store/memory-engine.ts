@@ -148,6 +148,7 @@ export class MemoryEngine implements Engine {
   getMany(
     keys: readonly Uint8Array[],
     done: (values: (Uint8Array | null | undefined)[], damage?: string) => void,
+    bytesMax: number = Number.POSITIVE_INFINITY,
   ): void {
     const names = keys.map(latin1);
     let where: string | undefined;
@@ -156,10 +157,18 @@ export class MemoryEngine implements Engine {
       where ??= lost;
       return lost === undefined ? this.#rows.get(name)?.slice() : null;
     };
-    this.#request(
-      () => names.map(read),
-      (values) => done(values, where),
-    );
+    const readSome = (): (Uint8Array | null | undefined)[] => {
+      const values: (Uint8Array | null | undefined)[] = [];
+      let bytes = 0;
+      for (const name of names) {
+        const value = read(name);
+        values.push(value);
+        bytes += value?.length ?? 0;
+        if (bytes >= bytesMax) break;
+      }
+      return values;
+    };
+    this.#request(readSome, (values) => done(values, where));
   }
 
   range(options: RangeOptions, done: (result: RangeResult) => void): void {

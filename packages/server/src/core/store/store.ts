@@ -24,7 +24,7 @@ import { FlushJob, type Generations, putFrozenSystem } from "./flush.ts";
 import { isFlushSize } from "./flush-size.ts";
 import { KeyPages } from "./key-pages.ts";
 import { RowCodec } from "./layout.ts";
-import { DIRECTORY_BYTES_MAX, MEMTABLE_BYTES_MAX, SNAPSHOT_CHUNK_BYTES } from "./limits.ts";
+import { DIRECTORY_BYTES_MAX, ENGINE_READ_BYTES, MEMTABLE_BYTES_MAX, SNAPSHOT_CHUNK_BYTES } from "./limits.ts";
 import { type FrozenSystem, MemorySpace } from "./memory-space.ts";
 import { type Found, readSystemRows, readTables } from "./opening.ts";
 import { RestingMerges } from "./resting-merges.ts";
@@ -127,6 +127,7 @@ class NodeStore implements Store {
     this.#fetches = new Fetches(env, engine, codec, this.#rows, {
       cacheBytesMax: options.cacheBytesMax,
       bytesOverMax: options.fetchedBytesMax ?? FETCHED_BYTES_MAX,
+      readBytes: options.engineReadBytes ?? ENGINE_READ_BYTES,
     });
     this.#writes = new Writes(env, engine, codec, found.lastMarker);
     this.#clearing = new Clearing(env, engine, codec, this.#writes);

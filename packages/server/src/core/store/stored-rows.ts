@@ -1,6 +1,7 @@
 import { type GroupId, SLOT_COUNT, type Slot, type SpaceId } from "../base/index.ts";
 import type { Engine, Env } from "../env/index.ts";
 import { fillStoredKey, KEY_PREFIX_BYTES, RowClass, RowCodec, rowKey, SYSTEM_SLOT } from "./layout.ts";
+import { ENGINE_READ_BYTES } from "./limits.ts";
 import { readTables } from "./opening.ts";
 import { successor } from "./pages.ts";
 import { SpaceFate } from "./space-table.ts";
@@ -82,8 +83,13 @@ export class StoredRows {
       fillStoredKey(key, 0, { spaceId, hasPages: true }, slot, name);
       return key;
     });
-    this.#engine.getMany(keys, (values) =>
-      done(keys.map((key, at) => (values[at] ? this.#codec.readRow(key, values[at])?.payload : undefined))),
-    );
+    const pages: (Uint8Array | undefined)[] = [];
+    const take = (values: readonly (Uint8Array | null | undefined)[]): void => {
+      for (const value of values)
+        pages.push(value ? this.#codec.readRow(keys[pages.length] as Uint8Array, value)?.payload : undefined);
+      if (pages.length === keys.length) done(pages);
+      else this.#engine.getMany(keys.slice(pages.length), take, ENGINE_READ_BYTES);
+    };
+    this.#engine.getMany(keys, take, ENGINE_READ_BYTES);
   }
 }

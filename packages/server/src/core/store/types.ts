@@ -326,8 +326,9 @@ export interface StoreOptions {
   readonly memtableBytesMax?: number;
   readonly flushBytes?: number;
   readonly flushAgeMs?: number;
-  /** FETCHED_BYTES_MAX and HEAD_VALUE_BYTES_MAX when not given; small for the same reason. */
+  /** FETCHED_BYTES_MAX, ENGINE_READ_BYTES and HEAD_VALUE_BYTES_MAX when not given; small for the same reason. */
   readonly fetchedBytesMax?: number;
+  readonly engineReadBytes?: number;
   readonly headValueBytesMax?: number;
   /** DIRECTORY_BYTES_MAX when not given. 0: keys that are not in memory are never remembered. */
   readonly directoryBytesMax?: number;

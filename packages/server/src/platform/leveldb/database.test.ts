@@ -58,7 +58,7 @@ test("it opens again after the system refused to make the new manifest's name du
   expect(new Rows(files).get("a").values).toEqual([Uint8Array.of(0x31)]);
 });
 
-test("one answer may have more than the module's memory takes", { timeout: 60_000 }, () => {
+test("an answer ends long before it has more than the module's memory takes", { timeout: 60_000 }, () => {
   const rows = new Rows(new MemoryFiles());
   const large = new Uint8Array(8 << 20);
   for (let at = 0; at < large.length; at += 4096) large[at] = at >>> 12;
@@ -66,6 +66,6 @@ test("one answer may have more than the module's memory takes", { timeout: 60_00
   const keys = ["none", "small", ...Array.from({ length: 40 }, () => "large"), "small"];
   const { values, damage } = rows.get(...keys);
   expect(damage).toBeUndefined();
-  expect(values.map((value) => value?.length)).toEqual([undefined, 1, ...Array.from({ length: 40 }, () => 8 << 20), 1]);
-  expect(values.slice(2, -1).every((value) => Buffer.compare(value as Uint8Array, large) === 0)).toBe(true);
+  expect(values.map((value) => value?.length)).toEqual([undefined, 1, 8 << 20, 8 << 20]);
+  expect(values.slice(2).every((value) => Buffer.compare(value as Uint8Array, large) === 0)).toBe(true);
 });

@@ -1,4 +1,4 @@
-import { assert, concatBytes, type ErrorCode, SherdError } from "../../core/base/index.ts";
+import { assert, type ErrorCode, SherdError } from "../../core/base/index.ts";
 import type { Damage } from "../../core/env/index.ts";
 import type { Files } from "./files.ts";
 import type { Merging } from "./merging.ts";
@@ -29,7 +29,7 @@ interface Exports {
   rotate(): number;
   currentLog(): number;
   oldestLog(): number;
-  getMany(count: number, goOn: number): number;
+  getMany(count: number, bytesMax: number): number;
   range(from: number, to: number, rowsMax: number, bytesMax: number, values: number, snapshot: number): number;
   snapshot(): number;
   release(snapshot: number): void;
@@ -57,7 +57,6 @@ export interface DatabaseOptions {
 
 const OK = 0;
 const DAMAGED = 1;
-const MORE = 3;
 
 /** Answers of the imports that LevelDB tells apart (`Refusal` in env.cc). */
 const MISSING = -1;
@@ -70,6 +69,9 @@ const UNREADABLE_CODES: ReadonlySet<unknown> = new Set(["EIO", "EBADMSG", "EUCLE
 /** LevelDB fills in the first eight bytes of a batch; the count of rows follows. */
 const BATCH_ROWS_AT = 8;
 const BATCH_HEAD_BYTES = 12;
+
+/** An answer that has so much takes no further value, whatever was asked for: memory that the module has taken once it never gives back. */
+const ANSWER_BYTES_MAX = 16 << 20;
 
 const WASM_PAGE_BYTES = 1 << 16;
 
@@ -164,22 +166,10 @@ export class Database {
   }
 
   /** `keys`: each with its length before it. Answers as `exports.cc` says, and so do the other reads. */
-  getMany(count: number, keys: Uint8Array): Uint8Array {
+  getMany(count: number, keys: Uint8Array, bytesMax: number): Uint8Array {
     this.#give(keys);
-    let code = this.#exports.getMany(count, 0);
-    if (code !== MORE) {
-      this.#check(code);
-      return this.#out();
-    }
-    const values: Uint8Array[] = [];
-    const lengthsBytes = 4 * count;
-    while (code === MORE) {
-      values.push(this.#out().subarray(lengthsBytes));
-      code = this.#exports.getMany(count, 1);
-    }
-    this.#check(code);
-    const last = this.#out();
-    return concatBytes([last.subarray(0, lengthsBytes), ...values, last.subarray(lengthsBytes)]);
+    this.#check(this.#exports.getMany(count, Math.min(bytesMax, ANSWER_BYTES_MAX)));
+    return this.#out();
   }
 
   range(

@@ -15,6 +15,7 @@ import type { Answer, Request } from "./messages.ts";
 /** What stands in the place of a value's length. */
 const ABSENT = 0xffff_ffff;
 const UNREADABLE = 0xffff_fffe;
+const NOT_READ = 0xffff_fffd;
 const UINT32_MAX = 0xffff_ffff;
 
 /** A table in which all comes and goes is made anew now and then (docs/inside/speed.md): after so many requests. */
@@ -81,9 +82,10 @@ export class LevelEngine implements Engine {
   getMany(
     keys: readonly Uint8Array[],
     done: (values: (Uint8Array | null | undefined)[], damage?: string) => void,
+    bytesMax: number = Number.POSITIVE_INFINITY,
   ): void {
     const bytes = encodeKeys(keys);
-    this.#ask({ kind: "getMany", count: keys.length, keys: bytes }, (answer) => {
+    this.#ask({ kind: "getMany", count: keys.length, keys: bytes, bytesMax }, (answer) => {
       const { values, damage } = decodeValues((answer as Extract<Answer, { kind: "read" }>).bytes, keys.length);
       done(values, damage);
     });
@@ -210,17 +212,17 @@ export function decodeValues(
   count: number,
 ): { readonly values: (Uint8Array | null | undefined)[]; readonly damage: string | undefined } {
   const sizes = new Uint32Array(bytes.buffer, bytes.byteOffset, count);
-  const values = new Array<Uint8Array | null | undefined>(count);
+  const values: (Uint8Array | null | undefined)[] = [];
   let at = 4 * count;
   let damaged = false;
-  for (let i = 0; i < count; i += 1) {
+  for (let i = 0; i < count && sizes[i] !== NOT_READ; i += 1) {
     const size = sizes[i] as number;
-    if (size === ABSENT) values[i] = undefined;
+    if (size === ABSENT) values.push(undefined);
     else if (size === UNREADABLE) {
-      values[i] = null;
+      values.push(null);
       damaged = true;
     } else {
-      values[i] = bytes.subarray(at, at + size);
+      values.push(bytes.subarray(at, at + size));
       at += size;
     }
   }

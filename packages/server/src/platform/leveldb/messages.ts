@@ -3,7 +3,7 @@ import type { Damage } from "../../core/env/index.ts";
 
 /** What the node asks of the engine's thread. Snapshots have the number of the request that made them. */
 export type Request = { readonly id: number } & (
-  | { readonly kind: "getMany"; readonly count: number; readonly keys: Uint8Array }
+  | { readonly kind: "getMany"; readonly count: number; readonly keys: Uint8Array; readonly bytesMax: number }
   | {
       readonly kind: "range";
       readonly from: Uint8Array;

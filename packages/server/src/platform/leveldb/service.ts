@@ -110,8 +110,10 @@ export class Service {
     const { id } = request;
     const database = this.#database;
     switch (request.kind) {
-      case "getMany":
-        return this.#answer({ kind: "read", id, bytes: database.getMany(request.count, request.keys) });
+      case "getMany": {
+        const { count, keys, bytesMax } = request;
+        return this.#answer({ kind: "read", id, bytes: database.getMany(count, keys, bytesMax) });
+      }
       case "range": {
         const snapshot = this.#snapshots.get(request.snapshot) ?? 0;
         return this.#answer({ kind: "read", id, bytes: database.range(request.from, request.to, request, snapshot) });

@@ -106,6 +106,19 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
     expect(latin1(await read())).toBe("one");
   });
 
+  check("a read of keys ends with the value by which it has so many bytes", async ({ engine }) => {
+    await write(engine, { a: "123", c: "45", d: "6" });
+    const lengths = async (bytesMax: number): Promise<(number | undefined)[]> => {
+      const keys = ["a", "b", "c", "d"].map(bytes);
+      const values = await answer<(Uint8Array | null | undefined)[]>((done) => engine.getMany(keys, done, bytesMax));
+      return values.map((value) => value?.length);
+    };
+    expect(await lengths(0)).toEqual([3]);
+    expect(await lengths(3)).toEqual([3]);
+    expect(await lengths(4)).toEqual([3, undefined, 2]);
+    expect(await lengths(6)).toEqual([3, undefined, 2, 1]);
+  });
+
   check("empty and large values, and every byte, come back as they were", async ({ engine }) => {
     const everyByte = latin1(Uint8Array.from({ length: 256 }, (_, i) => i));
     const large = latin1(Uint8Array.from({ length: 9 << 20 }, (_, i) => (i * 31) >>> 3));

@@ -46,6 +46,6 @@ export class Rows {
     readonly damage: string | undefined;
   } {
     const asked = encodeKeys(keys.map((key) => Buffer.from(key)));
-    return decodeValues(this.database.getMany(keys.length, asked), keys.length);
+    return decodeValues(this.database.getMany(keys.length, asked, Number.POSITIVE_INFINITY), keys.length);
   }
 }
