@@ -94,8 +94,9 @@ function watchValues(values: ValueRows, rows: string[]): ValueRows {
       values.putPage(slot, value, page, bytes);
     },
     editPage(slot, value, edit) {
-      const { number, at, after, counts } = edit;
-      const entry = [edit.key, edit.tail, edit.value].map((bytes) => crc32(bytes)).join();
+      const { number, at, after, counts, child } = edit;
+      const parts = child === undefined ? [edit.key, edit.tail, edit.value] : [child.key, child.body];
+      const entry = [...parts.map((bytes) => crc32(bytes)), child?.child, child?.below].join();
       rows.push(`edit ${slot} ${value} ${number} ${at} ${after} ${entry} ${counts?.join()}`);
       values.editPage(slot, value, edit);
     },

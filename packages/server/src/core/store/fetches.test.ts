@@ -143,6 +143,26 @@ describe("a read of the engine ends when it has enough bytes", () => {
     expect(cold.stats.cacheMisses).toBe(9);
   });
 
+  test("and none waits for ever while two reads leave some, and new ones keep coming", () => {
+    const [count, open] = [2_000, 300];
+    const cold = new Cold(many(count, "v".repeat(100)), { cacheBytesMax: MIB, engineReadBytes: 64 * 100 });
+    let [asked, answered, longestWait] = [0, 0, 0];
+    const ask = (): void => {
+      const since = answered;
+      cold.space.fetch([need(`k${asked}`)], (pins) => {
+        pins.release();
+        longestWait = Math.max(longestWait, answered - since);
+        answered += 1;
+        if (asked < count) ask();
+      });
+      asked += 1;
+    };
+    while (asked < open) ask();
+    cold.world.settle();
+    expect(answered).toBe(count);
+    expect(longestWait).toBeLessThan(open + 2 * FETCH_KEYS_PER_BATCH_MAX);
+  });
+
   test("and a key that has become urgent meanwhile is read although memory is short", () => {
     const cold = new Cold(many(9, value), { cacheBytesMax: 0, fetchedBytesMax: 1_000 });
     const ended: string[] = [];

@@ -41,6 +41,8 @@ class Fetch implements Pins {
 
 /** A row that the engine is asked for, or will be. */
 class Ask {
+  /** In the order in which they were made. */
+  readonly number: number;
   readonly space: MemorySpace;
   readonly home: Home;
   readonly slot: Slot;
@@ -55,7 +57,16 @@ class Ask {
   /** The engine is being asked, or need not be. */
   begun = false;
 
-  constructor(space: MemorySpace, home: Home, slot: Slot, key: string, name: string, urgency: FetchUrgency) {
+  constructor(
+    number: number,
+    space: MemorySpace,
+    home: Home,
+    slot: Slot,
+    key: string,
+    name: string,
+    urgency: FetchUrgency,
+  ) {
+    this.number = number;
     this.space = space;
     this.home = home;
     this.slot = slot;
@@ -73,7 +84,7 @@ const isMoreUrgent = (one: FetchUrgency, other: FetchUrgency): boolean =>
 class AskQueue {
   #asks: Ask[] = [];
   #head = 0;
-  /** Those that were put back, the first one last. */
+  /** Those that were put back, the oldest last. */
   readonly #again: Ask[] = [];
 
   get length(): number {
@@ -88,9 +99,10 @@ class AskQueue {
     this.#asks.push(ask);
   }
 
-  /** Before all others. */
+  /** Before those that were never taken. Among them by age, or what two reads leave could push each other back for ever. */
   putBack(asks: readonly Ask[]): void {
-    this.#again.push(...asks.toReversed());
+    this.#again.push(...asks);
+    this.#again.sort((one, other) => other.number - one.number);
   }
 
   shift(): void {
@@ -139,6 +151,7 @@ export class Fetches {
   /** Oldest first. */
   #questions: Question[] = [];
   #fetches = 0;
+  #asked = 0;
   /** Pages that fetches keep, each as often as it is kept. */
   pinnedPages = 0;
   misses = 0;
@@ -204,7 +217,8 @@ export class Fetches {
     let ask = asks.get(name);
     // What is under way may be answered by a head: who needs the value asks once more.
     if (ask === undefined || (ask.begun && headOnly !== true && !ask.withValue)) {
-      ask = new Ask(space, home, slot, key, name, urgency);
+      this.#asked += 1;
+      ask = new Ask(this.#asked, space, home, slot, key, name, urgency);
       asks.set(name, ask);
       this.#queues[urgency].push(ask);
     } else if (isMoreUrgent(urgency, ask.urgency)) {

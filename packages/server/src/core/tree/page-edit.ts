@@ -33,7 +33,8 @@ export class PageEdit {
   key: Uint8Array = EMPTY_BYTES;
   tail: Uint8Array = EMPTY_BYTES;
   value: Uint8Array = EMPTY_BYTES;
-  #child: NewEntry | undefined = undefined;
+  /** The entry that an inner page gets. */
+  child: NewEntry | undefined = undefined;
 
   /** `growth`: of the page; `written`: bytes that come to it. */
   private constructor(kind: Kind, number: number, page: Uint8Array, at: number, growth: number, written: number) {
@@ -103,7 +104,7 @@ export class PageEdit {
     const written = added.key.length + CHILD_BYTES + added.body.length;
     const edit = new PageEdit("inner", number, page, entry + 1, written + 2, written);
     edit.counts = [entry, kept - belowAt(page, entry)];
-    edit.#child = added;
+    edit.child = added;
     return edit;
   }
 
@@ -129,7 +130,7 @@ export class PageEdit {
         return insertIn(room, start, removeIn(room, start, before, at), this.#to, this.key, this.tail, EMPTY_BYTES);
       case "inner":
         addCounts(room, counts as number[]);
-        if (this.#child !== undefined) insertChildIn(room, before, at, this.#child);
+        if (this.child !== undefined) insertChildIn(room, before, at, this.child);
     }
   }
 

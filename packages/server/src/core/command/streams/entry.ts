@@ -14,7 +14,7 @@ function bytesOfLength(length: number): number {
   return bytes;
 }
 
-/** For short entries: trees copy what they are given. */
+/** For short entries: a `Tree` copies what it is given, and a small change is made before the next one is noted. */
 const scratch = new Uint8Array(4096);
 const { buffer: scratchBuffer } = scratch;
 

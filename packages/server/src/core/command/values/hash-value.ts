@@ -36,7 +36,7 @@ export const headBytesOf = (first: number | undefined): number => (first === END
 /** When a field ends, 0: never; `start`: at least the first bytes of what is stored of it. */
 export const endOfField = (start: Uint8Array): number => (start[0] === ENDS ? endIn(start, PLAIN_BYTES) : 0);
 
-/** For short values: trees copy what they are given. */
+/** For short values: a `Tree` copies what it is given, and a small change is made before the next one is noted. */
 const scratch = new Uint8Array(1024);
 const { buffer: scratchBuffer } = scratch;
 
