@@ -457,7 +457,7 @@ export const bugs: readonly Bug[] = [
     what: "a replica that starts again repeats the commands of an entry that it had begun",
     make: () => placeForgotten,
     profile: "tight",
-    foundBySeed: 11n,
+    foundBySeed: 31n,
   },
   {
     name: "version-of-entry",
