@@ -1,5 +1,5 @@
 import { u16At } from "../base/index.ts";
-import { CHILD_BYTES, HEAD_BYTES, type NewEntry, putU16, putU32 } from "./page.ts";
+import { CHILD_BYTES, HEAD_BYTES, type NewEntry, putU16, putU32, shiftStarts } from "./page.ts";
 
 /**
  * Changes of one entry of a page, where the page stands: from `start` on in `room`, with `length` bytes, and with room behind it for what it
@@ -59,7 +59,7 @@ function makeWay(
   putU16(room, start + 2, entries + 1);
   for (let i = 0; i < keyBytes; i += 1) room[slot + i] = key[i] as number;
   putU16(room, slot + keyBytes, body - bodies);
-  shiftBodies(room, slot + slotBytes + keyBytes, bodies + slotBytes, slotBytes, bodyBytes);
+  shiftStarts(room, slot + slotBytes + keyBytes, bodies + slotBytes, slotBytes, bodyBytes);
   return body + slotBytes;
 }
 
@@ -76,7 +76,7 @@ export function removeIn(room: Uint8Array, start: number, length: number, at: nu
   room.copyWithin(slot, slot + slotBytes, body);
   if (behind < end) room.copyWithin(body - slotBytes, behind, end);
   putU16(room, start + 2, entries - 1);
-  shiftBodies(room, slot + keyBytes, bodies - slotBytes, slotBytes, body - behind);
+  shiftStarts(room, slot + keyBytes, bodies - slotBytes, slotBytes, body - behind);
   return length - slotBytes - (behind - body);
 }
 
@@ -94,12 +94,7 @@ export function giveValueIn(room: Uint8Array, start: number, length: number, at:
   const by = value.length - (to - from);
   if (by !== 0) {
     if (to < end) room.copyWithin(to + by, to, end);
-    shiftBodies(room, place + slotBytes, bodies, slotBytes, by);
+    shiftStarts(room, place + slotBytes, bodies, slotBytes, by);
   }
   room.set(value, from);
-}
-
-/** Of the slots from one place up to another, in which it stands where their bodies begin. */
-function shiftBodies(room: Uint8Array, from: number, to: number, slotBytes: number, by: number): void {
-  for (let at = from; at < to; at += slotBytes) putU16(room, at, u16At(room, at) + by);
 }

@@ -32,7 +32,7 @@ export function putU32(page: Uint8Array, at: number, value: number): void {
   putU16(page, at + 2, value >>> 16);
 }
 
-// These are asked many times in each command, so they read the page's head themselves: each call between them would be compiled into all callers.
+// These are asked many times in each command, so they call each other little: V8 puts only so much code into one caller.
 
 export const levelOf = (page: Uint8Array): number => page[0] as number;
 export const entriesOf = (page: Uint8Array): number => (page[2] as number) | ((page[3] as number) << 8);
@@ -135,9 +135,12 @@ export function splice(page: Uint8Array, at: number, removed: number, entry: New
 
 function shiftBodies(page: Uint8Array, from: number, to: number, by: number): void {
   if (by === 0) return;
-  const slotBytes = slotBytesOf(page);
-  for (let i = from, at = slotAt(page, from) + keyBytesOf(page); i < to; i += 1, at += slotBytes)
-    putU16(page, at, u16At(page, at) + by);
+  shiftStarts(page, slotAt(page, from) + keyBytesOf(page), slotAt(page, to), slotBytesOf(page), by);
+}
+
+/** Of the slots from one place up to another, in which it stands where their bodies begin. */
+export function shiftStarts(room: Uint8Array, from: number, to: number, slotBytes: number, by: number): void {
+  for (let at = from; at < to; at += slotBytes) putU16(room, at, u16At(room, at) + by);
 }
 
 /** `slots` and `bodies` as they stand in a page. */
