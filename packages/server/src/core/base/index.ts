@@ -37,7 +37,7 @@ export { Glob } from "./glob.ts";
 export { appended, hasOwnBuffer, neverChanges } from "./growing.ts";
 export * from "./ids.ts";
 export { LendingWriter } from "./lending-writer.ts";
-export { LEVEL_FIRST, LEVEL_NEWEST, type Level } from "./level.ts";
+export { LEVEL_2, LEVEL_3, LEVEL_FIRST, LEVEL_NEWEST, type Level } from "./level.ts";
 export * from "./limits.ts";
 export { MARKS, type Mark, mark, observeMarks } from "./marks.ts";
 export { DATABASES, databaseOf, hashSlotOf, inAnySlots, inDatabase, saysAnySlots } from "./slots.ts";
