@@ -24,6 +24,11 @@ const LONG_TIMED = "test/long/kills.test.ts";
 const LIMITS = { testTimeout: 300_000, hookTimeout: 180_000 } as const;
 /** Half of the time goes by in waiting: for elections, time-outs and disks. */
 const PROCESSES_WORKERS = Math.ceil(1.5 * availableParallelism());
+/**
+ * On a shared CI machine a process may stall for longer than a test can wait, so tests of real processes are retried there.
+ * The reporter names each test that needed a retry. Unit tests, and all tests outside CI, get one attempt.
+ */
+const PROCESSES_RETRIES = process.env["CI"] === "true" ? 2 : 0;
 
 /** Tests of real processes. Groups run one after the other. */
 const onProcesses = (
@@ -35,6 +40,7 @@ const onProcesses = (
   test: {
     name,
     ...LIMITS,
+    retry: PROCESSES_RETRIES,
     pool: "forks",
     isolate: false,
     maxWorkers: PROCESSES_WORKERS,
@@ -47,9 +53,8 @@ export default defineConfig({
   plugins: [threadSources()],
   resolve: { alias },
   test: {
-    // On a shared CI machine a process may stand still for longer than a test can wait. More attempts there, and the
-    // reporter names each test that needed it: it is noticed, not hidden. Locally a failure is a failure.
-    retry: process.env["CI"] === "true" ? 2 : 0,
+    globalSetup: [source("scripts/require-redis.ts")],
+    setupFiles: [source("scripts/seed-properties.ts")],
     // A second, by default: on a machine that is busy, what a test waits for may take longer.
     expect: { poll: { timeout: 20_000 } },
     reporters: [source("scripts/progress-reporter.ts"), source("scripts/closing-line-reporter.ts")],

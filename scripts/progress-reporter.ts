@@ -36,7 +36,8 @@ export default class ProgressReporter extends DefaultReporter {
     this.#ended = 0;
     this.#failed = 0;
     if (!this.isTTY) this.log(`${this.#files} files`);
-    this.#timer = setInterval(() => this.#show(), this.isTTY ? TERMINAL_MS : LOG_MS);
+    // A run whose global setup fails has no summary, so nothing clears the timer.
+    this.#timer = setInterval(() => this.#show(), this.isTTY ? TERMINAL_MS : LOG_MS).unref();
   }
 
   override onTestModuleQueued(module: TestModule): void {

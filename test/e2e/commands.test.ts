@@ -27,12 +27,13 @@ test.skipIf(version === undefined)(
     const redis = await RedisOracle.start();
     onTestFinished(() => redis.stop());
     const cluster = await TestCluster.start({ shards: 1 });
-    for (const { host, respPort } of cluster.file.nodes) {
+    for (const [at, { host, respPort }] of cluster.file.nodes.entries()) {
       const node = await Asker.connect({ host, port: respPort });
       onTestFinished(() => node.close());
       for (const group of [strings, counters, bitmaps, bitfields]) {
-        const [commands] = fc.sample(fc.array(group, { minLength: COMMANDS, maxLength: COMMANDS, size: "max" }), 1);
-        await compare(redis.asker, node, commands as Command[]);
+        // Each node gets other commands from the same seed.
+        const pipelines = fc.sample(fc.array(group, { minLength: COMMANDS, maxLength: COMMANDS, size: "max" }), at + 1);
+        await compare(redis.asker, node, pipelines[at] as Command[]);
       }
     }
   },

@@ -79,7 +79,7 @@ test.skipIf(redisVersion() === undefined)(
       onTestFinished(() => asker.close());
       return asker;
     };
-    const seed = Date.now() % 2 ** 31;
+    const seed = fc.readConfigureGlobal().seed as number;
     for (let round = 0; round < ROUNDS; round += 1) {
       const ours = await connect();
       await redis.asker.ask(["select", "0"]);

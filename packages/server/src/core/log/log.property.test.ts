@@ -188,9 +188,7 @@ class Owner {
 }
 
 /** Set for a long search: `SHERD_PROPERTY_RUNS=2000 npx vitest run …`. */
-const SEARCH_RUNS = process.env["SHERD_PROPERTY_RUNS"];
-/** Else the same runs each time: whether all that they are for happens in them is not left to luck. */
-const RUNS = SEARCH_RUNS === undefined ? { numRuns: 50, seed: 1 } : { numRuns: Number(SEARCH_RUNS) };
+const RUNS = { numRuns: Number(process.env["SHERD_PROPERTY_RUNS"] ?? 50) };
 
 test("random operations and crashes: all that was acknowledged is there, nothing is invented, completions keep their order", () => {
   const seen = { carries: 0, reused: 0, cuts: 0, restarts: 0 };

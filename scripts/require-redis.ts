@@ -1,0 +1,17 @@
+// Runs once before all tests. The comparisons with Redis and Valkey are skipped where those are not installed;
+// with SHERD_REQUIRE_REDIS=1, which CI sets, the run fails instead.
+import { redisVersion, valkeyVersion } from "../packages/server/src/core/command/testing/redis.ts";
+import { installed } from "../packages/server/src/front/testing/installed.ts";
+
+export function setup(): void {
+  if (process.env["SHERD_REQUIRE_REDIS"] !== "1") return;
+  const missing = [
+    ...(redisVersion() === undefined ? ["redis-server 7"] : []),
+    ...(valkeyVersion() === undefined ? ["valkey-server 9"] : []),
+    ...["redis-cli", "redis-benchmark"].filter((program) => !installed(program)),
+  ];
+  if (missing.length === 0) return;
+  throw new Error(
+    `SHERD_REQUIRE_REDIS=1 forbids skipping the comparisons with Redis, and the PATH lacks ${missing.join(", ")}. CONTRIBUTING.md says how to install them.`,
+  );
+}
