@@ -108,7 +108,7 @@ test("a cluster of the first release is upgraded under load, goes back, loses a 
   });
   expect(await upgrade.ask("--finish", "--without", "node-3")).toMatchObject({
     code: 0,
-    output: expect.stringMatching(/Level 2 is in force/),
+    output: expect.stringMatching(/Level 3 is in force/),
   });
   await upgrade.serves();
 
@@ -120,13 +120,13 @@ test("a cluster of the first release is upgraded under load, goes back, loses a 
 
   // The old version refuses a directory, and leaves it as it is.
   const identities = cluster.names.map((name) => join(cluster.dataOf(name), "identity.json"));
-  for (const identity of identities) expect(JSON.parse(readFileSync(identity, "utf8"))).toMatchObject({ format: 2 });
+  for (const identity of identities) expect(JSON.parse(readFileSync(identity, "utf8"))).toMatchObject({ format: 3 });
   await upgrade.counters.through("node-2");
   await cluster.terminate("node-1");
   const before = readFileSync(identities[0] as string, "utf8");
   upgrade.choose("node-1", "old");
   expect((await cluster.begin("node-1").ended).code).toBe(3);
-  expect(cluster.output("node-1")).toMatch(/SHERD_DATA_FORMAT: .*identity.json says format 2/);
+  expect(cluster.output("node-1")).toMatch(/SHERD_DATA_FORMAT: .*identity.json says format 3/);
   expect(readFileSync(identities[0] as string, "utf8")).toBe(before);
   upgrade.choose("node-1", "new");
   await cluster.start("node-1");

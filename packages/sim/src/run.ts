@@ -134,8 +134,10 @@ class Run {
     this.#machines = [...this.#cluster.machines, ...this.#cluster.spares];
     this.#members = members ? new Members(this.#world, this.#cluster.machines, this.#cluster.spares) : undefined;
     this.#recorder = this.#cluster.recorder;
-    const isOlder = newMarks.marked === LEVEL_FIRST;
-    this.#upgrade = isOlder ? new RollingUpgrade(this.#world, this.#machines, !this.#profile.calm) : undefined;
+    const isOlder = newMarks.marked < LEVEL_NEWEST;
+    this.#upgrade = isOlder
+      ? new RollingUpgrade(this.#world, this.#machines, !this.#profile.calm, newMarks.marked)
+      : undefined;
     this.#clients = makeClients(this.#world, this.#machines, this.#recorder, {
       ...this.#profile,
       words: options.words,

@@ -1,4 +1,4 @@
-import { LEVEL_FIRST, LEVEL_NEWEST } from "sherd/core/base";
+import { LEVEL_2, LEVEL_FIRST, LEVEL_NEWEST, type Level } from "sherd/core/base";
 import { FIRST_MARKS, type LevelMarks, NEW_MARKS } from "sherd/core/cluster";
 import type { Machine } from "./node/index.ts";
 import type { Random, World } from "./world/index.ts";
@@ -9,10 +9,10 @@ const STEP_MS = [200, 3_000] as const;
 const FORWARD_MS = [1_000, 12_000] as const;
 
 /**
- * In half of the runs the directories were made by a version that knows the first level alone. An operator starts this version
- * on one node after the other, and the older one again, until he says that the upgrade is finished. He also does what he
- * should not: calls a node dead that comes back, and starts the older version after he has finished. An older version is this
- * one that speaks the first level only; it ends the run when it meets another (`node/boot.ts`).
+ * In half of the runs the directories were made by an older release, of level 1 or of level 2. An operator restarts the nodes one
+ * by one with this version, sometimes goes back, and at last finishes the upgrade. The operator also makes mistakes: a node that
+ * was declared dead comes back, or the older release is started after the upgrade. The older release is simulated by this version
+ * with a lower highest level; the run fails if it is given anything above that level (`node/boot.ts`).
  */
 export class RollingUpgrade {
   readonly #world: World;
@@ -21,20 +21,24 @@ export class RollingUpgrade {
   /** Nodes may be ended; else all run this version from the start. */
   readonly #restarts: boolean;
   readonly #forwardMs: number;
+  /** The highest level of the older release. */
+  readonly #older: Level;
   #over = false;
 
-  constructor(world: World, machines: readonly Machine[], restarts: boolean) {
+  constructor(world: World, machines: readonly Machine[], restarts: boolean, older: Level = LEVEL_FIRST) {
     this.#world = world;
     this.#machines = machines;
     this.#random = world.random.stream("upgrade");
     this.#restarts = restarts;
+    this.#older = older;
     this.#forwardMs = this.#random.between(...FORWARD_MS);
-    if (restarts) for (const machine of machines) machine.speaks = LEVEL_FIRST;
+    if (restarts) for (const machine of machines) machine.speaks = this.#older;
   }
 
   /** What new directories of the run are marked with. */
   static marksOf(random: Random): LevelMarks {
-    return random.stream("first level").chance(0.5) ? FIRST_MARKS : NEW_MARKS;
+    if (!random.stream("first level").chance(0.5)) return NEW_MARKS;
+    return random.stream("second level").chance(0.5) ? { ...FIRST_MARKS, marked: LEVEL_2 } : FIRST_MARKS;
   }
 
   start(): void {
@@ -48,7 +52,7 @@ export class RollingUpgrade {
   #step(): void {
     const machine = this.#random.pick(this.#machines);
     const forward = this.#world.nowMs > this.#forwardMs;
-    const speaks = forward || this.#random.chance(0.7) ? LEVEL_NEWEST : LEVEL_FIRST;
+    const speaks = forward || this.#random.chance(0.7) ? LEVEL_NEWEST : this.#older;
     if (this.#restarts && machine.speaks !== speaks) {
       this.#world.coverage.count(`upgrade: node goes ${speaks === LEVEL_NEWEST ? "forward" : "back"}`);
       machine.speaks = speaks;
@@ -60,8 +64,8 @@ export class RollingUpgrade {
     const away = this.#machines.filter(({ process }) => process === undefined);
     const without = this.#random.chance(0.3) ? away : [];
     if (this.ask(machine, without) && this.#restarts) {
-      for (const dead of without) dead.speaks = LEVEL_FIRST;
-      this.#random.pick(this.#machines).speaks = LEVEL_FIRST;
+      for (const dead of without) dead.speaks = this.#older;
+      this.#random.pick(this.#machines).speaks = this.#older;
     }
   }
 

@@ -57,25 +57,25 @@ async function cluster(newest: readonly Level[], reply = "+OK") {
 }
 
 test("shows what each node speaks, and what is missing", async () => {
-  const { flags } = await cluster([2, 1, 2]);
+  const { flags } = await cluster([3, 1, 2]);
   const { code, out } = await runCli(register, flags);
   expect(code).toBe(0);
-  expect(out).toMatch(/^node-1 +ready +2 +1$/m);
+  expect(out).toMatch(/^node-1 +ready +3 +1$/m);
   expect(out).toMatch(/^node-2 +ready +1 +1$/m);
-  expect(out).toMatch(/\nnode-2: runs an older version of sherd: start this one there\n$/);
+  expect(out).toMatch(/\nnode-2: runs an older version of sherd: start this one there\nnode-3: runs an older version/);
 });
 
 test("--finish tells one node, with those that are dead, and waits until the level is in force", async () => {
-  const { flags, asked } = await cluster([1, 2, 2]);
+  const { flags, asked } = await cluster([2, 3, 3]);
   const { code, out } = await runCli(register, [...flags, "--finish", "--without", "x", "--without", "y"]);
   expect(asked).toEqual(["CLUSTER FINISH-UPGRADE x y"]);
-  expect([code, out.split("\n").at(-2)]).toEqual([0, "Level 2 is in force. No node can go back to an older version."]);
+  expect([code, out.split("\n").at(-2)]).toEqual([0, "Level 3 is in force. No node can go back to an older version."]);
   expect((await runCli(register, [...flags, "--finish"])).code).toBe(0);
   expect(asked).toHaveLength(1);
 });
 
 test("--finish gives the node's reason when it cannot be", async () => {
-  const { flags } = await cluster([2, 2, 2], "-ERR node-3 cannot be reached");
+  const { flags } = await cluster([3, 3, 3], "-ERR node-3 cannot be reached");
   expect(await runCli(register, [...flags, "--finish"])).toEqual({
     code: 1,
     out: "",

@@ -151,10 +151,10 @@ test("another format is refused with both numbers, a damaged identity by its pat
   open();
   const identityPath = join(path, "identity.json");
   const text = readFileSync(identityPath, "utf8");
-  writeFileSync(identityPath, JSON.stringify({ format: 3, anything: true }));
+  writeFileSync(identityPath, JSON.stringify({ format: 4, anything: true }));
   const other = refusal(open);
   expect(other.code).toBe("SHERD_DATA_FORMAT");
-  expect(other.detail).toBe(`${identityPath} says format 3; this version reads formats 1 to 2.`);
+  expect(other.detail).toBe(`${identityPath} says format 4; this version reads formats 1 to 3.`);
   for (const damaged of ["", text.slice(0, 200), "{}", text.replace('"bootCounter": 1', '"bootCounter": -1')]) {
     writeFileSync(identityPath, damaged);
     const error = refusal(open);
@@ -166,7 +166,7 @@ test("another format is refused with both numbers, a damaged identity by its pat
 
 test("a directory is marked with the newest level from the start, so that older versions refuse it", () => {
   expect(open().levels).toEqual(NEW_MARKS);
-  expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ format: 2, least: 1 });
+  expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ format: 3, least: 1 });
 });
 
 test("a directory of an older version stays as that version writes it, until it is marked", () => {

@@ -279,7 +279,8 @@ export class Machine {
       this.refusal = error;
       return true;
     }
-    if (error.code === "SHERD_DATA_OLDER_COPY" && this.speaks < LEVEL_NEWEST) {
+    const isTooOld = error.code === "SHERD_DATA_OLDER_COPY" || error.code === "SHERD_LEVEL_TOO_LOW";
+    if (isTooOld && this.speaks < LEVEL_NEWEST) {
       // It was told to start the version that the others run.
       this.speaks = LEVEL_NEWEST;
       return true;

@@ -15,4 +15,4 @@ export const LEVEL_2: Level = 2;
 /** Written by this version. */
 export const LEVEL_3: Level = 3;
 /** The highest level that this version reads and writes. It also reads all lower levels. */
-export const LEVEL_NEWEST: Level = LEVEL_2;
+export const LEVEL_NEWEST: Level = LEVEL_3;

@@ -9,11 +9,12 @@ const hasKeys = ({ keys, keysIn }: CommandSpec): boolean => keys.first > 0 || ke
 
 /** The lowest level at which an entry may hold the command, with all that it is made of. */
 export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): Level {
-  const levels = [levelAlone(spec, args)];
-  if (databaseOf(slot) > 0) levels.push(LEVEL_OF_DATABASES);
-  if (saysAnySlots(slot) && hasKeys(spec)) levels.push(LEVEL_OF_ANY_SLOTS);
-  for (const part of spec.commandsIn?.(args) ?? []) levels.push(levelAlone(part.spec, part.args));
-  return Math.max(...levels);
+  let level = levelAlone(spec, args);
+  if (databaseOf(slot) > 0) level = Math.max(level, LEVEL_OF_DATABASES);
+  if (saysAnySlots(slot) && hasKeys(spec)) level = Math.max(level, LEVEL_OF_ANY_SLOTS);
+  if (spec.commandsIn === undefined) return level;
+  for (const part of spec.commandsIn(args)) level = Math.max(level, levelAlone(part.spec, part.args));
+  return level;
 }
 
 const levelAlone = ({ level = LEVEL_FIRST, levelWith }: CommandSpec, args: readonly Uint8Array[]): Level =>

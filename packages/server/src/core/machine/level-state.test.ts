@@ -70,9 +70,9 @@ test("a raise is not forgotten when the state is stored before the end of its en
 
 test("a level that this version does not know stops the replica, before anything of the entry has an effect", () => {
   const { levels, apply, system } = world();
-  expect(() => apply(set, raise(LEVEL_NEWEST + 1))).toThrow(/shard 1, index 2: level 3, which this version does not/);
+  expect(() => apply(set, raise(LEVEL_NEWEST + 1))).toThrow(/shard 1, index 2: level 4, which this version does not/);
   expect(() => apply(set, [Opcode.level])).toThrow(/a raise names no level/);
   expect(levels).toEqual([]);
   system.set("level", encodeLevel(LEVEL_NEWEST + 1));
-  expect(() => world(system)).toThrow(/rows of shard 1 have level 3; this version reads levels up to 2/);
+  expect(() => world(system)).toThrow(/rows of shard 1 have level 4; this version reads levels up to 3/);
 });

@@ -87,7 +87,7 @@ beforeEach(() => {
   const hints = { reachableLeader: () => (replica?.leads === true ? SELF : remote), fitness };
   obstacle = "c is old";
   const upgrade = {
-    get obstacle() {
+    obstacleTo() {
       return obstacle;
     },
   };

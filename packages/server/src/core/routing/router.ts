@@ -210,7 +210,7 @@ export class Router {
     if (!replica.accepts) return false;
     let refusal = refusalOf(replica, request, this.#site);
     if (refusal === undefined && isTooNew(replica, request, args)) {
-      const { obstacle } = this.#site.upgrade;
+      const obstacle = this.#site.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
       if (obstacle === undefined) return false;
       refusal = tooNew(obstacle);
     }

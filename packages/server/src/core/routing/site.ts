@@ -1,4 +1,4 @@
-import type { GroupId, NodeId, Slot } from "../base/index.ts";
+import type { GroupId, Level, NodeId, Slot } from "../base/index.ts";
 import type { CurrentMap } from "../cluster/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { LeaderHints } from "../leadership/index.ts";
@@ -15,7 +15,7 @@ export interface RoutingSite {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "fitness">;
   /** Why the newest level will not be in force soon, and what is to be done; undefined: it will. */
-  readonly upgrade: { readonly obstacle: string | undefined };
+  readonly upgrade: { obstacleTo(level: Level): string | undefined };
   /** Each is given once. */
   readonly numbers: { next(): number };
 }

@@ -1,5 +1,15 @@
 import { expect, test } from "vitest";
-import { type GroupId, groupId, LEVEL_FIRST, LEVEL_NEWEST, META_GROUP, type NodeId, nodeId } from "../base/index.ts";
+import {
+  type GroupId,
+  groupId,
+  LEVEL_2,
+  LEVEL_3,
+  LEVEL_FIRST,
+  LEVEL_NEWEST,
+  META_GROUP,
+  type NodeId,
+  nodeId,
+} from "../base/index.ts";
 import { type ClusterMap, DirectoryLevels, FIRST_MARKS, type LevelMarks, NEW_MARKS } from "../cluster/index.ts";
 import { encodeLevel, RAISE_LEVEL } from "../machine/index.ts";
 import type { Replica, Request } from "../replica/index.ts";
@@ -46,13 +56,13 @@ class Side {
   }
 
   /** What was proposed is applied. */
-  apply(): void {
+  apply(level: number = LEVEL_NEWEST): void {
     for (const request of this.raised.splice(0)) {
       expect([request.spec, request.args]).toEqual([
         RAISE_LEVEL,
-        [encodeLevel(LEVEL_NEWEST), new Uint8Array([7, 0, 0, 0, 7, 0, 0, 0])],
+        [encodeLevel(level), new Uint8Array([7, 0, 0, 0, 7, 0, 0, 0])],
       ]);
-      for (const { machine } of this.replicas) machine.level = LEVEL_NEWEST;
+      for (const { machine } of this.replicas) machine.level = level;
       request.complete({ type: "simple", text: "OK" });
     }
   }
@@ -149,17 +159,19 @@ test("a node that went away unmarked may come back with an older version", () =>
 
 test("what stands in the way of the newest level: nothing in a new cluster, else whoever is old or away, or the operator", () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, NEW_MARKS)) as [Side, Side, Side];
-  expect(a.upgrade.obstacle).toBeUndefined();
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
   talk(a, b);
   a.nowMs = 10_000;
-  expect(a.upgrade.obstacle).toMatch(/^c has not been seen .* `sherd cluster upgrade --finish --without c`$/);
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toMatch(
+    /^c has not been seen .* `sherd cluster upgrade --finish --without c`$/,
+  );
   talk(a, b, c);
-  expect(a.upgrade.obstacle).toBeUndefined();
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
   // Its directory is marked: an older version can not open it.
   a.up.delete(idOf("c"));
   a.upgrade.linkDown(idOf("c"));
   a.nowMs = 20_000;
-  expect(a.upgrade.obstacle).toBeUndefined();
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
 });
 
 test("in a cluster of an older version that is being upgraded each obstacle is named in its turn", () => {
@@ -167,15 +179,55 @@ test("in a cluster of an older version that is being upgraded each obstacle is n
   talk(a, b);
   a.up.add(idOf("c"));
   a.upgrade.heard(idOf("c"), undefined);
-  expect(a.upgrade.obstacle).toMatch(/^c runs an older version/);
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toMatch(/^c runs an older version/);
   a.up.delete(idOf("c"));
   a.upgrade.linkDown(idOf("c"));
   a.nowMs = 10_000;
-  expect(a.upgrade.obstacle).toMatch(/^c has not been seen/);
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toMatch(/^c has not been seen/);
   talk(a, b, c);
-  expect(a.upgrade.obstacle).toMatch(/^the cluster's upgrade is not finished/);
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toMatch(/^the cluster's upgrade is not finished/);
   expect(a.finish()).toBeUndefined();
   talk(a, b, c);
   talk(a, b, c);
-  expect(a.upgrade.obstacle).toBeUndefined();
+  expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
+});
+
+const MARKED_2: LevelMarks = { ...FIRST_MARKS, marked: LEVEL_2 };
+
+test("a new cluster with a node of 0.2.0 reaches level 2 by itself, and level 3 only when the operator finishes", () => {
+  const [a, b] = [new Side("a", NEW_MARKS), new Side("b", NEW_MARKS)];
+  talk(a, b, new Side("c", MARKED_2, LEVEL_2));
+  expect(a.upgrade.obstacleTo(LEVEL_2)).toBeUndefined();
+  expect(a.upgrade.obstacleTo(LEVEL_3)).toMatch(/^c runs an older version/);
+  expect(a.raised).toHaveLength(GROUPS.length);
+  a.apply(LEVEL_2);
+  const c = new Side("c", MARKED_2);
+  talk(a, b, c);
+  talk(a, b, c);
+  expect(a.raised).toEqual([]);
+  expect(a.finish()).toBeUndefined();
+  talk(a, b, c);
+  talk(a, b, c);
+  expect(a.raised).toHaveLength(GROUPS.length);
+  a.apply(LEVEL_3);
+});
+
+test("a node that an earlier upgrade left out has to be left out again", () => {
+  const marks = { marked: LEVEL_3, least: LEVEL_2, without: [idOf("c")] };
+  const [a, b] = [new Side("a", marks), new Side("b", marks)];
+  for (const { machine } of a.replicas) machine.level = LEVEL_2;
+  talk(a, b);
+  expect(a.raised).toEqual([]);
+  expect(a.finish()).toMatch(/^c cannot be reached/);
+  expect(a.finish("c")).toBeUndefined();
+  talk(a, b);
+  expect(a.raised).toHaveLength(GROUPS.length);
+});
+
+test("level 2 in force at another node is raised here too, whoever is away", () => {
+  const [a, b] = [new Side("a", MARKED_2), new Side("b", MARKED_2)];
+  for (const { machine } of b.replicas) machine.level = LEVEL_2;
+  talk(a, b);
+  expect(a.raised).toHaveLength(GROUPS.length);
+  a.apply(LEVEL_2);
 });

@@ -110,7 +110,7 @@ export class Upgrade {
   /** Why the upgrade cannot be finished yet, as far as this node is the reason. */
   #problemOf({ id, name }: NodeInfo): string | undefined {
     if (!this.#at.links.isUp(id)) {
-      if (this.#directory.marks.without.includes(id)) return undefined;
+      if (this.#isDeclaredDead(id, this.#directory.newest)) return undefined;
       return `${name} cannot be reached: start it, or, if it will never come back, add --without ${name}`;
     }
     if (!this.#said.has(id)) return `${name} has only just connected: try again`;
@@ -120,31 +120,36 @@ export class Upgrade {
   }
 
   /**
-   * Why the newest level will not be in force before somebody does something, and what. Undefined: it is about to be, as in a new
-   * cluster.
+   * Why `level` will not come into force without the operator, and what the operator has to do. Returns undefined if the level
+   * is about to be raised, as in a new cluster.
    */
-  get obstacle(): string | undefined {
-    const { newest, marks } = this.#directory;
+  obstacleTo(level: Level): string | undefined {
     const others = [...this.#at.map.current.nodes.values()].filter(({ id }) => id !== this.#at.self);
-    const old = others.find(({ id }) => this.#said.has(id) && (this.#said.get(id)?.newest ?? LEVEL_FIRST) < newest);
+    const old = others.find(({ id }) => this.#said.has(id) && (this.#said.get(id)?.newest ?? LEVEL_FIRST) < level);
     if (old !== undefined) {
       return `${old.name} runs an older version of sherd: start this one there, then run \`sherd cluster upgrade --finish\``;
     }
-    const away = others.find(({ id }) => this.#isAway(id));
+    const away = others.find(({ id }) => this.#isAway(id) && !this.#isDeclaredDead(id, level));
     if (away !== undefined) {
       const { name } = away;
       return `${name} has not been seen for a while and may run an older version of sherd: start it, or, if it will never come back, run \`sherd cluster upgrade --finish --without ${name}\``;
     }
     const isMarked = (id: NodeId): boolean =>
-      !this.#said.has(id) || (this.#said.get(id)?.marked ?? LEVEL_FIRST) >= newest;
-    if (marks.marked >= newest && others.every(({ id }) => isMarked(id))) return undefined;
+      !this.#said.has(id) || (this.#said.get(id)?.marked ?? LEVEL_FIRST) >= level;
+    if (this.#directory.marks.marked >= level && others.every(({ id }) => isMarked(id))) return undefined;
     return "the cluster's upgrade is not finished: run `sherd cluster upgrade --finish`";
   }
 
-  /** Nobody knows which version it will come back with. */
+  /** The node is down, and the version that it will come back with is unknown. */
   #isAway(node: NodeId): boolean {
-    if (this.#at.links.isUp(node) || this.#said.has(node) || this.#directory.marks.without.includes(node)) return false;
+    if (this.#at.links.isUp(node) || this.#said.has(node)) return false;
     return this.#at.env.monotonicMs() - (this.#missedMs.get(node) ?? this.#startedMs) >= AWAY_MS;
+  }
+
+  /** `--without` holds for one upgrade only: a node that an earlier upgrade left out may have come back since. */
+  #isDeclaredDead(node: NodeId, level: Level): boolean {
+    const { least, without } = this.#directory.marks;
+    return least >= level && without.includes(node);
   }
 
   /** Raises what is led here, when it is time. */
@@ -165,14 +170,15 @@ export class Upgrade {
   #agreed(): Level {
     const { self } = this.#at;
     const { newest, marks } = this.#directory;
-    let lowest = newest;
+    let marked = newest;
+    let inForce = LEVEL_FIRST;
     for (const node of this.#at.map.current.nodes.keys()) {
       const said = node === self ? { ...marks, inForce: LEVEL_FIRST } : this.#said.get(node);
-      if (said !== undefined && said.inForce >= newest) return newest;
-      const away = marks.without.includes(node) && !this.#at.links.isUp(node);
-      if (!away) lowest = Math.min(lowest, said?.marked ?? LEVEL_FIRST);
+      inForce = Math.max(inForce, said?.inForce ?? LEVEL_FIRST);
+      const isLeftOut = marks.without.includes(node) && !this.#at.links.isUp(node);
+      marked = Math.min(marked, Math.max(said?.marked ?? LEVEL_FIRST, isLeftOut ? marks.least : LEVEL_FIRST));
     }
-    return lowest;
+    return Math.min(newest, Math.max(marked, inForce));
   }
 
   /** By which the shard will hash members of hashes and sets, from this level on. */
