@@ -13,13 +13,13 @@ const NOT_NOW: ReadonlySet<string> = new Set(["TRYAGAIN", "CLUSTERDOWN", "LOADIN
 
 export interface Question {
   readonly args: Args;
-  /** It changes nothing, so that it may be asked again when its answer was lost. */
+  /** True if the command is read-only, so that it is safe to retry when its reply is lost. */
   readonly repeatable: boolean;
-  /** It is about all shards, and only a node that forwards can answer for those that it does not lead. */
+  /** True if the command covers all shards. The node must then forward it to the shards that it does not lead. */
   readonly wholeCluster: boolean;
 }
 
-/** Asks some node for what concerns no single shard. */
+/** Sends a command that belongs to no single shard to any reachable node, and retries with exponential backoff. */
 export async function askAnyone(requests: Requests, question: Question, options: CallOptions): Promise<RespValue> {
   const { signal, timeoutMs = requests.timeoutMs } = options;
   const late = new Deadline(timeoutMs, signal, question.repeatable ? "not-done" : "unknown");
@@ -47,7 +47,7 @@ async function ask(connection: RespConnection, { args, wholeCluster }: Question)
   if (!wholeCluster) return send(args);
   const forwards = await send(FORWARD);
   if (forwards instanceof RespError && !NOT_NOW.has(forwards.kind)) {
-    throw new Unsupported(`${addressName(connection)} answers for its own shards alone: ${forwards.message}`);
+    throw new Unsupported(`${addressName(connection)} cannot forward commands to other shards: ${forwards.message}`);
   }
   return forwards instanceof ClientError || forwards instanceof RespError ? forwards : send(args);
 }

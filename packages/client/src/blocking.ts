@@ -12,8 +12,8 @@ import { type Key, slotOf } from "./strings.ts";
 const ELSEWHERE: ReadonlySet<string> = new Set(["MOVED", "TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
 
 /**
- * Commands that wait until another client has done something, such as BLPOP: each on a connection of its own, which all behind
- * it would have to wait for. They have no session, so that an element may be lost with the connection.
+ * Runs blocking commands such as BLPOP. Each gets a dedicated connection, because it would stall every command
+ * pipelined after it. Blocking commands do not use a session, so a popped element can be lost if the connection fails.
  */
 export class BlockingCommands {
   readonly #router: Router;
@@ -26,12 +26,13 @@ export class BlockingCommands {
     });
   }
 
-  /** Without `timeoutMs` it waits as long as the command itself. */
+  /** Runs one blocking command. Without `timeoutMs`, only the command's own timeout applies. */
   async run(key: Key, args: Args, { timeoutMs = FOR_EVER_MS, signal }: CallOptions): Promise<RespValue> {
-    if (this.#connections.size >= BLOCKED_MAX) throw new Busy(`${BLOCKED_MAX} commands wait for other clients.`);
+    if (this.#connections.size >= BLOCKED_MAX)
+      throw new Busy(`The limit of ${BLOCKED_MAX} blocking commands is reached.`);
     const { ways } = this.#router;
     const { node } = ways.place(this.#router.leaderOf(slotOf(key)));
-    // Also to the leader: it may be another one soon.
+    // Forwarding is enabled even on a connection to the leader, because leadership can move while the command blocks.
     const connection = ways.open(node, true, { replyTimeoutMs: FOR_EVER_MS });
     this.#connections.add(connection);
     const late = new Deadline(timeoutMs, signal, "unknown");

@@ -29,7 +29,7 @@ async function start(nodes = 1, options: Partial<ConnectOptions> = {}): Promise<
   return [client, store];
 }
 
-/** Once, for the first command that matches. */
+/** Injects a fault once, for the first command that matches. */
 function once(store: FakeStore, trouble: string, matches: (command: string) => boolean): void {
   let done = false;
   store.trouble = (args) => {
@@ -40,7 +40,7 @@ function once(store: FakeStore, trouble: string, matches: (command: string) => b
 }
 const isIncrement = (command: string): boolean => command.includes("INCRBY");
 
-test("a value is put, read and deleted; a missing key gives null", async () => {
+test("put, get and delete work, and a missing key reads as null", async () => {
   const [client] = await start();
   expect(await client.get("k")).toBeNull();
   await client.put("k", "a b");
@@ -48,7 +48,7 @@ test("a value is put, read and deleted; a missing key gives null", async () => {
   expect([await client.delete("k"), await client.delete("k")]).toEqual([true, false]);
 });
 
-test("values of another kind go through a codec", async () => {
+test("a codec converts values of another type", async () => {
   const [client] = await start();
   const users = client.as(jsonCodec<{ readonly name: string }>());
   await users.put("u", { name: "Ada" });
@@ -56,7 +56,7 @@ test("values of another kind go through a codec", async () => {
   expect(await client.get("u")).toBe('{"name":"Ada"}');
 });
 
-test("calls of one turn go out as one write", async () => {
+test("calls made in one event-loop iteration are sent in one socket write", async () => {
   const [client, store] = await start();
   await client.put("k", "v");
   const [node] = store.nodes;
@@ -66,7 +66,7 @@ test("calls of one turn go out as one write", async () => {
 });
 
 test.each(["lost before", "lost after", "-INDETERMINATE nobody knows\r\n"])(
-  "an increment whose first try ends with %j counts once",
+  "an increment whose first attempt ends with %j is applied once",
   async (trouble) => {
     const [client, store] = await start();
     await client.increment("n");
@@ -76,7 +76,7 @@ test.each(["lost before", "lost after", "-INDETERMINATE nobody knows\r\n"])(
   },
 );
 
-test("refusals that promise that nothing was done are tried again", async () => {
+test("errors that guarantee that the command had no effect are retried", async () => {
   const [client, store] = await start();
   const refusals = ["-TRYAGAIN later\r\n", "-CLUSTERDOWN no leader\r\n", "-LOADING wait\r\n", "-SESSIONFULL later\r\n"];
   store.trouble = (args) => (isIncrement(args.join(" ")) ? refusals.shift() : undefined);
@@ -86,7 +86,7 @@ test("refusals that promise that nothing was done are tried again", async () => 
   expect(numbers).toHaveLength(5);
 });
 
-test("writes to a key keep their order when the first of them has to be repeated", async () => {
+test("writes to a key keep their order when the first one is retried", async () => {
   const [client, store] = await start();
   await client.put("k", "0");
   once(store, "lost before", (command) => command.endsWith("SET k 1"));
@@ -97,7 +97,7 @@ test("writes to a key keep their order when the first of them has to be repeated
   expect(store.values.get("k")).toBe("3");
 });
 
-test("the leader moves: calls follow it", async () => {
+test("calls follow a leader change", async () => {
   const [client, store] = await start(2);
   await client.put("k", "1");
   store.leader = 1;
@@ -105,7 +105,7 @@ test("the leader moves: calls follow it", async () => {
   expect(await client.get("k")).toBe("2");
 });
 
-test("the leader dies under increments: the others take over and the count is exact", async () => {
+test("increments stay exact when the leader fails over", async () => {
   const [client, store] = await start(3);
   const counted = Array.from({ length: 200 }, () => client.increment("n"));
   await expect.poll(() => store.commands.filter(isIncrement).length).toBeGreaterThan(0);
@@ -115,7 +115,7 @@ test("the leader dies under increments: the others take over and the count is ex
   expect(store.values.get("n")).toBe("400");
 });
 
-test("a leader that falls silent: what it owes is sent to the next one", async () => {
+test("calls in flight to an unresponsive leader are resent to the new leader", async () => {
   const [client, store] = await start(2);
   await client.put("k", "1");
   store.trouble = (_, node) => (node === store.nodes[0] ? "silent" : undefined);
@@ -123,14 +123,14 @@ test("a leader that falls silent: what it owes is sent to the next one", async (
   expect(await client.increment("k")).toBe(2);
 });
 
-test("a leader out of reach is reached through another node", async () => {
+test("an unreachable leader is reached through a forwarding node", async () => {
   const [client, store] = await start(2);
   await store.nodes[0]!.stop();
   expect(await client.increment("k")).toBe(1);
   expect(store.nodes[1]!.commands).toContain("SHERD.FORWARD");
 });
 
-test("a session that ended is replaced, unless a write may have been done under it", async () => {
+test("an expired session is replaced, unless a write may have taken effect in it", async () => {
   const [client, store] = await start();
   await client.increment("n");
   store.sessions.clear();
@@ -144,7 +144,7 @@ test("a session that ended is replaced, unless a write may have been done under 
   expect(error).toMatchObject({ mayHaveHappened: true, shard: "0-16383", node: store.addresses[0] });
 });
 
-test("a server without sessions: what may have been done is told, never repeated", async () => {
+test("without server sessions, a write with an unknown outcome fails and is not retried", async () => {
   const store = await FakeStore.start();
   stores.push(store);
   store.plain = true;
@@ -156,7 +156,7 @@ test("a server without sessions: what may have been done is told, never repeated
   expect(await client.get("n")).toBe("2");
 });
 
-test("no room for a session: a clear refusal, and nothing was done", async () => {
+test("at the session limit, a write fails with SessionLimit and has no effect", async () => {
   const [client, store] = await start();
   store.trouble = ([name]) => (name === "SHERD.OPEN" ? "-SESSIONLIMIT the shard has 100000 sessions\r\n" : undefined);
   const error = await client.put("k", "v").catch((thrown: unknown) => thrown);
@@ -167,7 +167,7 @@ test("no room for a session: a clear refusal, and nothing was done", async () =>
   await client.put("k", "v");
 });
 
-test("a call's time is over: it says whether the write may have happened", async () => {
+test("a timeout says whether the write may have taken effect", async () => {
   const [client, store] = await start();
   await client.put("k", "v");
   store.trouble = () => "silent";
@@ -177,7 +177,7 @@ test("a call's time is over: it says whether the write may have happened", async
   expect([await write, await read]).toMatchObject([{ mayHaveHappened: true }, { mayHaveHappened: false }]);
 });
 
-test("no leader until the time is over: unavailable, with the node's own words", async () => {
+test("without a leader, a call fails with Unavailable and quotes the node's error", async () => {
   const [client, store] = await start();
   store.trouble = ([name]) => (name === "GET" ? "-CLUSTERDOWN no leader\r\n" : undefined);
   const error = await client.get("k", { timeoutMs: 100 }).catch((thrown: unknown) => thrown);
@@ -185,9 +185,9 @@ test("no leader until the time is over: unavailable, with the node's own words",
   expect((error as Error).message).toContain("CLUSTERDOWN no leader");
 });
 
-test("a call that is given up while it tries whether the shard serves again: the next one tries", async () => {
+test("when the probe call is abandoned, the next call becomes the probe", async () => {
   const [client, store] = await start();
-  // The second is answered together with the third: replies come in the order of commands.
+  // The second reply arrives together with the third, because replies are in command order.
   const answers = ["-CLUSTERDOWN no leader\r\n", "silent", "$-1\r\n$1\r\nv\r\n"];
   store.trouble = ([name]) => (name === "GET" ? answers.shift() : undefined);
   const controller = new AbortController();
@@ -198,7 +198,7 @@ test("a call that is given up while it tries whether the shard serves again: the
   expect(await client.get("k")).toBe("v");
 });
 
-test("a signal ends the waiting", async () => {
+test("an abort signal rejects the call", async () => {
   const [client, store] = await start();
   await client.put("k", "v");
   store.trouble = () => "silent";
@@ -213,7 +213,7 @@ test("a signal ends the waiting", async () => {
   await expect(client.get("k", { signal: controller.signal })).rejects.toMatchObject({ name: "AbortError" });
 });
 
-test("one signal for many calls is listened to once", async () => {
+test("a signal shared by many calls gets one event listener", async () => {
   const [client] = await start();
   const warnings: Error[] = [];
   const warn = (warning: Error): unknown => warnings.push(warning);
@@ -228,7 +228,7 @@ test("one signal for many calls is listened to once", async () => {
   expect(warnings).toEqual([]);
 });
 
-test("of many keys each has its own outcome", async () => {
+test("each key of a multi-key call has its own outcome", async () => {
   const [client, store] = await start();
   await client.putMany([
     ["a", "1"],
@@ -243,13 +243,13 @@ test("of many keys each has its own outcome", async () => {
   expect(errors.get(1)).toMatchObject({ name: "Refused", reply: "WRONGTYPE it is a list" });
 });
 
-test("more calls than may be under way wait in line", async () => {
+test("calls beyond the in-flight limit are queued", async () => {
   const [client] = await start();
   const sums = await Promise.all(Array.from({ length: 5_000 }, () => client.increment("n")));
   expect(sums).toEqual(Array.from({ length: 5_000 }, (_, at) => at + 1));
 });
 
-test("more calls than the client keeps fail at once; room() waits until there is some", async () => {
+test("calls beyond the pending limit fail immediately, and waitForCapacity waits until the queue drains", async () => {
   const [client, store] = await start();
   store.trouble = ([name]) => (name === "GET" ? "-CLUSTERDOWN no leader\r\n" : undefined);
   const calls = Array.from({ length: CALLS_MAX }, () => client.get("k"));
@@ -261,7 +261,7 @@ test("more calls than the client keeps fail at once; room() waits until there is
   expect(new Set(await Promise.all(calls))).toEqual(new Set([null]));
 });
 
-test("close waits for the answers, takes nothing new, and ends the sessions", async () => {
+test("close waits for replies, rejects new calls, and closes the sessions", async () => {
   const [client, store] = await start();
   const answers = [client.increment("n"), client.increment("n")];
   const closed = client.close();
@@ -271,7 +271,7 @@ test("close waits for the answers, takes nothing new, and ends the sessions", as
   expect(store.sessions.size).toBe(0);
 });
 
-test("destroyed with calls in line and under way: all are told, and nothing is dialled any more", async () => {
+test("destroy fails queued and in-flight calls, and opens no more connections", async () => {
   const [client, store] = await start();
   await client.put("k", "v");
   store.trouble = () => "silent";

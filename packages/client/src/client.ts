@@ -11,9 +11,10 @@ import { type SubscribeOptions, Subscription } from "./subscription.ts";
 import type { Transaction } from "./transaction.ts";
 import { transact } from "./transactions.ts";
 
+/** Options of the calls that write a value: `ttlMs`, `timeoutMs` and `signal`. */
 export type PutOptions = CallOptions & Ending;
 
-/** What all clients made by `as` have in common. */
+/** State that a client shares with the clients that `as` derives from it. */
 export interface Shared {
   readonly requests: Requests;
   readonly commands: CommandTable;
@@ -25,8 +26,21 @@ const isOne = (reply: RespValue): boolean => reply === 1;
 const nothing = (): void => {};
 
 /**
- * A client of a whole cluster. Every method may be called without waiting for the ones before; calls made in one turn of the
- * event loop leave together. What they fail with is a `ClientError`.
+ * A client for a whole cluster. Create one with {@link connect}, and share it across the program.
+ *
+ * Methods can be called concurrently. Calls made in the same event-loop iteration are pipelined. Reads are
+ * linearizable, except `getStale`. The client retries a write whose reply is lost, and the shard deduplicates the
+ * retries, so a write takes effect at most once. Keys can be up to 1 KiB long, and values up to 8 MiB.
+ *
+ * A call that fails rejects with a `ClientError`, whose `mayHaveHappened` says whether a write may have taken effect:
+ * - `Unavailable` or `Timeout`: the call's timeout (15 seconds by default) elapsed.
+ * - `Indeterminate`: the outcome of a write is unknown, and retrying it was not safe.
+ * - `Refused`, `TooLarge` or `Denied`: the server replied with an error.
+ * - `Busy`: 65,536 calls are already pending. See {@link Client.waitForCapacity}.
+ * - `SessionLimit`: the shard cannot open a session for another client.
+ * - `Aborted`: the call's `signal` was aborted.
+ *
+ * @typeParam V - The type of values, as determined by the client's {@link Codec}.
  */
 export class Client<V = string> implements AsyncDisposable {
   readonly #shared: Shared;
@@ -34,7 +48,7 @@ export class Client<V = string> implements AsyncDisposable {
   readonly #codec: Codec<V>;
   readonly #read: (reply: RespValue) => V | null;
 
-  /** `connect` makes the first, `as` the others. */
+  /** Not for applications: use {@link connect} or {@link Client.as}. */
   constructor(shared: Shared, codec: Codec<V>) {
     this.#shared = shared;
     this.#requests = shared.requests;
@@ -42,46 +56,99 @@ export class Client<V = string> implements AsyncDisposable {
     this.#read = (reply) => (reply === null ? null : codec.decode(reply as Uint8Array));
   }
 
-  /** The same client, for values of another kind. */
+  /**
+   * Returns a client that uses another codec for values. Both clients share their connections and sessions.
+   *
+   * @example
+   * ```ts
+   * const users = client.as(jsonCodec<{ name: string }>());
+   * await users.put("user:7", { name: "Ada" });
+   * ```
+   */
   as<W>(codec: Codec<W>): Client<W> {
     return new Client(this.#shared, codec);
   }
 
-  /** A missing key gives null. */
+  /**
+   * Returns the value of a key, or null if the key does not exist (GET).
+   *
+   * @throws `Refused` if the key holds a type other than a string.
+   * @example
+   * ```ts
+   * const greeting = await client.get("greeting", { timeoutMs: 500 });
+   * ```
+   */
   get(key: Key, options?: CallOptions): Promise<V | null> {
     return this.#requests.run({ key, args: ["GET", key], writes: false }, this.#read, options);
   }
 
-  /** Replaces what there was, and the time at which it would have ended. */
+  /**
+   * Sets the value of a key (SET). Any previous value and TTL are replaced.
+   *
+   * @throws `TooLarge` if the key is longer than 1 KiB or the value is longer than 8 MiB.
+   * @throws `RangeError`, synchronously, if `ttlMs` is less than 1.
+   * @example
+   * ```ts
+   * await client.put("session:42", "ada", { ttlMs: 60_000 });
+   * ```
+   */
   put(key: Key, value: V, options?: PutOptions): Promise<void> {
     const args = ["SET", key, this.#codec.encode(value), ...endingArgs(options)];
     return this.#requests.run({ key, args, writes: true }, nothing, options);
   }
 
-  /** True: there was such a key. */
+  /** Deletes a key (DEL). Returns true if the key existed. */
   delete(key: Key, options?: CallOptions): Promise<boolean> {
     return this.#write(key, ["DEL", key], isOne, options);
   }
 
-  /** In the order of the keys, from all shards at once. Not of one moment. */
+  /**
+   * Returns the values of several keys in the order of `keys`, with null for each missing key. The keys can be in any
+   * shards. They are read concurrently and independently, so the result is not a snapshot.
+   *
+   * @throws `PartialFailure` if any read fails. The error holds the other results.
+   * @example
+   * ```ts
+   * const [name, email] = await client.getMany(["name:7", "email:7"]);
+   * ```
+   */
   getMany(keys: Iterable<Key>, options?: CallOptions): Promise<(V | null)[]> {
     return this.#requests.each([...keys], (key) => this.get(key, options));
   }
 
-  /** Each key by itself: some may be there sooner than others. */
+  /**
+   * Sets several keys, which can be in any shards. The writes are not atomic: each key is written independently.
+   *
+   * @throws `PartialFailure` if any write fails.
+   * @example
+   * ```ts
+   * await client.putMany(Object.entries({ a: "1", b: "2" }), { ttlMs: 60_000 });
+   * ```
+   */
   async putMany(entries: Iterable<readonly [Key, V]>, options?: PutOptions): Promise<void> {
     await this.#requests.each([...entries], ([key, value]) => this.put(key, value, options));
   }
 
-  /** How many of the keys there were. */
+  /**
+   * Deletes several keys independently, and returns how many of them existed.
+   *
+   * @throws `PartialFailure` if any deletion fails.
+   */
   async deleteMany(keys: Iterable<Key>, options?: CallOptions): Promise<number> {
     const deleted = await this.#requests.each([...keys], (key) => this.delete(key, options));
     return deleted.filter(Boolean).length;
   }
 
   /**
-   * Adds to a whole number, 0 where there is no key, and resolves with the sum. Give `by` as a bigint to have sums beyond
-   * 2^53 exactly.
+   * Adds `by` (default 1, may be negative) to an integer value and returns the new value (INCRBY). A missing key counts
+   * as 0. Pass `by` as a bigint to get an exact result beyond 2^53.
+   *
+   * @throws `Refused` if the value is not an integer, or if the result overflows a signed 64-bit integer.
+   * @example
+   * ```ts
+   * await client.increment("visits"); // 1
+   * await client.increment("visits", 10n); // 11n
+   * ```
    */
   increment(key: Key, by?: number, options?: CallOptions): Promise<number>;
   increment(key: Key, by: bigint, options?: CallOptions): Promise<bigint>;
@@ -92,8 +159,14 @@ export class Client<V = string> implements AsyncDisposable {
   }
 
   /**
-   * Gives the key the value `next` if its value is `expected`, by their bytes; null stands for a missing key. False: it was
-   * another.
+   * Atomically sets a key to `next` if its current value equals `expected`, and returns whether it did. The encoded
+   * bytes are compared. Null means a missing key: `expected: null` creates the key, and `next: null` deletes it.
+   *
+   * @throws `Conflict` if concurrent writes to the key force retries until the timeout.
+   * @example
+   * ```ts
+   * const released = await client.compareAndSet("lock", myToken, null);
+   * ```
    */
   compareAndSet(key: Key, expected: V | null, next: V | null, options?: PutOptions): Promise<boolean> {
     const wanted = expected === null ? null : bytesOf(this.#codec.encode(expected));
@@ -107,20 +180,32 @@ export class Client<V = string> implements AsyncDisposable {
     }, options);
   }
 
-  /** False: there was a value, which stays. */
+  /**
+   * Sets a key only if it does not exist (SET NX). Returns false, and changes nothing, if the key exists.
+   *
+   * @example
+   * ```ts
+   * const acquired = await client.putIfAbsent("lock", myToken, { ttlMs: 30_000 });
+   * ```
+   */
   putIfAbsent(key: Key, value: V, options?: PutOptions): Promise<boolean> {
     const ending = endingArgs(options);
     return this.#write(key, ["SET", key, this.#codec.encode(value), "NX", ...ending], isOk, options);
   }
 
-  /** Milliseconds until the key ends, Infinity if it does not, null if there is none. */
+  /**
+   * Returns the remaining TTL in milliseconds (PTTL): Infinity if the key has no TTL, and null if it does not exist.
+   */
   timeToLive(key: Key, options?: CallOptions): Promise<number | null> {
     const read = (reply: RespValue): number | null =>
       reply === -2 ? null : reply === -1 ? Number.POSITIVE_INFINITY : Number(reply);
     return this.#requests.run({ key, args: ["PTTL", key], writes: false }, read, options);
   }
 
-  /** Lets the key end in so many milliseconds, or never (Infinity). False: there is no such key. */
+  /**
+   * Sets the TTL of a key in milliseconds (PEXPIRE). Infinity removes the TTL (PERSIST), and a TTL of zero or less
+   * deletes the key. Returns false if the key does not exist.
+   */
   async expire(key: Key, ttlMs: number, options?: CallOptions): Promise<boolean> {
     if (ttlMs === Number.POSITIVE_INFINITY) {
       const kept = await this.#write(key, ["PERSIST", key], isOne, options);
@@ -130,56 +215,127 @@ export class Client<V = string> implements AsyncDisposable {
   }
 
   /**
-   * Runs `body`, then makes all that it wants to write happen at once, if nothing that it read was changed meanwhile; else
-   * runs it again. Resolves with what `body` returned the last time. All keys are in one slot: `{same tag}`.
+   * Runs an optimistic transaction (WATCH, MULTI, EXEC). The writes of `body` are buffered, and are committed
+   * atomically if no key that `body` read has changed. Otherwise `body` runs again, so it should have no other side
+   * effects. All keys must be in one slot: give them the same `{hash tag}`.
+   *
+   * @returns The result of the last run of `body`.
+   * @throws `Conflict` if every attempt until the timeout conflicts with another write.
+   * @throws `RangeError` if the keys are in different slots.
+   * @throws Any error that `body` throws. Nothing is written in that case.
+   * @example
+   * ```ts
+   * const paid = await client.transaction(async (transaction) => {
+   *   const balance = Number(await transaction.get("{ada}balance"));
+   *   if (balance < 10) return false;
+   *   transaction.put("{ada}balance", String(balance - 10));
+   *   return true;
+   * });
+   * ```
    */
   transaction<T>(body: (transaction: Transaction<V>) => T | Promise<T>, options?: CallOptions): Promise<T> {
     return this.#requests.router.during(() => transact(this.#requests, this.#codec, body, options));
   }
 
-  /** All keys, or those that begin with `prefix`, while others write. See `Scan`. */
+  /**
+   * Iterates over the keys of the whole cluster, or those that start with `prefix`. See {@link Scan} for the
+   * guarantees.
+   *
+   * @throws `RangeError` if `cursor` is not a valid scan cursor.
+   * @example
+   * ```ts
+   * for await (const key of client.scan({ prefix: "session:" })) console.log(key);
+   * ```
+   */
   scan(options?: ScanOptions): Scan {
     return new Scan(this.#requests, options ?? {});
   }
 
-  /** From the nearest replica: perhaps old, at most by what the answer says. */
+  /**
+   * Reads a key from the replica with the lowest round-trip time. The value may be stale; the result's `ageMs` is an
+   * upper bound on its staleness. If no replica satisfies `ageMsMax`, the client reads from the leader.
+   *
+   * @example
+   * ```ts
+   * const { value, ageMs } = await client.getStale("price", { ageMsMax: 5_000 });
+   * ```
+   */
   async getStale(key: Key, options?: StaleOptions): Promise<StaleValue<V>> {
     const read = () => this.#shared.stale.get(bytesOf(key), options ?? {});
     const { value, ...rest } = await this.#requests.router.during(read);
     return { value: value === null ? null : this.#codec.decode(value), ...rest };
   }
 
-  /** Any command of Redis that the server has. Resolves with its reply; see `CommandOptions`. */
+  /**
+   * Runs any Redis command that the server supports and returns its reply. Bulk strings are decoded as UTF-8 unless
+   * `options.bytes` is true; the client's codec is not used.
+   *
+   * A blocking command such as BLPOP gets a dedicated connection (at most 256 at a time), has no default timeout, and
+   * is never retried.
+   *
+   * @throws `Refused` if the server replies with an error.
+   * @throws `TypeError` for a command that changes connection state, such as MULTI, SUBSCRIBE or SELECT.
+   * @example
+   * ```ts
+   * await client.command(["HSET", "user:7", "name", "Ada"]); // 1
+   * await client.command(["BLPOP", "jobs", "5"]); // ["jobs", "first"], or null after 5 seconds
+   * ```
+   */
   command(args: Args, options?: CommandOptions): Promise<RespValue> {
     return this.#shared.commands.run(args, options ?? {});
   }
 
-  /** How many subscribers of one node get it; all nodes' get it. */
+  /**
+   * Publishes a message to the channel's subscribers on all nodes (PUBLISH). As in Redis Cluster, the returned count
+   * includes only the subscribers on the node that received the command.
+   */
   async publish(channel: string, message: V, options?: CallOptions): Promise<number> {
     return Number(await this.command(["PUBLISH", channel, this.#codec.encode(message)], options));
   }
 
-  /** Messages from now on. Resolves when the server has confirmed it. */
+  /**
+   * Subscribes to one or more channels. Resolves once the server has confirmed the subscription.
+   *
+   * @throws `Unavailable` if no node can be reached, or `Denied` if the user may not access a channel.
+   * @example
+   * ```ts
+   * for await (const { channel, message } of await client.subscribe("news")) console.log(channel, message);
+   * ```
+   */
   async subscribe(channels: string | readonly string[], options?: SubscribeOptions): Promise<Subscription<V>> {
     return Subscription.open(this.#requests.router, [channels].flat(), this.#codec, options ?? {});
   }
 
-  /** Calls without an answer. */
+  /** The number of calls that are queued or in flight. */
   get waiting(): number {
     return this.#requests.router.calls;
   }
 
-  /** Resolves when there is room for many more calls: for programs that do not wait for each answer. */
+  /**
+   * Resolves when at most 32,768 calls are pending, which is half of the limit. Use it for backpressure in a program
+   * that does not await each call.
+   *
+   * @example
+   * ```ts
+   * for (const [key, value] of rows) {
+   *   await client.waitForCapacity();
+   *   client.put(key, value).catch(report);
+   * }
+   * ```
+   */
   room(): Promise<void> {
     return this.#requests.router.until(CALLS_MAX / 2);
   }
 
-  /** Takes no more calls; resolves when those under way are answered. Of all clients made by `as`. */
+  /**
+   * Stops accepting calls, waits for the pending ones, and closes all sessions and connections. Subscriptions end and
+   * blocking commands fail. This also closes every client that is related to this one through `as`.
+   */
   async close(): Promise<void> {
     await this.#requests.router.close();
   }
 
-  /** Closes now: calls under way fail. */
+  /** Closes the client immediately. Pending calls fail with the code SHERD_CLIENT_CLOSED. */
   destroy(): void {
     this.#requests.router.destroy();
   }

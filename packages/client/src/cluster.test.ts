@@ -38,13 +38,13 @@ const send = (client: ClusterConnections, args: readonly string[] = SET): Promis
 
 const writes = (server: FakeServer): string[] => server.commands.filter((command) => command.startsWith("SET"));
 
-/** A node that owns nothing and names the owner. */
+/** A node that owns no slots and redirects to the owner. */
 const movedTo =
   (owner: () => number): FakeHandler =>
   (args) =>
     args[0] === "CLUSTER" ? slotsReply([0, 16_383, owner()]) : `-MOVED ${SLOT} 127.0.0.1:${owner()}\r\n`;
 
-test("a node that forwards is used alone, and never asked for slots", async () => {
+test("a forwarding node gets all commands and is never asked for the slot map", async () => {
   const server = await serve(() => OK);
   const client = cluster([server]);
   expect(await Promise.all([send(client), send(client)])).toEqual(["OK", "OK"]);
@@ -52,7 +52,7 @@ test("a node that forwards is used alone, and never asked for slots", async () =
   expect(server.commands).toEqual(["SET k v", "SET k v"]);
 });
 
-test("the first MOVED makes it route: later commands go to the owner directly", async () => {
+test("after the first MOVED, commands go directly to the owner", async () => {
   const owner = await serve((args) => (args[0] === "CLUSTER" ? slotsReply([0, 16_383, owner.port]) : OK));
   const other = await serve(movedTo(() => owner.port));
   const client = cluster([other]);
@@ -64,7 +64,7 @@ test("the first MOVED makes it route: later commands go to the owner directly", 
   expect(client.redirected).toBe(1);
 });
 
-test("a thousand MOVED in one moment ask for the map once", async () => {
+test("a burst of MOVED replies fetches the slot map once", async () => {
   const owner = await serve(() => OK);
   const other = await serve(movedTo(() => owner.port));
   const client = cluster([other]);
@@ -74,7 +74,7 @@ test("a thousand MOVED in one moment ask for the map once", async () => {
   expect(asked).toHaveLength(1);
 });
 
-test("refresh before the first command: no redirection at all", async () => {
+test("a refresh before the first command avoids all redirections", async () => {
   const owner = await serve(() => OK);
   const other = await serve(movedTo(() => owner.port));
   const client = cluster([other]);
@@ -84,7 +84,7 @@ test("refresh before the first command: no redirection at all", async () => {
   expect(client.ranges).toMatchObject([{ from: 0, to: 16_383, leader: { port: owner.port } }]);
 });
 
-test("ASK is followed for this command only, with ASKING in front", async () => {
+test("ASK redirects only one command, which is preceded by ASKING", async () => {
   const target = await serve(() => OK);
   let asks = 1;
   const source = await serve(() => {
@@ -97,34 +97,34 @@ test("ASK is followed for this command only, with ASKING in front", async () => 
   expect(source.commands).toEqual(["SET k v", "SET k v"]);
 });
 
-test("TRYAGAIN, CLUSTERDOWN and LOADING are tried again until the node can", async () => {
+test("TRYAGAIN, CLUSTERDOWN and LOADING are retried until the command succeeds", async () => {
   const refusals = ["-TRYAGAIN later\r\n", "-CLUSTERDOWN The cluster is down\r\n", "-LOADING wait\r\n"];
   const server = await serve(() => refusals.shift() ?? OK);
   expect(await send(cluster([server]))).toBe("OK");
   expect(server.commands).toHaveLength(4);
 });
 
-test("when the time for retries is over, the caller gets the node's own words", async () => {
+test("when retries time out, the caller gets the node's error reply", async () => {
   const server = await serve(() => "-CLUSTERDOWN Hash slot not served\r\n");
   const answer = await send(cluster([server], { retryMsMax: 400 }));
   expect(answer).toEqual(new RespError("CLUSTERDOWN Hash slot not served"));
   expect(server.commands.length).toBeGreaterThan(1);
 });
 
-test("other errors are the caller's, at once", async () => {
+test("other error replies are returned without a retry", async () => {
   const server = await serve(() => "-INDETERMINATE outcome unknown\r\n");
   expect(await send(cluster([server]))).toMatchObject({ kind: "INDETERMINATE" });
   expect(server.commands).toHaveLength(1);
 });
 
-test("nodes that point at each other: it waits between rounds and gives up in time", async () => {
+test("a redirection loop backs off between rounds and ends at the retry deadline", async () => {
   const ports: number[] = [];
   const ping = await serve(movedTo(() => ports[1] as number));
   const pong = await serve(movedTo(() => ports[0] as number));
   ports.push(ping.port, pong.port);
   const answer = await send(cluster([ping], { redirectsMax: 3, retryMsMax: 80, retryDelayMsMin: 20 }));
   expect(answer).toMatchObject({ code: "SHERD_CLIENT_REDIRECTS", outcome: "not-done" });
-  // 4 commands a round, and 80 ms hold five rounds of 20 ms at most.
+  // A round has 4 commands, and at most five rounds of 20 ms fit into 80 ms.
   expect(writes(ping).length + writes(pong).length).toBeLessThanOrEqual(20);
 });
 
@@ -133,7 +133,7 @@ test("a redirection for another slot is refused", async () => {
   expect(await send(cluster([server]))).toMatchObject({ code: "SHERD_CLIENT_PROTOCOL" });
 });
 
-test("a command whose connection ended before the reply is never sent again", async () => {
+test("a command whose connection is lost before the reply is never retried", async () => {
   const server = await serve((_, connection) => {
     connection.close();
     return undefined;
@@ -143,7 +143,7 @@ test("a command whose connection ended before the reply is never sent again", as
   expect(server.commands).toEqual(["SET k v"]);
 });
 
-test("the owner dies: commands that were not sent find the new one", async () => {
+test("when the owner dies, unsent commands go to the new owner", async () => {
   let ownerPort = 0;
   const answerAll: FakeHandler = (args) => (args[0] === "CLUSTER" ? slotsReply([0, 16_383, ownerPort]) : OK);
   const dying = await FakeServer.start(answerAll);
@@ -156,21 +156,21 @@ test("the owner dies: commands that were not sent find the new one", async () =>
   setTimeout(() => {
     ownerPort = heir.port;
   }, 100);
-  // The first may be told "unknown": it can have left before the end of the connection was seen.
+  // The first outcome may be "unknown": the command can be sent before the client sees the connection close.
   const first = await send(client);
   expect(first === "OK" || (first as { outcome?: string }).outcome === "unknown").toBe(true);
   expect(await send(client)).toBe("OK");
   expect(writes(heir).length).toBeGreaterThanOrEqual(1);
 });
 
-test("a seed that is down is passed over", async () => {
+test("a seed that is down is skipped", async () => {
   const gone = await FakeServer.start(() => OK);
   await gone.stop();
   const server = await serve(() => OK);
   expect(await send(cluster([gone, server]))).toBe("OK");
 });
 
-test("nobody tells the slots: every node and its reason is named", async () => {
+test("when no node returns a slot map, the error lists each node and its reason", async () => {
   const gone = await FakeServer.start(() => OK);
   const plain = await serve(() => "-ERR This instance has cluster support disabled\r\n");
   await gone.stop();
@@ -179,7 +179,7 @@ test("nobody tells the slots: every node and its reason is named", async () => {
   await expect(refresh).rejects.toThrow(/ECONNREFUSED.*cluster support disabled/);
 });
 
-test("a node that does not answer is passed over when the map is fetched", async () => {
+test("an unresponsive node is skipped when the slot map is fetched", async () => {
   const owner = await serve(() => slotsReply([0, 16_383, owner.port]));
   const hanging = await serve(() => undefined);
   const client = cluster([hanging, owner]);
@@ -187,7 +187,7 @@ test("a node that does not answer is passed over when the map is fetched", async
   expect(client.ranges).toHaveLength(1);
 });
 
-test("beyond the bound a command fails at once", async () => {
+test("a command beyond the pending limit fails immediately", async () => {
   const server = await serve(() => undefined);
   const client = cluster([server], { commandsMax: 2 });
   const held = [send(client), send(client)];
@@ -196,7 +196,7 @@ test("beyond the bound a command fails at once", async () => {
   for (const answer of held) expect(await answer).toMatchObject({ code: "SHERD_CLIENT_CLOSED" });
 });
 
-test("close waits for what is under way, retries included, and takes nothing new", async () => {
+test("close waits for pending commands, including retries, and rejects new ones", async () => {
   const refusals = ["-TRYAGAIN later\r\n"];
   const server = await serve(() => refusals.shift() ?? OK);
   const client = cluster([server]);
@@ -208,7 +208,7 @@ test("close waits for what is under way, retries included, and takes nothing new
   await closed;
 });
 
-test("destroy answers commands that wait for a retry", async () => {
+test("destroy fails commands that are waiting for a retry", async () => {
   const server = await serve(() => "-CLUSTERDOWN down\r\n");
   const client = cluster([server], { retryDelayMsMin: 5_000, retryDelayMsMax: 5_000 });
   const answer = send(client);
@@ -233,7 +233,7 @@ test("connections to nodes that left the map are closed", async () => {
   expect([writes(leaves).length, writes(stays).length]).toEqual([1, 1]);
 });
 
-test("commands that stay together arrive so, and are redirected and tried again as one", async () => {
+test("a command group is sent back to back, and is redirected and retried as a whole", async () => {
   const transaction = [["MULTI"], ["GET", "k"], ["EXEC"]];
   const refusals = ["-TRYAGAIN later\r\n"];
   const owner = await serve(([name]) => {
@@ -253,7 +253,7 @@ test("commands that stay together arrive so, and are redirected and tried again 
   expect(owner.commands.filter((command) => !command.startsWith("SET"))).toEqual([...whole, ...whole]);
 });
 
-test("commands that stay together: the refusal that stays is the only reply, and a lost connection rejects", async () => {
+test("a command group returns a persistent error as its only reply, and rejects on a lost connection", async () => {
   const down = await serve(() => "-CLUSTERDOWN Hash slot not served\r\n");
   const commands = [
     ["GET", "k"],

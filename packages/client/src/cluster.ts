@@ -5,40 +5,42 @@ import { Nodes } from "./nodes.ts";
 import { encodeCommand, keySlot, RespError, type RespValue } from "./protocol/index.ts";
 import { type Address, addressName, parseAddress, SlotMap, type SlotRange } from "./slot-map.ts";
 
+/** Options of {@link ClusterConnections}. */
 export interface ClusterOptions {
-  /** Where to begin: any nodes of the cluster. At least one. */
+  /** Addresses of one or more nodes, from which the other nodes are discovered. */
   readonly seeds: readonly Address[];
-  /** Of every connection; see `RespConnectionOptions`. */
+  /** Options for every connection. See `RespConnectionOptions`. */
   readonly connection?: Omit<RespConnectionOptions, "host" | "port" | "onClosed" | "onPush">;
-  /** MOVED and ASK that one command follows before it waits; default 5. */
+  /** How many MOVED and ASK redirections a command follows before it backs off. The default is 5. */
   readonly redirectsMax?: number;
-  /** Milliseconds for which a command that was certainly not done is tried again; default 10,000. */
+  /** How long a command that had no effect is retried, in milliseconds. The default is 10,000. */
   readonly retryMsMax?: number;
-  /** Milliseconds between two tries: the first wait, doubled up to the longest. Defaults 25 and 400. */
+  /** Delay before the first retry, in milliseconds. It doubles with each retry. The default is 25. */
   readonly retryDelayMsMin?: number;
+  /** Maximum delay between retries, in milliseconds. The default is 400. */
   readonly retryDelayMsMax?: number;
-  /** Commands without an answer, beyond which a command fails with SHERD_CLIENT_BUSY; default 16,384. */
+  /** Maximum number of pending commands. Further commands fail with SHERD_CLIENT_BUSY. The default is 16,384. */
   readonly commandsMax?: number;
 }
 
 interface Command {
   readonly slot: number;
-  /** RESP; of several commands that stay together, each. */
+  /** The RESP-encoded command, or each command of a group that is sent together. */
   readonly bytes: Uint8Array | readonly Uint8Array[];
   readonly done: AnswerHandler;
   redirects: number;
-  /** 0 until the first retry. */
+  /** The deadline for retries. It is 0 until the first retry. */
   retryUntilMs: number;
   delayMs: number;
 }
 
 const ASKING = encodeCommand(["ASKING"]);
 
-/** Error replies that say "not now": the server promises that the command was not and will not be done. */
+/** Error replies with which the server guarantees that the command had no effect and will have none. */
 const RETRIED_KINDS: ReadonlySet<string> = new Set(["TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
 const REDIRECTING_KINDS: ReadonlySet<string> = new Set(["MOVED", "ASK"]);
 
-/** Of commands that stay together: what becomes of one becomes of all. */
+/** Combines the results of a command group. If one command is lost, redirected or retryable, so is the whole group. */
 function answerOfAll(answers: readonly Answer[]): Answer {
   const decisive = answers.find(
     (answer) =>
@@ -49,14 +51,25 @@ function answerOfAll(answers: readonly Answer[]): Answer {
 }
 
 /**
- * One connection per node, and each command to the node that serves its slot.
+ * A low-level cluster client. It keeps one connection per node and routes each command to the node that serves its
+ * slot.
  *
- * It begins at the seeds. The first MOVED makes it fetch the slot map; on a port that never redirects, because the node
- * forwards, it stays at its seed. `refresh()` fetches the map at once.
+ * Commands go to a seed node until the first MOVED reply, which triggers a fetch of the slot map. On a port that
+ * forwards commands instead of redirecting them, all commands therefore keep going to the seed. Call `refresh()` to
+ * fetch the slot map up front.
  *
- * Tried again within `retryMsMax`, because they certainly had no effect: TRYAGAIN, CLUSTERDOWN, LOADING, too many
- * redirections in a row, and commands that never left. A command whose connection ended before its reply is told SHERD_CLIENT_LOST, outcome `unknown`, and never
- * sent again. Commands to one slot keep their order unless one of them is redirected or tried again.
+ * Failures that guarantee that the command had no effect are retried for up to `retryMsMax`: TRYAGAIN, CLUSTERDOWN,
+ * LOADING, too many consecutive redirections, and a connection that failed before the command was sent. If the
+ * connection fails after the command was sent, the command is not retried; it fails with SHERD_CLIENT_LOST and the
+ * outcome `unknown`. Commands to one slot keep their order unless one of them is redirected or retried.
+ *
+ * @example
+ * ```ts
+ * const cluster = new ClusterConnections({ seeds: [{ host: "127.0.0.1", port: 7379 }] });
+ * const key = Buffer.from("visits");
+ * await cluster.call(key, ["INCR", key]); // 1
+ * await cluster.close();
+ * ```
  */
 export class ClusterConnections {
   readonly #options: ClusterOptions;
@@ -66,7 +79,7 @@ export class ClusterConnections {
   readonly #commandsMax: number;
   readonly #timers = new Set<NodeJS.Timeout>();
   readonly #waitingForRetry = new Set<Command>();
-  /** Whom to ask about a slot that nobody is known to serve; moves on when that node cannot be reached. */
+  /** Index of the node that gets the commands for slots without a known owner. It advances when that node fails. */
   #fallbackAt = 0;
   #commands = 0;
   #redirected = 0;
@@ -74,7 +87,7 @@ export class ClusterConnections {
   #idleWaiters: (() => void)[] = [];
 
   constructor(options: ClusterOptions) {
-    if (options.seeds.length === 0) throw new RangeError("ClusterOptions.seeds must name at least one node");
+    if (options.seeds.length === 0) throw new RangeError("ClusterOptions.seeds must contain at least one address.");
     this.#options = options;
     this.#nodes = new Nodes(options.seeds, options.connection ?? {}, {
       onMap: (ranges) => this.#map.replace(ranges),
@@ -84,22 +97,24 @@ export class ClusterConnections {
     this.#commandsMax = options.commandsMax ?? COMMANDS_MAX;
   }
 
-  /** True once the slot map is in use: a node redirected, or `refresh` was called. */
+  /** True once a slot map has been fetched, after a redirection or a call of `refresh`. */
   get routing(): boolean {
     return this.#map.known;
   }
 
-  /** MOVED and ASK followed since the beginning. */
+  /** The total number of MOVED and ASK redirections that were followed. */
   get redirected(): number {
     return this.#redirected;
   }
 
-  /** The ranges of the newest map; empty before the first. */
+  /** The ranges of the latest slot map. The array is empty until a map has been fetched. */
   get ranges(): readonly SlotRange[] {
     return this.#nodes.ranges;
   }
 
-  /** Sends a command whose keys are all in the slot of `key`. The answer comes later, never inside this call. */
+  /**
+   * Sends a command whose keys are all in the slot of `key`. `done` is called exactly once, and always asynchronously.
+   */
   send(key: Uint8Array, args: readonly (string | Uint8Array)[], done: AnswerHandler): void {
     this.#accept(key, encodeCommand(args), done);
   }
@@ -107,8 +122,8 @@ export class ClusterConnections {
   #accept(key: Uint8Array, bytes: Command["bytes"], done: AnswerHandler): void {
     if (this.#closed || this.#commands >= this.#commandsMax) {
       const error = this.#closed
-        ? new ClientError("SHERD_CLIENT_CLOSED", "not-done", "These connections were closed.")
-        : new ClientError("SHERD_CLIENT_BUSY", "not-done", `${this.#commands} commands wait.`);
+        ? new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The cluster connections are closed.")
+        : new ClientError("SHERD_CLIENT_BUSY", "not-done", `${this.#commands} commands are already pending.`);
       queueMicrotask(() => done(error));
       return;
     }
@@ -116,7 +131,7 @@ export class ClusterConnections {
     this.#dispatch({ slot: keySlot(key), bytes, done, redirects: 0, retryUntilMs: 0, delayMs: 0 });
   }
 
-  /** As `send`. An error reply is a value (`RespError`); the promise rejects with a `ClientError` only. */
+  /** The promise form of `send`. An error reply resolves as a `RespError`; only a `ClientError` rejects. */
   call(key: Uint8Array, args: readonly (string | Uint8Array)[]): Promise<RespValue> {
     return new Promise((resolve, reject) => {
       this.send(key, args, (answer) => (answer instanceof ClientError ? reject(answer) : resolve(answer)));
@@ -124,9 +139,10 @@ export class ClusterConnections {
   }
 
   /**
-   * Sends commands to the node that serves the slot of `key`, with nothing between them, and resolves with their replies,
-   * error replies included. If one is redirected or may be tried again, all are sent again: so they must change nothing, or
-   * be one transaction from MULTI to EXEC. When the time for retries is over, the last refusal is the only reply.
+   * Sends a group of commands back to back to the node that serves the slot of `key`, and resolves with their replies,
+   * including error replies. If one command is redirected or retryable, the whole group is sent again. The group must
+   * therefore be read-only, or be one transaction from MULTI to EXEC. If the retries time out on an error reply, that
+   * reply is the only element of the result.
    */
   callTogether(
     key: Uint8Array,
@@ -141,27 +157,27 @@ export class ClusterConnections {
   }
 
   /**
-   * Fetches the slot map from the first node that tells it; callers at the same time share one fetch, and a map fetched
-   * a moment ago (50 ms) is not fetched again. Rejects with SHERD_CLIENT_NO_SLOTS.
+   * Fetches the slot map from the first node that provides one. Concurrent callers share one fetch, and a map that is
+   * less than 50 ms old is not fetched again. Rejects with SHERD_CLIENT_NO_SLOTS if no node provides a map.
    */
   refresh(): Promise<void> {
     return this.#nodes.refresh();
   }
 
-  /** Takes no more commands; resolves when the waiting ones are answered and all connections are closed. */
+  /** Stops accepting commands, waits for the pending ones, and closes all connections. */
   async close(): Promise<void> {
     this.#closed = true;
     if (this.#commands > 0) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
     this.destroy();
   }
 
-  /** Closes now. Waiting commands are told so. */
+  /** Closes all connections immediately. Pending commands fail with SHERD_CLIENT_CLOSED. */
   destroy(): void {
     this.#closed = true;
     for (const timer of this.#timers) clearTimeout(timer);
     this.#timers.clear();
     this.#nodes.destroy();
-    const closed = new ClientError("SHERD_CLIENT_CLOSED", "not-done", "These connections were closed.");
+    const closed = new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The cluster connections are closed.");
     for (const command of this.#waitingForRetry) this.#finish(command, closed);
     this.#waitingForRetry.clear();
   }
@@ -190,7 +206,9 @@ export class ClusterConnections {
     return all[this.#fallbackAt % all.length] as Address;
   }
 
-  /** The node may be gone and its slots led elsewhere: find out before the next command fails as well. */
+  /**
+   * The node may be down and its slots may have new leaders, so the slot map is refreshed before more commands fail.
+   */
   #connectionEnded(address: Address): void {
     if (addressName(this.#fallback()) === addressName(address)) this.#fallbackAt += 1;
     if (this.#map.known) this.#nodes.refreshInBackground();
@@ -222,14 +240,14 @@ export class ClusterConnections {
     const slot = Number(slotText);
     const target = parseAddress(name, from.host);
     if (slot !== command.slot || target === undefined) {
-      const detail = `${addressName(from)} answered ${JSON.stringify(answer.message)} to a command of slot ${command.slot}.`;
+      const detail = `${addressName(from)} replied ${JSON.stringify(answer.message)} to a command for slot ${command.slot}.`;
       this.#finish(command, new ClientError("SHERD_CLIENT_PROTOCOL", "not-done", detail));
       return;
     }
     command.redirects += 1;
     if (command.redirects > this.#redirectsMax) {
-      // Nodes that disagree agree soon, when an election is over: wait instead of running in circles.
-      const detail = `Slot ${slot}: ${this.#redirectsMax} redirections followed, the last one to ${name}.`;
+      // Nodes disagree about the leader only until an election finishes, so back off instead of looping.
+      const detail = `A command for slot ${slot} was redirected more than ${this.#redirectsMax} times, last to ${name}.`;
       command.redirects = 0;
       this.#retryLater(command, new ClientError("SHERD_CLIENT_REDIRECTS", "not-done", detail));
       return;
@@ -237,7 +255,7 @@ export class ClusterConnections {
     this.#redirected += 1;
     if (kind === "ASK") {
       const connection = this.#nodes.connection(target);
-      // Counts for the next command only. If it fails, the command itself is answered with MOVED.
+      // ASKING applies only to the next command. Its reply is ignored: if it fails, the command gets MOVED.
       connection.sendEncoded(ASKING, () => {});
       this.#give(command, target);
       return;
@@ -247,7 +265,9 @@ export class ClusterConnections {
     this.#dispatch(command);
   }
 
-  /** `last` is what the caller gets when the time for retries is over. */
+  /**
+   * Schedules a retry with exponential backoff. If the retry deadline would pass, the command completes with `last`.
+   */
   #retryLater(command: Command, last: Answer): void {
     const nowMs = performance.now();
     if (command.retryUntilMs === 0) {

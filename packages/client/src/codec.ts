@@ -1,23 +1,39 @@
-/** How a program's values become bytes and come back. */
+/**
+ * Converts between an application's values and the bytes that are stored.
+ *
+ * @example
+ * ```ts
+ * const dates: Codec<Date> = {
+ *   encode: (date) => date.toISOString(),
+ *   decode: (bytes) => new Date(new TextDecoder().decode(bytes)),
+ * };
+ * await client.as(dates).put("deployed", new Date());
+ * ```
+ */
 export interface Codec<V> {
+  /** Encodes a value. A returned string is stored as UTF-8. */
   encode(value: V): string | Uint8Array;
-  /** The bytes are the caller's own. */
+  /** Decodes a stored value. The client does not reuse `bytes`, so the codec may keep or modify them. */
   decode(bytes: Uint8Array): V;
 }
 
 const decoder = new TextDecoder();
 
-/** UTF-8. */
+/** Stores strings as UTF-8. This is the default codec. */
 export const textCodec: Codec<string> = { encode: (text) => text, decode: (bytes) => decoder.decode(bytes) };
 
+/** Stores bytes unchanged. */
 export const bytesCodec: Codec<Uint8Array> = { encode: (bytes) => bytes, decode: (bytes) => bytes };
 
-/** Whatever `JSON.stringify` takes; what comes back is not checked. */
+/**
+ * Returns a codec that stores values as JSON. Decoded values are not validated against `V`. Encoding throws a
+ * `TypeError` for a value that JSON cannot represent, such as `undefined`.
+ */
 export function jsonCodec<V>(): Codec<V> {
   return {
     encode: (value) => {
       const text: string | undefined = JSON.stringify(value);
-      if (text === undefined) throw new TypeError(`a value of type ${typeof value} has no JSON`);
+      if (text === undefined) throw new TypeError(`A value of type ${typeof value} cannot be encoded as JSON.`);
       return text;
     },
     decode: (bytes) => JSON.parse(decoder.decode(bytes)) as V,

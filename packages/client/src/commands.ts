@@ -5,18 +5,21 @@ import type { CallOptions, Requests } from "./requests.ts";
 import type { Args } from "./routing/index.ts";
 import { type Key, textOf } from "./strings.ts";
 
+/** Options of `Client.command`. */
 export interface CommandOptions extends CallOptions {
-  /** Leaves strings in the reply as bytes; else they are text. */
+  /** If true, bulk strings in the reply are returned as bytes. By default they are decoded as UTF-8. */
   readonly bytes?: boolean;
 }
 
 interface Spec {
   readonly flags: ReadonlySet<string>;
-  /** Where the first key stands, the name being 0; 0: there is none, or its place depends on the arguments. */
+  /** Position of the first key, where the command name is 0. It is 0 if there is no key or its position varies. */
   readonly firstKey: number;
 }
 
-/** They concern a connection, and calls share theirs. */
+/**
+ * Commands that change connection state, each with its alternative. They are rejected because calls share connections.
+ */
 const OF_A_CONNECTION: ReadonlyMap<string, string> = new Map([
   ...["MULTI", "EXEC", "DISCARD", "WATCH", "UNWATCH"].map((name) => [name, "use transaction()"] as const),
   ...["SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE", "MONITOR"].map(
@@ -26,10 +29,10 @@ const OF_A_CONNECTION: ReadonlyMap<string, string> = new Map([
     (name) => [name, "use a RespConnection"] as const,
   ),
 ]);
-/** Without a key, about all shards. */
+/** Keyless commands that cover all shards. */
 const OF_ALL_SHARDS: ReadonlySet<string> = new Set(["DBSIZE", "FLUSHALL", "FLUSHDB", "KEYS", "RANDOMKEY", "SCAN"]);
 
-/** Commands by name: the server tells which of their arguments are keys, and which commands only read. */
+/** Routes arbitrary commands. The server's reply to COMMAND gives each command's key positions and flags. */
 export class CommandTable {
   readonly #requests: Requests;
   readonly #blocking: BlockingCommands;
@@ -44,14 +47,14 @@ export class CommandTable {
     const name = textOf(args[0]).toUpperCase();
     const instead = OF_A_CONNECTION.get(name);
     if (instead !== undefined)
-      throw new TypeError(`${name} concerns one connection, and calls share theirs: ${instead}`);
+      throw new TypeError(`${name} changes the state of a connection, but calls share connections; ${instead}.`);
     const sent = await this.#requests.router.during(() => this.#send(name, args, options));
-    // Nobody who closes the client waits for what waits for others.
+    // A blocking command runs outside `track`, so that `close` does not wait for it.
     const reply = typeof sent === "function" ? await sent() : sent;
     return options.bytes === true ? reply : readable(reply);
   }
 
-  /** A function: what sends it. */
+  /** Sends the command and returns its reply. For a blocking command, returns a function that sends it instead. */
   async #send(name: string, args: Args, options: CallOptions): Promise<RespValue | (() => Promise<RespValue>)> {
     const spec = await this.#specOf(name, args);
     const reads = spec?.flags.has("readonly") ?? false;
@@ -72,7 +75,7 @@ export class CommandTable {
     return specs.get(`${name}|${textOf(args[1]).toUpperCase()}`) ?? specs.get(name);
   }
 
-  /** Of commands whose keys have no fixed place, such as EVAL, the server is asked for them. */
+  /** Returns the first key. For commands with movable keys, such as EVAL, it asks the server with COMMAND GETKEYS. */
   async #keyOf(spec: Spec | undefined, args: Args, options: CallOptions): Promise<Key | undefined> {
     if (spec === undefined) return undefined;
     if (spec.firstKey > 0) return args[spec.firstKey];
@@ -105,7 +108,7 @@ export class CommandTable {
   }
 }
 
-/** Strings as text, all the way down. */
+/** Recursively decodes the bulk strings of a reply as UTF-8. */
 function readable(reply: RespValue): RespValue {
   if (reply instanceof Uint8Array) return textOf(reply);
   if (reply instanceof RespMap)

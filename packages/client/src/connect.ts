@@ -9,34 +9,57 @@ import { Router } from "./routing/index.ts";
 import { type Address, parseAddress } from "./slot-map.ts";
 import { StaleReads } from "./stale.ts";
 
+/** Options of {@link connect}. */
 export interface ConnectOptions<V = string> {
-  /** `host:port` of some nodes, as few or many as you like: the others are found through them. Ports that speak RESP. */
+  /** `host:port` of the RESP port or cluster port of one or more nodes. The client discovers the other nodes. */
   readonly addresses: readonly string[];
+  /** The ACL user to authenticate as. The default is `default`. */
   readonly username?: string | undefined;
+  /** The user's password. Without a password, the client does not authenticate. */
   readonly password?: string | undefined;
-  /** In which the keys are, 0 to 15; default 0. */
+  /** The database number, from 0 to 15. The default is 0. */
   readonly database?: number | undefined;
-  /** Speaks TLS, with these options of `tls.connect`. */
+  /** Enables TLS. The options are passed to `tls.connect`; `{}` uses Node's default certificate authorities. */
   readonly tls?: ConnectionOptions | undefined;
-  /** How values become bytes; default: strings as UTF-8. `Client.as` changes it later. */
+  /** Encodes and decodes values. The default is `textCodec`. `Client.as` derives a client with another codec. */
   readonly codec?: Codec<V>;
-  /** Milliseconds that a call may take unless it says otherwise; default 15,000. */
+  /** The default timeout of a call, including its retries, in milliseconds. The default is 15,000. */
   readonly timeoutMs?: number;
+  /** Callbacks for tracing and metrics. */
   readonly hooks?: Hooks;
 }
 
 const PORT_DEFAULT = 7_379;
 
 /**
- * Connects to a cluster. `where`: options, or `sherd://user:password@host:port,host:port/database`, or `sherds://` for TLS.
- * Rejects with `SHERD_CLIENT_NO_SLOTS` when no address answers.
+ * Connects to a cluster and fetches its slot map.
+ *
+ * @param where - Options, or a URL of the form `sherd://user:password@host:port,host:port/database`. Only one host is
+ *   required, and the default port is 7379. The scheme `sherds://` enables TLS.
+ * @throws `ClientError` with the code SHERD_CLIENT_NO_SLOTS if no node is reachable or accepts the credentials.
+ * @throws `RangeError` if the URL or an address is malformed.
+ * @example
+ * ```ts
+ * await using client = await connect("sherd://127.0.0.1:7379");
+ * await client.put("greeting", "hello");
+ * ```
  */
 export function connect(where: string): Promise<Client>;
+/**
+ * Connects to a cluster with the given options, and fetches its slot map.
+ *
+ * @throws `ClientError` with the code SHERD_CLIENT_NO_SLOTS if no node is reachable or accepts the credentials.
+ * @throws `RangeError` if `addresses` is empty or an address is malformed.
+ * @example
+ * ```ts
+ * const client = await connect({ addresses: ["10.0.0.1:7379", "10.0.0.2:7379"], codec: bytesCodec });
+ * ```
+ */
 export function connect<V = string>(where: ConnectOptions<V>): Promise<Client<V>>;
 export async function connect<V>(where: string | ConnectOptions<V>): Promise<Client<V>> {
   const options = typeof where === "string" ? (parseUrl(where) as ConnectOptions<V>) : where;
   const seeds = options.addresses.map(addressOf);
-  if (seeds.length === 0) throw new RangeError("`addresses` must name at least one node");
+  if (seeds.length === 0) throw new RangeError("`addresses` must contain at least one address.");
   const router = new Router(seeds, {
     tls: options.tls,
     username: options.username,
@@ -60,7 +83,8 @@ export async function connect<V>(where: string | ConnectOptions<V>): Promise<Cli
 function addressOf(text: string): Address {
   const name = text.replace(/^\[(.*)\]/, "$1");
   const address = parseAddress(name, "127.0.0.1");
-  if (address === undefined) throw new RangeError(`${JSON.stringify(text)} is not an address such as 10.0.0.1:7379`);
+  if (address === undefined)
+    throw new RangeError(`${JSON.stringify(text)} is not a valid address. Use host:port, such as 10.0.0.1:7379.`);
   return address;
 }
 
@@ -68,9 +92,9 @@ const URL_FORM = /^sherd(s?):\/\/(?:([^:@/]*)(?::([^@/]*))?@)?([^@/]+)(?:\/(\d{1
 
 function parseUrl(url: string): ConnectOptions {
   const parts = URL_FORM.exec(url);
-  // The URL may hold a password, so it is not repeated.
+  // The message does not quote the URL, because the URL may contain a password.
   if (parts === null)
-    throw new RangeError("the URL is not of the form sherd://user:password@host:port,host:port/database");
+    throw new RangeError("The URL must have the form sherd://user:password@host:port,host:port/database.");
   const [, secure, username, password, hosts = "", database] = parts;
   return {
     addresses: hosts.split(",").map((host) => (/:\d+$/.test(host) ? host : `${host}:${PORT_DEFAULT}`)),

@@ -25,7 +25,7 @@ async function serve(authority: TestAuthority, handler: FakeHandler, options: Tl
 
 const echo: FakeHandler = (args) => bulk(args[1] ?? "");
 
-test("a pipeline of large commands over TLS, each answered in its order", async () => {
+test("large pipelined commands over TLS get their replies in order", async () => {
   const authority = await TestAuthority.create();
   const server = await serve(authority, echo);
   const connection = await RespConnection.open({ host: HOST, port: server.port, tls: { ca: authority.text } });
@@ -35,7 +35,7 @@ test("a pipeline of large commands over TLS, each answered in its order", async 
   connection.destroy();
 });
 
-test("commands sent before the handshake is done leave when it is", async () => {
+test("commands are buffered until the TLS handshake finishes", async () => {
   const authority = await TestAuthority.create();
   const server = await serve(authority, echo);
   const connection = new RespConnection({ host: HOST, port: server.port, resp: 2, tls: { ca: authority.text } });
@@ -43,7 +43,7 @@ test("commands sent before the handshake is done leave when it is", async () => 
   connection.destroy();
 });
 
-test("a server that is not trusted, or is somebody else, gets no command, and they are told as not done", async () => {
+test("a server with an untrusted or mismatched certificate gets no commands, which fail as not-done", async () => {
   const [authority, other] = [await TestAuthority.create(), await TestAuthority.create("other")];
   const server = await serve(authority, echo);
   const cases: [string, ConnectionOptions, RegExp][] = [
@@ -63,14 +63,14 @@ test("a server that is not trusted, or is somebody else, gets no command, and th
   expect(server.commands).toEqual([]);
 });
 
-test("a plain-text server, and one that goes silent in the handshake, are errors of connecting", async () => {
+test("a plaintext server and a stalled handshake are connect errors", async () => {
   const plain = await FakeServer.start(() => undefined);
   servers.push(plain);
   const connection = new RespConnection({ host: HOST, port: plain.port, connectTimeoutMs: 200, tls: {} });
   await expect(connection.whenOpen()).rejects.toMatchObject({ code: "SHERD_CLIENT_CONNECT", outcome: "not-done" });
 });
 
-test("a client shows its certificate; a cluster's connections all speak TLS", async () => {
+test("the client presents its certificate, and all cluster connections use TLS", async () => {
   const authority = await TestAuthority.create();
   let port = 0;
   const slots = (): string => `*1\r\n*3\r\n:0\r\n:16383\r\n*3\r\n${bulk(HOST)}:${port}\r\n${bulk("n".repeat(40))}`;

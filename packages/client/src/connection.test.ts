@@ -41,7 +41,7 @@ async function freePort(): Promise<number> {
   return server.port;
 }
 
-test("replies go to their commands in order, and what is sent in one turn arrives together", async () => {
+test("replies match commands in order, and commands of one event-loop iteration arrive together", async () => {
   const server = await serve(echo);
   const connection = dial(server.port);
   await connection.whenOpen();
@@ -57,7 +57,7 @@ test("commands may be sent before the connection is open", async () => {
   expect(await dial(server.port).call(["ECHO", "early"])).toEqual(new Uint8Array(Buffer.from("early")));
 });
 
-test("an error reply is a value and leaves the connection as it is", async () => {
+test("an error reply is a value and leaves the connection open", async () => {
   const server = await serve((args) => (args[0] === "BAD" ? "-ERR no\r\n" : OK));
   const connection = dial(server.port);
   const [bad, good] = await Promise.all([connection.call(["BAD"]), connection.call(["GOOD"])]);
@@ -65,14 +65,14 @@ test("an error reply is a value and leaves the connection as it is", async () =>
   expect(good).toBe("OK");
 });
 
-test("a value larger than any buffer comes whole, bytes unchanged", async () => {
+test("a value larger than any buffer arrives intact", async () => {
   const big = "\u0000\r\n\u00ff".repeat(300_000);
   const server = await serve(() => bulk(big));
   const reply = await dial(server.port).call(["GET", "k"]);
   expect(Buffer.from(reply as Uint8Array).toString("latin1")).toBe(big);
 });
 
-test("RESP3 is greeted first; pushes answer no command", async () => {
+test("RESP3 is negotiated first, and push messages are not taken for replies", async () => {
   const pushes: RespPush[] = [];
   const server = await serve((args) => (args[0] === "HELLO" ? "%1\r\n+proto\r\n:3\r\n" : `>2\r\n+note\r\n:1\r\n${OK}`));
   const connection = dial(server.port, { resp: 3, onPush: (push) => pushes.push(push) });
@@ -82,12 +82,12 @@ test("RESP3 is greeted first; pushes answer no command", async () => {
   expect(server.commands).toEqual(["HELLO 3", "PING"]);
 });
 
-test("a server without RESP3 ends the connection", async () => {
+test("the connection closes if the server does not support RESP3", async () => {
   const server = await serve(() => "-NOPROTO unsupported protocol version\r\n");
   await expect(dial(server.port, { resp: 3 }).whenOpen()).rejects.toMatchObject({ code: "SHERD_CLIENT_HANDSHAKE" });
 });
 
-test("nobody listens: the command was certainly not done", async () => {
+test("a refused connection fails the command as not-done", async () => {
   const connection = dial(await freePort());
   const [answer] = await answers(connection, 1, ["SET", "k", "v"]);
   expect(answer).toMatchObject({ code: "SHERD_CLIENT_CONNECT", outcome: "not-done" });
@@ -96,7 +96,7 @@ test("nobody listens: the command was certainly not done", async () => {
   expect(later).toMatchObject({ outcome: "not-done" });
 });
 
-test("the connection ends before the reply: what was sent is unknown, what was not is not done", async () => {
+test("on a lost connection, sent commands are unknown and unsent commands are not-done", async () => {
   const closed: ClientError[] = [];
   const server = await serve((_, connection) => {
     connection.close();
@@ -113,7 +113,7 @@ test("the connection ends before the reply: what was sent is unknown, what was n
   expect(connection.closed).toBe(true);
 });
 
-test("destroy tells what never left from what did", async () => {
+test("destroy distinguishes unsent commands from sent ones", async () => {
   const server = await serve(silent);
   const connection = dial(server.port);
   await connection.whenOpen();
@@ -125,7 +125,7 @@ test("destroy tells what never left from what did", async () => {
   expect(await unsent).toMatchObject([{ code: "SHERD_CLIENT_CLOSED", outcome: "not-done" }]);
 });
 
-test("silence while replies are owed closes the connection; idleness does not", async () => {
+test("the reply timeout closes a connection with commands in flight, but not an idle one", async () => {
   const server = await serve((args) => (args[0] === "PING" ? "+PONG\r\n" : undefined));
   const connection = dial(server.port, { replyTimeoutMs: 300 });
   expect(await connection.call(["PING"])).toBe("PONG");
@@ -135,7 +135,7 @@ test("silence while replies are owed closes the connection; idleness does not", 
   expect(answer).toMatchObject({ code: "SHERD_CLIENT_TIMEOUT", outcome: "unknown" });
 });
 
-test("replies that keep coming keep a slow pipeline alive", async () => {
+test("each reply resets the reply timeout of a slow pipeline", async () => {
   const server = await serve((_, connection) => {
     const place = server.commands.length;
     setTimeout(() => connection.send(OK), place * 120);
@@ -145,7 +145,7 @@ test("replies that keep coming keep a slow pipeline alive", async () => {
   expect(await answers(connection, 10, ["SET", "k", "v"])).toEqual(Array.from({ length: 10 }, () => "OK"));
 });
 
-/** Listens and then stands still. Two connections fill its queue; the system answers no other. */
+/** A worker thread that listens but never accepts. Two connections fill its backlog, after which connects hang. */
 const STANDING = `
 const { createServer } = require("node:net");
 const { parentPort } = require("node:worker_threads");
@@ -154,7 +154,7 @@ const server = createServer().listen({ port: 0, host: "127.0.0.1", backlog: 1 },
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
 });`;
 
-test("a dial that nobody answers is given up", async () => {
+test("a connect that hangs times out", async () => {
   const standing = new Worker(STANDING, { eval: true });
   onTestFinished(async () => void (await standing.terminate()));
   const [port] = (await once(standing, "message")) as [number];
@@ -166,7 +166,7 @@ test("a dial that nobody answers is given up", async () => {
   });
 });
 
-test("beyond the bound a command fails at once, and is not sent", async () => {
+test("a command beyond inflightMax fails immediately and is not sent", async () => {
   const server = await serve(silent);
   const connection = dial(server.port, { inflightMax: 3 });
   await connection.whenOpen();
@@ -178,7 +178,7 @@ test("beyond the bound a command fails at once, and is not sent", async () => {
   await held;
 });
 
-test("beyond the bound of bytes too, but one command always passes", async () => {
+test("a command beyond unsentBytesMax fails, unless the send buffer is empty", async () => {
   const server = await serve(() => OK);
   const connection = dial(server.port, { unsentBytesMax: 100 });
   await connection.whenOpen();
@@ -189,7 +189,7 @@ test("beyond the bound of bytes too, but one command always passes", async () =>
   expect(await connection.call(["SET", "k", value])).toBe("OK");
 });
 
-test("what is not RESP ends the connection, as does a reply nobody asked for", async () => {
+test("invalid RESP and unsolicited replies close the connection", async () => {
   const garbage = await serve(() => "HTTP/1.1 400 Bad Request\r\n\r\n");
   const [answer] = await answers(dial(garbage.port), 1, ["PING"]);
   expect(answer).toMatchObject({ code: "SHERD_CLIENT_PROTOCOL", outcome: "unknown" });
@@ -202,7 +202,7 @@ test("what is not RESP ends the connection, as does a reply nobody asked for", a
   expect(closed[0]).toMatchObject({ code: "SHERD_CLIENT_PROTOCOL" });
 });
 
-test("close waits for the replies that are owed", async () => {
+test("close waits for outstanding replies", async () => {
   let answer: (() => void) | undefined;
   const server = await serve((_, connection) => {
     answer = () => connection.send(OK);
@@ -219,7 +219,7 @@ test("close waits for the replies that are owed", async () => {
   expect(connection.closed).toBe(true);
 });
 
-test("a handler that destroys the connection gets no second answer", async () => {
+test("a handler that destroys the connection is not called twice", async () => {
   const server = await serve(() => OK + OK);
   const connection = dial(server.port);
   const seen: Answer[] = [];
@@ -234,12 +234,12 @@ test("a handler that destroys the connection gets no second answer", async () =>
   expect(seen).toEqual(["OK", expect.any(ClientError)]);
 });
 
-test("a peer that ends its side cleanly counts as lost too", async () => {
+test("a clean close by the peer also counts as a lost connection", async () => {
   const server = await serve((_, connection) => {
     connection.close();
     return undefined;
   });
-  // The fake really is a server: a plain socket sees the end as well.
+  // The fake is a real server, so a plain socket also sees the connection close.
   await new Promise<void>((resolve) => {
     const plain = connect(server.port, "127.0.0.1", () => plain.write("*1\r\n$4\r\nPING\r\n"));
     plain.on("close", () => resolve());
@@ -248,7 +248,7 @@ test("a peer that ends its side cleanly counts as lost too", async () => {
   expect(answer).toMatchObject({ code: "SHERD_CLIENT_LOST" });
 });
 
-test("a password is sent before anything else, and a refusal ends the connection", async () => {
+test("AUTH is sent first, and a rejected password closes the connection", async () => {
   const server = await FakeServer.start((args) => {
     if (args[0] === "AUTH" || args[0] === "HELLO") return args.includes("pw") ? OK : "-WRONGPASS no\r\n";
     return OK;
@@ -267,7 +267,7 @@ test("a password is sent before anything else, and a refusal ends the connection
   await server.stop();
 });
 
-test("an answered command is free while others wait behind it", async () => {
+test("a completed command can be garbage-collected while later ones are pending", async () => {
   const server = await serve(([name]) => (name === "SET" ? OK : undefined));
   const connection = dial(server.port);
   const answered = ((): { readonly value: WeakRef<object>; readonly reply: Promise<unknown> } => {

@@ -11,61 +11,76 @@ import {
   type RespValue,
 } from "./protocol/index.ts";
 
+/** Options of {@link RespConnection}. */
 export interface RespConnectionOptions {
   readonly host: string;
   readonly port: number;
   /**
-   * Speaks TLS, with these options of `tls.connect`: `ca` to verify the server by, `cert` and `key` where it wants to know
-   * the client. An empty object trusts the authorities that Node brings. Default: plain text.
+   * Enables TLS. The options are passed to `tls.connect`: `ca` verifies the server, and `cert` and `key` are for mutual
+   * TLS. An empty object uses Node's default certificate authorities. By default the connection is not encrypted.
    */
   readonly tls?: ConnectionOptions | undefined;
   /**
-   * Before anything else the connection names itself with it. A refusal ends the connection with SHERD_CLIENT_HANDSHAKE.
-   * Default: it is the server's default user.
+   * The password with which the connection authenticates before its first command. If the server rejects it, the
+   * connection closes with SHERD_CLIENT_HANDSHAKE. Without a password, the connection is the server's default user.
    */
   readonly password?: string | undefined;
-  /** Whose password it is; default `default`. */
+  /** The user that `password` belongs to. The default is `default`. */
   readonly username?: string | undefined;
-  /** In which the commands' keys are; refused as a password is. Default 0, as servers begin. */
+  /** The database to select. The default is 0. If SELECT fails, the connection closes with SHERD_CLIENT_HANDSHAKE. */
   readonly database?: number | undefined;
-  /** 3 greets the server with `HELLO 3`; 2 (default) sends nothing of its own, but a password. */
+  /** The protocol version. Version 3 is negotiated with `HELLO 3`. The default is 2, which sends no HELLO. */
   readonly resp?: 2 | 3;
-  /** Milliseconds until a dial is given up; default 5,000. */
+  /** Timeout for connecting and for the handshake, in milliseconds. The default is 5,000. */
   readonly connectTimeoutMs?: number;
-  /** Milliseconds without any reply while replies are owed, after which the connection is closed; default 15,000. */
+  /**
+   * The connection closes if commands are in flight and no reply arrives for this many milliseconds. The default is
+   * 15,000.
+   */
   readonly replyTimeoutMs?: number;
-  /** Commands that may wait for their replies; beyond it a command fails with SHERD_CLIENT_BUSY. Default 4,096. */
+  /** Maximum number of commands in flight. Further commands fail with SHERD_CLIENT_BUSY. The default is 4,096. */
   readonly inflightMax?: number;
-  /** Bytes that may wait to be taken by the peer; beyond it a command fails with SHERD_CLIENT_BUSY. Default 64 MiB. */
+  /** Maximum bytes in the send buffer. Further commands fail with SHERD_CLIENT_BUSY. The default is 64 MiB. */
   readonly unsentBytesMax?: number;
-  /** RESP3 messages that answer no command. */
+  /** Called for each RESP3 push message. */
   readonly onPush?: (push: RespPush) => void;
-  /** Once, when the connection has ended; after all waiting commands were told. */
+  /** Called once when the connection has closed, after all pending commands have been failed. */
   readonly onClosed?: (reason: ClientError) => void;
 }
 
-/** What a command gets: the server's reply (a `RespError` is one), or what became of the connection. */
+/** The result of a command: the server's reply, which can be a `RespError`, or a `ClientError` if there is no reply. */
 export type Answer = RespValue | ClientError;
+/** Receives the result of a command. It is called exactly once per command. */
 export type AnswerHandler = (answer: Answer) => void;
 
 type State = "connecting" | "open" | "closed";
 
 const READ_BUFFER_BYTES = 16 * 1024;
 
-/** In the place of a handler that was called. */
+/** Replaces a handler in the queue after the handler was called. */
 const ANSWERED: AnswerHandler = () => {};
 
 /**
- * One connection to one node. Commands may be sent at once, before it is open, and without waiting for replies: replies
- * come in the order of the commands. What is sent in one turn of the event loop leaves in one write.
+ * One pipelined connection to one node. Commands can be sent before the connection is open and without waiting for
+ * earlier replies; replies arrive in command order. Commands sent in the same event-loop iteration are batched into one
+ * socket write.
  *
- * Every command is answered exactly once. Bounds: `inflightMax`, `unsentBytesMax`, both time-outs. It never connects again.
+ * Every command completes exactly once. `inflightMax`, `unsentBytesMax` and the two timeouts bound memory and waiting
+ * time. The connection never reconnects.
+ *
+ * @example
+ * ```ts
+ * const connection = await RespConnection.open({ host: "127.0.0.1", port: 6379 });
+ * connection.send(["SET", "greeting", "hello"], (result) => console.log(result)); // "OK"
+ * await connection.call(["STRLEN", "greeting"]); // 5
+ * connection.close();
+ * ```
  */
 export class RespConnection {
   readonly host: string;
   readonly port: number;
   readonly #options: RespConnectionOptions;
-  /** Commands that are sent before anything else and have no answer yet; the connection is open when all succeeded. */
+  /** The number of handshake commands (HELLO, AUTH, SELECT) without a reply. `whenOpen` resolves once all succeed. */
   #greetings: number;
   readonly #socket: Socket;
   readonly #parser: RespReplyParser = new RespReplyParser();
@@ -75,7 +90,7 @@ export class RespConnection {
   #state: State = "connecting";
   #closeReason: ClientError | undefined;
   #waiting: AnswerHandler[] = [];
-  /** `#waiting[#head]` is owed the next reply; what lies before it is answered. */
+  /** The next reply belongs to `#pending[#head]`. The entries before it have completed. */
   #head = 0;
   #unflushed: Uint8Array[] = [];
   #unflushedBytes = 0;
@@ -100,7 +115,7 @@ export class RespConnection {
     this.#socket = this.#dial();
     this.#socket.on(options.tls === undefined ? "connect" : "secureConnect", () => this.#connected());
     this.#socket.on("error", (cause: Error & { readonly reason?: unknown }) => {
-      // Of TLS: a few words, where the message is a line of OpenSSL's innards.
+      // For a TLS error, `reason` is a short description, whereas `message` is a raw OpenSSL error string.
       this.#end(this.#lost(typeof cause.reason === "string" ? cause.reason : cause.message, cause));
     });
     this.#socket.on("close", () => this.#end(this.#lost("the peer closed the connection")));
@@ -109,44 +124,46 @@ export class RespConnection {
     for (const greeting of greetings) this.send(greeting, (answer) => this.#greeted(answer));
   }
 
-  /** Connects and resolves when the connection is open and greeted. Rejects with a `ClientError`. */
+  /** Connects, and resolves when the handshake has finished. Rejects with a `ClientError`. */
   static async open(options: RespConnectionOptions): Promise<RespConnection> {
     const connection = new RespConnection(options);
     await connection.whenOpen();
     return connection;
   }
 
+  /** True once the connection has closed, for any reason. */
   get closed(): boolean {
     return this.#state === "closed";
   }
 
-  /** Takes commands; they leave when it is open. */
+  /** True if the connection accepts commands. While it is still connecting, it buffers them. */
   get usable(): boolean {
     return this.#state !== "closed" && !this.#closeWhenIdle;
   }
 
-  /** Commands leave at once. */
+  /** True if the socket is connected and the connection accepts commands. */
   get open(): boolean {
     return this.#state === "open" && !this.#closeWhenIdle;
   }
 
-  /** Commands without an answer. */
+  /** The number of commands that have no reply yet. */
   get inflight(): number {
     return this.#waiting.length - this.#head;
   }
 
+  /** Resolves when the connection is open. Rejects with a `ClientError` if it closes first. */
   whenOpen(): Promise<void> {
     if (this.#state === "open") return Promise.resolve();
     if (this.#closeReason !== undefined) return Promise.reject(this.#closeReason);
     return new Promise((resolve, reject) => this.#openWaiters.push({ resolve, reject }));
   }
 
-  /** Sends a command. Strings are sent as UTF-8. The answer comes later, never inside this call. */
+  /** Sends a command. Strings are encoded as UTF-8. `done` is called exactly once, and always asynchronously. */
   send(args: readonly (string | Uint8Array)[], done: AnswerHandler): void {
     this.sendEncoded(encodeCommand(args), done);
   }
 
-  /** As `send`, for a command that is RESP already and may be sent again. The bytes must not change until the answer. */
+  /** Like `send`, for a command that is already RESP-encoded. The bytes must not change until `done` is called. */
   sendEncoded(command: Uint8Array, done: AnswerHandler): void {
     const refusal = this.#refusal(1, command.length);
     if (refusal === undefined) this.#take(command, done);
@@ -154,8 +171,8 @@ export class RespConnection {
   }
 
   /**
-   * As `sendEncoded`, for commands that belong together: nothing comes between them, and none is taken unless all are.
-   * `done` gets each answer.
+   * Like `sendEncoded`, for a group of commands that are sent back to back. The connection accepts either all of them
+   * or none. `done` is called once for each command.
    */
   sendEncodedTogether(commands: readonly Uint8Array[], done: AnswerHandler): void {
     const bytes = commands.reduce((sum, command) => sum + command.length, 0);
@@ -166,35 +183,36 @@ export class RespConnection {
     }
   }
 
-  /** As `send`. An error reply is a value (`RespError`); the promise rejects with a `ClientError` only. */
+  /** The promise form of `send`. An error reply resolves as a `RespError`; only a `ClientError` rejects. */
   call(args: readonly (string | Uint8Array)[]): Promise<RespValue> {
     return new Promise((resolve, reject) => {
       this.send(args, (answer) => (answer instanceof ClientError ? reject(answer) : resolve(answer)));
     });
   }
 
-  /** Takes no more commands, and closes when the waiting ones are answered. */
+  /** Stops accepting commands, and closes the connection once the pending ones have completed. */
   close(): void {
     this.#closeWhenIdle = true;
     if (this.inflight === 0) this.destroy();
   }
 
-  /** Closes now. Waiting commands are told so. */
+  /** Closes the connection immediately. Pending commands fail with SHERD_CLIENT_CLOSED. */
   destroy(): void {
-    this.#end(this.#error("SHERD_CLIENT_CLOSED", `${this.#name} was closed here.`, "unknown"));
+    this.#end(this.#error("SHERD_CLIENT_CLOSED", `${this.#name} was disconnected.`, "unknown"));
   }
 
-  /** Why so much more is not taken now. */
+  /** Returns the error to fail with if the connection cannot accept this many more commands and bytes. */
   #refusal(commands: number, bytes: number): ClientError | undefined {
     if (this.#state === "closed" || this.#closeWhenIdle) {
-      const reason = this.#closeReason ?? this.#error("SHERD_CLIENT_CLOSED", `${this.#name} is closing.`);
+      const reason =
+        this.#closeReason ?? this.#error("SHERD_CLIENT_CLOSED", `The connection to ${this.#name} is closing.`);
       return reason.withOutcome("not-done");
     }
     const unsent = this.#unflushedBytes + this.#socket.writableLength;
     const { inflight } = this;
-    // A single command passes whatever its size: it could never pass later.
+    // When the send buffer is empty, a command of any size is accepted. Otherwise an oversized one could never be sent.
     if (inflight + commands <= this.#inflightMax && (unsent === 0 || unsent + bytes <= this.#unsentBytesMax)) return;
-    return this.#error("SHERD_CLIENT_BUSY", `${inflight} commands and ${unsent} bytes wait.`);
+    return this.#error("SHERD_CLIENT_BUSY", `${inflight} commands are in flight and ${unsent} bytes are unsent.`);
   }
 
   #take(command: Uint8Array, done: AnswerHandler): void {
@@ -225,7 +243,7 @@ export class RespConnection {
       host,
       port,
       noDelay: true,
-      // One buffer for all reads: the parser copies what it keeps.
+      // All reads reuse one buffer. This is safe because the parser copies the bytes that it keeps.
       onread: {
         buffer: new Uint8Array(READ_BUFFER_BYTES),
         callback: (count: number, buffer: Uint8Array) => {
@@ -244,7 +262,7 @@ export class RespConnection {
   }
 
   #greeted(answer: Answer): void {
-    if (answer instanceof ClientError) return; // the end of the connection told everybody
+    if (answer instanceof ClientError) return; // The connection has closed, which already failed all waiters.
     if (answer instanceof RespError) {
       this.#end(this.#error("SHERD_CLIENT_HANDSHAKE", `${this.#name}: ${answer.message}.`, "unknown", answer));
       return;
@@ -293,14 +311,14 @@ export class RespConnection {
     if (this.#closeWhenIdle && this.inflight === 0) this.destroy();
   }
 
-  /** False when the connection has ended. */
+  /** Passes a reply to the oldest pending command. Returns false if the connection is closed afterwards. */
   #answerNext(reply: RespValue): boolean {
     if (this.#head >= this.#waiting.length) {
-      this.#end(this.#error("SHERD_CLIENT_PROTOCOL", `${this.#name} sent a reply that nobody asked for.`, "unknown"));
+      this.#end(this.#error("SHERD_CLIENT_PROTOCOL", `${this.#name} sent an unsolicited reply.`, "unknown"));
       return false;
     }
     const done = this.#waiting[this.#head] as AnswerHandler;
-    // What it holds, such as the command's bytes, is free from now on and not when the queue gives way.
+    // Drop the handler now, so that what it references (such as the command's bytes) is freed before the queue shrinks.
     this.#waiting[this.#head] = ANSWERED;
     this.#head += 1;
     if (this.#head === this.#waiting.length) {
@@ -314,7 +332,7 @@ export class RespConnection {
     return this.#state !== "closed";
   }
 
-  /** One timer, set while replies are owed; a timer for each command would cost more than the command. */
+  /** Starts the reply timeout. The connection has a single timer, because a timer costs more than a command. */
   #watchSilence(): void {
     this.#lastReplyMs = performance.now();
     this.#silenceTimer ??= setTimeout(() => this.#silenceCheck(), this.#replyTimeoutMs);
@@ -328,7 +346,7 @@ export class RespConnection {
       this.#silenceTimer = setTimeout(() => this.#silenceCheck(), leftMs);
       return;
     }
-    const detail = `${this.#name} was silent for ${this.#replyTimeoutMs} ms, ${this.inflight} replies are owed.`;
+    const detail = `${this.#name} sent no reply for ${this.#replyTimeoutMs} ms, with ${this.inflight} commands in flight.`;
     this.#end(this.#error("SHERD_CLIENT_TIMEOUT", detail, "unknown"));
   }
 
@@ -339,7 +357,7 @@ export class RespConnection {
     clearTimeout(this.#connectTimer);
     clearTimeout(this.#silenceTimer);
     this.#socket.destroy();
-    // What never reached the socket certainly has no effect; it is the tail of the queue.
+    // The commands at the tail of the queue were never written to the socket, so they certainly had no effect.
     const waiting = this.#waiting.slice(this.#head);
     const sent = waiting.length - this.#unflushed.length;
     this.#waiting = [];

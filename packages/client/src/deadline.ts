@@ -2,9 +2,14 @@ import type { ClientError, Outcome } from "./errors.ts";
 import { Aborted, Timeout, Unavailable } from "./failures.ts";
 import { onAbort } from "./signals.ts";
 
-/** The end of a call's time, or the caller's signal, for what is not a single command. `outcome`: of what it then leaves behind. */
+/**
+ * Applies a timeout and an abort signal to an operation that the router does not time as a single `Call`. `outcome` is
+ * reported in the error if the operation is cut short.
+ */
 export class Deadline {
-  /** Why it was not done so far. */
+  /**
+   * Why the last attempt failed without effect. If it is set, the timeout raises `Unavailable` instead of `Timeout`.
+   */
   reason: string | undefined;
   readonly #timer: NodeJS.Timeout;
   readonly #over: Promise<never>;
@@ -15,13 +20,12 @@ export class Deadline {
     this.#over = new Promise((_, refuse) => {
       reject = refuse;
     });
-    this.#over.catch(() => {}); // it may come when nobody waits any more
+    // The deadline can pass while nothing awaits it, which must not be an unhandled rejection.
+    this.#over.catch(() => {});
     this.#timer = setTimeout(() => {
-      reject(
-        this.reason === undefined ? new Timeout(outcome, "No answer came in time.") : new Unavailable(this.reason),
-      );
+      reject(this.reason === undefined ? new Timeout(outcome, "The call timed out.") : new Unavailable(this.reason));
     }, timeoutMs);
-    const abort = (): void => reject(new Aborted(outcome, "It was aborted.", { cause: signal?.reason }));
+    const abort = (): void => reject(new Aborted(outcome, "The call was aborted.", { cause: signal?.reason }));
     if (signal?.aborted) abort();
     this.#listenNoMore = signal && onAbort(signal, abort);
   }

@@ -1,51 +1,71 @@
-/** Every error that the client itself raises: a stable code and what to do. Error replies of the server are `RespError` values. */
+/**
+ * The stable code of every error that the client raises, with the advice that ends the error's message. The low-level
+ * classes return the server's error replies as `RespError` values instead.
+ */
 export const clientErrorCatalogue = {
-  SHERD_CLIENT_CONNECT: "The node could not be reached. Check that it runs and that host and port are right.",
-  SHERD_CLIENT_HANDSHAKE: "The server refused the protocol version. Ask for RESP 2.",
-  SHERD_CLIENT_LOST: "The connection ended before the reply came. A write may or may not have taken effect.",
+  SHERD_CLIENT_CONNECT: "The node is unreachable. Check that it is running and that the host and port are correct.",
+  SHERD_CLIENT_HANDSHAKE: "The server rejected the handshake. Check the username, password, database and RESP version.",
+  SHERD_CLIENT_LOST: "The connection was lost before the reply arrived. A write may or may not have taken effect.",
   SHERD_CLIENT_TIMEOUT:
-    "No reply came in time, so the connection was closed. A write may or may not have taken effect.",
-  SHERD_CLIENT_PROTOCOL: "The server sent something that is not RESP. Check that the port is a RESP port.",
-  SHERD_CLIENT_BUSY: "Too many commands or bytes are waiting. Wait for replies before sending more.",
-  SHERD_CLIENT_CLOSED: "The connection was closed by its owner.",
-  SHERD_CLIENT_REDIRECTS:
-    "The nodes redirected the command too many times: they disagree about a slot. Try again later.",
-  SHERD_CLIENT_NO_SLOTS: "No node told which node serves which slots. Check the addresses and that the cluster runs.",
-  SHERD_CLIENT_UNAVAILABLE: "Nothing was done. Check that the shard's nodes run; `sherd status` tells.",
-  SHERD_CLIENT_DEADLINE: "Give the call more time, or find out what the store is busy with.",
+    "No reply arrived in time, so the connection was closed. A write may or may not have taken effect.",
+  SHERD_CLIENT_PROTOCOL: "The server sent invalid RESP. Check that the port is a RESP port.",
+  SHERD_CLIENT_BUSY: "Too many commands or bytes are pending. Wait for replies before sending more.",
+  SHERD_CLIENT_CLOSED: "The connection was closed by the application.",
+  SHERD_CLIENT_REDIRECTS: "The nodes disagree about which of them serves the slot. Try again later.",
+  SHERD_CLIENT_NO_SLOTS: "No node returned a slot map. Check the addresses and that the cluster is running.",
+  SHERD_CLIENT_UNAVAILABLE: "The call had no effect. Run `sherd status` to check that the shard's nodes are running.",
+  SHERD_CLIENT_DEADLINE: "Increase `timeoutMs`, or check whether the cluster is overloaded.",
   SHERD_CLIENT_INDETERMINATE: "The write may or may not have taken effect. Read the key to find out.",
-  SHERD_CLIENT_CONFLICT: "Nothing was done. Let fewer clients change the same keys at once, or allow more attempts.",
-  SHERD_CLIENT_TOO_LARGE: "Nothing was done. Store or ask for less at a time (docs/use/limits.md of sherd).",
+  SHERD_CLIENT_CONFLICT:
+    "The transaction had no effect. Reduce concurrent writes to its keys, or increase `timeoutMs`.",
+  SHERD_CLIENT_TOO_LARGE: "The call had no effect. Write or read less data per call; see docs/use/limits.md in sherd.",
   SHERD_CLIENT_SESSIONS:
-    "Nothing was done: the shard remembers the writes of as many clients as it can. Close clients that are not needed; those that only vanished are forgotten after a while.",
-  SHERD_CLIENT_DENIED: "Nothing was done. Check the user's name, password and rules (ACL GETUSER).",
-  SHERD_CLIENT_REFUSED: "The store did not do it, for the reason that it gives.",
-  SHERD_CLIENT_ABORTED: "The caller's signal ended the call.",
-  SHERD_CLIENT_UNSUPPORTED: "The server does not know what this needs. Upgrade all nodes of the cluster.",
-  SHERD_CLIENT_PARTIAL: "Some keys failed, the others were served: `errors` tells which and why.",
+    "The call had no effect, because the shard has reached its session limit. Close clients that are not needed. Sessions of clients that exited without closing expire after 30 minutes.",
+  SHERD_CLIENT_DENIED: "The call had no effect. Check the username, the password and the user's rules (ACL GETUSER).",
+  SHERD_CLIENT_REFUSED: "The server replied with this error.",
+  SHERD_CLIENT_ABORTED: "The reason of the abort signal is in `cause`.",
+  SHERD_CLIENT_UNSUPPORTED: "The server does not support this call. Upgrade all nodes of the cluster.",
+  SHERD_CLIENT_PARTIAL: "See `errors` for the keys that failed and `results` for the others.",
 } as const;
 
+/** A stable error code. Match on codes or classes rather than on messages, which can change. */
 export type ClientErrorCode = keyof typeof clientErrorCatalogue;
 
 /**
- * What is known of the command's effect. `not-done`: it certainly did not and will not take effect; sending it again is
- * safe. `unknown`: it may have taken effect, or may yet.
+ * What is known about the effect of a failed command.
+ * - `not-done`: the command had no effect and never will, so it is safe to retry.
+ * - `unknown`: the command may have taken effect, or still may.
  */
 export type Outcome = "not-done" | "unknown";
 
 export interface ErrorPlace {
   readonly cause?: unknown;
-  /** The slots of the shard that it concerns, such as `0-3276`. */
+  /** The slot range of the affected shard, such as `0-3276`. */
   readonly shard?: string | undefined;
-  /** `host:port` of the node that was asked last. */
+  /** `host:port` of the node that received the last attempt. */
   readonly node?: string | undefined;
 }
 
+/**
+ * The base class of the errors with which calls fail.
+ *
+ * @example
+ * ```ts
+ * try {
+ *   await client.increment("visits");
+ * } catch (error) {
+ *   if (!(error instanceof ClientError) || error.mayHaveHappened) throw error;
+ *   // The increment had no effect, so it is safe to call it again.
+ * }
+ * ```
+ */
 export class ClientError extends Error {
   override readonly name: string = "ClientError";
   readonly code: ClientErrorCode;
   readonly outcome: Outcome;
+  /** The slot range of the affected shard, such as `0-3276`, if known. */
   readonly shard: string | undefined;
+  /** `host:port` of the node that received the last attempt, if known. */
   readonly node: string | undefined;
 
   constructor(code: ClientErrorCode, outcome: Outcome, detail: string, place?: ErrorPlace) {
@@ -57,12 +77,12 @@ export class ClientError extends Error {
     this.node = place?.node;
   }
 
-  /** Whether a write that failed so may have taken effect, or may yet. */
+  /** True if the failed write may have taken effect, or still may. */
   get mayHaveHappened(): boolean {
     return this.outcome === "unknown";
   }
 
-  /** The same event, told to a command whose outcome differs. */
+  /** Returns this error with another outcome. One connection failure affects sent and unsent commands differently. */
   withOutcome(outcome: Outcome): ClientError {
     if (outcome === this.outcome) return this;
     const copy = new ClientError(this.code, outcome, "", { cause: this.cause });

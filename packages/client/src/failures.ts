@@ -1,8 +1,8 @@
-/** What the calls of `Client` fail with: a class for each thing that a program may want to do about it. */
+/** The errors with which the calls of `Client` fail. There is one class for each case that a program may handle. */
 import { ClientError, type ClientErrorCode, type ErrorPlace, type Outcome } from "./errors.ts";
 import type { RespError } from "./protocol/index.ts";
 
-/** The shard had no leader, or no node could be reached, until the call's time was over. Nothing was done. */
+/** The shard had no leader, or no node was reachable, until the call timed out. The call had no effect. */
 export class Unavailable extends ClientError {
   override readonly name = "Unavailable";
   constructor(detail: string, place?: ErrorPlace) {
@@ -10,7 +10,7 @@ export class Unavailable extends ClientError {
   }
 }
 
-/** No answer came within the call's time. */
+/** No reply arrived before the call timed out. `mayHaveHappened` says whether a write may have taken effect. */
 export class Timeout extends ClientError {
   override readonly name = "Timeout";
   constructor(outcome: Outcome, detail: string, place?: ErrorPlace) {
@@ -18,7 +18,7 @@ export class Timeout extends ClientError {
   }
 }
 
-/** Nobody can say whether the write took effect. */
+/** The outcome of a write is unknown, and the client could not retry it safely. For example, its session expired. */
 export class Indeterminate extends ClientError {
   override readonly name = "Indeterminate";
   constructor(detail: string, place?: ErrorPlace) {
@@ -26,7 +26,7 @@ export class Indeterminate extends ClientError {
   }
 }
 
-/** Others changed what a transaction had read, each time that it was tried. Nothing was done. */
+/** Every attempt of a transaction conflicted with another write, until the timeout. The transaction had no effect. */
 export class Conflict extends ClientError {
   override readonly name = "Conflict";
   constructor(detail: string, place?: ErrorPlace) {
@@ -34,7 +34,10 @@ export class Conflict extends ClientError {
   }
 }
 
-/** More calls wait than the client keeps. Nothing was done. */
+/**
+ * A client-side limit is reached: 65,536 pending calls, 256 blocking commands, or 65,536 unread messages of a
+ * subscription. The call had no effect.
+ */
 export class Busy extends ClientError {
   override readonly name = "Busy";
   constructor(detail: string, place?: ErrorPlace) {
@@ -42,7 +45,7 @@ export class Busy extends ClientError {
   }
 }
 
-/** The shard has no room for the session of one more client. Nothing was done. */
+/** The shard has reached its session limit and cannot open a session for this client. The call had no effect. */
 export class SessionLimit extends ClientError {
   override readonly name = "SessionLimit";
   constructor(detail: string, place?: ErrorPlace) {
@@ -50,7 +53,9 @@ export class SessionLimit extends ClientError {
   }
 }
 
-/** The caller's `AbortSignal` ended the call; its reason is the `cause`. */
+/**
+ * The call's `AbortSignal` was aborted. `cause` is the signal's reason. A write that was sent may still take effect.
+ */
 export class Aborted extends ClientError {
   override readonly name = "AbortError";
   constructor(outcome: Outcome, detail: string, place?: ErrorPlace) {
@@ -58,7 +63,7 @@ export class Aborted extends ClientError {
   }
 }
 
-/** The server lacks what the call needs: it is older than this client, or no sherd. */
+/** The server lacks a feature that the call needs, because it is older than this client or is not sherd. */
 export class Unsupported extends ClientError {
   override readonly name = "Unsupported";
   constructor(detail: string, place?: ErrorPlace) {
@@ -66,10 +71,13 @@ export class Unsupported extends ClientError {
   }
 }
 
-/** The store answered with an error. Nothing was done, unless it is one of a transaction's commands, or a command says otherwise. */
+/**
+ * The server replied with an error. The call had no effect, with two exceptions: the other commands of a transaction
+ * still take effect (`mayHaveHappened` is then true), and some commands, such as scripts, can fail after writing.
+ */
 export class Refused extends ClientError {
   override readonly name: string = "Refused";
-  /** The store's own words, such as `WRONGTYPE Operation against a key ...`. */
+  /** The server's error reply, such as `WRONGTYPE Operation against a key ...`. */
   readonly reply: string;
   constructor(
     reply: string,
@@ -82,7 +90,7 @@ export class Refused extends ClientError {
   }
 }
 
-/** A key, a value, a command or its answer is beyond a limit of the store. Nothing was done. */
+/** A key, value, command or reply exceeds a limit of the server. The call had no effect. */
 export class TooLarge extends Refused {
   override readonly name = "TooLarge";
   constructor(reply: string, place?: ErrorPlace) {
@@ -90,7 +98,7 @@ export class TooLarge extends Refused {
   }
 }
 
-/** The user is not known, or may not do this. Nothing was done. */
+/** Authentication failed, or the user's ACL rules do not permit the call. The call had no effect. */
 export class Denied extends Refused {
   override readonly name = "Denied";
   constructor(reply: string, place?: ErrorPlace) {
@@ -98,18 +106,18 @@ export class Denied extends Refused {
   }
 }
 
-/** Of a call with many keys, some failed. */
+/** `getMany`, `putMany` or `deleteMany` failed for at least one key. */
 export class PartialFailure extends ClientError {
   override readonly name = "PartialFailure";
-  /** What became of the keys that failed, by their place among the call's keys. */
+  /** The error of each failed key, by the key's index in the call. */
   readonly errors: ReadonlyMap<number, ClientError>;
-  /** What the call would have resolved with; undefined at the places that failed. */
+  /** The result for each key, by index. The entries of failed keys are undefined. */
   readonly results: readonly unknown[];
 
   constructor(errors: ReadonlyMap<number, ClientError>, results: readonly unknown[]) {
     const [first] = errors.values();
     const outcome = [...errors.values()].some((error) => error.mayHaveHappened) ? "unknown" : "not-done";
-    const detail = `${errors.size} of ${results.length} keys failed, the first with: ${first?.message}`;
+    const detail = `${errors.size} of ${results.length} keys failed. The first error was: ${first?.message}`;
     super("SHERD_CLIENT_PARTIAL", outcome, detail, { cause: first });
     this.errors = errors;
     this.results = results;
@@ -117,11 +125,14 @@ export class PartialFailure extends ClientError {
 }
 
 const DENIALS: ReadonlySet<string> = new Set(["NOAUTH", "NOPERM", "WRONGPASS"]);
-/** Limits have no error kind of their own in RESP: all are `ERR`, as in Redis. */
+/**
+ * Matches the server's replies for exceeded limits. As in Redis they all start with `ERR`, so only the text identifies
+ * them.
+ */
 const LIMITS =
   /too large|TOO_LARGE|TOO_COSTLY|exceeds maximum allowed|bytes long; at most|longer than the|^ERR at most/;
 
-/** An error reply as what the caller catches. */
+/** Converts an error reply to the exception that the caller receives. */
 export function refusal(reply: RespError, place?: ErrorPlace): Refused {
   if (DENIALS.has(reply.kind)) return new Denied(reply.message, place);
   return LIMITS.test(reply.message) ? new TooLarge(reply.message, place) : new Refused(reply.message, place);

@@ -1,22 +1,25 @@
 import type { ClientError } from "./errors.ts";
 
-/** Names and values as OpenTelemetry's conventions for databases have them: they can be given to a span as they are. */
+/** Attributes that follow OpenTelemetry's semantic conventions for databases. They can be set on a span unchanged. */
 export type Attributes = Readonly<Record<string, string | number>>;
 
+/** Describes a completed call. */
 export interface CallEnd {
+  /** The error with which the call failed, or undefined if it succeeded. */
   readonly error: ClientError | undefined;
-  /** Of the node that was asked last: `server.address`, `server.port`; of an error `error.type`. */
+  /** `server.address` and `server.port` of the node that received the last attempt, and `error.type` on failure. */
   readonly attributes: Attributes;
-  /** How often it was sent; 0: never. */
+  /** How many times the command was sent. It is 0 if the call failed before it was sent. */
   readonly attempts: number;
 }
 
+/** Callbacks for tracing and metrics. The README has an example for OpenTelemetry. */
 export interface Hooks {
   /**
-   * For each call to a shard, inside the caller's own call, so that a span begun here has the caller's as its parent. What it
-   * returns is called when the call has its answer. Neither may throw.
+   * Called synchronously at the start of each call to a shard, so a span started here is a child of the caller's span.
+   * The returned function is called when the call completes. Neither function may throw.
    *
-   * `name` is the command's; `attributes` has `db.system.name` and `db.operation.name`.
+   * `name` is the command name. `attributes` contains `db.system.name` and `db.operation.name`.
    */
   readonly onCall?: (name: string, attributes: Attributes) => ((end: CallEnd) => void) | undefined;
 }

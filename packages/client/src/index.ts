@@ -1,16 +1,17 @@
 /**
- * @sherd/client: talks to sherd (and to any server that speaks Redis Cluster's protocol).
+ * @sherd/client is the client library for sherd. It also works with any server that implements Redis Cluster's
+ *   protocol.
  *
- * `connect` gives a `Client`: the library for programs. Below it, for load generators, proxies and tools, are
- * `RespConnection`, one connection to one node, and `ClusterConnections`, which sends each command to the node that serves
- * its slot. Both are callback-first, because such programs must not pay a promise per command.
+ * Applications call `connect`, which returns a `Client`. Load generators, proxies and tools can use two lower-level
+ * classes: `RespConnection` is one connection to one node, and `ClusterConnections` routes each command to the node
+ * that serves its slot. Both take callbacks, which avoids the cost of a promise per command.
  *
  * Invariants
- * - Every command is answered exactly once: with the server's reply, or with a `ClientError` that says whether the command
- *   may have taken effect.
- * - A command that may have taken effect is never sent again, but by a `Client` under a session's number, which the shard does
- *   once (`routing/`).
- * - No queue grows without a bound; every bound has its name and reason in `limits.ts`.
+ * - Every command completes exactly once: with the server's reply, or with a `ClientError` that says whether the
+ *   command may have taken effect.
+ * - A command that may have taken effect is retried only by a `Client`, and only with the same session and sequence
+ *   number, so that the shard deduplicates it (`routing/`).
+ * - Every queue is bounded. `limits.ts` names each limit and gives its reason.
  */
 export { Client, type PutOptions } from "./client.ts";
 export { ClusterConnections, type ClusterOptions } from "./cluster.ts";

@@ -1,72 +1,80 @@
-/** Every bound of the client, with its reason. Times in milliseconds. */
+/** The limits and timeouts of the client, each with its reason. Times are in milliseconds. */
 
-/** A node on the same network answers a dial in far less; longer only delays the try at another node. */
+/**
+ * Connect timeout. A node on the same network accepts much sooner, and waiting longer only delays trying another node.
+ */
 export const CONNECT_TIMEOUT_MS = 5_000;
 /**
- * Silence while replies are owed. Longer than a node holds a request that waits for a leader (3 s) and than two elections,
- * so that giving up means that the node or the network is gone.
+ * How long a connection with commands in flight waits for any reply. This exceeds both the time for which a node holds
+ * a request while there is no leader (3 s) and two elections, so a timeout means that the node or the network is down.
  */
 export const REPLY_TIMEOUT_MS = 15_000;
-/** Commands of one connection that wait for their replies. The node stops reading a connection at the same number. */
+/** Maximum commands in flight on one connection. A node stops reading from a connection at the same number. */
 export const INFLIGHT_MAX = 4_096;
-/** Bytes given to a connection that the peer has not taken yet: a few of the largest values (8 MiB). */
+/** Maximum bytes in a connection's send buffer. This holds several values of the maximum size (8 MiB). */
 export const UNSENT_BYTES_MAX: number = 64 * 1024 * 1024;
-/** MOVED and ASK that one command follows before it waits. More means that nodes disagree about a slot for the moment. */
+/**
+ * Redirections that a command follows before it backs off. More mean that the nodes temporarily disagree about a slot.
+ */
 export const REDIRECTS_MAX = 5;
-/** How long a command that was certainly not done is tried again: several failovers, and a client that notices an outage. */
+/**
+ * How long a command that had no effect is retried. This spans several failovers, yet still reports an outage promptly.
+ */
 export const RETRY_MS_MAX = 10_000;
-/** Wait before the first retry, doubled at each further one ... */
+/** Delay before the first retry. The delay doubles with each further retry. */
 export const RETRY_DELAY_MS_MIN = 25;
-/** ... up to this. */
+/** Maximum delay between retries. */
 export const RETRY_DELAY_MS_MAX = 400;
-/** Commands of one `ClusterConnections` that have no answer yet, those that wait for a retry included. */
+/** Maximum pending commands of one `ClusterConnections`, including those that wait for a retry. */
 export const COMMANDS_MAX = 16_384;
-/** A node that does not tell the slots within this time is skipped for the next one. */
+/** If a node does not return the slot map within this time, the client asks the next node. */
 export const REFRESH_TIMEOUT_MS = 1_000;
-/** A map younger than this is not fetched again: a thousand MOVED in one moment ask once. */
+/** Minimum interval between fetches of the slot map, so that a burst of MOVED replies causes only one fetch. */
 export const REFRESH_INTERVAL_MS_MIN = 50;
 
-// --- of `Client`
+// The remaining limits apply to `Client`.
 
-/** How long a call may take: an election, a client that notices an outage, and then some. */
+/** Default timeout of a call. It allows for detecting a failed node and for an election, with a margin. */
 export const CALL_TIMEOUT_MS = 15_000;
 /**
- * Silence of a node that owes replies to a `Client`, which can ask another one instead. A node holds what waits for a leader
- * for 3 s.
+ * Reply timeout of a `Client`'s connections. It is short because a `Client` can retry through another node, but longer
+ * than the 3 s for which a node holds a request while there is no leader.
  */
 export const SILENCE_MS = 5_000;
-/** A dial of a `Client`: it has other nodes to go through. */
+/** Connect timeout of a `Client`. It is short because a `Client` can go through another node. */
 export const DIAL_TIMEOUT_MS = 2_000;
-/** Calls without an answer, those that wait for their turn included: a few MB of objects. */
+/** Maximum pending calls, whether queued or in flight. This many calls take a few MB of memory. */
 export const CALLS_MAX = 65_536;
-/** Calls under way in one shard; the others wait here. */
+/** Maximum calls in flight to one shard. Further calls are queued in the client. */
 export const UNDER_WAY_MAX = 1_024;
 /**
- * Numbers of a session in use, from the lowest without an answer on. Half of what the shard remembers: it hears only with the
- * next write which answers have arrived.
+ * Size of a session's sliding window of sequence numbers, which starts at the lowest one without a reply. It is half of
+ * the shard's window, because the shard learns which replies have arrived only from the next write.
  */
 export const SESSION_WINDOW = 512;
-/** How often calls are looked at whose time may be over. */
+/** Interval at which the router checks the deadlines of pending calls. */
 export const DEADLINE_STEP_MS = 50;
-/** Without an answer for so long, the map is fetched again: the leader may be another by then. */
+/** If a call has had no reply for this long, the client refreshes the slot map, because the leader may have changed. */
 export const PATIENCE_MS = 1_000;
-/** After a server said that it has no sessions it is asked again: its upgrade may be finished. */
+/** How long the client writes without a session after a server refused to open one. An upgrade may finish meanwhile. */
 export const PLAIN_MS = 60_000;
-/** How long the end of the client waits for shards to forget its sessions; they do so by themselves otherwise. */
+/** How long `close` waits for the shards to close the client's sessions. Sessions that stay open expire later. */
 export const FAREWELL_MS = 500;
-/** Connections for transactions that read: each has one for itself while it runs, the others wait for one. */
+/** Size of the connection pool for transactions that read. Each holds one connection; further transactions wait. */
 export const CONNECTIONS_LENT_MAX = 64;
-/** The longest pause of a transaction that others got ahead of, before it runs again. */
+/** Maximum backoff before a transaction is retried after a conflict. */
 export const CONFLICT_PAUSE_MS_MAX = 50;
-/** Messages of a subscription that nobody has taken yet. */
+/** Maximum unread messages that a subscription buffers. */
 export const MESSAGES_MAX = 65_536;
-/** How often a subscription, which may hear nothing for hours, makes sure that its node is there. */
+/**
+ * Interval at which a subscription pings its node. Without pings, an idle subscription would not detect a dead node.
+ */
 export const PING_MS = 10_000;
-/** Stale reads know how old replicas are from looks so far apart. */
+/** Interval at which the client polls replica lag for stale reads. */
 export const SURVEY_MS = 1_000;
-/** Commands without a reply on one connection of a `Client`: of all shards that a node leads. */
+/** Maximum commands in flight on one connection of a `Client`. All shards that a node leads share the connection. */
 export const IN_CONNECTION_MAX = 65_536;
-/** Commands such as BLPOP under way: each has a connection. */
+/** Maximum concurrent blocking commands, such as BLPOP. Each has its own connection. */
 export const BLOCKED_MAX = 256;
-/** The longest time that a timer takes: 24 days. */
+/** The longest delay that `setTimeout` supports, about 24 days. It stands in for "no timeout". */
 export const FOR_EVER_MS: number = 2 ** 31 - 1;

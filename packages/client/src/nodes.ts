@@ -3,19 +3,19 @@ import { ClientError } from "./errors.ts";
 import { REFRESH_INTERVAL_MS_MIN, REFRESH_TIMEOUT_MS } from "./limits.ts";
 import { type Address, addressName, parseClusterSlots, type SlotRange } from "./slot-map.ts";
 
-/** Of every connection; see `RespConnectionOptions`. */
+/** The options that all connections share. See `RespConnectionOptions`. */
 export type EachConnection = Omit<RespConnectionOptions, "host" | "port" | "onClosed" | "onPush">;
 
 export interface NodesEvents {
-  /** A whole map was fetched. */
+  /** Called after a complete slot map was fetched. */
   readonly onMap: (ranges: readonly SlotRange[]) => void;
-  /** A connection ended that was not closed here. */
+  /** Called when a connection closes, unless `destroy` closed it. */
   readonly onEnded: (address: Address, reason: ClientError) => void;
 }
 
 const CLUSTER_SLOTS = ["CLUSTER", "SLOTS"];
 
-/** The nodes of a cluster: a connection to each that was needed, and who of them serves which slots. */
+/** Tracks the nodes of a cluster: the slot map, and one lazily opened connection per node. */
 export class Nodes {
   readonly #seeds: readonly Address[];
   readonly #options: EachConnection;
@@ -35,17 +35,17 @@ export class Nodes {
     this.#all = seeds;
   }
 
-  /** The seeds and every node of the newest map. */
+  /** The seed addresses and every node of the latest slot map. */
   get all(): readonly Address[] {
     return this.#all;
   }
 
-  /** The ranges of the newest map; empty before the first. */
+  /** The ranges of the latest slot map. The array is empty until a map has been fetched. */
   get ranges(): readonly SlotRange[] {
     return this.#ranges;
   }
 
-  /** The connection to a node; it is dialled where there is none. */
+  /** Returns the connection to a node, and opens one if there is none. */
   connection(address: Address): RespConnection {
     const name = addressName(address);
     const existing = this.#connections.get(name);
@@ -65,8 +65,8 @@ export class Nodes {
   }
 
   /**
-   * Fetches the slot map from the first node that tells it; callers at the same time share one fetch, and a map fetched
-   * a moment ago (50 ms) is not fetched again. Rejects with SHERD_CLIENT_NO_SLOTS.
+   * Fetches the slot map from the first node that provides one. Concurrent callers share one fetch, and a map that is
+   * less than 50 ms old is not fetched again. Rejects with SHERD_CLIENT_NO_SLOTS if no node provides a map.
    */
   refresh(): Promise<void> {
     if (performance.now() - this.#refreshedAtMs < REFRESH_INTERVAL_MS_MIN) return Promise.resolve();
@@ -78,12 +78,12 @@ export class Nodes {
 
   refreshInBackground(): void {
     this.refresh().catch((error: unknown) => {
-      // Commands go on with the map there is; they carry the error when their time is over.
+      // Commands keep using the current map. If that does not work, they fail with their own errors at their deadlines.
       if (!(error instanceof ClientError)) throw error;
     });
   }
 
-  /** Closes all connections now, and makes none any more. */
+  /** Closes all connections immediately. Connections that are requested afterwards are returned closed. */
   destroy(): void {
     this.#closed = true;
     for (const timer of this.#timers) clearTimeout(timer);
@@ -119,7 +119,7 @@ export class Nodes {
     for (const [name, connection] of this.#connections) if (!byName.has(name)) connection.close();
   }
 
-  /** Open connections first, since dialling a dead node costs time; then whoever is known. */
+  /** Lists the nodes to ask for the slot map. Connected nodes come first, because connecting to a dead node is slow. */
   #candidates(): Address[] {
     const open = [...this.#connections.values()].filter((connection) => !connection.closed);
     const names = new Set(open.map(addressName));
@@ -130,7 +130,7 @@ export class Nodes {
     return new Promise((resolve) => {
       const timer = setTimeout(() => {
         this.#timers.delete(timer);
-        resolve(`no answer within ${REFRESH_TIMEOUT_MS} ms`);
+        resolve(`no reply within ${REFRESH_TIMEOUT_MS} ms`);
       }, REFRESH_TIMEOUT_MS);
       this.#timers.add(timer);
       this.connection(address).send(CLUSTER_SLOTS, (answer) => {

@@ -8,18 +8,18 @@ import { Call, type Request, type Router } from "./routing/index.ts";
 import { onAbort } from "./signals.ts";
 import { Turns } from "./turns.ts";
 
-/** Of every call. */
+/** Options that every call accepts. */
 export interface CallOptions {
-  /** Ends the waiting with `Aborted`. */
+  /** Aborting the signal makes the call reject with `Aborted`. A write that was already sent may still take effect. */
   readonly signal?: AbortSignal | undefined;
-  /** Milliseconds until the call fails with `Timeout` or `Unavailable`; default that of the client. */
+  /** Milliseconds until the call fails with `Timeout` or `Unavailable`. The default is the client's `timeoutMs`. */
   readonly timeoutMs?: number | undefined;
 }
 
-/** Keys of one call that are under way at once. */
+/** Maximum number of keys that a multi-key call submits at a time. */
 const MANY_AT_ONCE = 4_096;
 
-/** Calls as promises. */
+/** Wraps the router's callback interface in promises, and adds abort signals and tracing hooks. */
 export class Requests {
   readonly router: Router;
   readonly timeoutMs: number;
@@ -32,7 +32,7 @@ export class Requests {
     this.#hooks = hooks;
   }
 
-  /** Resolves with what `read` makes of the reply; what it throws, the promise rejects with. */
+  /** Submits a request and resolves with `read(reply)`. If `read` throws, the promise rejects with that error. */
   run<T>(request: Request, read: (reply: RespValue) => T, options?: CallOptions): Promise<T> {
     return new Promise((resolve, reject) => {
       const ended = this.#hooks.onCall === undefined ? undefined : this.#begun(request);
@@ -54,7 +54,7 @@ export class Requests {
     });
   }
 
-  /** One call for each of `items`, a bounded number at a time; rejects with `PartialFailure` when some failed. */
+  /** Calls `call` for each item, in batches of bounded size. Rejects with `PartialFailure` if any call fails. */
   async each<I, T>(items: readonly I[], call: (item: I) => Promise<T>): Promise<T[]> {
     const results: T[] = new Array(items.length);
     const errors = new Map<number, ClientError>();
@@ -77,7 +77,7 @@ export class Requests {
 
   #submitUntil(call: Call, signal: AbortSignal): void {
     const errorOf = (outcome: Outcome): Aborted =>
-      new Aborted(outcome, "It was aborted.", { ...call.place, cause: signal.reason });
+      new Aborted(outcome, "The call was aborted.", { ...call.place, cause: signal.reason });
     if (signal.aborted) return call.done(errorOf("not-done"));
     call.atEnd = onAbort(signal, () => this.router.giveUp(call, errorOf));
     this.router.submit(call);

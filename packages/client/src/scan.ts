@@ -3,30 +3,36 @@ import { keySlot, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 import { bytesOf, type Key } from "./strings.ts";
 
+/** Options of `Client.scan`. `timeoutMs` applies to the fetch of each page. */
 export interface ScanOptions extends CallOptions {
-  /** Only keys that begin with it. */
+  /** Returns only the keys that start with this prefix. The prefix is literal, not a pattern. */
   readonly prefix?: Key;
-  /** `cursor` of an earlier scan: goes on behind the last key that it gave. */
+  /** The `cursor` of an earlier scan. The new scan resumes after the last key that the earlier one returned. */
   readonly cursor?: string;
-  /** About so many keys are fetched at a time; default 1,000. */
+  /** The approximate number of keys to fetch per request (SCAN's COUNT). The default is 1,000. */
   readonly pageKeys?: number;
 }
 
 const PAGE_KEYS = 1_000;
-/** Characters that a pattern gives a meaning to. */
+/** Characters that must be escaped in a glob pattern. */
 const SPECIAL = /[*?[\]\\^]/g;
 const decoder = new TextDecoder();
 
 /**
- * The keys of the whole cluster, as an async iterator. Every key that is there from the beginning to the end comes exactly
- * once, also when leaders change meanwhile; one that is written or removed meanwhile may come or not.
+ * An async iterator over the keys of the whole cluster. A key that exists for the whole scan is returned exactly once,
+ * even if leaders change. A key that is created or deleted during the scan may or may not be returned.
  *
- * `cursor` is the place behind the last key that was given. Another scan, perhaps of another process, goes on from there.
+ * @example
+ * ```ts
+ * const scan = client.scan({ prefix: "user:" });
+ * for await (const key of scan) if (key === "user:7") break;
+ * const rest = client.scan({ prefix: "user:", cursor: scan.cursor });
+ * ```
  */
 export class Scan implements AsyncIterable<string> {
   readonly #requests: Requests;
   readonly #options: ScanOptions;
-  /** Of the server: where the page begins that `#last` is in. */
+  /** The server's cursor for the page that contains `#last`. */
   #page: string;
   #last: Uint8Array | undefined;
 
@@ -34,11 +40,12 @@ export class Scan implements AsyncIterable<string> {
     this.#requests = requests;
     this.#options = options;
     const [page = "0", last] = (options.cursor ?? "0").split(":");
-    if (!/^\d+$/.test(page)) throw new RangeError(`${JSON.stringify(options.cursor)} is not the cursor of a scan`);
+    if (!/^\d+$/.test(page)) throw new RangeError(`${JSON.stringify(options.cursor)} is not a valid scan cursor.`);
     this.#page = page;
     this.#last = last === undefined ? undefined : Buffer.from(last, "base64url");
   }
 
+  /** The position after the last returned key. Another scan, even in another process, can resume from it. */
   get cursor(): string {
     return this.#last === undefined ? this.#page : `${this.#page}:${Buffer.from(this.#last).toString("base64url")}`;
   }
@@ -47,7 +54,7 @@ export class Scan implements AsyncIterable<string> {
     for await (const key of this.bytes()) yield decoder.decode(key);
   }
 
-  /** The same, for keys that are not text. */
+  /** Iterates over the keys as bytes, for keys that are not UTF-8. */
   async *bytes(): AsyncGenerator<Uint8Array, void, void> {
     const { prefix, pageKeys = PAGE_KEYS } = this.#options;
     const match = prefix === undefined ? [] : ["MATCH", patternOf(bytesOf(prefix))];
@@ -66,13 +73,16 @@ export class Scan implements AsyncIterable<string> {
   }
 }
 
-/** Keys come by their slots, within one by their bytes. A new leader begins a slot again that was left half way. */
+/**
+ * Returns true if `key` comes after `last` in scan order: by slot, then by bytes. This filters out duplicates, which
+ * occur because a new leader restarts a partly scanned slot.
+ */
 function isBehind(key: Uint8Array, last: Uint8Array): boolean {
   const slots = keySlot(key) - keySlot(last);
   return slots > 0 || (slots === 0 && Buffer.compare(key, last) > 0);
 }
 
-/** In latin1, where each byte is a character. */
+/** Builds the glob pattern for a prefix. Latin-1 maps each byte to one character, so binary prefixes are preserved. */
 function patternOf(prefix: Uint8Array): Uint8Array {
   return Buffer.from(`${Buffer.from(prefix).toString("latin1").replace(SPECIAL, "\\$&")}*`, "latin1");
 }

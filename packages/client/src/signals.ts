@@ -1,8 +1,8 @@
 const listenersOf = new WeakMap<AbortSignal, Set<() => void>>();
 
 /**
- * Calls `listener` when the signal aborts, unless what this returns is called before. The signal itself gets one listener,
- * however many calls it was given to: Node warns of more than ten.
+ * Calls `listener` when the signal is aborted, and returns a function that unregisters it. All listeners of a signal
+ * share one event listener, because Node warns when a signal has more than ten.
  */
 export function onAbort(signal: AbortSignal, listener: () => void): () => void {
   const listeners = listenersOf.get(signal) ?? listen(signal);

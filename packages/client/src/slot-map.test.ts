@@ -4,14 +4,14 @@ import { addressName, parseAddress, parseClusterSlots, SlotMap } from "./slot-ma
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-test("an address is what stands before and behind the last colon", () => {
+test("an address is split at its last colon", () => {
   expect(parseAddress("10.0.0.1:7379", "x")).toEqual({ host: "10.0.0.1", port: 7379 });
   expect(parseAddress("::1:7379", "x")).toEqual({ host: "::1", port: 7379 });
   expect(parseAddress(":7379", "asked")).toEqual({ host: "asked", port: 7379 });
   expect(addressName({ host: "::1", port: 7379 })).toBe("::1:7379");
 });
 
-test.each(["", "host", "host:", "host:0", "host:65536", "host:7a"])("%j is no address", (name) => {
+test.each(["", "host", "host:", "host:0", "host:65536", "host:7a"])("%j is not a valid address", (name) => {
   expect(parseAddress(name, "asked")).toBeUndefined();
 });
 
@@ -28,7 +28,7 @@ test("CLUSTER SLOTS names a leader and its replicas for each range", () => {
   ]);
 });
 
-test("what is not such a reply is told, not thrown", () => {
+test("a malformed reply is described in a string, not thrown", () => {
   expect(parseClusterSlots(new RespError("ERR no cluster"), "h")).toBe("ERR no cluster");
   expect(parseClusterSlots("OK", "h")).toContain("not an array");
   for (const entry of [
@@ -43,7 +43,7 @@ test("what is not such a reply is told, not thrown", () => {
   }
 });
 
-test("a new map replaces all that was known, a MOVED one slot", () => {
+test("a new map replaces all slots, and MOVED replaces one", () => {
   const one = { host: "a", port: 1 };
   const two = { host: "b", port: 2 };
   const map = new SlotMap();

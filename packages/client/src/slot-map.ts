@@ -1,13 +1,15 @@
 import { RespError, type RespValue } from "./protocol/index.ts";
 
+/** The number of hash slots, as in Redis Cluster. */
 export const SLOT_COUNT = 16_384;
 
+/** The network address of a node. */
 export interface Address {
   readonly host: string;
   readonly port: number;
 }
 
-/** Slots `from` to `to`, both inclusive, and who serves them. */
+/** The slots from `from` to `to`, inclusive, and the nodes that serve them. `replicas` does not include the leader. */
 export interface SlotRange {
   readonly from: number;
   readonly to: number;
@@ -15,10 +17,13 @@ export interface SlotRange {
   readonly replicas: readonly Address[];
 }
 
-/** `host:port`; an IPv6 host stands without brackets, as servers write it in redirections. */
+/** Formats an address as `host:port`. An IPv6 host has no brackets, which matches the format of redirections. */
 export const addressName = (address: Address): string => `${address.host}:${address.port}`;
 
-/** The reverse of `addressName`. A server leaves the host out when it means its own: then it is `defaultHost`. */
+/**
+ * Parses `host:port`, and returns undefined if it is malformed. A server omits the host to refer to its own; the result
+ * then has `defaultHost`.
+ */
 export function parseAddress(name: string, defaultHost: string): Address | undefined {
   const colon = name.lastIndexOf(":");
   const port = Number(name.slice(colon + 1));
@@ -26,12 +31,12 @@ export function parseAddress(name: string, defaultHost: string): Address | undef
   return { host: colon === 0 ? defaultHost : name.slice(0, colon), port };
 }
 
-/** Which node serves which slot, as far as it is known. Mutable: MOVED corrects single slots, a fresh map replaces all. */
+/** The client's view of which node serves each slot. A MOVED reply updates one slot, and a fetched map replaces all. */
 export class SlotMap {
   #owners: (Address | undefined)[] = new Array(SLOT_COUNT);
   #known = false;
 
-  /** A whole map was seen (not only single slots from MOVED). */
+  /** True once a complete map has been loaded, rather than only single slots from MOVED replies. */
   get known(): boolean {
     return this.#known;
   }
@@ -40,7 +45,7 @@ export class SlotMap {
     return this.#owners[slot];
   }
 
-  /** One slot from a MOVED. */
+  /** Updates one slot after a MOVED reply. */
   assign(slot: number, owner: Address): void {
     this.#owners[slot] = owner;
   }
@@ -64,7 +69,7 @@ function parseNode(value: RespValue | undefined, defaultHost: string): Address |
   const items = value as readonly RespValue[];
   const port = items[1];
   if (typeof port !== "number" || !Number.isInteger(port) || port < 1 || port > 65_535) return undefined;
-  // A null or empty host means: the host that was asked.
+  // A null or empty host refers to the host that was queried.
   return { host: text(items[0]) || defaultHost, port };
 }
 
@@ -72,8 +77,8 @@ const isSlot = (value: unknown): value is number =>
   typeof value === "number" && Number.isInteger(value) && value >= 0 && value < SLOT_COUNT;
 
 /**
- * The reply to CLUSTER SLOTS: `[[from, to, [host, port, id, ...], replica...], ...]`, the leader first.
- * Returns what is wrong as a text: an error reply, or a shape that is not this.
+ * Parses a reply to CLUSTER SLOTS, `[[from, to, [host, port, id, ...], replica...], ...]`, in which each range lists
+ * its leader first. For an error reply or a malformed reply, returns a string that describes the problem.
  */
 export function parseClusterSlots(reply: RespValue, askedHost: string): SlotRange[] | string {
   if (reply instanceof RespError) return reply.message;

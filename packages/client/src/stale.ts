@@ -9,26 +9,35 @@ import type { Args } from "./routing/index.ts";
 import { type Address, addressName, type SlotRange } from "./slot-map.ts";
 import { textOf } from "./strings.ts";
 
+/** Options of `Client.getStale`. */
 export interface StaleOptions extends CallOptions {
-  /** An older answer is not taken: the leader is asked instead. Default: any age, also an unknown one. */
+  /**
+   * The maximum staleness, in milliseconds. If no replica is known to be this fresh, the client reads from the leader.
+   * By default any staleness is accepted, even an unknown one.
+   */
   readonly ageMsMax?: number;
 }
 
+/** The result of `Client.getStale`. */
 export interface StaleValue<V> {
+  /** The value, or null if the key does not exist on the replica. */
   readonly value: V | null;
-  /** All writes are in it that were acknowledged so many milliseconds ago; undefined: not known yet. */
+  /**
+   * An upper bound on staleness: the value reflects every write that was acknowledged at least this many milliseconds
+   * ago. It is undefined if the replica's lag is not known yet.
+   */
   readonly ageMs: number | undefined;
-  /** `host:port` that answered. */
+  /** `host:port` of the node that replied. */
   readonly node: string;
 }
 
-/** A replica's node, as this client knows it. */
+/** The client's view of a node that serves stale reads. */
 interface Reader {
   readonly address: Address;
   readonly connection: RespConnection;
-  /** Milliseconds that its last look took. */
+  /** The round-trip time of the last poll. */
   distanceMs: number;
-  /** By shard: what was acknowledged before that time is in its replica. */
+  /** For each shard, a time such that the node's replica has applied every write acknowledged before it. */
   readonly freshAtMs: Map<string, number>;
 }
 
@@ -38,14 +47,15 @@ const ask = (connection: RespConnection, args: Args): Promise<Answer> =>
   new Promise((resolve) => connection.send(args, resolve));
 
 /**
- * Reads from replicas. How old they may be is found out once a second while there are such reads: first how far the shard's
- * leader has applied its log, then how far each replica has. A replica that is at least there has all that was acknowledged
- * before the leader was asked, and keeps it as long as its node runs, which the connection tells.
+ * Serves reads from replicas (follower reads) with bounded staleness. While such reads are being made, the client polls
+ * replica lag once a second: it fetches the leader's applied index, and then each replica's. A replica that has reached
+ * the leader's index has every write that was acknowledged before the leader was polled. That stays true until the node
+ * restarts, which the client detects as a closed connection.
  */
 export class StaleReads {
   readonly #requests: Requests;
   readonly #readers = new Map<string, Reader>();
-  /** Of the newest look: the nodes of each shard. */
+  /** The nodes that have a replica of each shard, according to the latest poll. */
   #members = new Map<string, readonly Address[]>();
   #survey: Promise<void> | undefined;
   #surveyedAtMs = Number.NEGATIVE_INFINITY;
@@ -71,7 +81,7 @@ export class StaleReads {
       this.#survey ??= this.#look().finally(() => {
         this.#survey = undefined;
       });
-      // Who asks for the first time waits for it, the others go by the last one.
+      // Only the first read waits for the poll. Later reads use the previous poll's results.
       if (this.#members.size === 0) await this.#survey;
     }
     const slot = keySlot(key);
@@ -101,7 +111,7 @@ export class StaleReads {
     const name = addressName(address);
     const known = this.#readers.get(name);
     if (known?.connection.usable) return known;
-    // Another process may answer there from now on, whose replicas are older: nothing is known of them.
+    // The node may have restarted with older replicas, so a new connection starts without any known freshness.
     const connection = this.#requests.router.ways.open(address, false, {});
     connection.send(["READONLY"], () => {});
     const reader = { address, connection, distanceMs: Number.POSITIVE_INFINITY, freshAtMs: new Map() };
@@ -131,11 +141,11 @@ export class StaleReads {
     this.#surveyedAtMs = performance.now();
   }
 
-  /** How far the shard's leader is, which has all that was acknowledged until `atMs`. */
+  /** Fetches the leader's applied index, which covers every write that was acknowledged before `atMs`. */
   async #leaderPosition(range: SlotRange): Promise<[string, { applied: number; atMs: number }] | undefined> {
     const connection = this.#requests.router.nodes.connection(range.leader);
     const atMs = performance.now();
-    // A linearizable read proves that it leads, and waits until it has applied what was acknowledged.
+    // A linearizable read proves that the node is the leader, and waits until it has applied all acknowledged writes.
     const proof = await ask(connection, ["EXISTS", keyIn(range.from)]);
     if (typeof proof !== "number") return undefined;
     const shard = nameOf(range);
@@ -144,14 +154,14 @@ export class StaleReads {
   }
 }
 
-/** Fields of a map, which is a flat array in RESP2. */
+/** Returns the fields of a map reply, which RESP2 encodes as a flat array. */
 function fieldsOf(value: RespValue | undefined): Map<string, RespValue> {
   if (value instanceof RespMap) return new Map(value.entries.map(([key, field]) => [textOf(key), field]));
   const items = Array.isArray(value) ? (value as readonly RespValue[]) : [];
   return new Map(items.flatMap((key, at) => (at % 2 === 0 ? [[textOf(key), items[at + 1] as RespValue]] : [])));
 }
 
-/** By shard: how far the asked node has applied its log, of CLUSTER SHARDS, where a node knows that of itself alone. */
+/** Extracts the queried node's applied index for each shard from CLUSTER SHARDS. A node reports only its own index. */
 function appliedBy(asked: Address, reply: Answer): Map<string, number> {
   const applied = new Map<string, number>();
   if (!Array.isArray(reply)) return applied;
@@ -171,7 +181,9 @@ function appliedBy(asked: Address, reply: Answer): Map<string, number> {
 
 const keys = new Map<number, Uint8Array>();
 
-/** Some key of the slot, found by trying; remembered, because that takes thousands of tries. */
+/**
+ * Finds a key that hashes to `slot` by brute force. The result is cached, because the search takes thousands of tries.
+ */
 function keyIn(slot: number): Uint8Array {
   let key = keys.get(slot);
   for (let n = 0; key === undefined; n += 1) {

@@ -1,6 +1,6 @@
 import { keySlot, type RespValue, textSlot } from "./protocol/index.ts";
 
-/** Keys and ends as commands have them. */
+/** A key of up to 1 KiB. A string is encoded as UTF-8. */
 export type Key = string | Uint8Array;
 
 const encoder = new TextEncoder();
@@ -12,14 +12,15 @@ export const slotOf = (key: Key): number => (typeof key === "string" ? textSlot(
 
 const decoder = new TextDecoder();
 
-/** A string of a reply, or what stands for one; empty if it is neither. */
+/** Converts a string or another scalar reply to text. Returns an empty string for null, errors and aggregates. */
 export function textOf(value: RespValue | undefined): string {
   if (value instanceof Uint8Array) return decoder.decode(value);
   return value === null || typeof value === "object" || value === undefined ? "" : String(value);
 }
 
+/** The TTL of a key that is being written. */
 export interface Ending {
-  /** Milliseconds after which the key ends. Without it the key stays, also if it had an end before. */
+  /** The TTL in milliseconds, at least 1. If it is omitted, the key does not expire, even if it had a TTL before. */
   readonly ttlMs?: number | undefined;
 }
 
@@ -28,6 +29,6 @@ const NO_END: readonly string[] = [];
 export function endingArgs(ending: Ending | undefined): readonly string[] {
   const ttlMs = ending?.ttlMs;
   if (ttlMs === undefined) return NO_END;
-  if (!(ttlMs >= 1)) throw new RangeError(`ttlMs is ${ttlMs}; it must be 1 or more`);
+  if (!(ttlMs >= 1)) throw new RangeError(`ttlMs must be at least 1, but it is ${ttlMs}.`);
   return ["PX", String(Math.round(ttlMs))];
 }

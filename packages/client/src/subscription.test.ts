@@ -7,7 +7,7 @@ afterEach(async () => {
   for (const end of ends.splice(0)) await end();
 });
 
-/** A node that takes subscriptions behind those that it refuses, and those who have subscribed. */
+/** Starts a node that rejects the first subscriptions and accepts later ones. It records its subscribers. */
 async function start(refusals: string[] = []): Promise<[Client, FakeServer, FakeConnection[]]> {
   const listeners: FakeConnection[] = [];
   const node = await FakeServer.start(([name], connection) => {
@@ -29,7 +29,7 @@ async function start(refusals: string[] = []): Promise<[Client, FakeServer, Fake
 const say = (connection: FakeConnection | undefined, text: string): void =>
   connection?.send(`>3\r\n${bulk("message")}${bulk("news")}${bulk(text)}`);
 
-test("messages come in order, until the loop is left", async () => {
+test("messages arrive in order until the loop exits", async () => {
   const [client, , listeners] = await start();
   const subscription = await client.subscribe("news");
   for (const text of ["a", "b", "c"]) say(listeners[0], text);
@@ -39,7 +39,7 @@ test("messages come in order, until the loop is left", async () => {
   expect(await subscription.next()).toEqual({ done: true, value: undefined });
 });
 
-test("a lost connection is made anew, and the gap is told", async () => {
+test("a subscription reconnects and reports the gap", async () => {
   const [client, , listeners] = await start();
   let gaps = 0;
   const subscription = await client.subscribe("news", { onGap: () => (gaps += 1) });
@@ -50,7 +50,7 @@ test("a lost connection is made anew, and the gap is told", async () => {
   expect(await next).toMatchObject({ value: { message: "again" } });
 });
 
-test("a node that has just started and cannot say yet who may listen is asked again", async () => {
+test("a reconnecting subscription retries a node that replies LOADING", async () => {
   const refusals: string[] = [];
   const [client, , listeners] = await start(refusals);
   const next = (await client.subscribe("news")).next();
@@ -61,7 +61,7 @@ test("a node that has just started and cannot say yet who may listen is asked ag
   expect(await next).toMatchObject({ value: { message: "again" } });
 });
 
-test("a refused subscription rejects; a signal or the client's end ends it", async () => {
+test("a rejected subscription throws, and a signal or closing the client ends a subscription", async () => {
   const [refused] = await start(["-NOPERM no permissions to access the channel\r\n"]);
   await expect(refused.subscribe("news")).rejects.toMatchObject({ name: "Denied" });
   const [client] = await start();

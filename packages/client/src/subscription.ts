@@ -9,23 +9,28 @@ import { onAbort } from "./signals.ts";
 import type { Address } from "./slot-map.ts";
 import { textOf } from "./strings.ts";
 
+/** Options of `Client.subscribe`. */
 export interface SubscribeOptions {
-  /** The names are patterns, as PSUBSCRIBE has them. */
+  /** If true, the channel names are glob patterns (PSUBSCRIBE). */
   readonly patterns?: boolean;
-  /** Ends the subscription. */
+  /** Aborting the signal ends the subscription. */
   readonly signal?: AbortSignal;
-  /** The connection was lost and made anew: messages of the time between are lost. */
+  /** Called after the subscription has reconnected. Messages published while it was disconnected are lost. */
   readonly onGap?: () => void;
 }
 
+/** A published message, decoded with the client's codec, and the channel to which it was published. */
 export interface Message<V> {
   readonly channel: string;
   readonly message: V;
 }
 
 /**
- * Messages of some channels, as an async iterator. As in Redis they are sent to whoever listens at that moment: what comes
- * while the connection is lost is lost, too, and `onGap` tells. It listens until `close`, or until the loop is left.
+ * An async iterator over the messages of some channels. As in Redis, delivery is at most once: the subscription
+ * reconnects automatically, but messages published in the meantime are lost, which `onGap` reports.
+ *
+ * The subscription lasts until `close` is called or the `for await` loop exits. It buffers up to 65,536 unread
+ * messages. If more arrive, it ends, and the iterator throws `Busy` after the buffered messages.
  */
 export class Subscription<V = string> implements AsyncIterableIterator<Message<V>>, AsyncDisposable {
   readonly #router: Router;
@@ -39,9 +44,9 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
   #pings: NodeJS.Timeout | undefined;
   #again: NodeJS.Timeout | undefined;
   #delayMs = RETRY_DELAY_MS_MIN;
-  /** Which of the nodes is asked; moves on when one fails. */
+  /** Selects the node to connect to. It advances with each connection attempt. */
   #nodeAt = Math.floor(Math.random() * 1_000);
-  /** To the signal. */
+  /** Unregisters the listener from the abort signal. */
   #listenNoMore: (() => void) | undefined;
   readonly #endWithClient = (): void => this.#end();
   #ended = false;
@@ -54,7 +59,7 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
     this.#options = options;
   }
 
-  /** Resolves when a node has confirmed it; tries each node once. */
+  /** Subscribes, trying each node at most once. Resolves when a node has confirmed the subscription. */
   static async open<V>(
     router: Router,
     names: readonly string[],
@@ -85,12 +90,13 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
     return new Promise((resolve, reject) => this.#takers.push({ resolve, reject }));
   }
 
-  /** Called when a loop is left. */
+  /** Closes the subscription. A `for await` loop calls this method when it exits early. */
   return(): Promise<IteratorResult<Message<V>>> {
     this.close();
     return Promise.resolve({ done: true, value: undefined });
   }
 
+  /** Ends the subscription and discards unread messages. */
   close(): void {
     this.#messages.length = 0;
     this.#end();
@@ -113,13 +119,14 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
       onClosed: () => this.#lost(connection),
     });
     const command = this.#options.patterns === true ? "PSUBSCRIBE" : "SUBSCRIBE";
-    // What confirms a subscription is no reply, so a PING behind it has the answer, unless the subscription is refused.
+    // In RESP3 the server confirms SUBSCRIBE with push messages, not with a reply. The PING after it supplies the
+    // reply. If SUBSCRIBE is rejected, its error reply arrives first.
     const bytes = Buffer.concat([encodeCommand([command, ...this.#names]), encodeCommand(["PING"])]);
     return new Promise((resolve) =>
       connection.sendEncoded(bytes, (answer) => {
         if (answer instanceof RespError) connection.destroy();
         else if (!(answer instanceof ClientError)) this.#listening(connection);
-        // A node that has just started does not know yet who may listen.
+        // A node that has just started has not loaded its ACL users yet. Treat it as temporarily unavailable.
         const isEarly = answer instanceof RespError && answer.kind === "LOADING";
         resolve(isEarly ? new Unavailable(answer.message) : answer);
       }),
@@ -173,10 +180,10 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
     const taker = this.#takers.shift();
     if (taker !== undefined) taker.resolve({ done: false, value: message });
     else if (this.#messages.length < MESSAGES_MAX) this.#messages.push(message);
-    else this.#end(new Busy(`${MESSAGES_MAX} messages of the subscription were not taken; it has ended.`));
+    else this.#end(new Busy(`The subscription was closed because ${MESSAGES_MAX} messages were unread.`));
   }
 
-  /** Messages that are here already can still be taken. */
+  /** Ends the subscription. Buffered messages can still be read. */
   #end(error?: Error): void {
     this.#ended = true;
     this.#error ??= error;

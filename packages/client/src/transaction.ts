@@ -6,14 +6,15 @@ import { keySlot, RespError } from "./protocol/index.ts";
 import type { Args, Router } from "./routing/index.ts";
 import { bytesOf, type Ending, endingArgs, type Key } from "./strings.ts";
 
-/** Replies that say that the node does not lead the shard at the moment. */
+/** Error replies that mean that the node does not currently lead the shard. */
 const ELSEWHERE = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN|LOADING|INDETERMINATE|READONLY|MASTERDOWN)/;
 
 /**
- * What a transaction has read and wants to write. Everything is in one slot: keys with the same `{hash tag}`.
+ * One attempt of an optimistic transaction, as passed to the body of `Client.transaction`. All keys must be in one
+ * slot, so give them the same `{hash tag}`. A method throws a `RangeError` for a key in another slot.
  *
- * `get` tells what was stored before the transaction. Writes are gathered, and take effect together when the body has ended,
- * if nothing that it read was changed meanwhile.
+ * Writes are buffered, and reads do not see them. When the body returns, the writes are committed atomically, provided
+ * that no key that was read has changed.
  */
 export class Transaction<V> {
   readonly #router: Router;
@@ -31,14 +32,16 @@ export class Transaction<V> {
     this.#codec = codec;
   }
 
+  /** Watches a key and returns its stored value, or null if the key does not exist. */
   async get(key: Key): Promise<V | null> {
     const bytes = await this.getBytes(key);
     return bytes === null ? null : this.#codec.decode(bytes);
   }
 
+  /** Like `get`, but returns the stored bytes without decoding them. */
   async getBytes(key: Key): Promise<Uint8Array | null> {
-    // A body may go on when its time is over. Nobody would give back what it borrows then.
-    if (this.#ended) throw new TypeError("the transaction has ended, and reads nothing more");
+    // The body can keep running after the timeout. A connection that it acquired then would never be released.
+    if (this.#ended) throw new TypeError("The transaction has ended, so it cannot read any more keys.");
     const name = this.#claim(key);
     this.#reads += 1;
     this.#borrowed ??= this.#router.loans.borrow(this.#router.leaderOf(this.#slot));
@@ -55,19 +58,27 @@ export class Transaction<V> {
     return value as Uint8Array | null;
   }
 
+  /** Buffers a SET, which replaces the key's value and TTL. */
   put(key: Key, value: V, ending?: Ending): void {
     this.#writes.push(["SET", this.#claim(key), this.#codec.encode(value), ...endingArgs(ending)]);
   }
 
+  /** Buffers a DEL. */
   delete(key: Key): void {
     this.#writes.push(["DEL", this.#claim(key)]);
   }
 
+  /**
+   * Buffers an INCRBY. If the value is not an integer at commit, the transaction rejects with `Refused`, but its other
+   * writes still take effect, as in Redis.
+   */
   increment(key: Key, by: number | bigint = 1): void {
     this.#writes.push(["INCRBY", this.#claim(key), String(by)]);
   }
 
-  /** Of the first key; undefined as long as nothing was read or written. */
+  /**
+   * The first key that was read or written, if any. This member and the following ones are for the client's own use.
+   */
   get key(): Uint8Array | undefined {
     return this.#key;
   }
@@ -80,20 +91,20 @@ export class Transaction<V> {
     return this.#reads;
   }
 
-  /** Why a read failed that can be tried again with the whole transaction. */
+  /** The error message of a read that failed transiently. If it is set, the whole transaction is retried. */
   get interruption(): string | undefined {
     return this.#interruption;
   }
 
-  /** What watches the keys that were read. */
+  /** The connection that watches the keys that were read. */
   get connection(): Promise<RespConnection> | undefined {
     return this.#borrowed;
   }
 
-  /** `clean`: the connection watches nothing any more. */
+  /** Ends the attempt and releases its connection. `clean` means that the connection no longer watches any keys. */
   end(clean: boolean): void {
     this.#ended = true;
-    // Not awaited: it may have to wait for its connection longer than it has time.
+    // This is not awaited, because the wait for a pooled connection can outlast the transaction's deadline.
     void this.#borrowed?.then((connection) => this.#router.loans.giveBack(connection, clean));
   }
 
@@ -105,7 +116,7 @@ export class Transaction<V> {
       this.#slot = slot;
     } else if (slot !== this.#slot) {
       throw new RangeError(
-        "the keys of a transaction must be in one slot: give them the same {hash tag}, such as {user:7}:name and {user:7}:mail",
+        "The keys of a transaction must be in one slot. Give them the same {hash tag}, as in {user:7}:name and {user:7}:mail.",
       );
     }
     return bytes;

@@ -18,7 +18,7 @@ async function start(): Promise<[Client, FakeStore]> {
   return [client, store];
 }
 
-/** Once, for an EXEC. */
+/** Injects a fault once, for an EXEC. */
 function atExec(store: FakeStore, trouble: string): void {
   let done = false;
   store.trouble = (args) => {
@@ -28,7 +28,7 @@ function atExec(store: FakeStore, trouble: string): void {
   };
 }
 
-test("compareAndSet: null stands for a missing key", async () => {
+test("compareAndSet treats null as a missing key", async () => {
   const [client, store] = await start();
   expect(await client.compareAndSet("k", "1", "2")).toBe(false);
   expect(await client.compareAndSet("k", null, "1")).toBe(true);
@@ -39,7 +39,7 @@ test("compareAndSet: null stands for a missing key", async () => {
 });
 
 test.each(["lost before", "lost after", "-INDETERMINATE nobody knows\r\n"])(
-  "a compareAndSet whose EXEC ends with %j is done once, and tells so",
+  "a compareAndSet whose EXEC ends with %j is applied once and returns true",
   async (trouble) => {
     const [client, store] = await start();
     await client.put("k", "1");
@@ -49,7 +49,7 @@ test.each(["lost before", "lost after", "-INDETERMINATE nobody knows\r\n"])(
   },
 );
 
-test("what was read is changed by another before the end: the body runs again", async () => {
+test("the body runs again if a key that it read changes before the commit", async () => {
   const [client, store] = await start();
   store.values.set("n", "1");
   let runs = 0;
@@ -63,7 +63,7 @@ test("what was read is changed by another before the end: the body runs again", 
   expect([before, runs, store.values.get("n")]).toEqual(["10", 2, "11"]);
 });
 
-test("transactions of one client on one key do not wear each other out", async () => {
+test("transactions of one client on one key do not starve each other", async () => {
   const [client, store] = await start();
   const add = (): Promise<void> =>
     client.transaction(async (transaction) => {
@@ -73,7 +73,7 @@ test("transactions of one client on one key do not wear each other out", async (
   expect(store.values.get("n")).toBe("50");
 });
 
-test("others are always faster: a conflict, when the time is over", async () => {
+test("a transaction that always conflicts fails with Conflict at its deadline", async () => {
   const [client, store] = await start();
   let other = 0;
   const never = (): Promise<unknown> =>
@@ -89,13 +89,13 @@ test("others are always faster: a conflict, when the time is over", async () => 
       )
       .catch((error: unknown) => error);
   let failure = await never();
-  // Its time may be over in the middle of a try, too.
+  // The call can also time out in the middle of an attempt.
   while (failure instanceof Timeout) failure = await never();
   expect(failure).toBeInstanceOf(Conflict);
   expect(store.values.get("n")).toBe(String(other));
 });
 
-test("without reads it is one write, repeated under its number", async () => {
+test("a transaction without reads is one write, retried with its sequence number", async () => {
   const [client, store] = await start();
   atExec(store, "lost after");
   await client.transaction((transaction) => {
@@ -109,7 +109,7 @@ test("without reads it is one write, repeated under its number", async () => {
   ]);
 });
 
-test("keys of two slots are refused before anything is sent; what the body throws is the caller's", async () => {
+test("keys in two slots are rejected before anything is sent, and errors of the body propagate", async () => {
   const [client, store] = await start();
   const two = client.transaction((transaction) => {
     transaction.put("a", "1");
@@ -142,7 +142,7 @@ test("a transaction that waits for a connection ends at its deadline", async () 
   expect(await client.transaction((transaction) => transaction.get("n"))).toBeNull();
 });
 
-test("a body that goes on behind its deadline keeps no connection", async () => {
+test("a body that outlives its deadline does not leak a connection", async () => {
   const [client] = await start();
   let go: () => void = () => {};
   const signal = new Promise<void>((resolve) => {
@@ -156,7 +156,7 @@ test("a body that goes on behind its deadline keeps no connection", async () => 
   expect(await client.transaction((transaction) => transaction.get("n"))).toBeNull();
 });
 
-test("close waits for a transaction under way; destroy ends it", async () => {
+test("close waits for a running transaction, and destroy fails it", async () => {
   const [client, store] = await start();
   const add = (): Promise<void> =>
     client.transaction(async (transaction) => {
@@ -179,12 +179,15 @@ test("close waits for a transaction under way; destroy ends it", async () => {
 test.each([
   ["*2\r\n:1\r\n-ERR no integer\r\n", true],
   ["*2\r\n-ERR no integer\r\n-ERR no integer\r\n", false],
-])("a transaction of which a command fails tells whether another took effect: %j", async (reply, mayHaveHappened) => {
-  const [client, store] = await start();
-  atExec(store, reply);
-  const failed = client.transaction((transaction) => {
-    transaction.increment("{a}1");
-    transaction.increment("{a}2");
-  });
-  await expect(failed).rejects.toMatchObject({ name: "Refused", mayHaveHappened });
-});
+])(
+  "when a command of a transaction fails, the error says whether another took effect: %j",
+  async (reply, mayHaveHappened) => {
+    const [client, store] = await start();
+    atExec(store, reply);
+    const failed = client.transaction((transaction) => {
+      transaction.increment("{a}1");
+      transaction.increment("{a}2");
+    });
+    await expect(failed).rejects.toMatchObject({ name: "Refused", mayHaveHappened });
+  },
+);

@@ -9,12 +9,12 @@ import { Transaction } from "./transaction.ts";
 
 const UNWATCH: Args = ["UNWATCH"];
 
-/** What is left of the call's time. */
+/** The call's options, with `timeoutMs` set to the remaining time. */
 type Rest = CallOptions & { readonly timeoutMs: number };
 
 type End = "done" | "conflict" | { readonly interrupted: string };
 
-/** Runs `body` until nothing came between its reads and its writes, or until the call's time is over. */
+/** Runs `body` and commits its writes. Retries after a conflict or a transient failure, until the call times out. */
 export async function transact<V, T>(
   requests: Requests,
   codec: Codec<V>,
@@ -31,13 +31,13 @@ export async function transact<V, T>(
       const { result, end } = await attempt(requests, transaction, body, rest);
       if (end === "done") return result as T;
       if (requests.router.closed) throw closed();
-      // What came between was perhaps another transaction of this client: from here on they take turns.
+      // The conflict may have been with another transaction of this client, so further attempts hold the slot's lock.
       const hadTurn = endTurn !== undefined;
       endTurn ??= await requests.turns.take(keySlot(transaction.key as Uint8Array), leftMs());
       const pauseMs = hadTurn ? Math.random() * Math.min(CONFLICT_PAUSE_MS_MAX, 2 ** tries) : 0;
       if (leftMs() <= pauseMs) {
         if (end !== "conflict") throw new Unavailable(end.interrupted);
-        throw new Conflict(`Others changed what the transaction had read, ${tries} times.`);
+        throw new Conflict(`The transaction conflicted with other writes in ${tries} attempts.`);
       }
       if (hadTurn) await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
@@ -53,7 +53,7 @@ async function attempt<V, T>(
   rest: () => Rest,
 ): Promise<{ readonly result?: T; readonly end: End }> {
   let clean = false;
-  // Nothing is written before the body has ended.
+  // Nothing is written until the body returns, so a timeout in the body has the outcome `not-done`.
   const { timeoutMs, signal } = rest();
   const late = new Deadline(timeoutMs, signal, "not-done");
   try {
@@ -78,11 +78,12 @@ async function commit<V>(requests: Requests, transaction: Transaction<V>, option
   if (key === undefined) return "done";
   const connection = await transaction.connection;
   if (writes.length === 0 && reads < 2) {
-    // One read is of one moment anyway.
+    // A single read is atomic by itself and needs no validation.
     connection?.send(UNWATCH, () => {});
     return "done";
   }
-  // Of another length than the transaction, so that it is known whose reply it is; without an effect of its own.
+  // The fallback is a no-op (see `Watched`). It has a different number of commands than the transaction, so the length
+  // of the EXEC reply shows which of the two was applied.
   const instead = Array.from({ length: writes.length === 1 ? 2 : 1 }, (): Args => ["SETRANGE", key, "0", ""]);
   const request = {
     key,

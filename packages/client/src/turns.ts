@@ -1,9 +1,12 @@
-/** Lets transactions of this client that got in each other's way go on one after the other. */
+/**
+ * A FIFO lock per slot. It serializes this client's transactions after a conflict, so that they stop aborting each
+ * other.
+ */
 export class Turns {
-  /** By slot: those that wait; the one whose turn it is does not. */
+  /** The waiters for each locked slot. The holder of the lock is not in the list. */
   readonly #waiting = new Map<number, (() => void)[]>();
 
-  /** Resolves with what ends the turn; undefined: it did not come in time. */
+  /** Acquires the slot's lock. Resolves with the function that releases it, or with undefined after `timeoutMs`. */
   take(slot: number, timeoutMs: number): Promise<(() => void) | undefined> {
     const end = (): void => {
       const next = this.#waiting.get(slot)?.shift();

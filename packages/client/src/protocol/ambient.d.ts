@@ -1,4 +1,4 @@
-/** All that the protocol takes from its platform beyond ECMAScript: the text codecs, which every runtime has. */
+/** The text codecs are the only APIs beyond ECMAScript that this folder uses. Every runtime provides them. */
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>;
 }

@@ -6,7 +6,7 @@ const STAR = 0x2a;
 const DOLLAR = 0x24;
 const DIGIT_ZERO = 0x30;
 
-/** A command as RESP's array of bulk strings, the form that every server takes. Strings are sent as UTF-8. */
+/** Encodes a command as a RESP array of bulk strings, which every server accepts. Strings are encoded as UTF-8. */
 export function encodeCommand(args: readonly (string | Uint8Array)[]): Uint8Array<ArrayBuffer> {
   const parts: Uint8Array[] = [];
   let length = headerBytes(args.length);

@@ -1,11 +1,11 @@
 /**
- * protocol: what client and server must agree on to the byte: slots and RESP.
+ * protocol: hash slots and RESP, on which client and server must agree exactly.
  *
  * Invariants
- * - Functions of their input: no I/O, no time, nothing of the platform but the text codecs.
- * - Memory grows with the bytes that arrived, never with what a header promises.
+ * - The code is deterministic: it uses no I/O, no clock, and no platform API except the text codecs.
+ * - Memory use grows with the bytes received, never with the length that a header declares.
  *
- * It does not: open connections (`../`) or decide anything about commands (the server's `core/command`).
+ * This folder does not open connections (see `../`) or interpret commands (see the server's `core/command`).
  */
 export { encodeCommand } from "./encode.ts";
 export { RespError, RespMap, RespProtocolError, RespPush, RespReplyParser, type RespValue } from "./reply.ts";

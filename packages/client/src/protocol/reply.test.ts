@@ -14,7 +14,7 @@ import {
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const parse = (text: string): RespValue[] => new RespReplyParser().push(bytes(text));
 
-test("every type of RESP2 and RESP3 has its value", () => {
+test("every RESP2 and RESP3 type is parsed", () => {
   const table: [string, RespValue][] = [
     ["+OK\r\n", "OK"],
     ["+\r\n", ""],
@@ -55,7 +55,7 @@ test("every type of RESP2 and RESP3 has its value", () => {
   expect(new RespError("ERR").kind).toBe("ERR");
 });
 
-/** Values with the bytes that say them. */
+/** Generates values together with their RESP encodings. */
 const reply: fc.Arbitrary<[Uint8Array, RespValue]> = fc.letrec<{ any: [Uint8Array, RespValue] }>((tie) => ({
   any: fc.oneof(
     { maxDepth: 4 },
@@ -101,14 +101,14 @@ function* chunks(wire: Uint8Array, cuts: readonly number[]): Generator<Uint8Arra
   }
 }
 
-test("however the stream is cut, the replies are the same", () => {
+test("the replies do not depend on how the stream is split", () => {
   fc.assert(
     fc.property(fc.array(reply, { maxLength: 6 }), fc.array(fc.nat(), { maxLength: 12 }), (replies, cuts) => {
       const wire = join(replies.map(([one]) => one));
       const parser = new RespReplyParser();
       const parsed: RespValue[] = [];
       for (const chunk of chunks(wire, cuts)) {
-        // The caller's buffer is used again: what the parser kept must be its own.
+        // The caller reuses its buffer, so the parser must have copied what it kept.
         const lent = chunk.slice();
         parsed.push(...parser.push(lent));
         lent.fill(0xff);
@@ -118,7 +118,7 @@ test("however the stream is cut, the replies are the same", () => {
   );
 });
 
-test("byte by byte is as good as at once", () => {
+test("parsing byte by byte gives the same replies as parsing one chunk", () => {
   fc.assert(
     fc.property(reply, ([wire, value]) => {
       const parser = new RespReplyParser();
@@ -154,7 +154,7 @@ test("hostile bytes give a protocol error or wait for more, never another except
   );
 });
 
-test("a header that promises much takes no memory, and one that promises too much is refused", () => {
+test("a large declared length allocates nothing, and one beyond the limit is rejected", () => {
   const before = process.memoryUsage().arrayBuffers;
   const parser = new RespReplyParser();
   expect(parser.push(bytes("$536870912\r\nab"))).toEqual([]);
@@ -171,7 +171,7 @@ test("a header that promises much takes no memory, and one that promises too muc
   }
 });
 
-test("a large value in many chunks costs its length, not its square", () => {
+test("a large value in many chunks is parsed in linear time", () => {
   const parser = new RespReplyParser();
   const chunk = new Uint8Array(64 * 1024).fill(0x61);
   const count = 512;
@@ -193,7 +193,7 @@ test("a command is an array of bulk strings, strings as UTF-8", () => {
   );
 });
 
-test("the writer of many commands writes the same bytes", () => {
+test("CommandWriter produces the same bytes as encodeCommand", () => {
   const writer = new CommandWriter();
   const arg = fc.oneof(
     fc.string({ unit: "grapheme" }),
@@ -207,6 +207,6 @@ test("the writer of many commands writes the same bytes", () => {
       earlier.push([writer.encode(args, first), encodeCommand([...first, ...args])]);
     }),
   );
-  // All of them at the end: a command must not be overwritten by the next one.
+  // Compare only after all commands are encoded, to show that no command overwrites an earlier one.
   for (const [written, expected] of earlier) expect(Buffer.compare(written, expected)).toBe(0);
 });

@@ -1,20 +1,22 @@
-/** An error reply. A value, not an exception: in a pipeline one command's error says nothing about the next. */
+/** An error reply. It is a value rather than an exception, because the commands of a pipeline fail independently. */
 export class RespError {
-  /** The whole line: `MOVED 866 10.0.0.1:7379`. */
+  /** The full error text, such as `MOVED 866 10.0.0.1:7379`. */
   readonly message: string;
 
   constructor(message: string) {
     this.message = message;
   }
 
-  /** The first word, by which clients tell errors apart: ERR, MOVED, CLUSTERDOWN, INDETERMINATE, ... */
+  /** The error prefix (the first word), such as ERR, MOVED, CLUSTERDOWN or INDETERMINATE. */
   get kind(): string {
     const space = this.message.indexOf(" ");
     return space < 0 ? this.message : this.message.slice(0, space);
   }
 }
 
-/** RESP3's map, in the order it came. Not a `Map`: keys are mostly bytes, which a `Map` would compare by identity. */
+/**
+ * A RESP3 map, in wire order. It is not a `Map`, because most keys are byte arrays, which a `Map` compares by identity.
+ */
 export class RespMap {
   readonly entries: readonly (readonly [RespValue, RespValue])[];
 
@@ -23,7 +25,7 @@ export class RespMap {
   }
 }
 
-/** Something that the server sends without being asked (RESP3 `>`). It answers no command. */
+/** A RESP3 push message (`>`). The server sends it out of band, not as the reply to a command. */
 export class RespPush {
   readonly items: readonly RespValue[];
 
@@ -33,8 +35,9 @@ export class RespPush {
 }
 
 /**
- * One reply. Simple and verbatim strings are `string`; bulk strings are bytes of their own; integers are `bigint` only
- * where a `number` would round; RESP2's and RESP3's nulls are `null`; a set is an array.
+ * A parsed reply. Simple and verbatim strings are `string`s. Bulk strings are `Uint8Array`s that the caller may keep.
+ * An integer is a `bigint` only if a `number` would lose precision. All RESP2 and RESP3 nulls are `null`, and a set is
+ * an array.
  */
 export type RespValue =
   | string
@@ -48,18 +51,24 @@ export type RespValue =
   | RespPush
   | readonly RespValue[];
 
-/** The server sent what is not RESP, or more than the limits allow. The stream has lost its place: close it. */
+/** The server sent invalid RESP or exceeded a parser limit. The stream cannot be resynchronized, so close it. */
 export class RespProtocolError extends Error {
   override readonly name = "RespProtocolError";
 }
 
-/** A simple string, an error or a header. Far beyond any error text; without a bound a missing CRLF would eat memory. */
+/**
+ * Maximum length of a simple string, error or header. It is far above any real one, and bounds memory if CRLF is
+ * missing.
+ */
 const LINE_BYTES_MAX = 64 * 1024;
-/** Redis' own bound on a string. Memory is taken as bytes arrive, never on the word of a header. */
+/** Redis' limit on string length. Memory is allocated as the bytes arrive, not when the header declares a length. */
 const BULK_BYTES_MAX = 512 * 1024 * 1024;
-/** Replies nest five deep at most (COMMAND DOCS); unbounded depth would be a way to exhaust memory cheaply. */
+/**
+ * Maximum nesting depth. Real replies nest at most five deep (COMMAND DOCS); without a limit, little input could
+ * exhaust memory.
+ */
 const DEPTH_MAX = 32;
-/** Elements of one aggregate. */
+/** Maximum number of elements in one aggregate. */
 const ITEMS_MAX = 16 * 1024 * 1024;
 
 const CR = 0x0d;
@@ -80,27 +89,28 @@ const BIG_NUMBER = /^[+-]?\d{1,4096}$/;
 const DOUBLE = /^[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?$/;
 
 /**
- * Replies out of a byte stream, RESP2 and RESP3, however the stream is cut.
- * What was parsed is never parsed again: a chunk costs its own length, not that of the reply it belongs to.
+ * An incremental parser for RESP2 and RESP3 replies. The stream can be split into chunks at any byte. No byte is parsed
+ * twice, so the cost of a chunk depends on its own length, not on the length of the reply that it belongs to.
  */
 export class RespReplyParser {
-  /** Bytes of an element that has begun; `#bytes[#at .. #end)` is not yet parsed. */
+  /** The input buffer. `#bytes[#at .. #end)` has not been parsed yet. */
   #bytes: Uint8Array = NOTHING;
   #at = 0;
   #end = 0;
-  /** The buffer is ours to append to; otherwise it is the caller's chunk. */
+  /** True if `#bytes` is the parser's own buffer, which it may append to. Otherwise it is the caller's chunk. */
   #owned = false;
-  /** Where to go on looking for the end of a line, so that a slow line is not searched again from its start. */
+  /** Where the search for CRLF resumes, so that a line that arrives in pieces is not rescanned from its start. */
   #searched = 0;
-  /** Length of the bulk string whose header was read; -1: none. */
+  /** The length of the bulk string whose header has been read, or -1 if there is none. */
   #bulkBytes = -1;
   #bulkType = 0;
   readonly #open: Open[] = [];
   #failed: RespProtocolError | undefined;
 
   /**
-   * The replies that this chunk completes. The chunk may be reused by the caller afterwards.
-   * Throws `RespProtocolError` on what is not RESP, then and ever after.
+   * Parses a chunk and returns the replies that it completes. The caller may reuse the chunk afterwards.
+   *
+   * @throws `RespProtocolError` on invalid input, and on every later call.
    */
   push(chunk: Uint8Array): RespValue[] {
     if (this.#failed !== undefined) throw this.#failed;
@@ -108,7 +118,7 @@ export class RespReplyParser {
     const replies: RespValue[] = [];
     try {
       while (this.#element(replies)) {
-        // each turn consumes one header, string or scalar
+        // Each iteration consumes one header, string or scalar.
       }
     } catch (error) {
       if (error instanceof RespProtocolError) this.#failed = error;
@@ -128,7 +138,7 @@ export class RespReplyParser {
       this.#searched = 0;
       return;
     }
-    // keepRest has moved the rest to the front of a buffer of our own.
+    // `#keepRest` has moved the unparsed bytes to the front of the parser's own buffer.
     const needed = this.#end + chunk.length;
     if (needed > this.#bytes.length) {
       const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
@@ -139,7 +149,7 @@ export class RespReplyParser {
     this.#end = needed;
   }
 
-  /** What is left of the chunk is copied: the caller's buffer is not ours to keep. */
+  /** Copies the unparsed bytes to the front of the parser's own buffer, because the caller may reuse its chunk. */
   #keepRest(): void {
     const rest = this.#end - this.#at;
     if (rest === 0) {
@@ -158,7 +168,7 @@ export class RespReplyParser {
     this.#end = rest;
   }
 
-  /** Consumes one element; false when its end has not arrived. */
+  /** Consumes one element. Returns false if the element is incomplete. */
   #element(replies: RespValue[]): boolean {
     if (this.#bulkBytes >= 0) return this.#bulk(replies);
     const lineEnd = this.#lineEnd();
@@ -202,7 +212,7 @@ export class RespReplyParser {
     }
   }
 
-  /** Index of the CR that ends the line at `#at`; -1 when it has not arrived. */
+  /** Returns the index of the CR that ends the line at `#at`, or -1 if the line is incomplete. */
   #lineEnd(): number {
     const bytes = this.#bytes;
     let at = Math.max(this.#searched, this.#at + 1);
@@ -226,7 +236,7 @@ export class RespReplyParser {
     const end = this.#at + length;
     if (this.#end < end + 2) return false;
     if (this.#bytes[end] !== CR || this.#bytes[end + 1] !== LF) {
-      throw new RespProtocolError("a bulk string does not end where its length says");
+      throw new RespProtocolError("a bulk string does not end at its declared length");
     }
     const bytes = this.#bytes.slice(this.#at, end);
     this.#at = end + 2;
@@ -234,7 +244,7 @@ export class RespReplyParser {
     this.#bulkBytes = -1;
     if (this.#bulkType === 0x24) this.#emit(bytes, replies);
     else if (this.#bulkType === 0x21) this.#emit(new RespError(decoder.decode(bytes)), replies);
-    // A verbatim string begins with its format and a colon: `txt:`.
+    // A verbatim string starts with its format and a colon, such as `txt:`.
     else this.#emit(decoder.decode(bytes.subarray(4)), replies);
     return true;
   }
@@ -250,7 +260,7 @@ export class RespReplyParser {
     else if (type !== "attribute") this.#emit(closed(open), replies);
   }
 
-  /** Hands a finished value to the aggregate that waits for it, and closes what it completes. */
+  /** Adds a complete value to the innermost open aggregate, and closes every aggregate that this completes. */
   #emit(value: RespValue, replies: RespValue[]): void {
     let done = value;
     for (;;) {
@@ -263,7 +273,7 @@ export class RespReplyParser {
       open.missing -= 1;
       if (open.missing > 0) return;
       this.#open.pop();
-      // Attributes only describe the value that follows; nobody here reads them.
+      // Attributes are metadata for the next value. This parser discards them.
       if (open.type === "attribute") return;
       done = closed(open);
     }
@@ -288,7 +298,7 @@ const isOk = (bytes: Uint8Array, from: number, to: number): boolean =>
 const simple = (bytes: Uint8Array, from: number, to: number): string =>
   isOk(bytes, from, to) ? "OK" : text(bytes, from, to);
 
-/** Digits straight from the bytes, because every reply has some; -1 when it is anything but up to 15 digits. */
+/** Fast path: parses 1 to 15 decimal digits without creating a string. Returns -1 for any other input. */
 function digits(bytes: Uint8Array, from: number, to: number): number {
   if (to === from || to - from > 15) return -1;
   let value = 0;
@@ -300,20 +310,20 @@ function digits(bytes: Uint8Array, from: number, to: number): number {
   return value;
 }
 
-/** A length or count; -1 is RESP2's null. */
+/** Parses a length or a count. The value -1 is RESP2's null. */
 function size(bytes: Uint8Array, from: number, to: number, max: number): number {
   const value = digits(bytes, from, to);
   if (value >= 0 && value <= max) return value;
   const line = text(bytes, from, to);
   if (line === "-1") return -1;
-  throw new RespProtocolError(`not a length that is allowed: ${JSON.stringify(line.slice(0, 32))}`);
+  throw new RespProtocolError(`a length is invalid or too large: ${JSON.stringify(line.slice(0, 32))}`);
 }
 
 function integer(bytes: Uint8Array, from: number, to: number): number | bigint {
   const small = digits(bytes, from, to);
   if (small >= 0) return small;
   const line = text(bytes, from, to);
-  if (!INTEGER.test(line)) throw new RespProtocolError(`not an integer: ${JSON.stringify(line.slice(0, 32))}`);
+  if (!INTEGER.test(line)) throw new RespProtocolError(`an integer is malformed: ${JSON.stringify(line.slice(0, 32))}`);
   const value = Number(line);
   return Number.isSafeInteger(value) ? value : BigInt(line);
 }
@@ -337,5 +347,7 @@ function scalar(type: number, line: string): RespValue {
       if (BIG_NUMBER.test(line)) return BigInt(line);
       break;
   }
-  throw new RespProtocolError(`not a reply: byte ${type}, then ${JSON.stringify(line.slice(0, 32))}`);
+  throw new RespProtocolError(
+    `a reply is malformed: type byte ${type}, followed by ${JSON.stringify(line.slice(0, 32))}`,
+  );
 }

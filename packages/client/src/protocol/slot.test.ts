@@ -6,13 +6,13 @@ const slotOf = (key: string): number => keySlot(new TextEncoder().encode(key));
 
 test("slots are those of Redis Cluster", () => {
   expect(slotOf("")).toBe(0);
-  // Its specification gives the checksum of these nine digits, 0x31c3.
+  // The Redis Cluster specification gives 0x31c3 as the checksum of these nine digits.
   expect(slotOf("123456789")).toBe(0x31c3 % 16_384);
   expect(slotOf("foo")).toBe(12_182);
   expect(slotOf("bar")).toBe(5_061);
 });
 
-test("only what is between the first { and the first } behind it counts, if there is something", () => {
+test("only a non-empty hash tag between the first { and the next } is hashed", () => {
   for (const key of ["{bar}", "foo{bar}", "{bar}foo", "foo{bar}{zap}", "}{bar}", "foo{bar}}"]) {
     expect(slotOf(key)).toBe(5_061);
   }
@@ -22,7 +22,7 @@ test("only what is between the first { and the first } behind it counts, if ther
   expect(new Set(whole).size).toBe(whole.length);
 });
 
-test("a key that is text is in the slot of its bytes", () => {
+test("a string key has the same slot as its UTF-8 bytes", () => {
   const part = fc.oneof(fc.constantFrom("{", "}", "ä"), fc.string({ maxLength: 3 }));
   fc.assert(
     fc.property(fc.array(part, { maxLength: 8 }), (parts) => {

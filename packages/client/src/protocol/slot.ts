@@ -1,6 +1,6 @@
 const TABLE = buildTable();
 
-/** CRC-16/XMODEM: polynomial 0x1021, start 0, as Redis Cluster's specification asks. */
+/** Builds the lookup table for CRC-16/XMODEM (polynomial 0x1021, initial value 0), which Redis Cluster specifies. */
 function buildTable(): Uint16Array {
   const table = new Uint16Array(256);
   for (let n = 0; n < 256; n += 1) {
@@ -15,8 +15,9 @@ const OPEN = 0x7b; // {
 const CLOSE = 0x7d; // }
 
 /**
- * The slot of a key, 0..16383. Only the part between the first `{` and the first `}` behind it counts, if there is one
- * and it is not empty: so that a caller can place keys together (Redis Cluster specification, "Hash tags").
+ * Returns the hash slot of a key, from 0 to 16383. If the key has a non-empty hash tag, the text between the first `{`
+ * and the next `}`, only the tag is hashed. Keys with the same tag therefore share a slot (Redis Cluster specification,
+ * "Hash tags").
  */
 export function keySlot(key: Uint8Array): number {
   let from = 0;
@@ -34,7 +35,10 @@ export function keySlot(key: Uint8Array): number {
   return crc & 16_383;
 }
 
-/** Keys are short: calling `indexOf` costs more than looking at their bytes. The key's length: it is not there. */
+/**
+ * Returns the index of `byte`, or at least `key.length` if it is absent. For short keys, a loop is faster than
+ * `indexOf`.
+ */
 function find(key: Uint8Array, byte: number, from: number): number {
   let at = from;
   while (at < key.length && key[at] !== byte) at += 1;
@@ -44,7 +48,7 @@ function find(key: Uint8Array, byte: number, from: number): number {
 const encoder = new TextEncoder();
 const ASCII_END = 0x80;
 
-/** As `keySlot`, of a key that is text, without making its bytes where they are its characters. */
+/** Like `keySlot`, for a string key. An ASCII key is hashed without being encoded first. */
 export function textSlot(key: string): number {
   let from = 0;
   let to = key.length;

@@ -7,19 +7,21 @@ const LF = 0x0a;
 const DIGIT_ZERO = 0x30;
 const ASCII_END = 0x80;
 
-/** Commands share buffers of this size: a buffer of its own costs more than a short command. */
+/** Commands share buffers of this size, because allocating a buffer costs more than encoding a short command. */
 const CHUNK_BYTES = 64 * 1024;
-/** Longer arguments are copied by the platform, which does that faster. */
+/** Commands with a longer argument go through `encodeCommand`, whose native copy is faster for them. */
 const SHORT_ARG_MAX = 512;
-/** A header has fewer bytes, with the line's end behind its argument. */
+/** An upper bound on the framing of one argument: its header and the CRLF after it. */
 const HEADER_BYTES_MAX = 12;
 
-/** Writes many short commands with little to collect afterwards. What it gives is as `encodeCommand` gives it. */
+/**
+ * Encodes short commands into shared buffers to reduce garbage collection. The output equals that of `encodeCommand`.
+ */
 export class CommandWriter {
   #chunk: Uint8Array = new Uint8Array(CHUNK_BYTES);
   #at = 0;
 
-  /** `before`: arguments that stand before the others. */
+  /** Encodes a command. The arguments in `before` are placed in front of `args`. */
   encode(args: readonly (string | Uint8Array)[], before: readonly string[] = []): Uint8Array {
     let room = HEADER_BYTES_MAX;
     for (const arg of args) room += arg.length > SHORT_ARG_MAX ? CHUNK_BYTES : arg.length + HEADER_BYTES_MAX;
@@ -33,7 +35,7 @@ export class CommandWriter {
     this.#header(STAR, before.length + args.length);
     const complete = before.every((arg) => this.#text(arg)) && args.every((arg) => this.#argument(arg));
     if (complete) return this.#chunk.subarray(from, this.#at);
-    // Text that is not ASCII is longer than its characters are many.
+    // An argument is not ASCII, so its UTF-8 length differs from its character count. Use the general encoder.
     this.#at = from;
     return encodeCommand([...before, ...args]);
   }
@@ -47,7 +49,7 @@ export class CommandWriter {
     return true;
   }
 
-  /** False when it is not ASCII. */
+  /** Writes a string argument. Returns false if the string is not ASCII. */
   #text(text: string): boolean {
     this.#header(DOLLAR, text.length);
     const chunk = this.#chunk;

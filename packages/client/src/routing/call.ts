@@ -5,25 +5,28 @@ import { type Address, addressName } from "../slot-map.ts";
 import { type Key, slotOf } from "../strings.ts";
 import type { Session } from "./session.ts";
 
-/** A command, its name first. Bytes must not change until it is answered. */
+/** A command: its name, then its arguments. Byte arrays must not change until the call completes. */
 export type Args = readonly (string | Uint8Array)[];
 
 export interface Request {
-  /** Decides about the shard; in `args` it is where the command wants it. */
+  /** The routing key, which selects the shard. It must also appear in `args`, wherever the command expects it. */
   readonly key: Key;
   readonly args: Args;
-  /** It may have an effect, so that it is repeated under a session's number only. */
+  /**
+   * True if the command may write. It is then retried after an unknown outcome only with a session's sequence number.
+   */
   readonly writes: boolean;
-  /** What stands between MULTI and EXEC, which are then not in `args`. */
+  /** For a transaction, the commands between MULTI and EXEC. `args` is then unused. */
   readonly transaction?: readonly Args[] | undefined;
-  /** For a transaction whose keys are watched. */
+  /** Set for a transaction that has watched keys. */
   readonly watched?: Watched | undefined;
 }
 
 /**
- * A transaction is sent once, over the connection that watches its keys. When its fate is not known, `instead` is sent under
- * the same number, until there is an answer: the transaction's own if it was done, and that of `instead` if it was not and
- * never will be.
+ * A transaction with watched keys is sent only once, on the connection that watches them. If its outcome is unknown,
+ * the client sends the no-op transaction `fallback` with the same sequence number until a reply arrives. If the
+ * original was applied, deduplication returns the original's reply. Otherwise the reply is that of `fallback`, which
+ * has used up the sequence number, so the original can never be applied.
  */
 export interface Watched {
   readonly connection: RespConnection;
@@ -34,17 +37,17 @@ const MULTI: Args = ["MULTI"];
 const EXEC: Args = ["EXEC"];
 const writer = new CommandWriter();
 
-/** The shard that a call waits in or was sent to. */
+/** The shard that is responsible for a call, whether the call is queued or in flight. */
 export interface Keeper {
-  /** Such as `0-3276`. */
+  /** The shard's slot range, such as `0-3276`. */
   readonly name: string;
-  /** An answer to one of its attempts, which another shard may have sent, whose slots this one has now. */
+  /** Handles the result of an attempt. The attempt may have been sent by a shard that owned the slot earlier. */
   answered(call: Call, attempt: number, answer: Answer): void;
-  /** The caller waits no longer. */
+  /** Fails the call because it timed out or was aborted. */
   giveUp(call: Call, errorOf: (outcome: Outcome) => ClientError): void;
 }
 
-/** One command, or one transaction, from the caller's call to its answer, however often it is sent. */
+/** The state of one command or transaction across all of its attempts. */
 export class Call {
   readonly key: Key;
   readonly slot: number;
@@ -53,27 +56,30 @@ export class Call {
   args: Args;
   transaction: readonly Args[] | undefined;
   watched: Watched | undefined;
-  /** Makes the arguments anew for each attempt, of which only the last one's answer counts. */
+  /** If set, builds new arguments for each attempt. Only the reply to the latest attempt then counts. */
   renew: (() => Args) | undefined = undefined;
-  /** Called with its answer. */
+  /** Cleanup that runs when the call completes. */
   atEnd: (() => void) | undefined = undefined;
-  /** By which calls keep their order when they have to wait. */
+  /** The submission order, by which queued calls are sorted. It is 0 for a shard's internal calls. */
   order = 0;
   attempt = 0;
   redirects = 0;
   finished = false;
-  /** An earlier attempt may have had its effect, or may yet. */
+  /** True if an earlier attempt may have taken effect, or still may. */
   uncertain = false;
   session: Session | undefined = undefined;
   sequence = 0;
-  /** Who looks after it. */
+  /** The shard that is currently responsible for the call. */
   keeper: Keeper | undefined = undefined;
-  /** The node that was asked last. */
+  /** The node that received the last attempt. */
   node: Address | undefined = undefined;
-  /** Why it was not done the last time. */
+  /** Why the last attempt failed. */
   reason: string | undefined = undefined;
   readonly #timeoutMs: number;
-  /** When it was first seen waiting, and since it was last sent; 0: not yet. Most calls are answered before anybody looks. */
+  /**
+   * When the deadline check first saw the call, and first saw its latest attempt; 0 until then. The times are recorded
+   * lazily because most calls complete before the first check.
+   */
   #seenAtMs = 0;
   #sentAtMs = 0;
 
@@ -88,19 +94,19 @@ export class Call {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Looked at now and then, while it waits. True: its time is over. */
+  /** Called by the periodic deadline check. Returns true if the call has timed out. */
   isLate(nowMs: number): boolean {
     if (this.#seenAtMs === 0) this.#seenAtMs = nowMs;
     return nowMs - this.#seenAtMs >= this.#timeoutMs;
   }
 
-  /** For how long its last attempt has had no answer. */
+  /** Returns how long the latest attempt has been waiting for its reply. */
   silentMs(nowMs: number): number {
     if (this.#sentAtMs === 0) this.#sentAtMs = nowMs;
     return nowMs - this.#sentAtMs;
   }
 
-  /** Sending it once more cannot make it happen twice. */
+  /** True if a retry cannot apply the command twice: it is a read, or the shard deduplicates it by its session. */
   get repeatable(): boolean {
     return !this.writes || this.session !== undefined;
   }
@@ -109,7 +115,7 @@ export class Call {
     return { shard: this.keeper?.name, node: this.node && addressName(this.node) };
   }
 
-  /** RESP of the next attempt; of a transaction, each of its commands. */
+  /** Starts a new attempt and returns its RESP encoding. For a transaction, returns the encoding of each command. */
   encode(): Uint8Array | Uint8Array[] {
     this.attempt += 1;
     this.#sentAtMs = 0;

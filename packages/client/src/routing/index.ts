@@ -1,14 +1,14 @@
 /**
- * routing: brings calls to the shards that serve them, and each of them to one answer.
+ * routing: sends each call to the shard that serves its key, and retries until the call completes.
  *
  * Invariants
- * - A write that may have had its effect is sent again only under its number in a session, so that the shard does it once.
- *   Without a session it ends as `Indeterminate`.
- * - Calls to a shard are sent in the order in which they were made, and over one way at a time. When one has to be repeated,
- *   those that were made after it and not sent yet wait for it.
- * - Every call ends: with an answer, or at its deadline. What waits and what is under way is bounded (`limits.ts`).
+ * - A write that may have taken effect is retried only with its session and sequence number, so that the shard
+ *   deduplicates it. Without a session, such a write fails with `Indeterminate`.
+ * - Calls to a shard are sent in submission order, on one connection at a time. When a call must be retried, later
+ *   calls that have not been sent yet wait for it.
+ * - Every call completes, with a reply or at its deadline. Queued and in-flight calls are bounded (`limits.ts`).
  *
- * It does not: know commands (`client.ts`, `commands.ts`).
+ * This folder does not know individual commands; `client.ts` and `commands.ts` do.
  */
 export { type Args, Call, type Request } from "./call.ts";
 export { closed, Router } from "./router.ts";

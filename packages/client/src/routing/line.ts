@@ -1,6 +1,6 @@
 import type { Call } from "./call.ts";
 
-/** Calls that wait, in the order in which they were made. */
+/** A queue of calls, sorted by submission order. A call that is queued again for a retry regains its position. */
 export class Line {
   #calls: Call[] = [];
   #head = 0;
@@ -23,19 +23,19 @@ export class Line {
 
   takeFirst(): void {
     this.#head += 1;
-    // The front is given back in pieces, so that taking costs the same however many wait.
+    // Consumed entries are dropped in batches, so that a dequeue does not have to move the whole array.
     if (this.#head === this.#calls.length || this.#head >= 1_024) {
       this.#calls = this.#calls.slice(this.#head);
       this.#head = 0;
     }
   }
 
-  /** As they stand now; they may be taken meanwhile. */
+  /** Returns a copy of the queue, so that calls can be dequeued during iteration. */
   all(): Call[] {
     return this.#calls.slice(this.#head);
   }
 
-  /** Those that were given up, which may be many behind one that has much time. */
+  /** Removes calls that timed out or were aborted. Many can accumulate behind a call with a long timeout. */
   removeFinished(): void {
     const calls = this.all();
     if (!calls.some(({ finished }) => finished)) return;
@@ -43,7 +43,7 @@ export class Line {
     this.#head = 0;
   }
 
-  /** Takes all. */
+  /** Removes and returns all calls. */
   empty(): Call[] {
     const calls = this.all();
     this.#calls = [];

@@ -10,7 +10,7 @@ interface Place {
 
 const nameOf = ({ node, forwards }: Place): string => `${addressName(node)}${forwards ? " forwards" : ""}`;
 
-/** Connections that one transaction has for itself, because a server watches keys for a connection. */
+/** A pool of connections for transactions. Each transaction needs its own, because WATCH is per-connection state. */
 export class Loans {
   readonly #ways: Ways;
   readonly #idle = new Map<string, RespConnection[]>();
@@ -22,7 +22,7 @@ export class Loans {
     this.#ways = ways;
   }
 
-  /** A connection on which a command reaches this leader. It may turn out to be dead. */
+  /** Acquires a connection that reaches `leader`, directly or by forwarding. The connection may turn out to be dead. */
   async borrow(leader: Address): Promise<RespConnection> {
     while (this.#lent.size >= CONNECTIONS_LENT_MAX) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     const place = this.#ways.place(leader);
@@ -40,7 +40,7 @@ export class Loans {
     return connection;
   }
 
-  /** `clean`: it watches nothing, and nothing is under way on it. Otherwise it is closed. */
+  /** Releases a connection. It is reused only if it is `clean`: no keys are watched and no transaction is in flight. */
   giveBack(connection: RespConnection, clean: boolean): void {
     const name = this.#lent.get(connection) as string;
     this.#lent.delete(connection);

@@ -10,17 +10,20 @@ import { Ways } from "./ways.ts";
 
 export const closed = (): ClientError => new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The client was closed.");
 
-/** Brings each call to its shard, and every call to an end. */
+/**
+ * Routes each call to its shard, follows changes of the slot map, and enforces deadlines and the limit on pending
+ * calls.
+ */
 export class Router implements ShardSite {
   readonly nodes: Nodes;
   readonly ways: Ways;
   readonly loans: Loans;
   #shardOfSlot: Shard[] = new Array(SLOT_COUNT);
-  /** By their names; and those that lost their slots while calls were under way. */
+  /** The current shards by name. `#former` holds shards that left the slot map and may still have calls in flight. */
   #shards = new Map<string, Shard>();
   #former: Shard[] = [];
   #calls = 0;
-  /** Of several steps. */
+  /** The number of multi-step operations in progress. See `track`. */
   #longCalls = 0;
   #order = 0;
   #watch: NodeJS.Timeout | undefined;
@@ -47,15 +50,18 @@ export class Router implements ShardSite {
     return this.#closed;
   }
 
-  /** Calls without an answer. */
+  /** The number of pending calls and multi-step operations. */
   get calls(): number {
     return this.#calls + this.#longCalls;
   }
 
-  /** A call of several steps, such as a transaction. They are taken also while the client closes, which waits for them. */
+  /**
+   * Runs a multi-step operation, such as a transaction. `close` waits for the operation, and the router keeps accepting
+   * its steps until then.
+   */
   async during<T>(steps: () => Promise<T>): Promise<T> {
     if (this.#closing) throw closed();
-    if (this.#longCalls >= CALLS_MAX) throw new Busy(`${this.#longCalls} calls of several steps are under way.`);
+    if (this.#longCalls >= CALLS_MAX) throw new Busy(`${this.#longCalls} multi-step calls are already pending.`);
     this.#longCalls += 1;
     try {
       return await steps();
@@ -68,7 +74,7 @@ export class Router implements ShardSite {
   submit(call: Call): void {
     const isClosed = this.#closed || (this.#closing && this.#longCalls === 0);
     if (isClosed || this.#calls >= CALLS_MAX) {
-      const error = isClosed ? closed() : new Busy(`${this.#calls} calls wait for their answers.`);
+      const error = isClosed ? closed() : new Busy(`${this.#calls} calls are already pending.`);
       queueMicrotask(() => call.done(error));
       return;
     }
@@ -87,13 +93,13 @@ export class Router implements ShardSite {
     if (!call.finished) call.keeper?.giveUp(call, errorOf);
   }
 
-  /** Resolves when at most so many calls are without an answer. */
+  /** Resolves when at most `calls` calls are pending. */
   until(calls: number): Promise<void> {
     if (this.calls <= calls) return Promise.resolve();
     return new Promise((resolve) => this.#waiters.push({ calls, resolve }));
   }
 
-  /** Takes no more calls, waits for the answers, and lets the shards forget this client. */
+  /** Stops accepting calls, waits for the pending ones, closes the sessions, and then closes the connections. */
   async close(): Promise<void> {
     this.#closing = true;
     await this.until(0);
@@ -106,7 +112,7 @@ export class Router implements ShardSite {
     this.destroy();
   }
 
-  /** Closes now. Waiting calls are told so. */
+  /** Closes immediately. Pending calls fail with SHERD_CLIENT_CLOSED. */
   destroy(): void {
     this.#closing = true;
     this.#closed = true;
@@ -119,7 +125,7 @@ export class Router implements ShardSite {
     for (const shard of [...this.#shards.values(), ...this.#former]) shard.end(error);
   }
 
-  /** What has connections of its own, and ends with the client. */
+  /** Callbacks that `destroy` runs. Components that own connections register here to close them. */
   get dependants(): Set<() => void> {
     return this.#dependants;
   }
@@ -133,7 +139,7 @@ export class Router implements ShardSite {
   }
 
   finished(call: Call): void {
-    if (call.order === 0) return; // a shard's own
+    if (call.order === 0) return; // A shard's internal call is not counted.
     this.#calls -= 1;
     this.#tellWaiters();
   }
@@ -148,7 +154,7 @@ export class Router implements ShardSite {
   #shardOf(slot: number): Shard {
     const known = this.#shardOfSlot[slot];
     if (known !== undefined) return known;
-    // Nobody serves the slot, as far as the map tells: any node says how it is.
+    // The slot map has no owner for this slot. Send the call to any node, which replies with a redirection or an error.
     const stray = new Shard(this, { from: slot, to: slot, leader: this.nodes.all[0] as Address, replicas: [] });
     this.#shardOfSlot[slot] = stray;
     this.#shards.set(stray.name, stray);
@@ -173,7 +179,10 @@ export class Router implements ShardSite {
     for (const { from, leader } of ranges) this.#shardOf(from).follow(leader);
   }
 
-  /** Deadlines, and leaders that were lost without a sign. One timer for all: one for each call would cost more than the call. */
+  /**
+   * Fails calls that have timed out, and refreshes the slot map if a leader may have failed silently. One timer serves
+   * all calls, because a timer costs more than a call.
+   */
   #look(): void {
     const nowMs = performance.now();
     let slow = false;

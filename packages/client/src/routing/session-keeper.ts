@@ -8,17 +8,17 @@ import { type Args, Call } from "./call.ts";
 import { drawBase, Session } from "./session.ts";
 
 export interface SessionEvents {
-  /** Sends what opens the session; it is repeated like a read. */
+  /** Sends the SHERD.OPEN call. It is retried like a read. */
   readonly send: (opening: Call) => void;
-  /** Writes that waited for a session may be tried again. */
+  /** Signals that the writes that were waiting for a session can be tried again. */
   readonly changed: () => void;
-  /** No session, and no write without one. */
+  /** Fails the waiting writes, because the shard has reached its session limit. */
   readonly refuse: (error: ClientError) => void;
 }
 
 /**
- * The session of a shard, opened with its first write. A server that has no sessions takes writes as they are: then what may
- * have taken effect is never repeated.
+ * Maintains the client's session with one shard, and opens it at the first write. If the server does not support
+ * sessions, writes are sent without one, and a write that may have taken effect is never retried.
  */
 export class SessionKeeper {
   readonly #events: SessionEvents;
@@ -31,7 +31,10 @@ export class SessionKeeper {
     this.#events = events;
   }
 
-  /** Gives a write its number. False: it has to wait, until `changed` or until another write is answered. */
+  /**
+   * Assigns a sequence number to a write. Returns false if the write must wait, either for the session to open
+   * (`changed`) or for another write to complete and free the window.
+   */
   admit(call: Call): boolean {
     if (!call.writes || call.session !== undefined) return true;
     const session = this.#session;
@@ -46,12 +49,12 @@ export class SessionKeeper {
     return false;
   }
 
-  /** The shard does not know it any more. The next write opens another. */
+  /** Discards a session that the shard no longer knows. The next write opens a new one. */
   ended(session: Session | undefined): void {
     if (this.#session === session) this.#session = undefined;
   }
 
-  /** What lets the shard forget the session at once. */
+  /** The command that closes the session, or undefined if no session is open. */
   get farewell(): Args | undefined {
     if (this.#session === undefined || this.#key === undefined) return undefined;
     return ["SHERD.CLOSE", this.#key, this.#session.id, String(this.#session.base)];
@@ -63,7 +66,8 @@ export class SessionKeeper {
     let base = 0;
     const done = (answer: Answer): void => this.#opened(answer, base);
     const call = new Call({ key, args: [], writes: false }, CALL_TIMEOUT_MS, done);
-    // A session whose opening was not answered ends by itself: nobody else may take its numbers for his.
+    // Each attempt draws a new base. If a reply is lost, the session that it opened expires unused, and its sequence
+    // numbers cannot be mistaken for those of another session.
     call.renew = () => {
       base = drawBase();
       return ["SHERD.OPEN", key, String(base)];

@@ -1,21 +1,21 @@
 import { SESSION_WINDOW } from "../limits.ts";
 
-/** `SHERD.OPEN` takes a base from 1 up to this. */
+/** `SHERD.OPEN` accepts a base from 1 to this value. */
 const BASE_MAX = 2 ** 50;
 
 export const drawBase = (): number => 1 + Math.floor(Math.random() * (BASE_MAX - 1));
 
 /**
- * The numbers of this client's writes to one shard, which remembers its replies by them. At most SESSION_WINDOW from the
- * lowest one without an answer on are in use.
+ * Allocates the sequence numbers by which a shard deduplicates this client's writes. The numbers in use form a sliding
+ * window of at most SESSION_WINDOW, which starts at the lowest number without a reply.
  */
 export class Session {
   readonly id: string;
   readonly base: number;
-  /** Behind the base; of the next number, and of the lowest one without an answer. */
+  /** The next sequence number and the lowest one without a reply, both relative to `base`. */
   #next = 1;
   #lowest = 1;
-  /** By number modulo its length: 1 when answered. */
+  /** A ring buffer, indexed by sequence number. An entry is 1 once the write has completed. */
   readonly #answered = new Uint8Array(SESSION_WINDOW);
 
   constructor(id: string, base: number) {
@@ -27,12 +27,12 @@ export class Session {
     return this.#next - this.#lowest >= SESSION_WINDOW;
   }
 
-  /** All numbers below it are answered: the shard may forget their replies, and refuses copies that are still on their way. */
+  /** All writes below this number have completed. The shard may discard their replies, and rejects late duplicates. */
   get ackedBelow(): number {
     return this.base + this.#lowest;
   }
 
-  /** A number for a write. */
+  /** Allocates the next sequence number. */
   take(): number {
     const number = this.#next;
     this.#next += 1;
@@ -40,7 +40,7 @@ export class Session {
     return this.base + number;
   }
 
-  /** The caller has its answer, or has given up waiting for it. */
+  /** Records that a write has completed: its reply arrived, or it timed out or was aborted. */
   answered(sequence: number): void {
     this.#answered[(sequence - this.base) % SESSION_WINDOW] = 1;
     while (this.#lowest < this.#next && this.#answered[this.#lowest % SESSION_WINDOW] === 1) this.#lowest += 1;

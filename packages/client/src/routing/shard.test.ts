@@ -16,7 +16,7 @@ async function serve(handler: FakeHandler): Promise<FakeServer> {
   return server;
 }
 
-test("a late answer to a try of a shard that was split meanwhile leaves the way free for other calls", async () => {
+test("a late reply to an attempt from before a shard split does not block other calls", async () => {
   let slow: FakeConnection | undefined;
   const former = await serve(([name], connection) => {
     if (name === "SHERD.OPEN") return integer(1);
@@ -36,7 +36,7 @@ test("a late answer to a try of a shard that was split meanwhile leaves the way 
     if (name === "SHERD.OPEN") return integer(1);
     tries += 1;
     if (split) triesSinceSplit += 1;
-    // The first may have left before the client had the new map.
+    // The first attempt may have been sent before the client had the new slot map.
     if (triesSinceSplit < 2) return "-TRYAGAIN the shard is being split\r\n";
     if (triesSinceSplit > 2) return integer(2);
     last = connection;

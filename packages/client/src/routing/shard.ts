@@ -9,20 +9,23 @@ import { Line } from "./line.ts";
 import { SessionKeeper } from "./session-keeper.ts";
 import type { Ways } from "./ways.ts";
 
-/** What a shard needs of the router. */
+/** The part of the router that a shard depends on. */
 export interface ShardSite {
   readonly ways: Ways;
   readonly closed: boolean;
-  /** Lets a call wait that was not done: its slot may be another shard's by then. */
+  /** Queues a call for a retry. This goes through the router because the slot may have moved to another shard. */
   requeue(call: Call): void;
-  /** The map is old. */
+  /** Refreshes the slot map in the background. */
   refresh(): void;
   finished(call: Call): void;
 }
 
 const ASKING = encodeCommand(["ASKING"]);
 
-/** "Not now": the command had no effect, and keeps its number. READONLY and MASTERDOWN are Redis' between two masters. */
+/**
+ * Transient errors: the command had no effect, and is retried with the same sequence number. Redis sends READONLY and
+ * MASTERDOWN during a failover.
+ */
 const NOT_NOW: ReadonlySet<string> = new Set([
   "TRYAGAIN",
   "CLUSTERDOWN",
@@ -31,30 +34,31 @@ const NOT_NOW: ReadonlySet<string> = new Set([
   "READONLY",
   "MASTERDOWN",
 ]);
-/** A node of an older version, met on the way to a shard that has sessions. */
+/** The reply of an older node without session support that is on the route to a shard that has sessions. */
 const NO_SESSIONS_HERE = /unknown command.*SHERD\.ONCE/i;
 
-/** Of commands that stay together: the first error says what became of all, else the last reply is theirs. */
+/** Combines the results of a command group into the first error or, if there is none, the last reply. */
 const answerOfAll = (answers: readonly Answer[]): Answer =>
   answers.find((answer) => answer instanceof ClientError || answer instanceof RespError) ?? (answers.at(-1) as Answer);
 
 /**
- * The calls to one shard: sent as they come while all is well. When something has to be repeated, it and all that comes
- * behind it stand in line; one call is tried alone, and when it has its answer the others follow in their order.
+ * Sends and retries the calls to one shard. Normally a call is sent as soon as it is submitted. After a failure, the
+ * failed call and all later calls are queued. Following a backoff, one call is sent alone as a probe; once it gets a
+ * reply, the others follow in order.
  */
 export class Shard implements Keeper {
   readonly name: string;
   readonly #site: ShardSite;
   readonly #sessions: SessionKeeper;
   readonly #line = new Line();
-  /** In the order of sending. */
+  /** The calls in flight, in the order in which they were sent. */
   readonly #underWay = new Set<Call>();
   #leader: Address;
   #connection: RespConnection | undefined;
-  /** The only one that is sent while it is not known whether the shard serves again. */
+  /** The only call that is sent until the shard is known to be available again. */
   #probe: Call | undefined;
   #timer: NodeJS.Timeout | undefined;
-  /** 0 while all is well. */
+  /** The current backoff. It is 0 while the shard is healthy. */
   #delayMs = 0;
 
   constructor(site: ShardSite, { from, to, leader }: SlotRange) {
@@ -92,7 +96,7 @@ export class Shard implements Keeper {
     this.#drain();
   }
 
-  /** For a call that was not done: it is tried again behind a pause. */
+  /** Queues a call to be retried after the backoff. */
   wait(call: Call): void {
     call.keeper = this;
     this.#line.add(call);
@@ -105,8 +109,9 @@ export class Shard implements Keeper {
   }
 
   /**
-   * Who leads the shard, as far as is known. What is under way elsewhere is sent again the new way, in its order, where that
-   * is harmless: the old one may never answer. `refused` certainly had no effect there.
+   * Sets the shard's leader. If the route changes, the calls in flight are resent on the new route, in order, because
+   * the old leader may never reply. Only calls that are safe to retry are resent. `refused` is a call that was
+   * redirected, and so certainly had no effect.
    */
   follow(leader: Address, refused?: Call): void {
     this.#leader = leader;
@@ -126,7 +131,10 @@ export class Shard implements Keeper {
     }
   }
 
-  /** Ends calls whose time is over. True: a call takes long, or all go a longer way than they need. */
+  /**
+   * Fails the calls that have timed out. Returns true if the slot map should be refreshed, because a call is slow or
+   * the calls are being forwarded.
+   */
   look(nowMs: number): boolean {
     let slow = this.#connection !== undefined && this.#site.ways.isDetour(this.#connection);
     for (const call of this.#underWay) {
@@ -146,11 +154,12 @@ export class Shard implements Keeper {
       if (newest) this.#lost(call, answer);
       return;
     }
-    // Of two copies the first answer counts, but what says only that this copy was not done.
+    // If several attempts are in flight, the first reply wins, unless it only says that its own attempt was not
+    // applied.
     if (answer instanceof RespError && this.#wasNotDone(call, newest, answer)) return;
     if (!newest && call.renew !== undefined) return;
     this.#delayMs = 0;
-    // Who may not do it any more is not told what became of the attempt before.
+    // An ACL denial of a retry does not reveal whether an earlier attempt took effect, so the outcome is unknown.
     const hidden = call.uncertain && answer instanceof RespError && refusal(answer) instanceof Denied;
     this.#finish(call, hidden ? new Indeterminate(answer.message, call.place) : answer);
   }
@@ -160,19 +169,19 @@ export class Shard implements Keeper {
     this.#finish(call, errorOf(mayHappen ? "unknown" : "not-done"));
   }
 
-  /** The client was closed, and its connections with it. */
+  /** Fails the queued calls when the client closes. The calls in flight fail when their connections close. */
   end(error: ClientError): void {
     for (const call of this.leave()) this.#finish(call, error);
   }
 
-  /** Its slots belong to others: gives away all that waits. */
+  /** Removes and returns the queued calls, for example because the shard's slots now belong to other shards. */
   leave(): Call[] {
     clearTimeout(this.#timer);
     this.#timer = undefined;
     return this.#line.empty();
   }
 
-  /** Lets the shard forget the session. */
+  /** Closes the session with the shard, if there is one. */
   farewell(): Promise<unknown> {
     const command: Args | undefined = this.#sessions.farewell;
     const connection = this.#connection;
@@ -233,7 +242,7 @@ export class Shard implements Keeper {
     } else this.#again(call, error.message);
   }
 
-  /** False: the answer is the caller's. */
+  /** Handles an error reply about routing, availability or sessions. Returns false if the reply is for the caller. */
   #wasNotDone(call: Call, newest: boolean, reply: RespError): boolean {
     const { kind } = reply;
     if (kind === "INDETERMINATE") {
@@ -257,7 +266,7 @@ export class Shard implements Keeper {
     return false;
   }
 
-  /** The shard does not remember the session, or this number of it. */
+  /** Handles a reply saying that the shard no longer knows the session, or the reply for this sequence number. */
   #forgotten(call: Call, reply: RespError): void {
     if (reply.kind === "SESSIONUNKNOWN") this.#sessions.ended(call.session);
     if (call.uncertain || reply.kind === "SESSIONACKED") {
@@ -276,13 +285,13 @@ export class Shard implements Keeper {
     const [kind, slot, name = ""] = message.split(" ");
     const target = parseAddress(name, call.node?.host ?? "");
     if (Number(slot) !== call.slot || target === undefined) {
-      const detail = `${JSON.stringify(message)} answered a command of slot ${call.slot}.`;
+      const detail = `The server replied ${JSON.stringify(message)} to a command for slot ${call.slot}.`;
       this.#finish(call, new ClientError("SHERD_CLIENT_PROTOCOL", "not-done", detail, call.place));
       return;
     }
     call.redirects += 1;
     if (call.redirects > REDIRECTS_MAX) {
-      // Nodes that disagree agree soon, when an election is over: wait instead of running in circles.
+      // Nodes disagree about the leader only until an election finishes, so back off instead of looping.
       call.redirects = 0;
       this.#again(call, message);
     } else if (call.watched !== undefined) {
@@ -297,7 +306,7 @@ export class Shard implements Keeper {
 
   #again(call: Call, reason: string): void {
     if (call.watched !== undefined) {
-      // What it still watches or has queued is not known.
+      // The connection's WATCH and MULTI state is unknown, so the connection cannot be reused.
       call.watched.connection.destroy();
       if (!call.uncertain) {
         this.#finish(call, new Unavailable(reason, call.place));
@@ -317,8 +326,8 @@ export class Shard implements Keeper {
     this.giveUp(call, (outcome) => {
       const { reason, place } = call;
       if (outcome === "not-done" && reason !== undefined) return new Unavailable(reason, place);
-      const last = reason === undefined ? "" : ` The last try failed with: ${reason}`;
-      return new Timeout(outcome, `No answer came in time.${last}`, place);
+      const last = reason === undefined ? "" : ` The last attempt failed with: ${reason}`;
+      return new Timeout(outcome, `The call timed out.${last}`, place);
     });
   }
 

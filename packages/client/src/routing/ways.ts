@@ -6,16 +6,17 @@ import { type Address, addressName } from "../slot-map.ts";
 const FORWARD = ["SHERD.FORWARD"];
 
 /**
- * How a shard's leader is reached: directly, or through any other node, which forwards, while that fails. A way is a
- * connection: what is sent over it arrives in order.
+ * Chooses the connection on which to reach a shard's leader. The route is direct when possible. While the direct
+ * connection is failing, it goes through another node, which forwards the commands. Each route is one connection, so it
+ * preserves command order.
  */
 export class Ways {
   readonly #nodes: Nodes;
   readonly #options: EachConnection;
-  /** Nodes whose last connection failed. */
+  /** Names of the nodes whose last connection failed. */
   readonly #failed = new Set<string>();
   #detour: RespConnection | undefined;
-  /** Which node forwards; moves on when it fails. */
+  /** Selects the forwarding node among the candidates. It advances when that node fails. */
   #detourAt = 0;
   #closed = false;
 
@@ -31,7 +32,7 @@ export class Ways {
     return direct;
   }
 
-  /** A connection to exactly this node. */
+  /** Returns the direct connection to a node, even if it has been failing. */
   directly(node: Address): RespConnection {
     return this.#nodes.connection(node);
   }
@@ -40,12 +41,12 @@ export class Ways {
     return connection === this.#detour;
   }
 
-  /** Of `Nodes`: its connection to a node ended. */
+  /** Records that a connection to the node failed. */
   ended(node: Address): void {
     this.#failed.add(addressName(node));
   }
 
-  /** Through a node that forwards, other than this one; undefined if there is none. */
+  /** Returns a connection to a forwarding node other than `leader`, or undefined if there is no such node. */
   around(leader: Address | undefined): RespConnection | undefined {
     const existing = this.#detour;
     if (existing?.usable && (leader === undefined || addressName(existing) !== addressName(leader))) return existing;
@@ -59,19 +60,20 @@ export class Ways {
     return connection;
   }
 
-  /** Where a connection of one's own to this leader is to be opened, and whether the node there has to forward. */
+  /** Returns the node to which a dedicated connection for `leader` should go, and whether that node must forward. */
   place(leader: Address): { readonly node: Address; readonly forwards: boolean } {
     const forwarder = this.#failed.has(addressName(leader)) ? this.#forwarder(leader) : undefined;
     return { node: forwarder ?? leader, forwards: forwarder !== undefined };
   }
 
-  /** A new connection, which its owner closes. */
+  /** Opens a dedicated connection. The caller must close it. */
   open(node: Address, forwards: boolean, options: Partial<RespConnectionOptions>): RespConnection {
     const { host, port } = node;
     const connection = new RespConnection({ ...this.#options, ...options, host, port });
-    // A port that forwards anyway, or a server that cannot, may refuse it: then it answers as it does, perhaps with MOVED.
+    // The reply is ignored. A port that always forwards, or a server that cannot forward, may reject SHERD.FORWARD;
+    // later commands then get that port's usual replies, possibly MOVED.
     if (forwards) connection.send(FORWARD, () => {});
-    // Not inside this call: the owner does not know it yet.
+    // Destroy the connection asynchronously, because the caller's `onClosed` may need the returned value.
     if (this.#closed) queueMicrotask(() => connection.destroy());
     return connection;
   }
@@ -80,7 +82,7 @@ export class Ways {
     const avoided = leader && addressName(leader);
     const others = this.#nodes.all.filter((node) => addressName(node) !== avoided);
     const alive = others.filter((node) => !this.#failed.has(addressName(node)));
-    // If all have failed, any may be back.
+    // If all nodes have failed, try them all again: any of them may have recovered.
     const candidates = alive.length > 0 ? alive : others;
     return candidates[this.#detourAt % candidates.length];
   }

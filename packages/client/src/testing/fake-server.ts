@@ -1,11 +1,11 @@
-/** A RESP server for tests: answers commands as a function says, on an ephemeral loopback port. Never part of the package. */
+/** A RESP server for tests. It listens on a loopback port and replies through a handler. It is not published. */
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, TLSSocket, type TlsOptions } from "node:tls";
 import { RespReplyParser, type RespValue } from "../protocol/index.ts";
 
 const decoder = new TextDecoder();
 
-/** Raw RESP to send, or undefined to stay silent. The arguments include the command's name. */
+/** Returns the raw RESP reply, or undefined to send none. `args` includes the command name. */
 export type FakeHandler = (args: readonly string[], connection: FakeConnection) => string | undefined;
 
 export interface FakeConnection {
@@ -16,9 +16,9 @@ export interface FakeConnection {
 
 export class FakeServer {
   readonly port: number;
-  /** Every command that arrived, arguments joined by a space. */
+  /** Every command received, with its arguments joined by spaces. */
   readonly commands: string[] = [];
-  /** Chunks in which commands arrived. */
+  /** The number of socket reads in which the commands arrived. */
   chunks = 0;
   accepted = 0;
   readonly #server: Server;
@@ -29,7 +29,7 @@ export class FakeServer {
     this.port = port;
   }
 
-  /** `port` 0 takes a free one. `tls`: it speaks TLS, with these options. */
+  /** Starts a server. Port 0 selects a free port. If `tls` is given, the server uses TLS with those options. */
   static start(handler: FakeHandler, port = 0, tls?: TlsOptions): Promise<FakeServer> {
     return new Promise((resolve, reject) => {
       let fake: FakeServer;
@@ -43,12 +43,12 @@ export class FakeServer {
     });
   }
 
-  /** Connections that are open now. */
+  /** The number of open connections. */
   get open(): number {
     return this.#sockets.size;
   }
 
-  /** Stops listening and cuts every connection, as the end of a process does. */
+  /** Stops listening and resets every connection, as a crashed process would. */
   stop(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     for (const socket of this.#sockets) {
@@ -76,7 +76,7 @@ export class FakeServer {
         if (reply !== undefined) socket.write(reply, "latin1");
       }
     });
-    // A client that goes away is part of many tests.
+    // Many tests disconnect the client abruptly, so socket errors are expected.
     socket.on("error", () => socket.destroy());
     socket.on("close", () => this.#sockets.delete(socket));
   }
@@ -88,7 +88,7 @@ export const integer = (value: number): string => `:${value}\r\n`;
 export const OK = "+OK\r\n";
 export const NIL = "$-1\r\n";
 
-/** A reply to CLUSTER SLOTS: leaders on 127.0.0.1. */
+/** Builds a reply to CLUSTER SLOTS in which all nodes are on 127.0.0.1. The first port of a range is its leader. */
 export function slotsReply(...ranges: readonly (readonly [from: number, to: number, ...ports: number[]])[]): string {
   return array(
     ...ranges.map(([from, to, ...ports]) =>

@@ -1,4 +1,4 @@
-/** A cluster of fake nodes with one shard for all slots: a few commands on strings, transactions, and sessions. */
+/** A fake cluster with a single shard. It supports a few string commands, transactions and sessions. */
 import { keySlot } from "../protocol/index.ts";
 import { array, bulk, type FakeConnection, FakeServer, integer, NIL, OK, slotsReply } from "./fake-server.ts";
 
@@ -8,8 +8,8 @@ interface FakeSession {
 }
 
 /**
- * What becomes of a command at a node instead of being served: the connection ends "lost before" or "lost after" it was done,
- * nothing is said ("silent"), or the reply that it returns is sent. Undefined: it is served.
+ * Injects a fault for a command. "lost before" and "lost after" close the connection before or after the command is
+ * applied, and "silent" ignores the command. Any other string is sent as the reply. Undefined injects no fault.
  */
 export type Trouble = (args: readonly string[], node: FakeServer) => string | undefined;
 
@@ -17,9 +17,9 @@ export class FakeStore {
   readonly values = new Map<string, string>();
   readonly nodes: FakeServer[] = [];
   readonly sessions = new Map<number, FakeSession>();
-  /** Index of the node that leads. */
+  /** The index of the leader in `nodes`. */
   leader = 0;
-  /** The servers know nothing of sessions and forwarding. */
+  /** If true, the nodes support neither sessions nor forwarding. */
   plain = false;
   trouble: Trouble = () => undefined;
   readonly #queued = new Map<FakeConnection, string[][]>();
@@ -39,7 +39,7 @@ export class FakeStore {
     return this.nodes.map(({ port }) => `127.0.0.1:${port}`);
   }
 
-  /** All that arrived anywhere, but what clients ask for by themselves. */
+  /** The commands that any node received, except the CLUSTER commands that clients send on their own. */
   get commands(): string[] {
     return this.nodes.flatMap(({ commands }) => commands.filter((command) => !command.startsWith("CLUSTER")));
   }
@@ -142,7 +142,7 @@ export class FakeStore {
   }
 }
 
-/** Of a command's key, wherever it stands. */
+/** Returns the slot of a command's key, skipping a SHERD.ONCE prefix. */
 function slotIn(args: readonly string[]): number {
   const key = args[0] === "SHERD.ONCE" ? args[5] : args[1];
   return keySlot(Buffer.from(key ?? ""));
