@@ -1,15 +1,15 @@
-import type { Answer, RespConnection } from "./connection.ts";
+import { type Key, slotOf } from "./arguments.ts";
+import { Busy, Indeterminate, refusal, Unavailable } from "./call-errors.ts";
+import type { CommandResult, RespConnection } from "./connection.ts";
 import { Deadline } from "./deadline.ts";
 import { ClientError } from "./errors.ts";
-import { Busy, Indeterminate, refusal, Unavailable } from "./failures.ts";
-import { BLOCKED_MAX, FOR_EVER_MS } from "./limits.ts";
+import { BLOCKING_COMMANDS_MAX, NO_TIMEOUT_MS } from "./limits.ts";
 import { RespError, type RespValue } from "./protocol/index.ts";
 import type { CallOptions } from "./requests.ts";
 import type { Args, Router } from "./routing/index.ts";
 import { addressName } from "./slot-map.ts";
-import { type Key, slotOf } from "./strings.ts";
 
-const ELSEWHERE: ReadonlySet<string> = new Set(["MOVED", "TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
+const NOT_LEADER_ERRORS: ReadonlySet<string> = new Set(["MOVED", "TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
 
 /**
  * Runs blocking commands such as BLPOP. Each gets a dedicated connection, because it would stall every command
@@ -21,36 +21,36 @@ export class BlockingCommands {
 
   constructor(router: Router) {
     this.#router = router;
-    router.dependants.add(() => {
+    router.destroyCallbacks.add(() => {
       for (const connection of this.#connections) connection.destroy();
     });
   }
 
   /** Runs one blocking command. Without `timeoutMs`, only the command's own timeout applies. */
-  async run(key: Key, args: Args, { timeoutMs = FOR_EVER_MS, signal }: CallOptions): Promise<RespValue> {
-    if (this.#connections.size >= BLOCKED_MAX)
-      throw new Busy(`The limit of ${BLOCKED_MAX} blocking commands is reached.`);
-    const { ways } = this.#router;
-    const { node } = ways.place(this.#router.leaderOf(slotOf(key)));
+  async run(key: Key, args: Args, { timeoutMs = NO_TIMEOUT_MS, signal }: CallOptions): Promise<RespValue> {
+    if (this.#connections.size >= BLOCKING_COMMANDS_MAX)
+      throw new Busy(`The limit of ${BLOCKING_COMMANDS_MAX} blocking commands is reached.`);
+    const { routes } = this.#router;
+    const { node } = routes.targetFor(this.#router.leaderOf(slotOf(key)));
     // Forwarding is enabled even on a connection to the leader, because leadership can move while the command blocks.
-    const connection = ways.open(node, true, { replyTimeoutMs: FOR_EVER_MS });
+    const connection = routes.open(node, true, { replyTimeoutMs: NO_TIMEOUT_MS });
     this.#connections.add(connection);
-    const late = new Deadline(timeoutMs, signal, "unknown");
+    const deadline = new Deadline(timeoutMs, signal, "unknown");
     try {
-      return valueOf(await late.before(new Promise((resolve) => connection.send(args, resolve))), addressName(node));
+      return valueOf(await deadline.race(new Promise((resolve) => connection.send(args, resolve))), addressName(node));
     } finally {
-      late.end();
+      deadline.end();
       this.#connections.delete(connection);
       connection.destroy();
     }
   }
 }
 
-function valueOf(answer: Answer, node: string): RespValue {
-  if (answer instanceof ClientError) {
-    const Kind = answer.mayHaveHappened ? Indeterminate : Unavailable;
-    throw new Kind(answer.message, { node, cause: answer });
+function valueOf(result: CommandResult, node: string): RespValue {
+  if (result instanceof ClientError) {
+    const Kind = result.mayHaveHappened ? Indeterminate : Unavailable;
+    throw new Kind(result.message, { node, cause: result });
   }
-  if (!(answer instanceof RespError)) return answer;
-  throw ELSEWHERE.has(answer.kind) ? new Unavailable(answer.message, { node }) : refusal(answer, { node });
+  if (!(result instanceof RespError)) return result;
+  throw NOT_LEADER_ERRORS.has(result.kind) ? new Unavailable(result.message, { node }) : refusal(result, { node });
 }

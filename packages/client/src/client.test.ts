@@ -30,12 +30,12 @@ async function start(nodes = 1, options: Partial<ConnectOptions> = {}): Promise<
 }
 
 /** Injects a fault once, for the first command that matches. */
-function once(store: FakeStore, trouble: string, matches: (command: string) => boolean): void {
+function once(store: FakeStore, fault: string, matches: (command: string) => boolean): void {
   let done = false;
-  store.trouble = (args) => {
+  store.fault = (args) => {
     if (done || !matches(args.join(" "))) return undefined;
     done = true;
-    return trouble;
+    return fault;
   };
 }
 const isIncrement = (command: string): boolean => command.includes("INCRBY");
@@ -67,10 +67,10 @@ test("calls made in one event-loop iteration are sent in one socket write", asyn
 
 test.each(["lost before", "lost after", "-INDETERMINATE nobody knows\r\n"])(
   "an increment whose first attempt ends with %j is applied once",
-  async (trouble) => {
+  async (fault) => {
     const [client, store] = await start();
     await client.increment("n");
-    once(store, trouble, isIncrement);
+    once(store, fault, isIncrement);
     expect(await client.increment("n")).toBe(2);
     expect(await client.get("n")).toBe("2");
   },
@@ -79,7 +79,7 @@ test.each(["lost before", "lost after", "-INDETERMINATE nobody knows\r\n"])(
 test("errors that guarantee that the command had no effect are retried", async () => {
   const [client, store] = await start();
   const refusals = ["-TRYAGAIN later\r\n", "-CLUSTERDOWN no leader\r\n", "-LOADING wait\r\n", "-SESSIONFULL later\r\n"];
-  store.trouble = (args) => (isIncrement(args.join(" ")) ? refusals.shift() : undefined);
+  store.fault = (args) => (isIncrement(args.join(" ")) ? refusals.shift() : undefined);
   expect(await client.increment("n")).toBe(1);
   const numbers = store.commands.filter(isIncrement).map((command) => command.split(" ")[2]);
   expect(new Set(numbers).size).toBe(1);
@@ -118,7 +118,7 @@ test("increments stay exact when the leader fails over", async () => {
 test("calls in flight to an unresponsive leader are resent to the new leader", async () => {
   const [client, store] = await start(2);
   await client.put("k", "1");
-  store.trouble = (_, node) => (node === store.nodes[0] ? "silent" : undefined);
+  store.fault = (_, node) => (node === store.nodes[0] ? "silent" : undefined);
   store.leader = 1;
   expect(await client.increment("k")).toBe(2);
 });
@@ -158,19 +158,19 @@ test("without server sessions, a write with an unknown outcome fails and is not 
 
 test("at the session limit, a write fails with SessionLimit and has no effect", async () => {
   const [client, store] = await start();
-  store.trouble = ([name]) => (name === "SHERD.OPEN" ? "-SESSIONLIMIT the shard has 100000 sessions\r\n" : undefined);
+  store.fault = ([name]) => (name === "SHERD.OPEN" ? "-SESSIONLIMIT the shard has 100000 sessions\r\n" : undefined);
   const error = await client.put("k", "v").catch((thrown: unknown) => thrown);
   expect(error).toBeInstanceOf(SessionLimit);
   expect(error).toMatchObject({ mayHaveHappened: false });
   expect(store.values.size).toBe(0);
-  store.trouble = () => undefined;
+  store.fault = () => undefined;
   await client.put("k", "v");
 });
 
 test("a timeout says whether the write may have taken effect", async () => {
   const [client, store] = await start();
   await client.put("k", "v");
-  store.trouble = () => "silent";
+  store.fault = () => "silent";
   const write = client.put("k", "w", { timeoutMs: 60 }).catch((thrown: unknown) => thrown);
   const read = client.get("k", { timeoutMs: 60 }).catch((thrown: unknown) => thrown);
   expect(await write).toBeInstanceOf(Timeout);
@@ -179,7 +179,7 @@ test("a timeout says whether the write may have taken effect", async () => {
 
 test("without a leader, a call fails with Unavailable and quotes the node's error", async () => {
   const [client, store] = await start();
-  store.trouble = ([name]) => (name === "GET" ? "-CLUSTERDOWN no leader\r\n" : undefined);
+  store.fault = ([name]) => (name === "GET" ? "-CLUSTERDOWN no leader\r\n" : undefined);
   const error = await client.get("k", { timeoutMs: 100 }).catch((thrown: unknown) => thrown);
   expect(error).toBeInstanceOf(Unavailable);
   expect((error as Error).message).toContain("CLUSTERDOWN no leader");
@@ -188,11 +188,11 @@ test("without a leader, a call fails with Unavailable and quotes the node's erro
 test("when the probe call is abandoned, the next call becomes the probe", async () => {
   const [client, store] = await start();
   // The second reply arrives together with the third, because replies are in command order.
-  const answers = ["-CLUSTERDOWN no leader\r\n", "silent", "$-1\r\n$1\r\nv\r\n"];
-  store.trouble = ([name]) => (name === "GET" ? answers.shift() : undefined);
+  const results = ["-CLUSTERDOWN no leader\r\n", "silent", "$-1\r\n$1\r\nv\r\n"];
+  store.fault = ([name]) => (name === "GET" ? results.shift() : undefined);
   const controller = new AbortController();
   const first = client.get("k", { signal: controller.signal });
-  await expect.poll(() => answers.length).toBe(1);
+  await expect.poll(() => results.length).toBe(1);
   controller.abort();
   await expect(first).rejects.toMatchObject({ name: "AbortError" });
   expect(await client.get("k")).toBe("v");
@@ -201,7 +201,7 @@ test("when the probe call is abandoned, the next call becomes the probe", async 
 test("an abort signal rejects the call", async () => {
   const [client, store] = await start();
   await client.put("k", "v");
-  store.trouble = () => "silent";
+  store.fault = () => "silent";
   const controller = new AbortController();
   const write = client.put("k", "w", { signal: controller.signal });
   controller.abort(new Error("enough"));
@@ -235,7 +235,7 @@ test("each key of a multi-key call has its own outcome", async () => {
     ["b", "2"],
   ]);
   expect(await client.getMany(["b", "x", "a"])).toEqual(["2", null, "1"]);
-  store.trouble = (args) => (args.join(" ") === "GET b" ? "-WRONGTYPE it is a list\r\n" : undefined);
+  store.fault = (args) => (args.join(" ") === "GET b" ? "-WRONGTYPE it is a list\r\n" : undefined);
   const error = await client.getMany(["a", "b"]).catch((thrown: unknown) => thrown);
   expect(error).toBeInstanceOf(PartialFailure);
   const { errors, results } = error as PartialFailure;
@@ -251,22 +251,22 @@ test("calls beyond the in-flight limit are queued", async () => {
 
 test("calls beyond the pending limit fail immediately, and waitForCapacity waits until the queue drains", async () => {
   const [client, store] = await start();
-  store.trouble = ([name]) => (name === "GET" ? "-CLUSTERDOWN no leader\r\n" : undefined);
+  store.fault = ([name]) => (name === "GET" ? "-CLUSTERDOWN no leader\r\n" : undefined);
   const calls = Array.from({ length: CALLS_MAX }, () => client.get("k"));
   await expect(client.get("k")).rejects.toMatchObject({ name: "Busy", mayHaveHappened: false });
-  expect(client.waiting).toBe(CALLS_MAX);
-  store.trouble = () => undefined;
-  await client.room();
-  expect(client.waiting).toBeLessThanOrEqual(CALLS_MAX / 2);
+  expect(client.pendingCalls).toBe(CALLS_MAX);
+  store.fault = () => undefined;
+  await client.waitForCapacity();
+  expect(client.pendingCalls).toBeLessThanOrEqual(CALLS_MAX / 2);
   expect(new Set(await Promise.all(calls))).toEqual(new Set([null]));
 });
 
 test("close waits for replies, rejects new calls, and closes the sessions", async () => {
   const [client, store] = await start();
-  const answers = [client.increment("n"), client.increment("n")];
+  const results = [client.increment("n"), client.increment("n")];
   const closed = client.close();
   await expect(client.get("n")).rejects.toMatchObject({ code: "SHERD_CLIENT_CLOSED" });
-  expect(await Promise.all(answers)).toEqual([1, 2]);
+  expect(await Promise.all(results)).toEqual([1, 2]);
   await closed;
   expect(store.sessions.size).toBe(0);
 });
@@ -274,7 +274,7 @@ test("close waits for replies, rejects new calls, and closes the sessions", asyn
 test("destroy fails queued and in-flight calls, and opens no more connections", async () => {
   const [client, store] = await start();
   await client.put("k", "v");
-  store.trouble = () => "silent";
+  store.fault = () => "silent";
   const calls = Array.from({ length: 3_000 }, () => client.increment("n"));
   await expect.poll(() => store.commands.filter(isIncrement).length).toBeGreaterThan(0);
   const accepted = store.nodes[0]!.accepted;

@@ -1,18 +1,18 @@
+import { bytesOf, type Key, type TtlOptions, ttlArgs } from "./arguments.ts";
 import type { Codec } from "./codec.ts";
 import type { CommandOptions, CommandTable } from "./commands.ts";
 import { CALLS_MAX } from "./limits.ts";
 import type { RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 import type { Args } from "./routing/index.ts";
+import { runTransaction } from "./run-transaction.ts";
 import { Scan, type ScanOptions } from "./scan.ts";
-import type { StaleOptions, StaleReads, StaleValue } from "./stale.ts";
-import { bytesOf, type Ending, endingArgs, type Key } from "./strings.ts";
+import type { StaleOptions, StaleReads, StaleValue } from "./stale-reads.ts";
 import { type SubscribeOptions, Subscription } from "./subscription.ts";
 import type { Transaction } from "./transaction.ts";
-import { transact } from "./transactions.ts";
 
 /** Options of the calls that write a value: `ttlMs`, `timeoutMs` and `signal`. */
-export type PutOptions = CallOptions & Ending;
+export type PutOptions = CallOptions & TtlOptions;
 
 /** State that a client shares with the clients that `as` derives from it. */
 export interface Shared {
@@ -93,7 +93,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   put(key: Key, value: V, options?: PutOptions): Promise<void> {
-    const args = ["SET", key, this.#codec.encode(value), ...endingArgs(options)];
+    const args = ["SET", key, this.#codec.encode(value), ...ttlArgs(options)];
     return this.#requests.run({ key, args, writes: true }, nothing, options);
   }
 
@@ -169,10 +169,11 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   compareAndSet(key: Key, expected: V | null, next: V | null, options?: PutOptions): Promise<boolean> {
-    const wanted = expected === null ? null : bytesOf(this.#codec.encode(expected));
+    const expectedBytes = expected === null ? null : bytesOf(this.#codec.encode(expected));
     return this.transaction(async (transaction) => {
       const found = await transaction.getBytes(key);
-      const same = found === null || wanted === null ? found === wanted : Buffer.compare(found, wanted) === 0;
+      const same =
+        found === null || expectedBytes === null ? found === expectedBytes : Buffer.compare(found, expectedBytes) === 0;
       if (!same) return false;
       if (next === null) transaction.delete(key);
       else transaction.put(key, next, options);
@@ -189,8 +190,8 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   putIfAbsent(key: Key, value: V, options?: PutOptions): Promise<boolean> {
-    const ending = endingArgs(options);
-    return this.#write(key, ["SET", key, this.#codec.encode(value), "NX", ...ending], isOk, options);
+    const ttl = ttlArgs(options);
+    return this.#write(key, ["SET", key, this.#codec.encode(value), "NX", ...ttl], isOk, options);
   }
 
   /**
@@ -234,7 +235,7 @@ export class Client<V = string> implements AsyncDisposable {
    * ```
    */
   transaction<T>(body: (transaction: Transaction<V>) => T | Promise<T>, options?: CallOptions): Promise<T> {
-    return this.#requests.router.during(() => transact(this.#requests, this.#codec, body, options));
+    return this.#requests.router.track(() => runTransaction(this.#requests, this.#codec, body, options));
   }
 
   /**
@@ -262,7 +263,7 @@ export class Client<V = string> implements AsyncDisposable {
    */
   async getStale(key: Key, options?: StaleOptions): Promise<StaleValue<V>> {
     const read = () => this.#shared.stale.get(bytesOf(key), options ?? {});
-    const { value, ...rest } = await this.#requests.router.during(read);
+    const { value, ...rest } = await this.#requests.router.track(read);
     return { value: value === null ? null : this.#codec.decode(value), ...rest };
   }
 
@@ -307,7 +308,7 @@ export class Client<V = string> implements AsyncDisposable {
   }
 
   /** The number of calls that are queued or in flight. */
-  get waiting(): number {
+  get pendingCalls(): number {
     return this.#requests.router.calls;
   }
 
@@ -323,8 +324,8 @@ export class Client<V = string> implements AsyncDisposable {
    * }
    * ```
    */
-  room(): Promise<void> {
-    return this.#requests.router.until(CALLS_MAX / 2);
+  waitForCapacity(): Promise<void> {
+    return this.#requests.router.waitForCallsAtMost(CALLS_MAX / 2);
   }
 
   /**
@@ -338,6 +339,16 @@ export class Client<V = string> implements AsyncDisposable {
   /** Closes the client immediately. Pending calls fail with the code SHERD_CLIENT_CLOSED. */
   destroy(): void {
     this.#requests.router.destroy();
+  }
+
+  /** @deprecated Use {@link Client.pendingCalls}. */
+  get waiting(): number {
+    return this.pendingCalls;
+  }
+
+  /** @deprecated Use {@link Client.waitForCapacity}. */
+  room(): Promise<void> {
+    return this.waitForCapacity();
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "vitest";
 import { ClusterConnections, type ClusterOptions } from "./cluster.ts";
-import type { Answer } from "./connection.ts";
+import type { CommandResult } from "./connection.ts";
 import { keySlot, RespError } from "./protocol/index.ts";
 import { array, bulk, type FakeHandler, FakeServer, integer, OK, slotsReply } from "./testing/fake-server.ts";
 
@@ -33,7 +33,7 @@ function cluster(seeds: readonly FakeServer[], options: Partial<ClusterOptions> 
   return client;
 }
 
-const send = (client: ClusterConnections, args: readonly string[] = SET): Promise<Answer> =>
+const send = (client: ClusterConnections, args: readonly string[] = SET): Promise<CommandResult> =>
   new Promise((resolve) => client.send(KEY, args, resolve));
 
 const writes = (server: FakeServer): string[] => server.commands.filter((command) => command.startsWith("SET"));
@@ -106,8 +106,8 @@ test("TRYAGAIN, CLUSTERDOWN and LOADING are retried until the command succeeds",
 
 test("when retries time out, the caller gets the node's error reply", async () => {
   const server = await serve(() => "-CLUSTERDOWN Hash slot not served\r\n");
-  const answer = await send(cluster([server], { retryMsMax: 400 }));
-  expect(answer).toEqual(new RespError("CLUSTERDOWN Hash slot not served"));
+  const result = await send(cluster([server], { retryMsMax: 400 }));
+  expect(result).toEqual(new RespError("CLUSTERDOWN Hash slot not served"));
   expect(server.commands.length).toBeGreaterThan(1);
 });
 
@@ -122,8 +122,8 @@ test("a redirection loop backs off between rounds and ends at the retry deadline
   const ping = await serve(movedTo(() => ports[1] as number));
   const pong = await serve(movedTo(() => ports[0] as number));
   ports.push(ping.port, pong.port);
-  const answer = await send(cluster([ping], { redirectsMax: 3, retryMsMax: 80, retryDelayMsMin: 20 }));
-  expect(answer).toMatchObject({ code: "SHERD_CLIENT_REDIRECTS", outcome: "not-done" });
+  const result = await send(cluster([ping], { redirectsMax: 3, retryMsMax: 80, retryDelayMsMin: 20 }));
+  expect(result).toMatchObject({ code: "SHERD_CLIENT_REDIRECTS", outcome: "not-done" });
   // A round has 4 commands, and at most five rounds of 20 ms fit into 80 ms.
   expect(writes(ping).length + writes(pong).length).toBeLessThanOrEqual(20);
 });
@@ -138,8 +138,8 @@ test("a command whose connection is lost before the reply is never retried", asy
     connection.close();
     return undefined;
   });
-  const answer = await send(cluster([server]));
-  expect(answer).toMatchObject({ code: "SHERD_CLIENT_LOST", outcome: "unknown" });
+  const result = await send(cluster([server]));
+  expect(result).toMatchObject({ code: "SHERD_CLIENT_LOST", outcome: "unknown" });
   expect(server.commands).toEqual(["SET k v"]);
 });
 
@@ -193,29 +193,29 @@ test("a command beyond the pending limit fails immediately", async () => {
   const held = [send(client), send(client)];
   expect(await send(client)).toMatchObject({ code: "SHERD_CLIENT_BUSY", outcome: "not-done" });
   client.destroy();
-  for (const answer of held) expect(await answer).toMatchObject({ code: "SHERD_CLIENT_CLOSED" });
+  for (const result of held) expect(await result).toMatchObject({ code: "SHERD_CLIENT_CLOSED" });
 });
 
 test("close waits for pending commands, including retries, and rejects new ones", async () => {
   const refusals = ["-TRYAGAIN later\r\n"];
   const server = await serve(() => refusals.shift() ?? OK);
   const client = cluster([server]);
-  const answer = send(client);
+  const result = send(client);
   await expect.poll(() => server.commands.length).toBeGreaterThan(0);
   const closed = client.close();
   expect(await send(client)).toMatchObject({ code: "SHERD_CLIENT_CLOSED", outcome: "not-done" });
-  expect(await answer).toEqual("OK");
+  expect(await result).toEqual("OK");
   await closed;
 });
 
 test("destroy fails commands that are waiting for a retry", async () => {
   const server = await serve(() => "-CLUSTERDOWN down\r\n");
   const client = cluster([server], { retryDelayMsMin: 5_000, retryDelayMsMax: 5_000 });
-  const answer = send(client);
+  const result = send(client);
   await expect.poll(() => server.commands.length).toBe(1);
   await new Promise((resolve) => setImmediate(resolve));
   client.destroy();
-  expect(await answer).toMatchObject({ code: "SHERD_CLIENT_CLOSED" });
+  expect(await result).toMatchObject({ code: "SHERD_CLIENT_CLOSED" });
 });
 
 test("connections to nodes that left the map are closed", async () => {

@@ -1,4 +1,4 @@
-import type { Answer, AnswerHandler, RespConnectionOptions } from "./connection.ts";
+import type { CommandResult, RespConnectionOptions, ResultHandler } from "./connection.ts";
 import { ClientError } from "./errors.ts";
 import { COMMANDS_MAX, REDIRECTS_MAX, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN, RETRY_MS_MAX } from "./limits.ts";
 import { Nodes } from "./nodes.ts";
@@ -27,7 +27,7 @@ interface Command {
   readonly slot: number;
   /** The RESP-encoded command, or each command of a group that is sent together. */
   readonly bytes: Uint8Array | readonly Uint8Array[];
-  readonly done: AnswerHandler;
+  readonly done: ResultHandler;
   redirects: number;
   /** The deadline for retries. It is 0 until the first retry. */
   retryUntilMs: number;
@@ -37,17 +37,17 @@ interface Command {
 const ASKING = encodeCommand(["ASKING"]);
 
 /** Error replies with which the server guarantees that the command had no effect and will have none. */
-const RETRIED_KINDS: ReadonlySet<string> = new Set(["TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
-const REDIRECTING_KINDS: ReadonlySet<string> = new Set(["MOVED", "ASK"]);
+const TRANSIENT_ERRORS: ReadonlySet<string> = new Set(["TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
+const REDIRECTIONS: ReadonlySet<string> = new Set(["MOVED", "ASK"]);
 
 /** Combines the results of a command group. If one command is lost, redirected or retryable, so is the whole group. */
-function answerOfAll(answers: readonly Answer[]): Answer {
-  const decisive = answers.find(
-    (answer) =>
-      answer instanceof ClientError ||
-      (answer instanceof RespError && (REDIRECTING_KINDS.has(answer.kind) || RETRIED_KINDS.has(answer.kind))),
+function groupResult(results: readonly CommandResult[]): CommandResult {
+  const decisive = results.find(
+    (result) =>
+      result instanceof ClientError ||
+      (result instanceof RespError && (REDIRECTIONS.has(result.kind) || TRANSIENT_ERRORS.has(result.kind))),
   );
-  return decisive ?? (answers as readonly RespValue[]);
+  return decisive ?? (results as readonly RespValue[]);
 }
 
 /**
@@ -91,7 +91,7 @@ export class ClusterConnections {
     this.#options = options;
     this.#nodes = new Nodes(options.seeds, options.connection ?? {}, {
       onMap: (ranges) => this.#map.replace(ranges),
-      onEnded: (address) => this.#connectionEnded(address),
+      onDisconnected: (address) => this.#handleDisconnect(address),
     });
     this.#redirectsMax = options.redirectsMax ?? REDIRECTS_MAX;
     this.#commandsMax = options.commandsMax ?? COMMANDS_MAX;
@@ -115,11 +115,11 @@ export class ClusterConnections {
   /**
    * Sends a command whose keys are all in the slot of `key`. `done` is called exactly once, and always asynchronously.
    */
-  send(key: Uint8Array, args: readonly (string | Uint8Array)[], done: AnswerHandler): void {
+  send(key: Uint8Array, args: readonly (string | Uint8Array)[], done: ResultHandler): void {
     this.#accept(key, encodeCommand(args), done);
   }
 
-  #accept(key: Uint8Array, bytes: Command["bytes"], done: AnswerHandler): void {
+  #accept(key: Uint8Array, bytes: Command["bytes"], done: ResultHandler): void {
     if (this.#closed || this.#commands >= this.#commandsMax) {
       const error = this.#closed
         ? new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The cluster connections are closed.")
@@ -134,7 +134,7 @@ export class ClusterConnections {
   /** The promise form of `send`. An error reply resolves as a `RespError`; only a `ClientError` rejects. */
   call(key: Uint8Array, args: readonly (string | Uint8Array)[]): Promise<RespValue> {
     return new Promise((resolve, reject) => {
-      this.send(key, args, (answer) => (answer instanceof ClientError ? reject(answer) : resolve(answer)));
+      this.send(key, args, (result) => (result instanceof ClientError ? reject(result) : resolve(result)));
     });
   }
 
@@ -149,9 +149,9 @@ export class ClusterConnections {
     commands: readonly (readonly (string | Uint8Array)[])[],
   ): Promise<readonly RespValue[]> {
     return new Promise((resolve, reject) => {
-      this.#accept(key, commands.map(encodeCommand), (answer) => {
-        if (answer instanceof ClientError) reject(answer);
-        else resolve(Array.isArray(answer) ? answer : [answer]);
+      this.#accept(key, commands.map(encodeCommand), (result) => {
+        if (result instanceof ClientError) reject(result);
+        else resolve(Array.isArray(result) ? result : [result]);
       });
     });
   }
@@ -184,20 +184,20 @@ export class ClusterConnections {
 
   #dispatch(command: Command): void {
     const owner = this.#map.owner(command.slot) ?? this.#fallback();
-    this.#give(command, owner);
+    this.#sendTo(command, owner);
   }
 
-  #give(command: Command, to: Address): void {
+  #sendTo(command: Command, to: Address): void {
     const connection = this.#nodes.connection(to);
     const { bytes } = command;
     if (bytes instanceof Uint8Array) {
-      connection.sendEncoded(bytes, (answer) => this.#answered(command, to, answer));
+      connection.sendEncoded(bytes, (result) => this.#handleResult(command, to, result));
       return;
     }
-    const answers: Answer[] = [];
-    connection.sendEncodedTogether(bytes, (answer) => {
-      answers.push(answer);
-      if (answers.length === bytes.length) this.#answered(command, to, answerOfAll(answers));
+    const results: CommandResult[] = [];
+    connection.sendEncodedTogether(bytes, (result) => {
+      results.push(result);
+      if (results.length === bytes.length) this.#handleResult(command, to, groupResult(results));
     });
   }
 
@@ -209,38 +209,38 @@ export class ClusterConnections {
   /**
    * The node may be down and its slots may have new leaders, so the slot map is refreshed before more commands fail.
    */
-  #connectionEnded(address: Address): void {
+  #handleDisconnect(address: Address): void {
     if (addressName(this.#fallback()) === addressName(address)) this.#fallbackAt += 1;
     if (this.#map.known) this.#nodes.refreshInBackground();
   }
 
-  #answered(command: Command, from: Address, answer: Answer): void {
-    if (answer instanceof ClientError) {
-      const retriable = answer.outcome === "not-done" && answer.code !== "SHERD_CLIENT_BUSY" && !this.#closed;
-      if (retriable) this.#retryLater(command, answer);
-      else this.#finish(command, answer);
+  #handleResult(command: Command, from: Address, result: CommandResult): void {
+    if (result instanceof ClientError) {
+      const retriable = result.outcome === "not-done" && result.code !== "SHERD_CLIENT_BUSY" && !this.#closed;
+      if (retriable) this.#retryLater(command, result);
+      else this.#finish(command, result);
       return;
     }
-    if (answer instanceof RespError) {
-      const kind = answer.kind;
-      if (REDIRECTING_KINDS.has(kind)) {
-        this.#redirect(command, from, answer);
+    if (result instanceof RespError) {
+      const kind = result.kind;
+      if (REDIRECTIONS.has(kind)) {
+        this.#redirect(command, from, result);
         return;
       }
-      if (RETRIED_KINDS.has(kind) && !this.#closed) {
-        this.#retryLater(command, answer);
+      if (TRANSIENT_ERRORS.has(kind) && !this.#closed) {
+        this.#retryLater(command, result);
         return;
       }
     }
-    this.#finish(command, answer);
+    this.#finish(command, result);
   }
 
-  #redirect(command: Command, from: Address, answer: RespError): void {
-    const [kind, slotText = "", name = ""] = answer.message.split(" ");
+  #redirect(command: Command, from: Address, result: RespError): void {
+    const [kind, slotText = "", name = ""] = result.message.split(" ");
     const slot = Number(slotText);
     const target = parseAddress(name, from.host);
     if (slot !== command.slot || target === undefined) {
-      const detail = `${addressName(from)} replied ${JSON.stringify(answer.message)} to a command for slot ${command.slot}.`;
+      const detail = `${addressName(from)} replied ${JSON.stringify(result.message)} to a command for slot ${command.slot}.`;
       this.#finish(command, new ClientError("SHERD_CLIENT_PROTOCOL", "not-done", detail));
       return;
     }
@@ -257,7 +257,7 @@ export class ClusterConnections {
       const connection = this.#nodes.connection(target);
       // ASKING applies only to the next command. Its reply is ignored: if it fails, the command gets MOVED.
       connection.sendEncoded(ASKING, () => {});
-      this.#give(command, target);
+      this.#sendTo(command, target);
       return;
     }
     this.#map.assign(slot, target);
@@ -268,7 +268,7 @@ export class ClusterConnections {
   /**
    * Schedules a retry with exponential backoff. If the retry deadline would pass, the command completes with `last`.
    */
-  #retryLater(command: Command, last: Answer): void {
+  #retryLater(command: Command, last: CommandResult): void {
     const nowMs = performance.now();
     if (command.retryUntilMs === 0) {
       command.retryUntilMs = nowMs + (this.#options.retryMsMax ?? RETRY_MS_MAX);
@@ -289,9 +289,9 @@ export class ClusterConnections {
     command.delayMs = Math.min(command.delayMs * 2, this.#options.retryDelayMsMax ?? RETRY_DELAY_MS_MAX);
   }
 
-  #finish(command: Command, answer: Answer): void {
+  #finish(command: Command, result: CommandResult): void {
     this.#commands -= 1;
-    command.done(answer);
+    command.done(result);
     if (this.#commands === 0) for (const resolve of this.#idleWaiters.splice(0)) resolve();
   }
 }

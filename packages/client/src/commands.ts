@@ -1,9 +1,9 @@
-import { askAnyone } from "./anyone.ts";
+import { sendToAnyNode } from "./any-node.ts";
+import { type Key, textOf } from "./arguments.ts";
 import { BlockingCommands } from "./blocking.ts";
 import { RespError, RespMap, RespPush, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 import type { Args } from "./routing/index.ts";
-import { type Key, textOf } from "./strings.ts";
 
 /** Options of `Client.command`. */
 export interface CommandOptions extends CallOptions {
@@ -20,7 +20,7 @@ interface Spec {
 /**
  * Commands that change connection state, each with its alternative. They are rejected because calls share connections.
  */
-const OF_A_CONNECTION: ReadonlyMap<string, string> = new Map([
+const CONNECTION_STATE_COMMANDS: ReadonlyMap<string, string> = new Map([
   ...["MULTI", "EXEC", "DISCARD", "WATCH", "UNWATCH"].map((name) => [name, "use transaction()"] as const),
   ...["SUBSCRIBE", "PSUBSCRIBE", "SSUBSCRIBE", "UNSUBSCRIBE", "PUNSUBSCRIBE", "SUNSUBSCRIBE", "MONITOR"].map(
     (name) => [name, "use subscribe(), or a RespConnection"] as const,
@@ -30,7 +30,14 @@ const OF_A_CONNECTION: ReadonlyMap<string, string> = new Map([
   ),
 ]);
 /** Keyless commands that cover all shards. */
-const OF_ALL_SHARDS: ReadonlySet<string> = new Set(["DBSIZE", "FLUSHALL", "FLUSHDB", "KEYS", "RANDOMKEY", "SCAN"]);
+const CLUSTER_WIDE_COMMANDS: ReadonlySet<string> = new Set([
+  "DBSIZE",
+  "FLUSHALL",
+  "FLUSHDB",
+  "KEYS",
+  "RANDOMKEY",
+  "SCAN",
+]);
 
 /** Routes arbitrary commands. The server's reply to COMMAND gives each command's key positions and flags. */
 export class CommandTable {
@@ -45,13 +52,13 @@ export class CommandTable {
 
   async run(args: Args, options: CommandOptions): Promise<RespValue> {
     const name = textOf(args[0]).toUpperCase();
-    const instead = OF_A_CONNECTION.get(name);
-    if (instead !== undefined)
-      throw new TypeError(`${name} changes the state of a connection, but calls share connections; ${instead}.`);
-    const sent = await this.#requests.router.during(() => this.#send(name, args, options));
+    const alternative = CONNECTION_STATE_COMMANDS.get(name);
+    if (alternative !== undefined)
+      throw new TypeError(`${name} changes the state of a connection, but calls share connections; ${alternative}.`);
+    const sent = await this.#requests.router.track(() => this.#send(name, args, options));
     // A blocking command runs outside `track`, so that `close` does not wait for it.
     const reply = typeof sent === "function" ? await sent() : sent;
-    return options.bytes === true ? reply : readable(reply);
+    return options.bytes === true ? reply : decodeStrings(reply);
   }
 
   /** Sends the command and returns its reply. For a blocking command, returns a function that sends it instead. */
@@ -63,7 +70,11 @@ export class CommandTable {
     if (key !== undefined) {
       return this.#requests.run({ key, args, writes: !reads }, (reply) => reply, options);
     }
-    return askAnyone(this.#requests, { args, repeatable: reads, wholeCluster: OF_ALL_SHARDS.has(name) }, options);
+    return sendToAnyNode(
+      this.#requests,
+      { args, retrySafe: reads, wholeCluster: CLUSTER_WIDE_COMMANDS.has(name) },
+      options,
+    );
   }
 
   async #specOf(name: string, args: Args): Promise<Spec | undefined> {
@@ -80,9 +91,9 @@ export class CommandTable {
     if (spec === undefined) return undefined;
     if (spec.firstKey > 0) return args[spec.firstKey];
     if (!spec.flags.has("movablekeys")) return undefined;
-    const question = { args: ["COMMAND", "GETKEYS", ...args], repeatable: true, wholeCluster: false };
+    const request = { args: ["COMMAND", "GETKEYS", ...args], retrySafe: true, wholeCluster: false };
     try {
-      const keys = (await askAnyone(this.#requests, question, options)) as readonly Uint8Array[];
+      const keys = (await sendToAnyNode(this.#requests, request, options)) as readonly Uint8Array[];
       return keys[0];
     } catch (error) {
       if (error instanceof Error && /no key arguments/i.test(error.message)) return undefined;
@@ -91,7 +102,7 @@ export class CommandTable {
   }
 
   async #load(): Promise<ReadonlyMap<string, Spec>> {
-    const question = { args: ["COMMAND"], repeatable: true, wholeCluster: false };
+    const request = { args: ["COMMAND"], retrySafe: true, wholeCluster: false };
     const specs = new Map<string, Spec>();
     const take = (entries: readonly RespValue[]): void => {
       for (const entry of entries) {
@@ -103,16 +114,16 @@ export class CommandTable {
         if (Array.isArray(subcommands)) take(subcommands as readonly RespValue[]);
       }
     };
-    take((await askAnyone(this.#requests, question, {})) as readonly RespValue[]);
+    take((await sendToAnyNode(this.#requests, request, {})) as readonly RespValue[]);
     return specs;
   }
 }
 
 /** Recursively decodes the bulk strings of a reply as UTF-8. */
-function readable(reply: RespValue): RespValue {
+function decodeStrings(reply: RespValue): RespValue {
   if (reply instanceof Uint8Array) return textOf(reply);
   if (reply instanceof RespMap)
-    return new RespMap(reply.entries.map(([key, value]) => [readable(key), readable(value)]));
+    return new RespMap(reply.entries.map(([key, value]) => [decodeStrings(key), decodeStrings(value)]));
   if (reply instanceof RespError || reply instanceof RespPush || !Array.isArray(reply)) return reply;
-  return (reply as readonly RespValue[]).map(readable);
+  return (reply as readonly RespValue[]).map(decodeStrings);
 }

@@ -3,11 +3,11 @@ import { Client } from "./client.ts";
 import { type Codec, textCodec } from "./codec.ts";
 import { CommandTable } from "./commands.ts";
 import type { Hooks } from "./hooks.ts";
-import { CALL_TIMEOUT_MS, DIAL_TIMEOUT_MS, IN_CONNECTION_MAX, SILENCE_MS } from "./limits.ts";
+import { CALL_TIMEOUT_MS, CLIENT_CONNECT_TIMEOUT_MS, CLIENT_INFLIGHT_MAX, CLIENT_REPLY_TIMEOUT_MS } from "./limits.ts";
 import { Requests } from "./requests.ts";
 import { Router } from "./routing/index.ts";
 import { type Address, parseAddress } from "./slot-map.ts";
-import { StaleReads } from "./stale.ts";
+import { StaleReads } from "./stale-reads.ts";
 
 /** Options of {@link connect}. */
 export interface ConnectOptions<V = string> {
@@ -65,9 +65,9 @@ export async function connect<V>(where: string | ConnectOptions<V>): Promise<Cli
     username: options.username,
     password: options.password,
     database: options.database,
-    connectTimeoutMs: DIAL_TIMEOUT_MS,
-    replyTimeoutMs: SILENCE_MS,
-    inflightMax: IN_CONNECTION_MAX,
+    connectTimeoutMs: CLIENT_CONNECT_TIMEOUT_MS,
+    replyTimeoutMs: CLIENT_REPLY_TIMEOUT_MS,
+    inflightMax: CLIENT_INFLIGHT_MAX,
   });
   try {
     await router.nodes.refresh();

@@ -4,7 +4,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { Worker } from "node:worker_threads";
 import { afterEach, expect, onTestFinished, test } from "vitest";
-import { type Answer, RespConnection, type RespConnectionOptions } from "./connection.ts";
+import { type CommandResult, RespConnection, type RespConnectionOptions } from "./connection.ts";
 import { ClientError } from "./errors.ts";
 import { RespError, RespPush } from "./protocol/index.ts";
 import { bulk, type FakeHandler, FakeServer, OK } from "./testing/fake-server.ts";
@@ -29,8 +29,10 @@ function dial(port: number, options: Partial<RespConnectionOptions> = {}): RespC
   return connection;
 }
 
-const answers = (connection: RespConnection, count: number, args: readonly string[]): Promise<Answer[]> =>
-  Promise.all(Array.from({ length: count }, () => new Promise<Answer>((resolve) => connection.send(args, resolve))));
+const results = (connection: RespConnection, count: number, args: readonly string[]): Promise<CommandResult[]> =>
+  Promise.all(
+    Array.from({ length: count }, () => new Promise<CommandResult>((resolve) => connection.send(args, resolve))),
+  );
 
 const echo: FakeHandler = (args) => bulk(args[1] ?? "");
 const silent: FakeHandler = () => undefined;
@@ -89,10 +91,10 @@ test("the connection closes if the server does not support RESP3", async () => {
 
 test("a refused connection fails the command as not-done", async () => {
   const connection = dial(await freePort());
-  const [answer] = await answers(connection, 1, ["SET", "k", "v"]);
-  expect(answer).toMatchObject({ code: "SHERD_CLIENT_CONNECT", outcome: "not-done" });
+  const [result] = await results(connection, 1, ["SET", "k", "v"]);
+  expect(result).toMatchObject({ code: "SHERD_CLIENT_CONNECT", outcome: "not-done" });
   await expect(connection.whenOpen()).rejects.toMatchObject({ code: "SHERD_CLIENT_CONNECT" });
-  const [later] = await answers(connection, 1, ["SET", "k", "v"]);
+  const [later] = await results(connection, 1, ["SET", "k", "v"]);
   expect(later).toMatchObject({ outcome: "not-done" });
 });
 
@@ -104,7 +106,7 @@ test("on a lost connection, sent commands are unknown and unsent commands are no
   });
   const connection = dial(server.port, { onClosed: (reason) => closed.push(reason) });
   await connection.whenOpen();
-  const sent = answers(connection, 2, ["SET", "k", "v"]);
+  const sent = results(connection, 2, ["SET", "k", "v"]);
   expect(await sent).toMatchObject([
     { code: "SHERD_CLIENT_LOST", outcome: "unknown" },
     { code: "SHERD_CLIENT_LOST", outcome: "unknown" },
@@ -117,9 +119,9 @@ test("destroy distinguishes unsent commands from sent ones", async () => {
   const server = await serve(silent);
   const connection = dial(server.port);
   await connection.whenOpen();
-  const sent = answers(connection, 1, ["SET", "a", "1"]);
+  const sent = results(connection, 1, ["SET", "a", "1"]);
   await expect.poll(() => server.commands.length).toBe(1);
-  const unsent = answers(connection, 1, ["SET", "b", "2"]);
+  const unsent = results(connection, 1, ["SET", "b", "2"]);
   connection.destroy();
   expect(await sent).toMatchObject([{ code: "SHERD_CLIENT_CLOSED", outcome: "unknown" }]);
   expect(await unsent).toMatchObject([{ code: "SHERD_CLIENT_CLOSED", outcome: "not-done" }]);
@@ -131,8 +133,8 @@ test("the reply timeout closes a connection with commands in flight, but not an 
   expect(await connection.call(["PING"])).toBe("PONG");
   await new Promise((resolve) => setTimeout(resolve, 500));
   expect(connection.closed).toBe(false);
-  const [answer] = await answers(connection, 1, ["HANG"]);
-  expect(answer).toMatchObject({ code: "SHERD_CLIENT_TIMEOUT", outcome: "unknown" });
+  const [result] = await results(connection, 1, ["HANG"]);
+  expect(result).toMatchObject({ code: "SHERD_CLIENT_TIMEOUT", outcome: "unknown" });
 });
 
 test("each reply resets the reply timeout of a slow pipeline", async () => {
@@ -142,11 +144,11 @@ test("each reply resets the reply timeout of a slow pipeline", async () => {
     return undefined;
   });
   const connection = dial(server.port, { replyTimeoutMs: 900 });
-  expect(await answers(connection, 10, ["SET", "k", "v"])).toEqual(Array.from({ length: 10 }, () => "OK"));
+  expect(await results(connection, 10, ["SET", "k", "v"])).toEqual(Array.from({ length: 10 }, () => "OK"));
 });
 
 /** A worker thread that listens but never accepts. Two connections fill its backlog, after which connects hang. */
-const STANDING = `
+const NEVER_ACCEPTS = `
 const { createServer } = require("node:net");
 const { parentPort } = require("node:worker_threads");
 const server = createServer().listen({ port: 0, host: "127.0.0.1", backlog: 1 }, () => {
@@ -155,7 +157,7 @@ const server = createServer().listen({ port: 0, host: "127.0.0.1", backlog: 1 },
 });`;
 
 test("a connect that hangs times out", async () => {
-  const standing = new Worker(STANDING, { eval: true });
+  const standing = new Worker(NEVER_ACCEPTS, { eval: true });
   onTestFinished(async () => void (await standing.terminate()));
   const [port] = (await once(standing, "message")) as [number];
   for (let n = 0; n < 2; n += 1) await dial(port).whenOpen();
@@ -170,8 +172,8 @@ test("a command beyond inflightMax fails immediately and is not sent", async () 
   const server = await serve(silent);
   const connection = dial(server.port, { inflightMax: 3 });
   await connection.whenOpen();
-  const held = answers(connection, 3, ["SET", "k", "v"]);
-  const [refused] = await answers(connection, 1, ["SET", "k", "v"]);
+  const held = results(connection, 3, ["SET", "k", "v"]);
+  const [refused] = await results(connection, 1, ["SET", "k", "v"]);
   expect(refused).toMatchObject({ code: "SHERD_CLIENT_BUSY", outcome: "not-done" });
   await expect.poll(() => server.commands.length).toBe(3);
   connection.destroy();
@@ -183,7 +185,7 @@ test("a command beyond unsentBytesMax fails, unless the send buffer is empty", a
   const connection = dial(server.port, { unsentBytesMax: 100 });
   await connection.whenOpen();
   const value = "v".repeat(1_000);
-  const [first, second] = await answers(connection, 2, ["SET", "k", value]);
+  const [first, second] = await results(connection, 2, ["SET", "k", value]);
   expect(first).toBe("OK");
   expect(second).toMatchObject({ code: "SHERD_CLIENT_BUSY" });
   expect(await connection.call(["SET", "k", value])).toBe("OK");
@@ -191,8 +193,8 @@ test("a command beyond unsentBytesMax fails, unless the send buffer is empty", a
 
 test("invalid RESP and unsolicited replies close the connection", async () => {
   const garbage = await serve(() => "HTTP/1.1 400 Bad Request\r\n\r\n");
-  const [answer] = await answers(dial(garbage.port), 1, ["PING"]);
-  expect(answer).toMatchObject({ code: "SHERD_CLIENT_PROTOCOL", outcome: "unknown" });
+  const [result] = await results(dial(garbage.port), 1, ["PING"]);
+  expect(result).toMatchObject({ code: "SHERD_CLIENT_PROTOCOL", outcome: "unknown" });
 
   const closed: ClientError[] = [];
   const chatty = await serve(() => OK + OK);
@@ -203,18 +205,18 @@ test("invalid RESP and unsolicited replies close the connection", async () => {
 });
 
 test("close waits for outstanding replies", async () => {
-  let answer: (() => void) | undefined;
+  let result: (() => void) | undefined;
   const server = await serve((_, connection) => {
-    answer = () => connection.send(OK);
+    result = () => connection.send(OK);
     return undefined;
   });
   const connection = dial(server.port);
   const owed = connection.call(["SET", "k", "v"]);
   await expect.poll(() => server.commands.length).toBe(1);
   connection.close();
-  const [late] = await answers(connection, 1, ["SET", "k", "v"]);
+  const [late] = await results(connection, 1, ["SET", "k", "v"]);
   expect(late).toMatchObject({ code: "SHERD_CLIENT_CLOSED", outcome: "not-done" });
-  answer?.();
+  result?.();
   expect(await owed).toBe("OK");
   expect(connection.closed).toBe(true);
 });
@@ -222,14 +224,14 @@ test("close waits for outstanding replies", async () => {
 test("a handler that destroys the connection is not called twice", async () => {
   const server = await serve(() => OK + OK);
   const connection = dial(server.port);
-  const seen: Answer[] = [];
+  const seen: CommandResult[] = [];
   await new Promise<void>((resolve) => {
-    connection.send(["A"], (answer) => {
-      seen.push(answer);
+    connection.send(["A"], (result) => {
+      seen.push(result);
       connection.destroy();
       resolve();
     });
-    connection.send(["B"], (answer) => seen.push(answer));
+    connection.send(["B"], (result) => seen.push(result));
   });
   expect(seen).toEqual(["OK", expect.any(ClientError)]);
 });
@@ -244,8 +246,8 @@ test("a clean close by the peer also counts as a lost connection", async () => {
     const plain = connect(server.port, "127.0.0.1", () => plain.write("*1\r\n$4\r\nPING\r\n"));
     plain.on("close", () => resolve());
   });
-  const [answer] = await answers(dial(server.port), 1, ["PING"]);
-  expect(answer).toMatchObject({ code: "SHERD_CLIENT_LOST" });
+  const [result] = await results(dial(server.port), 1, ["PING"]);
+  expect(result).toMatchObject({ code: "SHERD_CLIENT_LOST" });
 });
 
 test("AUTH is sent first, and a rejected password closes the connection", async () => {
@@ -273,7 +275,7 @@ test("a completed command can be garbage-collected while later ones are pending"
   const answered = ((): { readonly value: WeakRef<object>; readonly reply: Promise<unknown> } => {
     const value = { held: "by the handler" };
     const reply = new Promise((resolve) =>
-      connection.send(["SET", "k", "v"], (answer) => resolve([answer, value.held])),
+      connection.send(["SET", "k", "v"], (result) => resolve([result, value.held])),
     );
     return { value: new WeakRef(value), reply };
   })();

@@ -49,16 +49,16 @@ export interface RespConnectionOptions {
 }
 
 /** The result of a command: the server's reply, which can be a `RespError`, or a `ClientError` if there is no reply. */
-export type Answer = RespValue | ClientError;
+export type CommandResult = RespValue | ClientError;
 /** Receives the result of a command. It is called exactly once per command. */
-export type AnswerHandler = (answer: Answer) => void;
+export type ResultHandler = (result: CommandResult) => void;
 
 type State = "connecting" | "open" | "closed";
 
 const READ_BUFFER_BYTES = 16 * 1024;
 
 /** Replaces a handler in the queue after the handler was called. */
-const ANSWERED: AnswerHandler = () => {};
+const COMPLETED: ResultHandler = () => {};
 
 /**
  * One pipelined connection to one node. Commands can be sent before the connection is open and without waiting for
@@ -81,7 +81,7 @@ export class RespConnection {
   readonly port: number;
   readonly #options: RespConnectionOptions;
   /** The number of handshake commands (HELLO, AUTH, SELECT) without a reply. `whenOpen` resolves once all succeed. */
-  #greetings: number;
+  #handshakeCommands: number;
   readonly #socket: Socket;
   readonly #parser: RespReplyParser = new RespReplyParser();
   readonly #inflightMax: number;
@@ -89,14 +89,14 @@ export class RespConnection {
   readonly #replyTimeoutMs: number;
   #state: State = "connecting";
   #closeReason: ClientError | undefined;
-  #waiting: AnswerHandler[] = [];
+  #pending: ResultHandler[] = [];
   /** The next reply belongs to `#pending[#head]`. The entries before it have completed. */
   #head = 0;
   #unflushed: Uint8Array[] = [];
   #unflushedBytes = 0;
-  #flushAsked = false;
+  #flushScheduled = false;
   #lastReplyMs = 0;
-  #silenceTimer: NodeJS.Timeout | undefined;
+  #replyTimer: NodeJS.Timeout | undefined;
   readonly #connectTimer: NodeJS.Timeout;
   readonly #openWaiters: { resolve: () => void; reject: (error: ClientError) => void }[] = [];
   #closeWhenIdle = false;
@@ -110,18 +110,20 @@ export class RespConnection {
     this.#replyTimeoutMs = options.replyTimeoutMs ?? REPLY_TIMEOUT_MS;
     const connectTimeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
     this.#connectTimer = setTimeout(() => {
-      this.#end(this.#error("SHERD_CLIENT_CONNECT", `${this.#name} did not answer within ${connectTimeoutMs} ms.`));
+      this.#closeWith(
+        this.#error("SHERD_CLIENT_CONNECT", `${this.#name} did not answer within ${connectTimeoutMs} ms.`),
+      );
     }, connectTimeoutMs);
     this.#socket = this.#dial();
     this.#socket.on(options.tls === undefined ? "connect" : "secureConnect", () => this.#connected());
     this.#socket.on("error", (cause: Error & { readonly reason?: unknown }) => {
       // For a TLS error, `reason` is a short description, whereas `message` is a raw OpenSSL error string.
-      this.#end(this.#lost(typeof cause.reason === "string" ? cause.reason : cause.message, cause));
+      this.#closeWith(this.#lost(typeof cause.reason === "string" ? cause.reason : cause.message, cause));
     });
-    this.#socket.on("close", () => this.#end(this.#lost("the peer closed the connection")));
-    const greetings = greetingsOf(options);
-    this.#greetings = greetings.length;
-    for (const greeting of greetings) this.send(greeting, (answer) => this.#greeted(answer));
+    this.#socket.on("close", () => this.#closeWith(this.#lost("the peer closed the connection")));
+    const handshake = handshakeOf(options);
+    this.#handshakeCommands = handshake.length;
+    for (const command of handshake) this.send(command, (result) => this.#handleHandshakeReply(result));
   }
 
   /** Connects, and resolves when the handshake has finished. Rejects with a `ClientError`. */
@@ -148,7 +150,7 @@ export class RespConnection {
 
   /** The number of commands that have no reply yet. */
   get inflight(): number {
-    return this.#waiting.length - this.#head;
+    return this.#pending.length - this.#head;
   }
 
   /** Resolves when the connection is open. Rejects with a `ClientError` if it closes first. */
@@ -159,14 +161,14 @@ export class RespConnection {
   }
 
   /** Sends a command. Strings are encoded as UTF-8. `done` is called exactly once, and always asynchronously. */
-  send(args: readonly (string | Uint8Array)[], done: AnswerHandler): void {
+  send(args: readonly (string | Uint8Array)[], done: ResultHandler): void {
     this.sendEncoded(encodeCommand(args), done);
   }
 
   /** Like `send`, for a command that is already RESP-encoded. The bytes must not change until `done` is called. */
-  sendEncoded(command: Uint8Array, done: AnswerHandler): void {
+  sendEncoded(command: Uint8Array, done: ResultHandler): void {
     const refusal = this.#refusal(1, command.length);
-    if (refusal === undefined) this.#take(command, done);
+    if (refusal === undefined) this.#enqueue(command, done);
     else queueMicrotask(() => done(refusal));
   }
 
@@ -174,11 +176,11 @@ export class RespConnection {
    * Like `sendEncoded`, for a group of commands that are sent back to back. The connection accepts either all of them
    * or none. `done` is called once for each command.
    */
-  sendEncodedTogether(commands: readonly Uint8Array[], done: AnswerHandler): void {
+  sendEncodedTogether(commands: readonly Uint8Array[], done: ResultHandler): void {
     const bytes = commands.reduce((sum, command) => sum + command.length, 0);
     const refusal = this.#refusal(commands.length, bytes);
     for (const command of commands) {
-      if (refusal === undefined) this.#take(command, done);
+      if (refusal === undefined) this.#enqueue(command, done);
       else queueMicrotask(() => done(refusal));
     }
   }
@@ -186,7 +188,7 @@ export class RespConnection {
   /** The promise form of `send`. An error reply resolves as a `RespError`; only a `ClientError` rejects. */
   call(args: readonly (string | Uint8Array)[]): Promise<RespValue> {
     return new Promise((resolve, reject) => {
-      this.send(args, (answer) => (answer instanceof ClientError ? reject(answer) : resolve(answer)));
+      this.send(args, (result) => (result instanceof ClientError ? reject(result) : resolve(result)));
     });
   }
 
@@ -198,7 +200,7 @@ export class RespConnection {
 
   /** Closes the connection immediately. Pending commands fail with SHERD_CLIENT_CLOSED. */
   destroy(): void {
-    this.#end(this.#error("SHERD_CLIENT_CLOSED", `${this.#name} was disconnected.`, "unknown"));
+    this.#closeWith(this.#error("SHERD_CLIENT_CLOSED", `${this.#name} was disconnected.`, "unknown"));
   }
 
   /** Returns the error to fail with if the connection cannot accept this many more commands and bytes. */
@@ -215,12 +217,12 @@ export class RespConnection {
     return this.#error("SHERD_CLIENT_BUSY", `${inflight} commands are in flight and ${unsent} bytes are unsent.`);
   }
 
-  #take(command: Uint8Array, done: AnswerHandler): void {
-    if (this.inflight === 0) this.#watchSilence();
-    this.#waiting.push(done);
+  #enqueue(command: Uint8Array, done: ResultHandler): void {
+    if (this.inflight === 0) this.#startReplyTimer();
+    this.#pending.push(done);
     this.#unflushed.push(command);
     this.#unflushedBytes += command.length;
-    if (this.#state === "open") this.#askFlush();
+    if (this.#state === "open") this.#scheduleFlush();
   }
 
   get #name(): string {
@@ -257,18 +259,18 @@ export class RespConnection {
 
   #connected(): void {
     this.#state = "open";
-    if (this.#greetings === 0) this.#opened();
+    if (this.#handshakeCommands === 0) this.#opened();
     this.#flush();
   }
 
-  #greeted(answer: Answer): void {
-    if (answer instanceof ClientError) return; // The connection has closed, which already failed all waiters.
-    if (answer instanceof RespError) {
-      this.#end(this.#error("SHERD_CLIENT_HANDSHAKE", `${this.#name}: ${answer.message}.`, "unknown", answer));
+  #handleHandshakeReply(result: CommandResult): void {
+    if (result instanceof ClientError) return; // The connection has closed, which already failed all waiters.
+    if (result instanceof RespError) {
+      this.#closeWith(this.#error("SHERD_CLIENT_HANDSHAKE", `${this.#name}: ${result.message}.`, "unknown", result));
       return;
     }
-    this.#greetings -= 1;
-    if (this.#greetings === 0) this.#opened();
+    this.#handshakeCommands -= 1;
+    if (this.#handshakeCommands === 0) this.#opened();
   }
 
   #opened(): void {
@@ -276,14 +278,14 @@ export class RespConnection {
     for (const waiter of this.#openWaiters.splice(0)) waiter.resolve();
   }
 
-  #askFlush(): void {
-    if (this.#flushAsked) return;
-    this.#flushAsked = true;
+  #scheduleFlush(): void {
+    if (this.#flushScheduled) return;
+    this.#flushScheduled = true;
     queueMicrotask(() => this.#flush());
   }
 
   #flush(): void {
-    this.#flushAsked = false;
+    this.#flushScheduled = false;
     const parts = this.#unflushed;
     if (parts.length === 0 || this.#state !== "open") return;
     const bytes = parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts, this.#unflushedBytes);
@@ -299,33 +301,33 @@ export class RespConnection {
       replies = this.#parser.push(chunk);
     } catch (error) {
       if (!(error instanceof RespProtocolError)) throw error;
-      this.#end(this.#error("SHERD_CLIENT_PROTOCOL", `${this.#name}: ${error.message}.`, "unknown", error));
+      this.#closeWith(this.#error("SHERD_CLIENT_PROTOCOL", `${this.#name}: ${error.message}.`, "unknown", error));
       return;
     }
     if (replies.length === 0) return;
     this.#lastReplyMs = performance.now();
     for (const reply of replies) {
       if (reply instanceof RespPush) this.#options.onPush?.(reply);
-      else if (!this.#answerNext(reply)) return;
+      else if (!this.#completeNext(reply)) return;
     }
     if (this.#closeWhenIdle && this.inflight === 0) this.destroy();
   }
 
   /** Passes a reply to the oldest pending command. Returns false if the connection is closed afterwards. */
-  #answerNext(reply: RespValue): boolean {
-    if (this.#head >= this.#waiting.length) {
-      this.#end(this.#error("SHERD_CLIENT_PROTOCOL", `${this.#name} sent an unsolicited reply.`, "unknown"));
+  #completeNext(reply: RespValue): boolean {
+    if (this.#head >= this.#pending.length) {
+      this.#closeWith(this.#error("SHERD_CLIENT_PROTOCOL", `${this.#name} sent an unsolicited reply.`, "unknown"));
       return false;
     }
-    const done = this.#waiting[this.#head] as AnswerHandler;
+    const done = this.#pending[this.#head] as ResultHandler;
     // Drop the handler now, so that what it references (such as the command's bytes) is freed before the queue shrinks.
-    this.#waiting[this.#head] = ANSWERED;
+    this.#pending[this.#head] = COMPLETED;
     this.#head += 1;
-    if (this.#head === this.#waiting.length) {
-      this.#waiting.length = 0;
+    if (this.#head === this.#pending.length) {
+      this.#pending.length = 0;
       this.#head = 0;
     } else if (this.#head >= this.#inflightMax) {
-      this.#waiting = this.#waiting.slice(this.#head);
+      this.#pending = this.#pending.slice(this.#head);
       this.#head = 0;
     }
     done(reply);
@@ -333,49 +335,49 @@ export class RespConnection {
   }
 
   /** Starts the reply timeout. The connection has a single timer, because a timer costs more than a command. */
-  #watchSilence(): void {
+  #startReplyTimer(): void {
     this.#lastReplyMs = performance.now();
-    this.#silenceTimer ??= setTimeout(() => this.#silenceCheck(), this.#replyTimeoutMs);
+    this.#replyTimer ??= setTimeout(() => this.#checkReplyTimeout(), this.#replyTimeoutMs);
   }
 
-  #silenceCheck(): void {
-    this.#silenceTimer = undefined;
+  #checkReplyTimeout(): void {
+    this.#replyTimer = undefined;
     if (this.inflight === 0 || this.#state === "closed") return;
     const leftMs = this.#lastReplyMs + this.#replyTimeoutMs - performance.now();
     if (leftMs > 0) {
-      this.#silenceTimer = setTimeout(() => this.#silenceCheck(), leftMs);
+      this.#replyTimer = setTimeout(() => this.#checkReplyTimeout(), leftMs);
       return;
     }
     const detail = `${this.#name} sent no reply for ${this.#replyTimeoutMs} ms, with ${this.inflight} commands in flight.`;
-    this.#end(this.#error("SHERD_CLIENT_TIMEOUT", detail, "unknown"));
+    this.#closeWith(this.#error("SHERD_CLIENT_TIMEOUT", detail, "unknown"));
   }
 
-  #end(reason: ClientError): void {
+  #closeWith(reason: ClientError): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
     this.#closeReason = reason;
     clearTimeout(this.#connectTimer);
-    clearTimeout(this.#silenceTimer);
+    clearTimeout(this.#replyTimer);
     this.#socket.destroy();
     // The commands at the tail of the queue were never written to the socket, so they certainly had no effect.
-    const waiting = this.#waiting.slice(this.#head);
-    const sent = waiting.length - this.#unflushed.length;
-    this.#waiting = [];
+    const pending = this.#pending.slice(this.#head);
+    const sent = pending.length - this.#unflushed.length;
+    this.#pending = [];
     this.#head = 0;
     this.#unflushed = [];
     this.#unflushedBytes = 0;
     for (const waiter of this.#openWaiters.splice(0)) waiter.reject(reason);
-    waiting.forEach((done, at) => {
+    pending.forEach((done, at) => {
       done(reason.withOutcome(at < sent ? "unknown" : "not-done"));
     });
     this.#options.onClosed?.(reason);
   }
 }
 
-function greetingsOf({ resp, username = "default", password, database = 0 }: RespConnectionOptions): string[][] {
-  const greetings: string[][] = [];
-  if (resp === 3) greetings.push(["HELLO", "3", ...(password === undefined ? [] : ["AUTH", username, password])]);
-  else if (password !== undefined) greetings.push(["AUTH", username, password]);
-  if (database !== 0) greetings.push(["SELECT", String(database)]);
-  return greetings;
+function handshakeOf({ resp, username = "default", password, database = 0 }: RespConnectionOptions): string[][] {
+  const handshake: string[][] = [];
+  if (resp === 3) handshake.push(["HELLO", "3", ...(password === undefined ? [] : ["AUTH", username, password])]);
+  else if (password !== undefined) handshake.push(["AUTH", username, password]);
+  if (database !== 0) handshake.push(["SELECT", String(database)]);
+  return handshake;
 }

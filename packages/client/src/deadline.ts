@@ -1,5 +1,5 @@
+import { Aborted, Timeout, Unavailable } from "./call-errors.ts";
 import type { ClientError, Outcome } from "./errors.ts";
-import { Aborted, Timeout, Unavailable } from "./failures.ts";
 import { onAbort } from "./signals.ts";
 
 /**
@@ -12,30 +12,30 @@ export class Deadline {
    */
   reason: string | undefined;
   readonly #timer: NodeJS.Timeout;
-  readonly #over: Promise<never>;
-  readonly #listenNoMore: (() => void) | undefined;
+  readonly #expired: Promise<never>;
+  readonly #removeAbortListener: (() => void) | undefined;
 
   constructor(timeoutMs: number, signal: AbortSignal | undefined, outcome: Outcome) {
     let reject: (error: ClientError) => void;
-    this.#over = new Promise((_, refuse) => {
-      reject = refuse;
+    this.#expired = new Promise((_, rejectExpired) => {
+      reject = rejectExpired;
     });
     // The deadline can pass while nothing awaits it, which must not be an unhandled rejection.
-    this.#over.catch(() => {});
+    this.#expired.catch(() => {});
     this.#timer = setTimeout(() => {
       reject(this.reason === undefined ? new Timeout(outcome, "The call timed out.") : new Unavailable(this.reason));
     }, timeoutMs);
     const abort = (): void => reject(new Aborted(outcome, "The call was aborted.", { cause: signal?.reason }));
     if (signal?.aborted) abort();
-    this.#listenNoMore = signal && onAbort(signal, abort);
+    this.#removeAbortListener = signal && onAbort(signal, abort);
   }
 
-  before<T>(event: Promise<T>): Promise<T> {
-    return Promise.race([this.#over, event]);
+  race<T>(event: Promise<T>): Promise<T> {
+    return Promise.race([this.#expired, event]);
   }
 
   end(): void {
     clearTimeout(this.#timer);
-    this.#listenNoMore?.();
+    this.#removeAbortListener?.();
   }
 }

@@ -38,7 +38,7 @@ export type ClientErrorCode = keyof typeof clientErrorCatalogue;
  */
 export type Outcome = "not-done" | "unknown";
 
-export interface ErrorPlace {
+export interface ErrorContext {
   readonly cause?: unknown;
   /** The slot range of the affected shard, such as `0-3276`. */
   readonly shard?: string | undefined;
@@ -68,13 +68,13 @@ export class ClientError extends Error {
   /** `host:port` of the node that received the last attempt, if known. */
   readonly node: string | undefined;
 
-  constructor(code: ClientErrorCode, outcome: Outcome, detail: string, place?: ErrorPlace) {
+  constructor(code: ClientErrorCode, outcome: Outcome, detail: string, context?: ErrorContext) {
     const sentence = /[.!?]$/.test(detail) ? detail : `${detail}.`;
-    super(`${code}: ${sentence} ${clientErrorCatalogue[code]}`, place);
+    super(`${code}: ${sentence} ${clientErrorCatalogue[code]}`, context);
     this.code = code;
     this.outcome = outcome;
-    this.shard = place?.shard;
-    this.node = place?.node;
+    this.shard = context?.shard;
+    this.node = context?.node;
   }
 
   /** True if the failed write may have taken effect, or still may. */

@@ -13,13 +13,8 @@
  *   number, so that the shard deduplicates it (`routing/`).
  * - Every queue is bounded. `limits.ts` names each limit and gives its reason.
  */
-export { Client, type PutOptions } from "./client.ts";
-export { ClusterConnections, type ClusterOptions } from "./cluster.ts";
-export { bytesCodec, type Codec, jsonCodec, textCodec } from "./codec.ts";
-export type { CommandOptions } from "./commands.ts";
-export { type ConnectOptions, connect } from "./connect.ts";
-export { type Answer, type AnswerHandler, RespConnection, type RespConnectionOptions } from "./connection.ts";
-export { ClientError, type ClientErrorCode, clientErrorCatalogue, type Outcome } from "./errors.ts";
+
+export type { Key, TtlOptions } from "./arguments.ts";
 export {
   Aborted,
   Busy,
@@ -33,7 +28,15 @@ export {
   TooLarge,
   Unavailable,
   Unsupported,
-} from "./failures.ts";
+} from "./call-errors.ts";
+export { Client, type PutOptions } from "./client.ts";
+export { ClusterConnections, type ClusterOptions } from "./cluster.ts";
+export { bytesCodec, type Codec, jsonCodec, textCodec } from "./codec.ts";
+export type { CommandOptions } from "./commands.ts";
+export { type ConnectOptions, connect } from "./connect.ts";
+export { type CommandResult, RespConnection, type RespConnectionOptions, type ResultHandler } from "./connection.ts";
+export type { Answer, AnswerHandler, Ending } from "./deprecated.ts";
+export { ClientError, type ClientErrorCode, clientErrorCatalogue, type Outcome } from "./errors.ts";
 export type { Attributes, CallEnd, Hooks } from "./hooks.ts";
 export {
   encodeCommand,
@@ -47,7 +50,6 @@ export {
 export type { CallOptions } from "./requests.ts";
 export type { Scan, ScanOptions } from "./scan.ts";
 export { type Address, addressName, parseAddress, parseClusterSlots, SLOT_COUNT, type SlotRange } from "./slot-map.ts";
-export type { StaleOptions, StaleValue } from "./stale.ts";
-export type { Ending, Key } from "./strings.ts";
+export type { StaleOptions, StaleValue } from "./stale-reads.ts";
 export type { Message, SubscribeOptions, Subscription } from "./subscription.ts";
 export type { Transaction } from "./transaction.ts";

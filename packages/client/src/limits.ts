@@ -40,41 +40,41 @@ export const CALL_TIMEOUT_MS = 15_000;
  * Reply timeout of a `Client`'s connections. It is short because a `Client` can retry through another node, but longer
  * than the 3 s for which a node holds a request while there is no leader.
  */
-export const SILENCE_MS = 5_000;
+export const CLIENT_REPLY_TIMEOUT_MS = 5_000;
 /** Connect timeout of a `Client`. It is short because a `Client` can go through another node. */
-export const DIAL_TIMEOUT_MS = 2_000;
+export const CLIENT_CONNECT_TIMEOUT_MS = 2_000;
 /** Maximum pending calls, whether queued or in flight. This many calls take a few MB of memory. */
 export const CALLS_MAX = 65_536;
 /** Maximum calls in flight to one shard. Further calls are queued in the client. */
-export const UNDER_WAY_MAX = 1_024;
+export const SHARD_INFLIGHT_MAX = 1_024;
 /**
  * Size of a session's sliding window of sequence numbers, which starts at the lowest one without a reply. It is half of
  * the shard's window, because the shard learns which replies have arrived only from the next write.
  */
 export const SESSION_WINDOW = 512;
 /** Interval at which the router checks the deadlines of pending calls. */
-export const DEADLINE_STEP_MS = 50;
+export const DEADLINE_CHECK_INTERVAL_MS = 50;
 /** If a call has had no reply for this long, the client refreshes the slot map, because the leader may have changed. */
-export const PATIENCE_MS = 1_000;
+export const SLOW_CALL_MS = 1_000;
 /** How long the client writes without a session after a server refused to open one. An upgrade may finish meanwhile. */
-export const PLAIN_MS = 60_000;
+export const SESSIONLESS_MS = 60_000;
 /** How long `close` waits for the shards to close the client's sessions. Sessions that stay open expire later. */
-export const FAREWELL_MS = 500;
+export const SESSION_CLOSE_TIMEOUT_MS = 500;
 /** Size of the connection pool for transactions that read. Each holds one connection; further transactions wait. */
-export const CONNECTIONS_LENT_MAX = 64;
+export const POOL_CONNECTIONS_MAX = 64;
 /** Maximum backoff before a transaction is retried after a conflict. */
-export const CONFLICT_PAUSE_MS_MAX = 50;
+export const CONFLICT_BACKOFF_MS_MAX = 50;
 /** Maximum unread messages that a subscription buffers. */
 export const MESSAGES_MAX = 65_536;
 /**
  * Interval at which a subscription pings its node. Without pings, an idle subscription would not detect a dead node.
  */
-export const PING_MS = 10_000;
+export const PING_INTERVAL_MS = 10_000;
 /** Interval at which the client polls replica lag for stale reads. */
-export const SURVEY_MS = 1_000;
+export const LAG_POLL_INTERVAL_MS = 1_000;
 /** Maximum commands in flight on one connection of a `Client`. All shards that a node leads share the connection. */
-export const IN_CONNECTION_MAX = 65_536;
+export const CLIENT_INFLIGHT_MAX = 65_536;
 /** Maximum concurrent blocking commands, such as BLPOP. Each has its own connection. */
-export const BLOCKED_MAX = 256;
+export const BLOCKING_COMMANDS_MAX = 256;
 /** The longest delay that `setTimeout` supports, about 24 days. It stands in for "no timeout". */
-export const FOR_EVER_MS: number = 2 ** 31 - 1;
+export const NO_TIMEOUT_MS: number = 2 ** 31 - 1;

@@ -4,13 +4,13 @@ import { REFRESH_INTERVAL_MS_MIN, REFRESH_TIMEOUT_MS } from "./limits.ts";
 import { type Address, addressName, parseClusterSlots, type SlotRange } from "./slot-map.ts";
 
 /** The options that all connections share. See `RespConnectionOptions`. */
-export type EachConnection = Omit<RespConnectionOptions, "host" | "port" | "onClosed" | "onPush">;
+export type SharedConnectionOptions = Omit<RespConnectionOptions, "host" | "port" | "onClosed" | "onPush">;
 
 export interface NodesEvents {
   /** Called after a complete slot map was fetched. */
   readonly onMap: (ranges: readonly SlotRange[]) => void;
   /** Called when a connection closes, unless `destroy` closed it. */
-  readonly onEnded: (address: Address, reason: ClientError) => void;
+  readonly onDisconnected: (address: Address, reason: ClientError) => void;
 }
 
 const CLUSTER_SLOTS = ["CLUSTER", "SLOTS"];
@@ -18,7 +18,7 @@ const CLUSTER_SLOTS = ["CLUSTER", "SLOTS"];
 /** Tracks the nodes of a cluster: the slot map, and one lazily opened connection per node. */
 export class Nodes {
   readonly #seeds: readonly Address[];
-  readonly #options: EachConnection;
+  readonly #options: SharedConnectionOptions;
   readonly #events: NodesEvents;
   readonly #connections = new Map<string, RespConnection>();
   readonly #timers = new Set<NodeJS.Timeout>();
@@ -28,7 +28,7 @@ export class Nodes {
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
   #closed = false;
 
-  constructor(seeds: readonly Address[], options: EachConnection, events: NodesEvents) {
+  constructor(seeds: readonly Address[], options: SharedConnectionOptions, events: NodesEvents) {
     this.#seeds = seeds;
     this.#options = options;
     this.#events = events;
@@ -56,7 +56,7 @@ export class Nodes {
       port: address.port,
       onClosed: (reason) => {
         if (this.#connections.get(name) === connection) this.#connections.delete(name);
-        if (!this.#closed) this.#events.onEnded(address, reason);
+        if (!this.#closed) this.#events.onDisconnected(address, reason);
       },
     });
     if (this.#closed) connection.destroy();
@@ -96,7 +96,7 @@ export class Nodes {
     const reasons: string[] = [];
     for (const address of this.#candidates()) {
       if (this.#closed) break;
-      const ranges = await this.#askSlots(address);
+      const ranges = await this.#fetchSlotsFrom(address);
       if (typeof ranges !== "string") {
         this.#adopt(ranges);
         return;
@@ -126,17 +126,17 @@ export class Nodes {
     return [...open, ...this.#all.filter((address) => !names.has(addressName(address)))];
   }
 
-  #askSlots(address: Address): Promise<SlotRange[] | string> {
+  #fetchSlotsFrom(address: Address): Promise<SlotRange[] | string> {
     return new Promise((resolve) => {
       const timer = setTimeout(() => {
         this.#timers.delete(timer);
         resolve(`no reply within ${REFRESH_TIMEOUT_MS} ms`);
       }, REFRESH_TIMEOUT_MS);
       this.#timers.add(timer);
-      this.connection(address).send(CLUSTER_SLOTS, (answer) => {
+      this.connection(address).send(CLUSTER_SLOTS, (result) => {
         clearTimeout(timer);
         this.#timers.delete(timer);
-        resolve(answer instanceof ClientError ? answer.message : parseClusterSlots(answer, address.host));
+        resolve(result instanceof ClientError ? result.message : parseClusterSlots(result, address.host));
       });
     });
   }

@@ -1,12 +1,12 @@
-import type { Answer } from "./connection.ts";
+import { Aborted, PartialFailure, refusal } from "./call-errors.ts";
+import type { CommandResult } from "./connection.ts";
 import { ClientError, type Outcome } from "./errors.ts";
-import { Aborted, PartialFailure, refusal } from "./failures.ts";
 import type { CallEnd, Hooks } from "./hooks.ts";
 import { CALLS_MAX } from "./limits.ts";
 import { RespError, type RespValue } from "./protocol/index.ts";
 import { Call, type Request, type Router } from "./routing/index.ts";
 import { onAbort } from "./signals.ts";
-import { Turns } from "./turns.ts";
+import { TransactionLock } from "./transaction-lock.ts";
 
 /** Options that every call accepts. */
 export interface CallOptions {
@@ -17,13 +17,13 @@ export interface CallOptions {
 }
 
 /** Maximum number of keys that a multi-key call submits at a time. */
-const MANY_AT_ONCE = 4_096;
+const MULTI_KEY_BATCH_MAX = 4_096;
 
 /** Wraps the router's callback interface in promises, and adds abort signals and tracing hooks. */
 export class Requests {
   readonly router: Router;
   readonly timeoutMs: number;
-  readonly turns: Turns = new Turns();
+  readonly transactionLock: TransactionLock = new TransactionLock();
   readonly #hooks: Hooks;
 
   constructor(router: Router, timeoutMs: number, hooks: Hooks) {
@@ -35,22 +35,22 @@ export class Requests {
   /** Submits a request and resolves with `read(reply)`. If `read` throws, the promise rejects with that error. */
   run<T>(request: Request, read: (reply: RespValue) => T, options?: CallOptions): Promise<T> {
     return new Promise((resolve, reject) => {
-      const ended = this.#hooks.onCall === undefined ? undefined : this.#begun(request);
-      const call = new Call(request, options?.timeoutMs ?? this.timeoutMs, (answer) => {
-        call.atEnd?.();
-        if (ended !== undefined || answer instanceof ClientError || answer instanceof RespError) {
-          const error = errorOf(answer, call);
-          ended?.(endOf(call, error));
+      const onCallEnd = this.#hooks.onCall === undefined ? undefined : this.#notifyCallStart(request);
+      const call = new Call(request, options?.timeoutMs ?? this.timeoutMs, (result) => {
+        call.cleanup?.();
+        if (onCallEnd !== undefined || result instanceof ClientError || result instanceof RespError) {
+          const error = errorOf(result, call);
+          onCallEnd?.(endOf(call, error));
           if (error !== undefined) return reject(error);
         }
         try {
-          resolve(read(answer as RespValue));
+          resolve(read(result as RespValue));
         } catch (thrown) {
           reject(thrown as Error);
         }
       });
       if (options?.signal === undefined) this.router.submit(call);
-      else this.#submitUntil(call, options.signal);
+      else this.#submitAbortable(call, options.signal);
     });
   }
 
@@ -66,24 +66,24 @@ export class Requests {
         errors.set(at, error);
       }
     };
-    for (let from = 0; from < items.length; from += MANY_AT_ONCE) {
-      await this.router.until(CALLS_MAX / 2);
-      const count = Math.min(MANY_AT_ONCE, items.length - from);
+    for (let from = 0; from < items.length; from += MULTI_KEY_BATCH_MAX) {
+      await this.router.waitForCallsAtMost(CALLS_MAX / 2);
+      const count = Math.min(MULTI_KEY_BATCH_MAX, items.length - from);
       await Promise.all(Array.from({ length: count }, (_, at) => one(from + at)));
     }
     if (errors.size > 0) throw new PartialFailure(errors, results);
     return results;
   }
 
-  #submitUntil(call: Call, signal: AbortSignal): void {
+  #submitAbortable(call: Call, signal: AbortSignal): void {
     const errorOf = (outcome: Outcome): Aborted =>
-      new Aborted(outcome, "The call was aborted.", { ...call.place, cause: signal.reason });
+      new Aborted(outcome, "The call was aborted.", { ...call.context, cause: signal.reason });
     if (signal.aborted) return call.done(errorOf("not-done"));
-    call.atEnd = onAbort(signal, () => this.router.giveUp(call, errorOf));
+    call.cleanup = onAbort(signal, () => this.router.abandon(call, errorOf));
     this.router.submit(call);
   }
 
-  #begun({ args, transaction }: Request): ((end: CallEnd) => void) | undefined {
+  #notifyCallStart({ args, transaction }: Request): ((end: CallEnd) => void) | undefined {
     const { onCall } = this.#hooks;
     if (onCall === undefined) return undefined;
     const name = transaction === undefined ? String(args[0]) : "MULTI";
@@ -91,9 +91,9 @@ export class Requests {
   }
 }
 
-function errorOf(answer: Answer, call: Call): ClientError | undefined {
-  if (answer instanceof ClientError) return answer;
-  return answer instanceof RespError ? refusal(answer, call.place) : undefined;
+function errorOf(result: CommandResult, call: Call): ClientError | undefined {
+  if (result instanceof ClientError) return result;
+  return result instanceof RespError ? refusal(result, call.context) : undefined;
 }
 
 function endOf({ node, attempt }: Call, error: ClientError | undefined): CallEnd {

@@ -1,7 +1,7 @@
-import { askAnyone } from "./anyone.ts";
+import { sendToAnyNode } from "./any-node.ts";
+import { bytesOf, type Key } from "./arguments.ts";
 import { keySlot, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
-import { bytesOf, type Key } from "./strings.ts";
 
 /** Options of `Client.scan`. `timeoutMs` applies to the fetch of each page. */
 export interface ScanOptions extends CallOptions {
@@ -60,10 +60,10 @@ export class Scan implements AsyncIterable<string> {
     const match = prefix === undefined ? [] : ["MATCH", patternOf(bytesOf(prefix))];
     for (;;) {
       const args = ["SCAN", this.#page, "COUNT", String(pageKeys), ...match];
-      const question = { args, repeatable: true, wholeCluster: true };
-      const [next, keys] = (await askAnyone(this.#requests, question, this.#options)) as readonly RespValue[];
+      const request = { args, retrySafe: true, wholeCluster: true };
+      const [next, keys] = (await sendToAnyNode(this.#requests, request, this.#options)) as readonly RespValue[];
       for (const key of keys as readonly Uint8Array[]) {
-        if (this.#last !== undefined && !isBehind(key, this.#last)) continue;
+        if (this.#last !== undefined && !isAfter(key, this.#last)) continue;
         this.#last = key;
         yield key;
       }
@@ -77,7 +77,7 @@ export class Scan implements AsyncIterable<string> {
  * Returns true if `key` comes after `last` in scan order: by slot, then by bytes. This filters out duplicates, which
  * occur because a new leader restarts a partly scanned slot.
  */
-function isBehind(key: Uint8Array, last: Uint8Array): boolean {
+function isAfter(key: Uint8Array, last: Uint8Array): boolean {
   const slots = keySlot(key) - keySlot(last);
   return slots > 0 || (slots === 0 && Buffer.compare(key, last) > 0);
 }

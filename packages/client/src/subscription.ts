@@ -1,13 +1,13 @@
+import { textOf } from "./arguments.ts";
+import { Busy, refusal, Unavailable } from "./call-errors.ts";
 import type { Codec } from "./codec.ts";
-import type { Answer, RespConnection } from "./connection.ts";
+import type { CommandResult, RespConnection } from "./connection.ts";
 import { ClientError } from "./errors.ts";
-import { Busy, refusal, Unavailable } from "./failures.ts";
-import { MESSAGES_MAX, PING_MS, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN } from "./limits.ts";
+import { MESSAGES_MAX, PING_INTERVAL_MS, RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN } from "./limits.ts";
 import { encodeCommand, RespError, type RespPush } from "./protocol/index.ts";
 import type { Router } from "./routing/index.ts";
 import { onAbort } from "./signals.ts";
 import type { Address } from "./slot-map.ts";
-import { textOf } from "./strings.ts";
 
 /** Options of `Client.subscribe`. */
 export interface SubscribeOptions {
@@ -38,16 +38,18 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
   readonly #codec: Codec<V>;
   readonly #options: SubscribeOptions;
   readonly #messages: Message<V>[] = [];
-  #takers: { readonly resolve: (next: IteratorResult<Message<V>>) => void; readonly reject: (error: Error) => void }[] =
-    [];
+  #readers: {
+    readonly resolve: (next: IteratorResult<Message<V>>) => void;
+    readonly reject: (error: Error) => void;
+  }[] = [];
   #connection: RespConnection | undefined;
-  #pings: NodeJS.Timeout | undefined;
-  #again: NodeJS.Timeout | undefined;
+  #pingTimer: NodeJS.Timeout | undefined;
+  #reconnectTimer: NodeJS.Timeout | undefined;
   #delayMs = RETRY_DELAY_MS_MIN;
   /** Selects the node to connect to. It advances with each connection attempt. */
   #nodeAt = Math.floor(Math.random() * 1_000);
   /** Unregisters the listener from the abort signal. */
-  #listenNoMore: (() => void) | undefined;
+  #removeAbortListener: (() => void) | undefined;
   readonly #endWithClient = (): void => this.#end();
   #ended = false;
   #error: Error | undefined;
@@ -69,15 +71,15 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
     const subscription = new Subscription(router, names, codec, options);
     let last = "";
     for (const _ of router.nodes.all) {
-      const answer = await subscription.#listen();
-      if (answer instanceof RespError) throw refusal(answer);
-      if (!(answer instanceof ClientError)) {
-        subscription.#listenNoMore = options.signal && onAbort(options.signal, subscription.#endWithClient);
+      const result = await subscription.#subscribe();
+      if (result instanceof RespError) throw refusal(result);
+      if (!(result instanceof ClientError)) {
+        subscription.#removeAbortListener = options.signal && onAbort(options.signal, subscription.#endWithClient);
         if (options.signal?.aborted) subscription.#end();
-        else router.dependants.add(subscription.#endWithClient);
+        else router.destroyCallbacks.add(subscription.#endWithClient);
         return subscription;
       }
-      last = answer.message;
+      last = result.message;
     }
     throw new Unavailable(last);
   }
@@ -87,7 +89,7 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
     if (message !== undefined) return Promise.resolve({ done: false, value: message });
     if (this.#error !== undefined) return Promise.reject(this.#error);
     if (this.#ended) return Promise.resolve({ done: true, value: undefined });
-    return new Promise((resolve, reject) => this.#takers.push({ resolve, reject }));
+    return new Promise((resolve, reject) => this.#readers.push({ resolve, reject }));
   }
 
   /** Closes the subscription. A `for await` loop calls this method when it exits early. */
@@ -112,23 +114,23 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
   }
 
   /** Connects to the next node and subscribes there. */
-  #listen(): Promise<Answer> {
-    const connection = this.#router.ways.open(this.#nextNode(), false, {
+  #subscribe(): Promise<CommandResult> {
+    const connection = this.#router.routes.open(this.#nextNode(), false, {
       resp: 3,
-      onPush: (push) => this.#heard(push),
-      onClosed: () => this.#lost(connection),
+      onPush: (push) => this.#handlePush(push),
+      onClosed: () => this.#handleDisconnect(connection),
     });
     const command = this.#options.patterns === true ? "PSUBSCRIBE" : "SUBSCRIBE";
     // In RESP3 the server confirms SUBSCRIBE with push messages, not with a reply. The PING after it supplies the
     // reply. If SUBSCRIBE is rejected, its error reply arrives first.
     const bytes = Buffer.concat([encodeCommand([command, ...this.#names]), encodeCommand(["PING"])]);
     return new Promise((resolve) =>
-      connection.sendEncoded(bytes, (answer) => {
-        if (answer instanceof RespError) connection.destroy();
-        else if (!(answer instanceof ClientError)) this.#listening(connection);
+      connection.sendEncoded(bytes, (result) => {
+        if (result instanceof RespError) connection.destroy();
+        else if (!(result instanceof ClientError)) this.#handleSubscribed(connection);
         // A node that has just started has not loaded its ACL users yet. Treat it as temporarily unavailable.
-        const isEarly = answer instanceof RespError && answer.kind === "LOADING";
-        resolve(isEarly ? new Unavailable(answer.message) : answer);
+        const isLoading = result instanceof RespError && result.kind === "LOADING";
+        resolve(isLoading ? new Unavailable(result.message) : result);
       }),
     );
   }
@@ -139,33 +141,33 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
     return all[this.#nodeAt % all.length] as Address;
   }
 
-  #listening(connection: RespConnection): void {
+  #handleSubscribed(connection: RespConnection): void {
     this.#connection = connection;
     this.#delayMs = RETRY_DELAY_MS_MIN;
-    this.#pings = setInterval(() => connection.send(["PING"], () => {}), PING_MS);
+    this.#pingTimer = setInterval(() => connection.send(["PING"], () => {}), PING_INTERVAL_MS);
     if (this.#ended) this.#end();
   }
 
-  #lost(connection: RespConnection): void {
+  #handleDisconnect(connection: RespConnection): void {
     if (this.#connection !== connection) return;
     this.#connection = undefined;
-    clearInterval(this.#pings);
-    if (!this.#ended) this.#listenAgain();
+    clearInterval(this.#pingTimer);
+    if (!this.#ended) this.#reconnect();
   }
 
-  #listenAgain(): void {
-    this.#again = setTimeout(() => {
-      void this.#listen().then((answer) => {
+  #reconnect(): void {
+    this.#reconnectTimer = setTimeout(() => {
+      void this.#subscribe().then((result) => {
         if (this.#ended) return;
-        if (answer instanceof RespError) this.#end(refusal(answer));
-        else if (answer instanceof ClientError) this.#listenAgain();
+        if (result instanceof RespError) this.#end(refusal(result));
+        else if (result instanceof ClientError) this.#reconnect();
         else this.#options.onGap?.();
       });
     }, this.#delayMs);
     this.#delayMs = Math.min(2 * this.#delayMs, RETRY_DELAY_MS_MAX);
   }
 
-  #heard({ items }: RespPush): void {
+  #handlePush({ items }: RespPush): void {
     const [kind, ...rest] = items;
     const name = textOf(kind);
     if ((name !== "message" && name !== "pmessage") || this.#ended) return;
@@ -177,8 +179,8 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
       this.#end(error as Error);
       return;
     }
-    const taker = this.#takers.shift();
-    if (taker !== undefined) taker.resolve({ done: false, value: message });
+    const reader = this.#readers.shift();
+    if (reader !== undefined) reader.resolve({ done: false, value: message });
     else if (this.#messages.length < MESSAGES_MAX) this.#messages.push(message);
     else this.#end(new Busy(`The subscription was closed because ${MESSAGES_MAX} messages were unread.`));
   }
@@ -187,14 +189,14 @@ export class Subscription<V = string> implements AsyncIterableIterator<Message<V
   #end(error?: Error): void {
     this.#ended = true;
     this.#error ??= error;
-    clearInterval(this.#pings);
-    clearTimeout(this.#again);
+    clearInterval(this.#pingTimer);
+    clearTimeout(this.#reconnectTimer);
     this.#connection?.destroy();
-    this.#router.dependants.delete(this.#endWithClient);
-    this.#listenNoMore?.();
-    const takers = this.#takers;
-    this.#takers = [];
-    for (const { resolve, reject } of takers) {
+    this.#router.destroyCallbacks.delete(this.#endWithClient);
+    this.#removeAbortListener?.();
+    const readers = this.#readers;
+    this.#readers = [];
+    for (const { resolve, reject } of readers) {
       if (this.#error === undefined) resolve({ done: true, value: undefined });
       else reject(this.#error);
     }

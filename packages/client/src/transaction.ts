@@ -1,13 +1,13 @@
+import { bytesOf, type Key, type TtlOptions, ttlArgs } from "./arguments.ts";
+import { refusal } from "./call-errors.ts";
 import type { Codec } from "./codec.ts";
-import type { Answer, RespConnection } from "./connection.ts";
+import type { CommandResult, RespConnection } from "./connection.ts";
 import { ClientError } from "./errors.ts";
-import { refusal } from "./failures.ts";
 import { keySlot, RespError } from "./protocol/index.ts";
 import type { Args, Router } from "./routing/index.ts";
-import { bytesOf, type Ending, endingArgs, type Key } from "./strings.ts";
 
 /** Error replies that mean that the node does not currently lead the shard. */
-const ELSEWHERE = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN|LOADING|INDETERMINATE|READONLY|MASTERDOWN)/;
+const NOT_LEADER_ERRORS = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN|LOADING|INDETERMINATE|READONLY|MASTERDOWN)/;
 
 /**
  * One attempt of an optimistic transaction, as passed to the body of `Client.transaction`. All keys must be in one
@@ -22,7 +22,7 @@ export class Transaction<V> {
   readonly #writes: Args[] = [];
   #key: Uint8Array | undefined;
   #slot = -1;
-  #borrowed: Promise<RespConnection> | undefined;
+  #acquired: Promise<RespConnection> | undefined;
   #reads = 0;
   #interruption: string | undefined;
   #ended = false;
@@ -42,30 +42,30 @@ export class Transaction<V> {
   async getBytes(key: Key): Promise<Uint8Array | null> {
     // The body can keep running after the timeout. A connection that it acquired then would never be released.
     if (this.#ended) throw new TypeError("The transaction has ended, so it cannot read any more keys.");
-    const name = this.#claim(key);
+    const name = this.#checkSlot(key);
     this.#reads += 1;
-    this.#borrowed ??= this.#router.loans.borrow(this.#router.leaderOf(this.#slot));
-    const connection = await this.#borrowed;
-    const [watched, value] = await both(connection, ["WATCH", name], ["GET", name]);
-    for (const answer of [watched, value]) {
-      if (answer instanceof ClientError || (answer instanceof RespError && ELSEWHERE.test(answer.message))) {
-        this.#interruption ??= answer.message;
+    this.#acquired ??= this.#router.pool.acquire(this.#router.leaderOf(this.#slot));
+    const connection = await this.#acquired;
+    const [watched, value] = await sendAll(connection, ["WATCH", name], ["GET", name]);
+    for (const result of [watched, value]) {
+      if (result instanceof ClientError || (result instanceof RespError && NOT_LEADER_ERRORS.test(result.message))) {
+        this.#interruption ??= result.message;
         this.#router.refresh();
-        throw answer instanceof ClientError ? answer : refusal(answer);
+        throw result instanceof ClientError ? result : refusal(result);
       }
-      if (answer instanceof RespError) throw refusal(answer);
+      if (result instanceof RespError) throw refusal(result);
     }
     return value as Uint8Array | null;
   }
 
   /** Buffers a SET, which replaces the key's value and TTL. */
-  put(key: Key, value: V, ending?: Ending): void {
-    this.#writes.push(["SET", this.#claim(key), this.#codec.encode(value), ...endingArgs(ending)]);
+  put(key: Key, value: V, ttl?: TtlOptions): void {
+    this.#writes.push(["SET", this.#checkSlot(key), this.#codec.encode(value), ...ttlArgs(ttl)]);
   }
 
   /** Buffers a DEL. */
   delete(key: Key): void {
-    this.#writes.push(["DEL", this.#claim(key)]);
+    this.#writes.push(["DEL", this.#checkSlot(key)]);
   }
 
   /**
@@ -73,7 +73,7 @@ export class Transaction<V> {
    * writes still take effect, as in Redis.
    */
   increment(key: Key, by: number | bigint = 1): void {
-    this.#writes.push(["INCRBY", this.#claim(key), String(by)]);
+    this.#writes.push(["INCRBY", this.#checkSlot(key), String(by)]);
   }
 
   /**
@@ -98,17 +98,17 @@ export class Transaction<V> {
 
   /** The connection that watches the keys that were read. */
   get connection(): Promise<RespConnection> | undefined {
-    return this.#borrowed;
+    return this.#acquired;
   }
 
   /** Ends the attempt and releases its connection. `clean` means that the connection no longer watches any keys. */
   end(clean: boolean): void {
     this.#ended = true;
     // This is not awaited, because the wait for a pooled connection can outlast the transaction's deadline.
-    void this.#borrowed?.then((connection) => this.#router.loans.giveBack(connection, clean));
+    void this.#acquired?.then((connection) => this.#router.pool.release(connection, clean));
   }
 
-  #claim(key: Key): Uint8Array {
+  #checkSlot(key: Key): Uint8Array {
     const bytes = bytesOf(key);
     const slot = keySlot(bytes);
     if (this.#key === undefined) {
@@ -123,6 +123,6 @@ export class Transaction<V> {
   }
 }
 
-function both(connection: RespConnection, ...commands: readonly Args[]): Promise<readonly Answer[]> {
-  return Promise.all(commands.map((args) => new Promise<Answer>((resolve) => connection.send(args, resolve))));
+function sendAll(connection: RespConnection, ...commands: readonly Args[]): Promise<readonly CommandResult[]> {
+  return Promise.all(commands.map((args) => new Promise<CommandResult>((resolve) => connection.send(args, resolve))));
 }

@@ -76,14 +76,14 @@ const LF = 0x0a;
 
 type Aggregate = "array" | "map" | "push" | "attribute";
 
-interface Open {
+interface OpenAggregate {
   readonly type: Aggregate;
   missing: number;
   readonly items: RespValue[];
 }
 
 const decoder = new TextDecoder();
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 const INTEGER = /^[+-]?\d{1,19}$/;
 const BIG_NUMBER = /^[+-]?\d{1,4096}$/;
 const DOUBLE = /^[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?$/;
@@ -94,7 +94,7 @@ const DOUBLE = /^[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?$/;
  */
 export class RespReplyParser {
   /** The input buffer. `#bytes[#at .. #end)` has not been parsed yet. */
-  #bytes: Uint8Array = NOTHING;
+  #bytes: Uint8Array = EMPTY;
   #at = 0;
   #end = 0;
   /** True if `#bytes` is the parser's own buffer, which it may append to. Otherwise it is the caller's chunk. */
@@ -104,7 +104,7 @@ export class RespReplyParser {
   /** The length of the bulk string whose header has been read, or -1 if there is none. */
   #bulkBytes = -1;
   #bulkType = 0;
-  readonly #open: Open[] = [];
+  readonly #open: OpenAggregate[] = [];
   #failed: RespProtocolError | undefined;
 
   /**
@@ -153,7 +153,7 @@ export class RespReplyParser {
   #keepRest(): void {
     const rest = this.#end - this.#at;
     if (rest === 0) {
-      this.#bytes = NOTHING;
+      this.#bytes = EMPTY;
       this.#owned = false;
       this.#searched = 0;
     } else if (!this.#owned) {
@@ -255,9 +255,9 @@ export class RespReplyParser {
       return;
     }
     if (this.#open.length >= DEPTH_MAX) throw new RespProtocolError(`a reply nests deeper than ${DEPTH_MAX}`);
-    const open: Open = { type, missing: items, items: [] };
+    const open: OpenAggregate = { type, missing: items, items: [] };
     if (open.missing > 0) this.#open.push(open);
-    else if (type !== "attribute") this.#emit(closed(open), replies);
+    else if (type !== "attribute") this.#emit(finishAggregate(open), replies);
   }
 
   /** Adds a complete value to the innermost open aggregate, and closes every aggregate that this completes. */
@@ -275,12 +275,12 @@ export class RespReplyParser {
       this.#open.pop();
       // Attributes are metadata for the next value. This parser discards them.
       if (open.type === "attribute") return;
-      done = closed(open);
+      done = finishAggregate(open);
     }
   }
 }
 
-function closed(open: Open): RespValue {
+function finishAggregate(open: OpenAggregate): RespValue {
   if (open.type === "push") return new RespPush(open.items);
   if (open.type !== "map") return open.items;
   const entries: (readonly [RespValue, RespValue])[] = [];

@@ -23,11 +23,11 @@ export class CommandWriter {
 
   /** Encodes a command. The arguments in `before` are placed in front of `args`. */
   encode(args: readonly (string | Uint8Array)[], before: readonly string[] = []): Uint8Array {
-    let room = HEADER_BYTES_MAX;
-    for (const arg of args) room += arg.length > SHORT_ARG_MAX ? CHUNK_BYTES : arg.length + HEADER_BYTES_MAX;
-    for (const arg of before) room += arg.length + HEADER_BYTES_MAX;
-    if (room > CHUNK_BYTES) return encodeCommand([...before, ...args]);
-    if (this.#at + room > CHUNK_BYTES) {
+    let bytesNeeded = HEADER_BYTES_MAX;
+    for (const arg of args) bytesNeeded += arg.length > SHORT_ARG_MAX ? CHUNK_BYTES : arg.length + HEADER_BYTES_MAX;
+    for (const arg of before) bytesNeeded += arg.length + HEADER_BYTES_MAX;
+    if (bytesNeeded > CHUNK_BYTES) return encodeCommand([...before, ...args]);
+    if (this.#at + bytesNeeded > CHUNK_BYTES) {
       this.#chunk = new Uint8Array(CHUNK_BYTES);
       this.#at = 0;
     }

@@ -1,8 +1,8 @@
-import type { Answer, AnswerHandler, RespConnection } from "../connection.ts";
-import type { ClientError, ErrorPlace, Outcome } from "../errors.ts";
+import { type Key, slotOf } from "../arguments.ts";
+import type { CommandResult, RespConnection, ResultHandler } from "../connection.ts";
+import type { ClientError, ErrorContext, Outcome } from "../errors.ts";
 import { CommandWriter } from "../protocol/index.ts";
 import { type Address, addressName } from "../slot-map.ts";
-import { type Key, slotOf } from "../strings.ts";
 import type { Session } from "./session.ts";
 
 /** A command: its name, then its arguments. Byte arrays must not change until the call completes. */
@@ -30,7 +30,7 @@ export interface Request {
  */
 export interface Watched {
   readonly connection: RespConnection;
-  readonly instead: readonly Args[];
+  readonly fallback: readonly Args[];
 }
 
 const MULTI: Args = ["MULTI"];
@@ -38,13 +38,13 @@ const EXEC: Args = ["EXEC"];
 const writer = new CommandWriter();
 
 /** The shard that is responsible for a call, whether the call is queued or in flight. */
-export interface Keeper {
+export interface CallOwner {
   /** The shard's slot range, such as `0-3276`. */
   readonly name: string;
   /** Handles the result of an attempt. The attempt may have been sent by a shard that owned the slot earlier. */
-  answered(call: Call, attempt: number, answer: Answer): void;
+  handleResult(call: Call, attempt: number, result: CommandResult): void;
   /** Fails the call because it timed out or was aborted. */
-  giveUp(call: Call, errorOf: (outcome: Outcome) => ClientError): void;
+  abandon(call: Call, errorOf: (outcome: Outcome) => ClientError): void;
 }
 
 /** The state of one command or transaction across all of its attempts. */
@@ -52,25 +52,25 @@ export class Call {
   readonly key: Key;
   readonly slot: number;
   readonly writes: boolean;
-  readonly done: AnswerHandler;
+  readonly done: ResultHandler;
   args: Args;
   transaction: readonly Args[] | undefined;
   watched: Watched | undefined;
   /** If set, builds new arguments for each attempt. Only the reply to the latest attempt then counts. */
-  renew: (() => Args) | undefined = undefined;
+  rebuildArgs: (() => Args) | undefined = undefined;
   /** Cleanup that runs when the call completes. */
-  atEnd: (() => void) | undefined = undefined;
+  cleanup: (() => void) | undefined = undefined;
   /** The submission order, by which queued calls are sorted. It is 0 for a shard's internal calls. */
   order = 0;
   attempt = 0;
   redirects = 0;
   finished = false;
   /** True if an earlier attempt may have taken effect, or still may. */
-  uncertain = false;
+  inDoubt = false;
   session: Session | undefined = undefined;
   sequence = 0;
   /** The shard that is currently responsible for the call. */
-  keeper: Keeper | undefined = undefined;
+  owner: CallOwner | undefined = undefined;
   /** The node that received the last attempt. */
   node: Address | undefined = undefined;
   /** Why the last attempt failed. */
@@ -83,7 +83,7 @@ export class Call {
   #seenAtMs = 0;
   #sentAtMs = 0;
 
-  constructor({ key, args, writes, transaction, watched }: Request, timeoutMs: number, done: AnswerHandler) {
+  constructor({ key, args, writes, transaction, watched }: Request, timeoutMs: number, done: ResultHandler) {
     this.key = key;
     this.slot = slotOf(key);
     this.writes = writes;
@@ -95,31 +95,31 @@ export class Call {
   }
 
   /** Called by the periodic deadline check. Returns true if the call has timed out. */
-  isLate(nowMs: number): boolean {
+  hasTimedOut(nowMs: number): boolean {
     if (this.#seenAtMs === 0) this.#seenAtMs = nowMs;
     return nowMs - this.#seenAtMs >= this.#timeoutMs;
   }
 
   /** Returns how long the latest attempt has been waiting for its reply. */
-  silentMs(nowMs: number): number {
+  awaitingReplyMs(nowMs: number): number {
     if (this.#sentAtMs === 0) this.#sentAtMs = nowMs;
     return nowMs - this.#sentAtMs;
   }
 
   /** True if a retry cannot apply the command twice: it is a read, or the shard deduplicates it by its session. */
-  get repeatable(): boolean {
+  get retrySafe(): boolean {
     return !this.writes || this.session !== undefined;
   }
 
-  get place(): ErrorPlace {
-    return { shard: this.keeper?.name, node: this.node && addressName(this.node) };
+  get context(): ErrorContext {
+    return { shard: this.owner?.name, node: this.node && addressName(this.node) };
   }
 
   /** Starts a new attempt and returns its RESP encoding. For a transaction, returns the encoding of each command. */
   encode(): Uint8Array | Uint8Array[] {
     this.attempt += 1;
     this.#sentAtMs = 0;
-    if (this.renew !== undefined) this.args = this.renew();
+    if (this.rebuildArgs !== undefined) this.args = this.rebuildArgs();
     const { transaction, session } = this;
     const number = session && ["SHERD.ONCE", session.id, String(this.sequence), String(session.ackedBelow)];
     if (transaction === undefined) return writer.encode(this.args, number);

@@ -1,12 +1,12 @@
+import { Busy } from "../call-errors.ts";
 import { ClientError, type Outcome } from "../errors.ts";
-import { Busy } from "../failures.ts";
-import { CALLS_MAX, DEADLINE_STEP_MS, FAREWELL_MS, PATIENCE_MS } from "../limits.ts";
-import { type EachConnection, Nodes } from "../nodes.ts";
+import { CALLS_MAX, DEADLINE_CHECK_INTERVAL_MS, SESSION_CLOSE_TIMEOUT_MS, SLOW_CALL_MS } from "../limits.ts";
+import { Nodes, type SharedConnectionOptions } from "../nodes.ts";
 import { type Address, SLOT_COUNT, type SlotRange } from "../slot-map.ts";
 import type { Call } from "./call.ts";
-import { Loans } from "./loans.ts";
-import { Shard, type ShardSite } from "./shard.ts";
-import { Ways } from "./ways.ts";
+import { ConnectionPool } from "./connection-pool.ts";
+import { LeaderRoutes } from "./leader-routes.ts";
+import { Shard, type ShardRouter } from "./shard.ts";
 
 export const closed = (): ClientError => new ClientError("SHERD_CLIENT_CLOSED", "not-done", "The client was closed.");
 
@@ -14,36 +14,36 @@ export const closed = (): ClientError => new ClientError("SHERD_CLIENT_CLOSED", 
  * Routes each call to its shard, follows changes of the slot map, and enforces deadlines and the limit on pending
  * calls.
  */
-export class Router implements ShardSite {
+export class Router implements ShardRouter {
   readonly nodes: Nodes;
-  readonly ways: Ways;
-  readonly loans: Loans;
+  readonly routes: LeaderRoutes;
+  readonly pool: ConnectionPool;
   #shardOfSlot: Shard[] = new Array(SLOT_COUNT);
   /** The current shards by name. `#former` holds shards that left the slot map and may still have calls in flight. */
   #shards = new Map<string, Shard>();
   #former: Shard[] = [];
   #calls = 0;
   /** The number of multi-step operations in progress. See `track`. */
-  #longCalls = 0;
+  #multiStepCalls = 0;
   #order = 0;
-  #watch: NodeJS.Timeout | undefined;
-  #lookedForLeadersAtMs = 0;
+  #deadlineTimer: NodeJS.Timeout | undefined;
+  #refreshedAtMs = 0;
   #closing = false;
   #closed = false;
-  readonly #dependants = new Set<() => void>();
+  readonly #destroyCallbacks = new Set<() => void>();
   #waiters: { readonly calls: number; readonly resolve: () => void }[] = [];
 
-  constructor(seeds: readonly Address[], connection: EachConnection) {
+  constructor(seeds: readonly Address[], connection: SharedConnectionOptions) {
     this.nodes = new Nodes(seeds, connection, {
-      onMap: (ranges) => this.#follow(ranges),
-      onEnded: (node, reason) => {
+      onMap: (ranges) => this.#applySlotMap(ranges),
+      onDisconnected: (node, reason) => {
         if (reason.code === "SHERD_CLIENT_CLOSED") return;
-        this.ways.ended(node);
+        this.routes.markFailed(node);
         this.refresh();
       },
     });
-    this.ways = new Ways(this.nodes, connection);
-    this.loans = new Loans(this.ways);
+    this.routes = new LeaderRoutes(this.nodes, connection);
+    this.pool = new ConnectionPool(this.routes);
   }
 
   get closed(): boolean {
@@ -52,27 +52,28 @@ export class Router implements ShardSite {
 
   /** The number of pending calls and multi-step operations. */
   get calls(): number {
-    return this.#calls + this.#longCalls;
+    return this.#calls + this.#multiStepCalls;
   }
 
   /**
    * Runs a multi-step operation, such as a transaction. `close` waits for the operation, and the router keeps accepting
    * its steps until then.
    */
-  async during<T>(steps: () => Promise<T>): Promise<T> {
+  async track<T>(steps: () => Promise<T>): Promise<T> {
     if (this.#closing) throw closed();
-    if (this.#longCalls >= CALLS_MAX) throw new Busy(`${this.#longCalls} multi-step calls are already pending.`);
-    this.#longCalls += 1;
+    if (this.#multiStepCalls >= CALLS_MAX)
+      throw new Busy(`${this.#multiStepCalls} multi-step calls are already pending.`);
+    this.#multiStepCalls += 1;
     try {
       return await steps();
     } finally {
-      this.#longCalls -= 1;
-      this.#tellWaiters();
+      this.#multiStepCalls -= 1;
+      this.#wakeWaiters();
     }
   }
 
   submit(call: Call): void {
-    const isClosed = this.#closed || (this.#closing && this.#longCalls === 0);
+    const isClosed = this.#closed || (this.#closing && this.#multiStepCalls === 0);
     if (isClosed || this.#calls >= CALLS_MAX) {
       const error = isClosed ? closed() : new Busy(`${this.#calls} calls are already pending.`);
       queueMicrotask(() => call.done(error));
@@ -81,7 +82,7 @@ export class Router implements ShardSite {
     this.#calls += 1;
     this.#order += 1;
     call.order = this.#order;
-    this.#watch ??= setTimeout(() => this.#look(), DEADLINE_STEP_MS);
+    this.#deadlineTimer ??= setTimeout(() => this.#checkDeadlines(), DEADLINE_CHECK_INTERVAL_MS);
     this.#shardOf(call.slot).submit(call);
   }
 
@@ -89,12 +90,12 @@ export class Router implements ShardSite {
     return this.#shardOf(slot).leader;
   }
 
-  giveUp(call: Call, errorOf: (outcome: Outcome) => ClientError): void {
-    if (!call.finished) call.keeper?.giveUp(call, errorOf);
+  abandon(call: Call, errorOf: (outcome: Outcome) => ClientError): void {
+    if (!call.finished) call.owner?.abandon(call, errorOf);
   }
 
   /** Resolves when at most `calls` calls are pending. */
-  until(calls: number): Promise<void> {
+  waitForCallsAtMost(calls: number): Promise<void> {
     if (this.calls <= calls) return Promise.resolve();
     return new Promise((resolve) => this.#waiters.push({ calls, resolve }));
   }
@@ -102,12 +103,12 @@ export class Router implements ShardSite {
   /** Stops accepting calls, waits for the pending ones, closes the sessions, and then closes the connections. */
   async close(): Promise<void> {
     this.#closing = true;
-    await this.until(0);
+    await this.waitForCallsAtMost(0);
     let timer: NodeJS.Timeout | undefined;
-    const late = new Promise((resolve) => {
-      timer = setTimeout(resolve, FAREWELL_MS);
+    const timeout = new Promise((resolve) => {
+      timer = setTimeout(resolve, SESSION_CLOSE_TIMEOUT_MS);
     });
-    await Promise.race([Promise.all([...this.#shards.values()].map((shard) => shard.farewell())), late]);
+    await Promise.race([Promise.all([...this.#shards.values()].map((shard) => shard.closeSession())), timeout]);
     clearTimeout(timer);
     this.destroy();
   }
@@ -116,22 +117,22 @@ export class Router implements ShardSite {
   destroy(): void {
     this.#closing = true;
     this.#closed = true;
-    clearTimeout(this.#watch);
+    clearTimeout(this.#deadlineTimer);
     this.nodes.destroy();
-    this.ways.destroy();
-    this.loans.destroy();
-    for (const end of this.#dependants) end();
+    this.routes.destroy();
+    this.pool.destroy();
+    for (const callback of this.#destroyCallbacks) callback();
     const error = closed();
-    for (const shard of [...this.#shards.values(), ...this.#former]) shard.end(error);
+    for (const shard of [...this.#shards.values(), ...this.#former]) shard.failQueued(error);
   }
 
   /** Callbacks that `destroy` runs. Components that own connections register here to close them. */
-  get dependants(): Set<() => void> {
-    return this.#dependants;
+  get destroyCallbacks(): Set<() => void> {
+    return this.#destroyCallbacks;
   }
 
   requeue(call: Call): void {
-    this.#shardOf(call.slot).wait(call);
+    this.#shardOf(call.slot).retryLater(call);
   }
 
   refresh(): void {
@@ -141,10 +142,10 @@ export class Router implements ShardSite {
   finished(call: Call): void {
     if (call.order === 0) return; // A shard's internal call is not counted.
     this.#calls -= 1;
-    this.#tellWaiters();
+    this.#wakeWaiters();
   }
 
-  #tellWaiters(): void {
+  #wakeWaiters(): void {
     if (this.#waiters.length === 0) return;
     const ready = this.#waiters.filter(({ calls }) => this.calls <= calls);
     this.#waiters = this.#waiters.filter(({ calls }) => this.calls > calls);
@@ -155,13 +156,13 @@ export class Router implements ShardSite {
     const known = this.#shardOfSlot[slot];
     if (known !== undefined) return known;
     // The slot map has no owner for this slot. Send the call to any node, which replies with a redirection or an error.
-    const stray = new Shard(this, { from: slot, to: slot, leader: this.nodes.all[0] as Address, replicas: [] });
-    this.#shardOfSlot[slot] = stray;
-    this.#shards.set(stray.name, stray);
-    return stray;
+    const unowned = new Shard(this, { from: slot, to: slot, leader: this.nodes.all[0] as Address, replicas: [] });
+    this.#shardOfSlot[slot] = unowned;
+    this.#shards.set(unowned.name, unowned);
+    return unowned;
   }
 
-  #follow(ranges: readonly SlotRange[]): void {
+  #applySlotMap(ranges: readonly SlotRange[]): void {
     const before = this.#shards;
     this.#shards = new Map();
     this.#shardOfSlot = new Array(SLOT_COUNT);
@@ -174,24 +175,25 @@ export class Router implements ShardSite {
     }
     for (const shard of before.values()) {
       this.#former.push(shard);
-      for (const call of shard.leave()) this.requeue(call);
+      for (const call of shard.takeQueued()) this.requeue(call);
     }
-    for (const { from, leader } of ranges) this.#shardOf(from).follow(leader);
+    for (const { from, leader } of ranges) this.#shardOf(from).setLeader(leader);
   }
 
   /**
    * Fails calls that have timed out, and refreshes the slot map if a leader may have failed silently. One timer serves
    * all calls, because a timer costs more than a call.
    */
-  #look(): void {
+  #checkDeadlines(): void {
     const nowMs = performance.now();
     let slow = false;
-    for (const shard of [...this.#shards.values(), ...this.#former]) if (shard.look(nowMs)) slow = true;
+    for (const shard of [...this.#shards.values(), ...this.#former]) if (shard.checkDeadlines(nowMs)) slow = true;
     this.#former = this.#former.filter((shard) => !shard.idle);
-    if (slow && nowMs - this.#lookedForLeadersAtMs > PATIENCE_MS) {
-      this.#lookedForLeadersAtMs = nowMs;
+    if (slow && nowMs - this.#refreshedAtMs > SLOW_CALL_MS) {
+      this.#refreshedAtMs = nowMs;
       this.refresh();
     }
-    this.#watch = this.#calls > 0 ? setTimeout(() => this.#look(), DEADLINE_STEP_MS) : undefined;
+    this.#deadlineTimer =
+      this.#calls > 0 ? setTimeout(() => this.#checkDeadlines(), DEADLINE_CHECK_INTERVAL_MS) : undefined;
   }
 }

@@ -3,7 +3,7 @@ import { SESSION_WINDOW } from "../limits.ts";
 /** `SHERD.OPEN` accepts a base from 1 to this value. */
 const BASE_MAX = 2 ** 50;
 
-export const drawBase = (): number => 1 + Math.floor(Math.random() * (BASE_MAX - 1));
+export const randomBase = (): number => 1 + Math.floor(Math.random() * (BASE_MAX - 1));
 
 /**
  * Allocates the sequence numbers by which a shard deduplicates this client's writes. The numbers in use form a sliding
@@ -16,7 +16,7 @@ export class Session {
   #next = 1;
   #lowest = 1;
   /** A ring buffer, indexed by sequence number. An entry is 1 once the write has completed. */
-  readonly #answered = new Uint8Array(SESSION_WINDOW);
+  readonly #completed = new Uint8Array(SESSION_WINDOW);
 
   constructor(id: string, base: number) {
     this.id = id;
@@ -33,16 +33,16 @@ export class Session {
   }
 
   /** Allocates the next sequence number. */
-  take(): number {
+  nextSequence(): number {
     const number = this.#next;
     this.#next += 1;
-    this.#answered[number % SESSION_WINDOW] = 0;
+    this.#completed[number % SESSION_WINDOW] = 0;
     return this.base + number;
   }
 
   /** Records that a write has completed: its reply arrived, or it timed out or was aborted. */
-  answered(sequence: number): void {
-    this.#answered[(sequence - this.base) % SESSION_WINDOW] = 1;
-    while (this.#lowest < this.#next && this.#answered[this.#lowest % SESSION_WINDOW] === 1) this.#lowest += 1;
+  complete(sequence: number): void {
+    this.#completed[(sequence - this.base) % SESSION_WINDOW] = 1;
+    while (this.#lowest < this.#next && this.#completed[this.#lowest % SESSION_WINDOW] === 1) this.#lowest += 1;
   }
 }

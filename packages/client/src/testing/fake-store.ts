@@ -11,7 +11,7 @@ interface FakeSession {
  * Injects a fault for a command. "lost before" and "lost after" close the connection before or after the command is
  * applied, and "silent" ignores the command. Any other string is sent as the reply. Undefined injects no fault.
  */
-export type Trouble = (args: readonly string[], node: FakeServer) => string | undefined;
+export type FaultInjector = (args: readonly string[], node: FakeServer) => string | undefined;
 
 export class FakeStore {
   readonly values = new Map<string, string>();
@@ -21,7 +21,7 @@ export class FakeStore {
   leader = 0;
   /** If true, the nodes support neither sessions nor forwarding. */
   plain = false;
-  trouble: Trouble = () => undefined;
+  fault: FaultInjector = () => undefined;
   readonly #queued = new Map<FakeConnection, string[][]>();
   readonly #forwarded = new Set<FakeConnection>();
   readonly #watched = new Map<FakeConnection, Map<string, string | undefined>>();
@@ -49,20 +49,20 @@ export class FakeStore {
   }
 
   #receive(at: number, args: readonly string[], connection: FakeConnection): string | undefined {
-    const trouble = this.trouble(args, this.nodes[at] as FakeServer);
-    if (trouble === "silent") return undefined;
-    if (trouble === "lost before") {
+    const fault = this.fault(args, this.nodes[at] as FakeServer);
+    if (fault === "silent") return undefined;
+    if (fault === "lost before") {
       connection.close();
       return undefined;
     }
-    if (trouble !== undefined && trouble !== "lost after") return trouble;
-    const reply = this.#answer(at, args, connection);
-    if (trouble === undefined) return reply;
+    if (fault !== undefined && fault !== "lost after") return fault;
+    const reply = this.#replyTo(at, args, connection);
+    if (fault === undefined) return reply;
     connection.close();
     return undefined;
   }
 
-  #answer(at: number, args: readonly string[], connection: FakeConnection): string {
+  #replyTo(at: number, args: readonly string[], connection: FakeConnection): string {
     const [name = ""] = args;
     if (name === "CLUSTER") {
       const others = this.nodes.map(({ port }) => port).filter((_, node) => node !== this.leader);

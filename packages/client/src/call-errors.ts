@@ -1,36 +1,36 @@
 /** The errors with which the calls of `Client` fail. There is one class for each case that a program may handle. */
-import { ClientError, type ClientErrorCode, type ErrorPlace, type Outcome } from "./errors.ts";
+import { ClientError, type ClientErrorCode, type ErrorContext, type Outcome } from "./errors.ts";
 import type { RespError } from "./protocol/index.ts";
 
 /** The shard had no leader, or no node was reachable, until the call timed out. The call had no effect. */
 export class Unavailable extends ClientError {
   override readonly name = "Unavailable";
-  constructor(detail: string, place?: ErrorPlace) {
-    super("SHERD_CLIENT_UNAVAILABLE", "not-done", detail, place);
+  constructor(detail: string, context?: ErrorContext) {
+    super("SHERD_CLIENT_UNAVAILABLE", "not-done", detail, context);
   }
 }
 
 /** No reply arrived before the call timed out. `mayHaveHappened` says whether a write may have taken effect. */
 export class Timeout extends ClientError {
   override readonly name = "Timeout";
-  constructor(outcome: Outcome, detail: string, place?: ErrorPlace) {
-    super("SHERD_CLIENT_DEADLINE", outcome, detail, place);
+  constructor(outcome: Outcome, detail: string, context?: ErrorContext) {
+    super("SHERD_CLIENT_DEADLINE", outcome, detail, context);
   }
 }
 
 /** The outcome of a write is unknown, and the client could not retry it safely. For example, its session expired. */
 export class Indeterminate extends ClientError {
   override readonly name = "Indeterminate";
-  constructor(detail: string, place?: ErrorPlace) {
-    super("SHERD_CLIENT_INDETERMINATE", "unknown", detail, place);
+  constructor(detail: string, context?: ErrorContext) {
+    super("SHERD_CLIENT_INDETERMINATE", "unknown", detail, context);
   }
 }
 
 /** Every attempt of a transaction conflicted with another write, until the timeout. The transaction had no effect. */
 export class Conflict extends ClientError {
   override readonly name = "Conflict";
-  constructor(detail: string, place?: ErrorPlace) {
-    super("SHERD_CLIENT_CONFLICT", "not-done", detail, place);
+  constructor(detail: string, context?: ErrorContext) {
+    super("SHERD_CLIENT_CONFLICT", "not-done", detail, context);
   }
 }
 
@@ -40,16 +40,16 @@ export class Conflict extends ClientError {
  */
 export class Busy extends ClientError {
   override readonly name = "Busy";
-  constructor(detail: string, place?: ErrorPlace) {
-    super("SHERD_CLIENT_BUSY", "not-done", detail, place);
+  constructor(detail: string, context?: ErrorContext) {
+    super("SHERD_CLIENT_BUSY", "not-done", detail, context);
   }
 }
 
 /** The shard has reached its session limit and cannot open a session for this client. The call had no effect. */
 export class SessionLimit extends ClientError {
   override readonly name = "SessionLimit";
-  constructor(detail: string, place?: ErrorPlace) {
-    super("SHERD_CLIENT_SESSIONS", "not-done", detail, place);
+  constructor(detail: string, context?: ErrorContext) {
+    super("SHERD_CLIENT_SESSIONS", "not-done", detail, context);
   }
 }
 
@@ -58,16 +58,16 @@ export class SessionLimit extends ClientError {
  */
 export class Aborted extends ClientError {
   override readonly name = "AbortError";
-  constructor(outcome: Outcome, detail: string, place?: ErrorPlace) {
-    super("SHERD_CLIENT_ABORTED", outcome, detail, place);
+  constructor(outcome: Outcome, detail: string, context?: ErrorContext) {
+    super("SHERD_CLIENT_ABORTED", outcome, detail, context);
   }
 }
 
 /** The server lacks a feature that the call needs, because it is older than this client or is not sherd. */
 export class Unsupported extends ClientError {
   override readonly name = "Unsupported";
-  constructor(detail: string, place?: ErrorPlace) {
-    super("SHERD_CLIENT_UNSUPPORTED", "not-done", detail, place);
+  constructor(detail: string, context?: ErrorContext) {
+    super("SHERD_CLIENT_UNSUPPORTED", "not-done", detail, context);
   }
 }
 
@@ -81,11 +81,11 @@ export class Refused extends ClientError {
   readonly reply: string;
   constructor(
     reply: string,
-    place?: ErrorPlace,
+    context?: ErrorContext,
     code: ClientErrorCode = "SHERD_CLIENT_REFUSED",
     outcome: Outcome = "not-done",
   ) {
-    super(code, outcome, reply, place);
+    super(code, outcome, reply, context);
     this.reply = reply;
   }
 }
@@ -93,16 +93,16 @@ export class Refused extends ClientError {
 /** A key, value, command or reply exceeds a limit of the server. The call had no effect. */
 export class TooLarge extends Refused {
   override readonly name = "TooLarge";
-  constructor(reply: string, place?: ErrorPlace) {
-    super(reply, place, "SHERD_CLIENT_TOO_LARGE");
+  constructor(reply: string, context?: ErrorContext) {
+    super(reply, context, "SHERD_CLIENT_TOO_LARGE");
   }
 }
 
 /** Authentication failed, or the user's ACL rules do not permit the call. The call had no effect. */
 export class Denied extends Refused {
   override readonly name = "Denied";
-  constructor(reply: string, place?: ErrorPlace) {
-    super(reply, place, "SHERD_CLIENT_DENIED");
+  constructor(reply: string, context?: ErrorContext) {
+    super(reply, context, "SHERD_CLIENT_DENIED");
   }
 }
 
@@ -133,7 +133,7 @@ const LIMITS =
   /too large|TOO_LARGE|TOO_COSTLY|exceeds maximum allowed|bytes long; at most|longer than the|^ERR at most/;
 
 /** Converts an error reply to the exception that the caller receives. */
-export function refusal(reply: RespError, place?: ErrorPlace): Refused {
-  if (DENIALS.has(reply.kind)) return new Denied(reply.message, place);
-  return LIMITS.test(reply.message) ? new TooLarge(reply.message, place) : new Refused(reply.message, place);
+export function refusal(reply: RespError, context?: ErrorContext): Refused {
+  if (DENIALS.has(reply.kind)) return new Denied(reply.message, context);
+  return LIMITS.test(reply.message) ? new TooLarge(reply.message, context) : new Refused(reply.message, context);
 }

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "vitest";
 import { type Client, Conflict, connect, Timeout } from "./index.ts";
-import { CONNECTIONS_LENT_MAX } from "./limits.ts";
+import { POOL_CONNECTIONS_MAX } from "./limits.ts";
 import { FakeStore } from "./testing/fake-store.ts";
 
 const ends: (() => Promise<void> | void)[] = [];
@@ -19,12 +19,12 @@ async function start(): Promise<[Client, FakeStore]> {
 }
 
 /** Injects a fault once, for an EXEC. */
-function atExec(store: FakeStore, trouble: string): void {
+function atExec(store: FakeStore, fault: string): void {
   let done = false;
-  store.trouble = (args) => {
+  store.fault = (args) => {
     if (done || args.at(-1) !== "EXEC") return undefined;
     done = true;
-    return trouble;
+    return fault;
   };
 }
 
@@ -40,10 +40,10 @@ test("compareAndSet treats null as a missing key", async () => {
 
 test.each(["lost before", "lost after", "-INDETERMINATE nobody knows\r\n"])(
   "a compareAndSet whose EXEC ends with %j is applied once and returns true",
-  async (trouble) => {
+  async (fault) => {
     const [client, store] = await start();
     await client.put("k", "1");
-    atExec(store, trouble);
+    atExec(store, fault);
     expect(await client.compareAndSet("k", "1", "2")).toBe(true);
     expect(store.values.get("k")).toBe("2");
   },
@@ -126,7 +126,7 @@ test("a transaction that waits for a connection ends at its deadline", async () 
   const signal = new Promise<void>((resolve) => {
     go = resolve;
   });
-  const others = Array.from({ length: CONNECTIONS_LENT_MAX }, () =>
+  const others = Array.from({ length: POOL_CONNECTIONS_MAX }, () =>
     client.transaction(async (transaction) => {
       await transaction.get("n");
       await signal;
@@ -148,7 +148,7 @@ test("a body that outlives its deadline does not leak a connection", async () =>
   const signal = new Promise<void>((resolve) => {
     go = resolve;
   });
-  const slow = Array.from({ length: CONNECTIONS_LENT_MAX }, () =>
+  const slow = Array.from({ length: POOL_CONNECTIONS_MAX }, () =>
     client.transaction((transaction) => signal.then(() => transaction.get("n")), { timeoutMs: 10 }),
   );
   await Promise.all(slow.map((one) => expect(one).rejects.toBeInstanceOf(Timeout)));
@@ -169,7 +169,7 @@ test("close waits for a running transaction, and destroy fails it", async () => 
   expect(store.values.get("n")).toBe("1");
 
   const [other, slow] = await start();
-  slow.trouble = ([name]) => (name === "WATCH" ? "silent" : undefined);
+  slow.fault = ([name]) => (name === "WATCH" ? "silent" : undefined);
   const never = other.transaction((transaction) => transaction.get("n"));
   await expect.poll(() => slow.commands).toContain("WATCH n");
   other.destroy();

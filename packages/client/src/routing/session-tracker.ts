@@ -1,11 +1,11 @@
-import type { Answer } from "../connection.ts";
+import { type Key, textOf } from "../arguments.ts";
+import { SessionLimit } from "../call-errors.ts";
+import type { CommandResult } from "../connection.ts";
 import { ClientError } from "../errors.ts";
-import { SessionLimit } from "../failures.ts";
-import { CALL_TIMEOUT_MS, PLAIN_MS } from "../limits.ts";
+import { CALL_TIMEOUT_MS, SESSIONLESS_MS } from "../limits.ts";
 import { RespError } from "../protocol/index.ts";
-import { type Key, textOf } from "../strings.ts";
 import { type Args, Call } from "./call.ts";
-import { drawBase, Session } from "./session.ts";
+import { randomBase, Session } from "./session.ts";
 
 export interface SessionEvents {
   /** Sends the SHERD.OPEN call. It is retried like a read. */
@@ -20,12 +20,12 @@ export interface SessionEvents {
  * Maintains the client's session with one shard, and opens it at the first write. If the server does not support
  * sessions, writes are sent without one, and a write that may have taken effect is never retried.
  */
-export class SessionKeeper {
+export class SessionTracker {
   readonly #events: SessionEvents;
   #session: Session | undefined;
   #key: Key | undefined;
   #opening = false;
-  #plainUntilMs = 0;
+  #sessionlessUntilMs = 0;
 
   constructor(events: SessionEvents) {
     this.#events = events;
@@ -41,21 +41,21 @@ export class SessionKeeper {
     if (session !== undefined) {
       if (session.full) return false;
       call.session = session;
-      call.sequence = session.take();
+      call.sequence = session.nextSequence();
       return true;
     }
-    if (performance.now() < this.#plainUntilMs) return true;
+    if (performance.now() < this.#sessionlessUntilMs) return true;
     if (!this.#opening) this.#open(call.key);
     return false;
   }
 
   /** Discards a session that the shard no longer knows. The next write opens a new one. */
-  ended(session: Session | undefined): void {
+  discard(session: Session | undefined): void {
     if (this.#session === session) this.#session = undefined;
   }
 
   /** The command that closes the session, or undefined if no session is open. */
-  get farewell(): Args | undefined {
+  get closeCommand(): Args | undefined {
     if (this.#session === undefined || this.#key === undefined) return undefined;
     return ["SHERD.CLOSE", this.#key, this.#session.id, String(this.#session.base)];
   }
@@ -64,27 +64,27 @@ export class SessionKeeper {
     this.#opening = true;
     this.#key = key;
     let base = 0;
-    const done = (answer: Answer): void => this.#opened(answer, base);
+    const done = (result: CommandResult): void => this.#opened(result, base);
     const call = new Call({ key, args: [], writes: false }, CALL_TIMEOUT_MS, done);
     // Each attempt draws a new base. If a reply is lost, the session that it opened expires unused, and its sequence
     // numbers cannot be mistaken for those of another session.
-    call.renew = () => {
-      base = drawBase();
+    call.rebuildArgs = () => {
+      base = randomBase();
       return ["SHERD.OPEN", key, String(base)];
     };
     this.#events.send(call);
   }
 
-  #opened(answer: Answer, base: number): void {
+  #opened(result: CommandResult, base: number): void {
     this.#opening = false;
-    if (answer instanceof RespError) {
-      if (answer.kind === "SESSIONLIMIT") {
-        this.#events.refuse(new SessionLimit(answer.message));
+    if (result instanceof RespError) {
+      if (result.kind === "SESSIONLIMIT") {
+        this.#events.refuse(new SessionLimit(result.message));
         return;
       }
-      this.#plainUntilMs = performance.now() + PLAIN_MS;
-    } else if (!(answer instanceof ClientError)) {
-      this.#session = new Session(textOf(answer), base);
+      this.#sessionlessUntilMs = performance.now() + SESSIONLESS_MS;
+    } else if (!(result instanceof ClientError)) {
+      this.#session = new Session(textOf(result), base);
     }
     this.#events.changed();
   }

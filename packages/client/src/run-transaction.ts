@@ -1,7 +1,7 @@
+import { Conflict, Refused, refusal, Unavailable } from "./call-errors.ts";
 import type { Codec } from "./codec.ts";
 import { Deadline } from "./deadline.ts";
-import { Conflict, Refused, refusal, Unavailable } from "./failures.ts";
-import { CONFLICT_PAUSE_MS_MAX } from "./limits.ts";
+import { CONFLICT_BACKOFF_MS_MAX } from "./limits.ts";
 import { keySlot, RespError, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 import { type Args, closed } from "./routing/index.ts";
@@ -10,12 +10,12 @@ import { Transaction } from "./transaction.ts";
 const UNWATCH: Args = ["UNWATCH"];
 
 /** The call's options, with `timeoutMs` set to the remaining time. */
-type Rest = CallOptions & { readonly timeoutMs: number };
+type RemainingOptions = CallOptions & { readonly timeoutMs: number };
 
-type End = "done" | "conflict" | { readonly interrupted: string };
+type AttemptStatus = "done" | "conflict" | { readonly interrupted: string };
 
 /** Runs `body` and commits its writes. Retries after a conflict or a transient failure, until the call times out. */
-export async function transact<V, T>(
+export async function runTransaction<V, T>(
   requests: Requests,
   codec: Codec<V>,
   body: (transaction: Transaction<V>) => T | Promise<T>,
@@ -23,26 +23,26 @@ export async function transact<V, T>(
 ): Promise<T> {
   const untilMs = performance.now() + (options.timeoutMs ?? requests.timeoutMs);
   const leftMs = (): number => untilMs - performance.now();
-  const rest = (): Rest => ({ signal: options.signal, timeoutMs: leftMs() });
-  let endTurn: (() => void) | undefined;
+  const remaining = (): RemainingOptions => ({ signal: options.signal, timeoutMs: leftMs() });
+  let unlock: (() => void) | undefined;
   try {
-    for (let tries = 1; ; tries += 1) {
+    for (let attempts = 1; ; attempts += 1) {
       const transaction = new Transaction(requests.router, codec);
-      const { result, end } = await attempt(requests, transaction, body, rest);
-      if (end === "done") return result as T;
+      const { result, status } = await attempt(requests, transaction, body, remaining);
+      if (status === "done") return result as T;
       if (requests.router.closed) throw closed();
       // The conflict may have been with another transaction of this client, so further attempts hold the slot's lock.
-      const hadTurn = endTurn !== undefined;
-      endTurn ??= await requests.turns.take(keySlot(transaction.key as Uint8Array), leftMs());
-      const pauseMs = hadTurn ? Math.random() * Math.min(CONFLICT_PAUSE_MS_MAX, 2 ** tries) : 0;
-      if (leftMs() <= pauseMs) {
-        if (end !== "conflict") throw new Unavailable(end.interrupted);
-        throw new Conflict(`The transaction conflicted with other writes in ${tries} attempts.`);
+      const heldLock = unlock !== undefined;
+      unlock ??= await requests.transactionLock.acquire(keySlot(transaction.key as Uint8Array), leftMs());
+      const backoffMs = heldLock ? Math.random() * Math.min(CONFLICT_BACKOFF_MS_MAX, 2 ** attempts) : 0;
+      if (leftMs() <= backoffMs) {
+        if (status !== "conflict") throw new Unavailable(status.interrupted);
+        throw new Conflict(`The transaction conflicted with other writes in ${attempts} attempts.`);
       }
-      if (hadTurn) await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      if (heldLock) await new Promise((resolve) => setTimeout(resolve, backoffMs));
     }
   } finally {
-    endTurn?.();
+    unlock?.();
   }
 }
 
@@ -50,30 +50,34 @@ async function attempt<V, T>(
   requests: Requests,
   transaction: Transaction<V>,
   body: (transaction: Transaction<V>) => T | Promise<T>,
-  rest: () => Rest,
-): Promise<{ readonly result?: T; readonly end: End }> {
+  remaining: () => RemainingOptions,
+): Promise<{ readonly result?: T; readonly status: AttemptStatus }> {
   let clean = false;
   // Nothing is written until the body returns, so a timeout in the body has the outcome `not-done`.
-  const { timeoutMs, signal } = rest();
-  const late = new Deadline(timeoutMs, signal, "not-done");
+  const { timeoutMs, signal } = remaining();
+  const deadline = new Deadline(timeoutMs, signal, "not-done");
   try {
-    const result = await late.before(Promise.resolve(transaction).then(body));
-    if (transaction.interruption !== undefined) return { end: { interrupted: transaction.interruption } };
-    const end = await commit(requests, transaction, rest());
+    const result = await deadline.race(Promise.resolve(transaction).then(body));
+    if (transaction.interruption !== undefined) return { status: { interrupted: transaction.interruption } };
+    const status = await commit(requests, transaction, remaining());
     clean = true;
-    return { result, end };
+    return { result, status };
   } catch (error) {
-    if (transaction.interruption !== undefined) return { end: { interrupted: transaction.interruption } };
+    if (transaction.interruption !== undefined) return { status: { interrupted: transaction.interruption } };
     if (error instanceof Unavailable && transaction.connection !== undefined)
-      return { end: { interrupted: error.message } };
+      return { status: { interrupted: error.message } };
     throw error;
   } finally {
-    late.end();
+    deadline.end();
     transaction.end(clean);
   }
 }
 
-async function commit<V>(requests: Requests, transaction: Transaction<V>, options: CallOptions): Promise<End> {
+async function commit<V>(
+  requests: Requests,
+  transaction: Transaction<V>,
+  options: CallOptions,
+): Promise<AttemptStatus> {
   const { key, writes, reads } = transaction;
   if (key === undefined) return "done";
   const connection = await transaction.connection;
@@ -84,18 +88,18 @@ async function commit<V>(requests: Requests, transaction: Transaction<V>, option
   }
   // The fallback is a no-op (see `Watched`). It has a different number of commands than the transaction, so the length
   // of the EXEC reply shows which of the two was applied.
-  const instead = Array.from({ length: writes.length === 1 ? 2 : 1 }, (): Args => ["SETRANGE", key, "0", ""]);
+  const fallback = Array.from({ length: writes.length === 1 ? 2 : 1 }, (): Args => ["SETRANGE", key, "0", ""]);
   const request = {
     key,
     args: [],
     writes: writes.length > 0,
     transaction: writes.length > 0 ? writes : [["EXISTS", key]],
-    watched: connection && { connection, instead },
+    watched: connection && { connection, fallback },
   };
-  return requests.run(request, (reply) => endOf(reply, request.transaction.length), options);
+  return requests.run(request, (reply) => statusOf(reply, request.transaction.length), options);
 }
 
-function endOf(reply: RespValue, commands: number): End {
+function statusOf(reply: RespValue, commands: number): AttemptStatus {
   if (reply === null) return "conflict";
   const replies = reply as readonly RespValue[];
   if (replies.length !== commands) return { interrupted: "The connection to the shard's leader was lost." };

@@ -19,16 +19,16 @@ export function textOf(value: RespValue | undefined): string {
 }
 
 /** The TTL of a key that is being written. */
-export interface Ending {
+export interface TtlOptions {
   /** The TTL in milliseconds, at least 1. If it is omitted, the key does not expire, even if it had a TTL before. */
   readonly ttlMs?: number | undefined;
 }
 
-const NO_END: readonly string[] = [];
+const NO_TTL: readonly string[] = [];
 
-export function endingArgs(ending: Ending | undefined): readonly string[] {
-  const ttlMs = ending?.ttlMs;
-  if (ttlMs === undefined) return NO_END;
+export function ttlArgs(ttl: TtlOptions | undefined): readonly string[] {
+  const ttlMs = ttl?.ttlMs;
+  if (ttlMs === undefined) return NO_TTL;
   if (!(ttlMs >= 1)) throw new RangeError(`ttlMs must be at least 1, but it is ${ttlMs}.`);
   return ["PX", String(Math.round(ttlMs))];
 }

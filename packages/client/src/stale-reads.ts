@@ -1,13 +1,13 @@
-import type { Answer, RespConnection } from "./connection.ts";
+import { textOf } from "./arguments.ts";
+import { refusal } from "./call-errors.ts";
+import type { CommandResult, RespConnection } from "./connection.ts";
 import { Deadline } from "./deadline.ts";
 import { ClientError } from "./errors.ts";
-import { refusal } from "./failures.ts";
-import { SURVEY_MS } from "./limits.ts";
+import { LAG_POLL_INTERVAL_MS } from "./limits.ts";
 import { keySlot, RespError, RespMap, type RespValue } from "./protocol/index.ts";
 import type { CallOptions, Requests } from "./requests.ts";
 import type { Args } from "./routing/index.ts";
 import { type Address, addressName, type SlotRange } from "./slot-map.ts";
-import { textOf } from "./strings.ts";
 
 /** Options of `Client.getStale`. */
 export interface StaleOptions extends CallOptions {
@@ -32,18 +32,18 @@ export interface StaleValue<V> {
 }
 
 /** The client's view of a node that serves stale reads. */
-interface Reader {
+interface ReplicaNode {
   readonly address: Address;
   readonly connection: RespConnection;
   /** The round-trip time of the last poll. */
-  distanceMs: number;
+  roundTripMs: number;
   /** For each shard, a time such that the node's replica has applied every write acknowledged before it. */
   readonly freshAtMs: Map<string, number>;
 }
 
 const nameOf = ({ from, to }: SlotRange): string => `${from}-${to}`;
 
-const ask = (connection: RespConnection, args: Args): Promise<Answer> =>
+const send = (connection: RespConnection, args: Args): Promise<CommandResult> =>
   new Promise((resolve) => connection.send(args, resolve));
 
 /**
@@ -54,102 +54,102 @@ const ask = (connection: RespConnection, args: Args): Promise<Answer> =>
  */
 export class StaleReads {
   readonly #requests: Requests;
-  readonly #readers = new Map<string, Reader>();
+  readonly #replicas = new Map<string, ReplicaNode>();
   /** The nodes that have a replica of each shard, according to the latest poll. */
-  #members = new Map<string, readonly Address[]>();
-  #survey: Promise<void> | undefined;
-  #surveyedAtMs = Number.NEGATIVE_INFINITY;
+  #nodesByShard = new Map<string, readonly Address[]>();
+  #poll: Promise<void> | undefined;
+  #polledAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(requests: Requests) {
     this.#requests = requests;
-    requests.router.dependants.add(() => {
-      for (const { connection } of this.#readers.values()) connection.destroy();
+    requests.router.destroyCallbacks.add(() => {
+      for (const { connection } of this.#replicas.values()) connection.destroy();
     });
   }
 
   async get(key: Uint8Array, options: StaleOptions): Promise<StaleValue<Uint8Array>> {
-    const late = new Deadline(options.timeoutMs ?? this.#requests.timeoutMs, options.signal, "not-done");
+    const deadline = new Deadline(options.timeoutMs ?? this.#requests.timeoutMs, options.signal, "not-done");
     try {
-      return await late.before(this.#get(key, options));
+      return await deadline.race(this.#get(key, options));
     } finally {
-      late.end();
+      deadline.end();
     }
   }
 
   async #get(key: Uint8Array, options: StaleOptions): Promise<StaleValue<Uint8Array>> {
-    if (performance.now() - this.#surveyedAtMs > SURVEY_MS) {
-      this.#survey ??= this.#look().finally(() => {
-        this.#survey = undefined;
+    if (performance.now() - this.#polledAtMs > LAG_POLL_INTERVAL_MS) {
+      this.#poll ??= this.#pollLag().finally(() => {
+        this.#poll = undefined;
       });
       // Only the first read waits for the poll. Later reads use the previous poll's results.
-      if (this.#members.size === 0) await this.#survey;
+      if (this.#nodesByShard.size === 0) await this.#poll;
     }
     const slot = keySlot(key);
     const range = this.#requests.router.nodes.ranges.find(({ from, to }) => from <= slot && slot <= to);
     const shard = range === undefined ? "" : nameOf(range);
-    for (const reader of this.#nearest(shard)) {
-      const freshAtMs = reader.freshAtMs.get(shard);
+    for (const replica of this.#nearest(shard)) {
+      const freshAtMs = replica.freshAtMs.get(shard);
       if (options.ageMsMax !== undefined && !(performance.now() - (freshAtMs ?? 0) <= options.ageMsMax)) continue;
-      const answer = await ask(reader.connection, ["GET", key]);
-      if (answer instanceof ClientError || (answer instanceof RespError && answer.kind !== "WRONGTYPE")) continue;
-      if (answer instanceof RespError) throw refusal(answer, { node: addressName(reader.address) });
+      const result = await send(replica.connection, ["GET", key]);
+      if (result instanceof ClientError || (result instanceof RespError && result.kind !== "WRONGTYPE")) continue;
+      if (result instanceof RespError) throw refusal(result, { node: addressName(replica.address) });
       const ageMs = freshAtMs === undefined ? undefined : performance.now() - freshAtMs;
       if (options.ageMsMax !== undefined && !((ageMs ?? Number.POSITIVE_INFINITY) <= options.ageMsMax)) continue;
-      return { value: answer as Uint8Array | null, ageMs, node: addressName(reader.address) };
+      return { value: result as Uint8Array | null, ageMs, node: addressName(replica.address) };
     }
     const value = await this.#requests.run({ key, args: ["GET", key], writes: false }, (reply) => reply, options);
     const leader = this.#requests.router.leaderOf(slot);
     return { value: value as Uint8Array | null, ageMs: 0, node: addressName(leader) };
   }
 
-  #nearest(shard: string): Reader[] {
-    const readers = (this.#members.get(shard) ?? []).map((address) => this.#reader(address));
-    return readers.filter(({ connection }) => connection.usable).sort((a, b) => a.distanceMs - b.distanceMs);
+  #nearest(shard: string): ReplicaNode[] {
+    const replicas = (this.#nodesByShard.get(shard) ?? []).map((address) => this.#replicaNode(address));
+    return replicas.filter(({ connection }) => connection.usable).sort((a, b) => a.roundTripMs - b.roundTripMs);
   }
 
-  #reader(address: Address): Reader {
+  #replicaNode(address: Address): ReplicaNode {
     const name = addressName(address);
-    const known = this.#readers.get(name);
+    const known = this.#replicas.get(name);
     if (known?.connection.usable) return known;
     // The node may have restarted with older replicas, so a new connection starts without any known freshness.
-    const connection = this.#requests.router.ways.open(address, false, {});
+    const connection = this.#requests.router.routes.open(address, false, {});
     connection.send(["READONLY"], () => {});
-    const reader = { address, connection, distanceMs: Number.POSITIVE_INFINITY, freshAtMs: new Map() };
-    this.#readers.set(name, reader);
-    return reader;
+    const replica = { address, connection, roundTripMs: Number.POSITIVE_INFINITY, freshAtMs: new Map() };
+    this.#replicas.set(name, replica);
+    return replica;
   }
 
-  async #look(): Promise<void> {
+  async #pollLag(): Promise<void> {
     const { nodes } = this.#requests.router;
-    const leaders = await Promise.all(nodes.ranges.map((range) => this.#leaderPosition(range)));
-    const positions = new Map(leaders.flatMap((leader) => (leader === undefined ? [] : [leader])));
-    const members = new Map<string, Address[]>();
+    const leaders = await Promise.all(nodes.ranges.map((range) => this.#leaderAppliedIndex(range)));
+    const leaderIndexes = new Map(leaders.flatMap((leader) => (leader === undefined ? [] : [leader])));
+    const nodesByShard = new Map<string, Address[]>();
     await Promise.all(
       nodes.all.map(async (address) => {
-        const reader = this.#reader(address);
-        const askedAtMs = performance.now();
-        const applied = appliedBy(address, await ask(reader.connection, ["CLUSTER", "SHARDS"]));
-        reader.distanceMs = performance.now() - askedAtMs;
-        for (const [shard, position] of applied) {
-          members.set(shard, [...(members.get(shard) ?? []), address]);
-          const leader = positions.get(shard);
-          if (leader !== undefined && position >= leader.applied) reader.freshAtMs.set(shard, leader.atMs);
+        const replica = this.#replicaNode(address);
+        const sentAtMs = performance.now();
+        const applied = appliedIndexes(address, await send(replica.connection, ["CLUSTER", "SHARDS"]));
+        replica.roundTripMs = performance.now() - sentAtMs;
+        for (const [shard, appliedIndex] of applied) {
+          nodesByShard.set(shard, [...(nodesByShard.get(shard) ?? []), address]);
+          const leader = leaderIndexes.get(shard);
+          if (leader !== undefined && appliedIndex >= leader.applied) replica.freshAtMs.set(shard, leader.atMs);
         }
       }),
     );
-    this.#members = members;
-    this.#surveyedAtMs = performance.now();
+    this.#nodesByShard = nodesByShard;
+    this.#polledAtMs = performance.now();
   }
 
   /** Fetches the leader's applied index, which covers every write that was acknowledged before `atMs`. */
-  async #leaderPosition(range: SlotRange): Promise<[string, { applied: number; atMs: number }] | undefined> {
+  async #leaderAppliedIndex(range: SlotRange): Promise<[string, { applied: number; atMs: number }] | undefined> {
     const connection = this.#requests.router.nodes.connection(range.leader);
     const atMs = performance.now();
     // A linearizable read proves that the node is the leader, and waits until it has applied all acknowledged writes.
-    const proof = await ask(connection, ["EXISTS", keyIn(range.from)]);
+    const proof = await send(connection, ["EXISTS", keyInSlot(range.from)]);
     if (typeof proof !== "number") return undefined;
     const shard = nameOf(range);
-    const applied = appliedBy(range.leader, await ask(connection, ["CLUSTER", "SHARDS"])).get(shard);
+    const applied = appliedIndexes(range.leader, await send(connection, ["CLUSTER", "SHARDS"])).get(shard);
     return applied === undefined ? undefined : [shard, { applied, atMs }];
   }
 }
@@ -162,7 +162,7 @@ function fieldsOf(value: RespValue | undefined): Map<string, RespValue> {
 }
 
 /** Extracts the queried node's applied index for each shard from CLUSTER SHARDS. A node reports only its own index. */
-function appliedBy(asked: Address, reply: Answer): Map<string, number> {
+function appliedIndexes(queried: Address, reply: CommandResult): Map<string, number> {
   const applied = new Map<string, number>();
   if (!Array.isArray(reply)) return applied;
   for (const shard of reply as readonly RespValue[]) {
@@ -171,9 +171,9 @@ function appliedBy(asked: Address, reply: Answer): Map<string, number> {
     for (const node of (fields.get("nodes") ?? []) as readonly RespValue[]) {
       const of = fieldsOf(node);
       const port = Number(of.get("port") ?? of.get("tls-port"));
-      const position = Number(of.get("replication-offset"));
-      if (port !== asked.port || textOf(of.get("endpoint")) !== asked.host || position === 0) continue;
-      for (let at = 0; at + 1 < slots.length; at += 2) applied.set(`${slots[at]}-${slots[at + 1]}`, position);
+      const appliedIndex = Number(of.get("replication-offset"));
+      if (port !== queried.port || textOf(of.get("endpoint")) !== queried.host || appliedIndex === 0) continue;
+      for (let at = 0; at + 1 < slots.length; at += 2) applied.set(`${slots[at]}-${slots[at + 1]}`, appliedIndex);
     }
   }
   return applied;
@@ -184,7 +184,7 @@ const keys = new Map<number, Uint8Array>();
 /**
  * Finds a key that hashes to `slot` by brute force. The result is cached, because the search takes thousands of tries.
  */
-function keyIn(slot: number): Uint8Array {
+function keyInSlot(slot: number): Uint8Array {
   let key = keys.get(slot);
   for (let n = 0; key === undefined; n += 1) {
     const candidate = Buffer.from(n.toString(36));

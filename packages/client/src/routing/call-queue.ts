@@ -1,7 +1,7 @@
 import type { Call } from "./call.ts";
 
 /** A queue of calls, sorted by submission order. A call that is queued again for a retry regains its position. */
-export class Line {
+export class CallQueue {
   #calls: Call[] = [];
   #head = 0;
 
@@ -21,7 +21,7 @@ export class Line {
     else calls.splice(at, 0, call);
   }
 
-  takeFirst(): void {
+  removeFirst(): void {
     this.#head += 1;
     // Consumed entries are dropped in batches, so that a dequeue does not have to move the whole array.
     if (this.#head === this.#calls.length || this.#head >= 1_024) {
@@ -44,7 +44,7 @@ export class Line {
   }
 
   /** Removes and returns all calls. */
-  empty(): Call[] {
+  removeAll(): Call[] {
     const calls = this.all();
     this.#calls = [];
     this.#head = 0;

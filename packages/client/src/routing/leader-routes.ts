@@ -1,6 +1,6 @@
 import { RespConnection, type RespConnectionOptions } from "../connection.ts";
 import type { ClientError } from "../errors.ts";
-import type { EachConnection, Nodes } from "../nodes.ts";
+import type { Nodes, SharedConnectionOptions } from "../nodes.ts";
 import { type Address, addressName } from "../slot-map.ts";
 
 const FORWARD = ["SHERD.FORWARD"];
@@ -10,17 +10,17 @@ const FORWARD = ["SHERD.FORWARD"];
  * connection is failing, it goes through another node, which forwards the commands. Each route is one connection, so it
  * preserves command order.
  */
-export class Ways {
+export class LeaderRoutes {
   readonly #nodes: Nodes;
-  readonly #options: EachConnection;
+  readonly #options: SharedConnectionOptions;
   /** Names of the nodes whose last connection failed. */
   readonly #failed = new Set<string>();
-  #detour: RespConnection | undefined;
+  #forwarding: RespConnection | undefined;
   /** Selects the forwarding node among the candidates. It advances when that node fails. */
-  #detourAt = 0;
+  #forwarderIndex = 0;
   #closed = false;
 
-  constructor(nodes: Nodes, options: EachConnection) {
+  constructor(nodes: Nodes, options: SharedConnectionOptions) {
     this.#nodes = nodes;
     this.#options = options;
   }
@@ -28,7 +28,7 @@ export class Ways {
   to(leader: Address): RespConnection {
     const direct = this.#nodes.connection(leader);
     if (direct.open) this.#failed.delete(addressName(leader));
-    else if (this.#failed.has(addressName(leader))) return this.around(leader) ?? direct;
+    else if (this.#failed.has(addressName(leader))) return this.viaOtherNode(leader) ?? direct;
     return direct;
   }
 
@@ -37,31 +37,31 @@ export class Ways {
     return this.#nodes.connection(node);
   }
 
-  isDetour(connection: RespConnection): boolean {
-    return connection === this.#detour;
+  isForwarding(connection: RespConnection): boolean {
+    return connection === this.#forwarding;
   }
 
   /** Records that a connection to the node failed. */
-  ended(node: Address): void {
+  markFailed(node: Address): void {
     this.#failed.add(addressName(node));
   }
 
   /** Returns a connection to a forwarding node other than `leader`, or undefined if there is no such node. */
-  around(leader: Address | undefined): RespConnection | undefined {
-    const existing = this.#detour;
+  viaOtherNode(leader: Address | undefined): RespConnection | undefined {
+    const existing = this.#forwarding;
     if (existing?.usable && (leader === undefined || addressName(existing) !== addressName(leader))) return existing;
     const node = this.#forwarder(leader);
     if (node === undefined || this.#closed) return undefined;
     existing?.close();
     const connection = this.open(node, true, {
-      onClosed: (reason) => this.#detourEnded(connection, reason),
+      onClosed: (reason) => this.#forwardingClosed(connection, reason),
     });
-    this.#detour = connection;
+    this.#forwarding = connection;
     return connection;
   }
 
   /** Returns the node to which a dedicated connection for `leader` should go, and whether that node must forward. */
-  place(leader: Address): { readonly node: Address; readonly forwards: boolean } {
+  targetFor(leader: Address): { readonly node: Address; readonly forwards: boolean } {
     const forwarder = this.#failed.has(addressName(leader)) ? this.#forwarder(leader) : undefined;
     return { node: forwarder ?? leader, forwards: forwarder !== undefined };
   }
@@ -84,17 +84,17 @@ export class Ways {
     const alive = others.filter((node) => !this.#failed.has(addressName(node)));
     // If all nodes have failed, try them all again: any of them may have recovered.
     const candidates = alive.length > 0 ? alive : others;
-    return candidates[this.#detourAt % candidates.length];
+    return candidates[this.#forwarderIndex % candidates.length];
   }
 
   destroy(): void {
     this.#closed = true;
-    this.#detour?.destroy();
+    this.#forwarding?.destroy();
   }
 
-  #detourEnded(connection: RespConnection, reason: ClientError): void {
-    if (this.#detour !== connection) return;
-    this.#detour = undefined;
-    if (reason.code !== "SHERD_CLIENT_CLOSED") this.#detourAt += 1;
+  #forwardingClosed(connection: RespConnection, reason: ClientError): void {
+    if (this.#forwarding !== connection) return;
+    this.#forwarding = undefined;
+    if (reason.code !== "SHERD_CLIENT_CLOSED") this.#forwarderIndex += 1;
   }
 }

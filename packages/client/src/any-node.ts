@@ -1,0 +1,57 @@
+import { Indeterminate, refusal, Unsupported } from "./call-errors.ts";
+import type { CommandResult, RespConnection } from "./connection.ts";
+import { Deadline } from "./deadline.ts";
+import { ClientError } from "./errors.ts";
+import { RETRY_DELAY_MS_MAX, RETRY_DELAY_MS_MIN } from "./limits.ts";
+import { RespError, type RespValue } from "./protocol/index.ts";
+import type { CallOptions, Requests } from "./requests.ts";
+import { type Args, closed } from "./routing/index.ts";
+import { addressName } from "./slot-map.ts";
+
+const FORWARD: Args = ["SHERD.FORWARD"];
+const TRANSIENT_ERRORS: ReadonlySet<string> = new Set(["TRYAGAIN", "CLUSTERDOWN", "LOADING"]);
+
+export interface KeylessRequest {
+  readonly args: Args;
+  /** True if the command is read-only, so that it is safe to retry when its reply is lost. */
+  readonly retrySafe: boolean;
+  /** True if the command covers all shards. The node must then forward it to the shards that it does not lead. */
+  readonly wholeCluster: boolean;
+}
+
+/** Sends a command that belongs to no single shard to any reachable node, and retries with exponential backoff. */
+export async function sendToAnyNode(
+  requests: Requests,
+  request: KeylessRequest,
+  options: CallOptions,
+): Promise<RespValue> {
+  const { signal, timeoutMs = requests.timeoutMs } = options;
+  const deadline = new Deadline(timeoutMs, signal, request.retrySafe ? "not-done" : "unknown");
+  try {
+    for (let delayMs = RETRY_DELAY_MS_MIN; ; delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX)) {
+      const connection = requests.router.routes.viaOtherNode(undefined);
+      if (connection === undefined) throw closed();
+      const result = await deadline.race(sendOnce(connection, request));
+      const context = { node: addressName(connection) };
+      if (result instanceof RespError && !TRANSIENT_ERRORS.has(result.kind)) throw refusal(result, context);
+      if (!(result instanceof ClientError || result instanceof RespError)) return result;
+      if (result instanceof ClientError && result.outcome === "unknown" && !request.retrySafe) {
+        throw new Indeterminate(result.message, { ...context, cause: result });
+      }
+      deadline.reason = result.message;
+      await deadline.race(new Promise((resolve) => setTimeout(resolve, delayMs)));
+    }
+  } finally {
+    deadline.end();
+  }
+}
+
+async function sendOnce(connection: RespConnection, { args, wholeCluster }: KeylessRequest): Promise<CommandResult> {
+  const send = (command: Args): Promise<CommandResult> => new Promise((resolve) => connection.send(command, resolve));
+  if (!wholeCluster) return send(args);
+  const forwards = await send(FORWARD);
+  if (forwards instanceof RespError && !TRANSIENT_ERRORS.has(forwards.kind)) {
+    throw new Unsupported(`${addressName(connection)} cannot forward commands to other shards: ${forwards.message}`);
+  }
+  return forwards instanceof ClientError || forwards instanceof RespError ? forwards : send(args);
+}
