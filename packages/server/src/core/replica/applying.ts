@@ -1,4 +1,4 @@
-import { type Index, mark, index as toIndex } from "../base/index.ts";
+import { assert, type Index, mark, index as toIndex } from "../base/index.ts";
 import type { StateMachine } from "../machine/index.ts";
 import { type ConfState, type Entry, EntryKind } from "../raft/index.ts";
 import type { Space } from "../store/index.ts";
@@ -53,6 +53,17 @@ export class Applying {
 
   /** Nothing more is applied to this state. */
   close(): void {
+    this.#queue.close();
+  }
+
+  /**
+   * The Raft core has accepted a snapshot, which includes every queued entry. The core uses the snapshot's configuration from this
+   * moment on, while the old rows serve until the new ones are durable. A queued membership entry would change that newer
+   * configuration, so the queue is dropped now, including the rest of a partly applied entry.
+   */
+  supersede(): void {
+    // A pass runs the core before it applies entries, and the core answers commands before it reports a Ready.
+    assert(this.#confChange === undefined, "the core answers a membership change before it accepts a snapshot");
     this.#queue.close();
   }
 

@@ -3,6 +3,7 @@ import { CONNECTION_OUTPUT_BYTES_MAX, latin1Bytes, VALUE_BYTES_MAX } from "../ba
 import { type CommandSpec, commandByName, type Reply, TransactionEncoder, transactions } from "../command/index.ts";
 import { GATE_LIMITS, ROW_WORK_BYTES } from "../gate/index.ts";
 import { FORWARD_RETRY_MS } from "../routing/limits.ts";
+import type { Row } from "../store/index.ts";
 import { READS_PER_CLOCK_LOOK } from "./read-serving.ts";
 import { ServingWorld } from "./testing/serving-world.ts";
 import type { Request, Rerouted } from "./types.ts";
@@ -134,6 +135,16 @@ test("an EXEC that reads much is done in parts, and all its replies are of one m
   world.write("set a \xff");
   for (let pass = 2; pass <= 5; pass += 1) world.pass();
   expect(changed).toEqual(["8 3 8 3"]);
+
+  // A snapshot that includes a SWAPDB brings other rows, with versions that are older than the read.
+  const replaced = exec();
+  world.pass();
+  const { slot } = world.read("a").request;
+  world.space.put(slot, latin1Bytes("a"), world.space.get(slot, latin1Bytes("b")) as Row);
+  world.write("set small x");
+  world.serving.stateReplaced();
+  for (let pass = 2; pass <= 5; pass += 1) world.pass();
+  expect(replaced).toEqual(["3 3 3 3"]);
 
   // What changes all the time is read at once in the end.
   const changing = exec();

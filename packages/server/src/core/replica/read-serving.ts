@@ -80,6 +80,8 @@ export class ReadServing {
   #waiting = 0;
   /** Of the last read, together with its time. */
   #seed = 0;
+  /** The `AppliedState.place` of the last snapshot that was installed. */
+  #replacedAt = 0;
 
   constructor(site: NodeSite, replica: ServingReplica) {
     this.#site = site;
@@ -153,6 +155,11 @@ export class ReadServing {
     this.#decided = [];
     const nowMs = this.#nowMs();
     for (const serving of decided) this.#begin(serving, nowMs);
+  }
+
+  /** A snapshot has replaced the state. Reads in flight continue on the new one. */
+  stateReplaced(): void {
+    this.#replacedAt = this.#replica.machine.applied.place;
   }
 
   /** This replica leads no more: what waits for the log, or for its turn, has to wait elsewhere. */
@@ -244,7 +251,7 @@ export class ReadServing {
     } else {
       const { place } = machine.applied;
       const { since = place } = serving;
-      if (place !== since && machine.changedSince(request.spec, request.slot, args, since)) request.retried?.();
+      if (this.#changedSince(serving, since)) request.retried?.();
       machine.countRead();
       release(serving);
       request.complete(reply);
@@ -252,16 +259,23 @@ export class ReadServing {
     return true;
   }
 
+  /** Whether the read may see something else now than it did when the state was at `since`. */
+  #changedSince({ read: { request, args } }: Serving, since: number): boolean {
+    const { machine } = this.#replica;
+    if (machine.applied.place === since) return false;
+    // A snapshot does not say what happened before it: SWAPDB, for example, changes no row's version.
+    return since < this.#replacedAt || machine.changedSince(request.spec, request.slot, args, since);
+  }
+
   /** What a transaction that costs much has so far. If something that it reads has changed since, it begins again. */
   #partsOf(serving: Serving, clockMs: number): ReadParts | undefined {
     const { machine } = this.#replica;
-    const { spec, slot: given } = serving.read.request;
-    if (spec.commandsIn === undefined) return undefined;
+    if (serving.read.request.spec.commandsIn === undefined) return undefined;
     const { place } = machine.applied;
     const since = serving.partsPlace;
     serving.partsPlace = place;
     if (serving.parts !== undefined) {
-      if (place === since || !machine.changedSince(spec, given, serving.read.args, since)) return serving.parts;
+      if (!this.#changedSince(serving, since)) return serving.parts;
       mark("replica: read in parts begins again");
     }
     serving.partsBegun += 1;

@@ -278,6 +278,7 @@ export class Replica implements SpaceOwner {
   }
 
   onReady(ready: Ready): void {
+    if (ready.snapshot !== undefined) this.#applying.supersede();
     for (const entry of ready.entries) this.#applying.prefetch(entry);
   }
 
@@ -455,6 +456,7 @@ export class Replica implements SpaceOwner {
     this.#durable = this.#machine.applied.index;
     this.#settled = this.#durable;
     this.#applying = new Applying(this.#site, this, space, this.#machine, this.#proposals);
+    this.#serving.stateReplaced();
     this.#transfers.frozen(this.#machine.applied);
     space.setOwner(this);
     if (space.damage !== undefined) this.#abstain(space.damage);
