@@ -13,9 +13,10 @@ import type { ClusterMap } from "sherd/core/cluster";
 import type { Log } from "sherd/core/log";
 import type { ShardLimits } from "sherd/core/machine";
 import type { Node } from "sherd/core/node";
-import { type Entry, type Ready, Role } from "sherd/core/raft";
+import { type ConfState, type Entry, type GroupStart, type Ready, Role } from "sherd/core/raft";
 import { type NodeWatcher, PLACES, type Place, type RowChange } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
+import { ConfigurationHistory, NodeConfigurations } from "./configurations.ts";
 import { Durability } from "./durability.ts";
 import { Numbers } from "./numbers.ts";
 import { Ownership } from "./ownership.ts";
@@ -40,6 +41,7 @@ export class Agreement {
   readonly #effects: Map<string, Said> = new Map();
   readonly rows: AppliedRows = new AppliedRows(crc32);
   readonly ownership: Ownership = new Ownership();
+  readonly configurations: ConfigurationHistory = new ConfigurationHistory();
   readonly sessions: SessionTable;
   readonly rounds: ReadRounds = new ReadRounds();
 
@@ -65,6 +67,7 @@ export class Agreement {
   committed(group: GroupId, entry: Entry, by: string): void {
     const what = `term ${entry.term}, kind ${entry.kind}, ${entry.data.length} bytes, crc ${crc32(entry.data)}`;
     this.#agree(this.#entries, "committed entries match", `group ${group}, index ${entry.index}`, { by, what });
+    this.configurations.committed(group, entry);
     if (group === META_GROUP) return;
     for (const flush of this.sessions.committed(group, entry)) this.rows.flushed(group, flush);
   }
@@ -91,6 +94,7 @@ class Watcher implements NodeWatcher {
   readonly #unsound: () => boolean;
   readonly #durability: Durability;
   readonly #numbers: Numbers;
+  readonly #configurations: NodeConfigurations;
   #boots = 1;
   /** The newest that was looked at. */
   #map: ClusterMap | undefined;
@@ -121,9 +125,22 @@ class Watcher implements NodeWatcher {
     this.#unsound = unsound;
     this.#durability = new Durability(name);
     this.#numbers = new Numbers(name);
+    this.#configurations = new NodeConfigurations(name, agreement.configurations, world.coverage);
     this.#world = world;
     this.#agreement = agreement;
     this.#shardOf = shardOf;
+  }
+
+  onOpen(start: GroupStart): void {
+    this.#configurations.opened(start.group, start.applied, start.confState);
+  }
+
+  onConfChange(group: GroupId, entry: Entry): void {
+    this.#configurations.changing(group, entry.index);
+  }
+
+  onConfState(group: GroupId, confState: ConfState): void {
+    this.#configurations.changed(group, confState);
   }
 
   onRole(group: GroupId, role: Role, leader: ReplicaId, term: Term): void {
@@ -137,12 +154,14 @@ class Watcher implements NodeWatcher {
     for (const entry of entries) {
       this.#world.trace.mix(entry.index);
       this.#agreement.committed(group, entry, this.#name);
+      this.#configurations.committed(group, entry);
     }
   }
 
   onReady(ready: Ready): void {
     if (ready.snapshot !== undefined) {
       this.#world.coverage.count("snapshot accepted");
+      this.#configurations.restored(ready.group, ready.snapshot.index, ready.snapshot.confState);
       this.#jumping.add(ready.group);
       this.#last.delete(ready.group);
     }
@@ -190,7 +209,12 @@ class Watcher implements NodeWatcher {
     this.#applying.changes.push(...changes);
   }
 
-  onPassEnd({ map }: Node): void {
+  onPassEnd(node: Node): void {
+    const { map } = node;
+    for (const replica of node.replicas()) {
+      if (replica.stopped !== undefined) continue;
+      this.#configurations.check(replica.group, replica.machine.applied, replica.damage !== undefined);
+    }
     if (map !== this.#map) this.#agreement.ownership.check(this.#name, map);
     this.#map = map;
     this.#finish();

@@ -1,8 +1,22 @@
 import type { GroupId, Index, ReplicaId, Term } from "sherd/core/base";
-import type { DropReason, Entry, OutMessage, RaftCore, RaftEvents, Ready, Role } from "sherd/core/raft";
+import type {
+  ConfState,
+  DropReason,
+  Entry,
+  GroupStart,
+  OutMessage,
+  RaftCore,
+  RaftEvents,
+  Ready,
+  Role,
+} from "sherd/core/raft";
 
 /** What the checkers want to hear of a node's Raft core. */
 export interface RaftWatcher {
+  onOpen(start: GroupStart): void;
+  /** The core is told to apply this membership entry, and answers with `onConfState`. */
+  onConfChange(group: GroupId, entry: Entry): void;
+  onConfState(group: GroupId, confState: ConfState): void;
   onRole(group: GroupId, role: Role, leader: ReplicaId, term: Term): void;
   onCommitted(group: GroupId, entries: readonly Entry[]): void;
   onReady(ready: Ready): void;
@@ -11,8 +25,6 @@ export interface RaftWatcher {
   onRoundBegun(group: GroupId, context: number): void;
   onRoundConfirmed(group: GroupId, context: number): void;
 }
-
-type ConfState = Parameters<RaftEvents["onConfState"]>[1];
 
 /** The production core, watched. Changes nothing. */
 class ObservedEvents implements RaftEvents {
@@ -70,6 +82,7 @@ class ObservedEvents implements RaftEvents {
   }
 
   onConfState(group: GroupId, confState: ConfState): void {
+    this.#watcher.onConfState(group, confState);
     this.#events.onConfState(group, confState);
   }
 }
@@ -78,6 +91,14 @@ class ObservedEvents implements RaftEvents {
 export function observeRaft(core: RaftCore, watcher: RaftWatcher): RaftCore {
   return replaceMethods(core, {
     exec: (events) => core.exec(new ObservedEvents(events, watcher)),
+    open(start) {
+      watcher.onOpen(start);
+      core.open(start);
+    },
+    applyConfChange(group, entry) {
+      watcher.onConfChange(group, entry);
+      core.applyConfChange(group, entry);
+    },
     readIndex(group, context) {
       watcher.onRoundBegun(group, context);
       core.readIndex(group, context);
