@@ -198,8 +198,14 @@ export class Members {
       if (over) return;
       this.#world.after(AGAIN_MS, again);
       const at = this.#random.pick(this.present);
+      let attempts = 0;
+      const attempt: ChangeMembers = (draft) => {
+        attempts += 1;
+        if (attempts > 1) this.#world.coverage.count("members: change made again after a conflict");
+        return make(draft);
+      };
       at.process?.run(() =>
-        at.node?.changeMembers(make, (reply) => {
+        at.node?.changeMembers(attempt, (reply) => {
           if (reply.type === "error") this.#world.trace.event(`operator hears ${reply.kind} ${reply.text}`);
           if (over || reply.type === "error") return;
           over = true;

@@ -21,6 +21,7 @@ import { Durability } from "./durability.ts";
 import { Numbers } from "./numbers.ts";
 import { Ownership } from "./ownership.ts";
 import { ReadRounds } from "./read-rounds.ts";
+import { RebuiltState } from "./rebuilt-state.ts";
 import { AppliedRows } from "./rows.ts";
 import { SessionTable } from "./session-table.ts";
 
@@ -66,10 +67,16 @@ export class Agreement {
 
   committed(group: GroupId, entry: Entry, by: string): void {
     const what = `term ${entry.term}, kind ${entry.kind}, ${entry.data.length} bytes, crc ${crc32(entry.data)}`;
-    this.#agree(this.#entries, "committed entries match", `group ${group}, index ${entry.index}`, { by, what });
+    const place = `group ${group}, index ${entry.index}`;
+    const isNew = !this.#entries.has(place);
+    this.#agree(this.#entries, "committed entries match", place, { by, what });
     this.configurations.committed(group, entry);
     if (group === META_GROUP) return;
     for (const flush of this.sessions.committed(group, entry)) this.rows.flushed(group, flush);
+    if (!isNew) return;
+    for (const { sender, isPipelined } of this.sessions.retriesIn(group, entry.index)) {
+      this.#world.coverage.count(`retry after a lost reply: ${sender} session${isPipelined ? ", pipelined" : ""}`);
+    }
   }
 
   effects(group: GroupId, place: Place, what: string, by: string): void {
@@ -95,6 +102,7 @@ class Watcher implements NodeWatcher {
   readonly #durability: Durability;
   readonly #numbers: Numbers;
   readonly #configurations: NodeConfigurations;
+  readonly #rebuilt: RebuiltState;
   #boots = 1;
   /** The newest that was looked at. */
   #map: ClusterMap | undefined;
@@ -126,6 +134,7 @@ class Watcher implements NodeWatcher {
     this.#durability = new Durability(name);
     this.#numbers = new Numbers(name);
     this.#configurations = new NodeConfigurations(name, agreement.configurations, world.coverage);
+    this.#rebuilt = new RebuiltState(world.coverage);
     this.#world = world;
     this.#agreement = agreement;
     this.#shardOf = shardOf;
@@ -133,6 +142,7 @@ class Watcher implements NodeWatcher {
 
   onOpen(start: GroupStart): void {
     this.#configurations.opened(start.group, start.applied, start.confState);
+    this.#rebuilt.opened(start.group, start.applied);
   }
 
   onConfChange(group: GroupId, entry: Entry): void {
@@ -145,6 +155,7 @@ class Watcher implements NodeWatcher {
 
   onRole(group: GroupId, role: Role, leader: ReplicaId, term: Term): void {
     this.#world.trace.event(`${this.#name} group ${group}: role ${role}, leader ${leader}, term ${term}`);
+    this.#rebuilt.roleChanged(group, role === Role.leader);
     if (role !== Role.leader) return;
     this.#world.coverage.count("leader elected");
     this.#agreement.leads(group, term, `${this.#name} boot ${this.#boots}`);
@@ -155,6 +166,7 @@ class Watcher implements NodeWatcher {
       this.#world.trace.mix(entry.index);
       this.#agreement.committed(group, entry, this.#name);
       this.#configurations.committed(group, entry);
+      this.#rebuilt.committed(group, this.#agreement.sessions.retriesIn(group, entry.index));
     }
   }
 
@@ -162,6 +174,7 @@ class Watcher implements NodeWatcher {
     if (ready.snapshot !== undefined) {
       this.#world.coverage.count("snapshot accepted");
       this.#configurations.restored(ready.group, ready.snapshot.index, ready.snapshot.confState);
+      this.#rebuilt.replaced(ready.group);
       this.#jumping.add(ready.group);
       this.#last.delete(ready.group);
     }
@@ -214,6 +227,7 @@ class Watcher implements NodeWatcher {
     for (const replica of node.replicas()) {
       if (replica.stopped !== undefined) continue;
       this.#configurations.check(replica.group, replica.machine.applied, replica.damage !== undefined);
+      this.#rebuilt.sentSnapshots(replica.group, replica.transfers.counts.sent);
     }
     if (map !== this.#map) this.#agreement.ownership.check(this.#name, map);
     this.#map = map;

@@ -4,6 +4,7 @@ import { commandByOpcode } from "sherd/core/command";
 import {
   CLIENT_SESSION_LIMITS,
   type ClientSessionLimits,
+  type CommandOrigin,
   decodeSessionNumber,
   EntryDecoder,
   NO_SESSION,
@@ -30,12 +31,25 @@ interface Effective {
   readonly name: string;
 }
 
+/** A command that had taken effect and was committed again, because its sender did not get the reply. */
+export interface Retry {
+  readonly sender: "node" | "client";
+  /** The index of the entry in which it took effect. */
+  readonly firstIndex: number;
+  /** An earlier command of its session was unanswered, too. */
+  readonly isPipelined: boolean;
+}
+
 interface Group {
   readonly limits: SessionLimits;
   readonly sessions: Map<number, Session>;
   readonly clients: ClientSessionModel;
   /** By index: the commands of the entry that take effect, in their order. */
   readonly effective: Map<number, readonly Effective[]>;
+  /** By session and sequence: the index at which a command took effect. */
+  readonly firstIndexes: Map<string, number>;
+  /** By index. */
+  readonly retries: Map<number, readonly Retry[]>;
   /** By the number that clients know: under which one the rows lie. */
   readonly databases: number[];
   next: number;
@@ -71,6 +85,11 @@ export class SessionTable {
     return flushes;
   }
 
+  /** The retries in a committed entry. */
+  retriesIn(group: GroupId, index: number): readonly Retry[] {
+    return this.#groupOf(group).retries.get(index) ?? [];
+  }
+
   /** What a replica ran while it applied an entry of level 1, in that order. */
   appliedEntry(group: GroupId, index: number, commands: readonly string[], by: string): void {
     const due = this.#groupOf(group).effective.get(index);
@@ -100,6 +119,8 @@ export class SessionTable {
         sessions: new Map(),
         clients: new ClientSessionModel(this.#clientLimits),
         effective: new Map(),
+        firstIndexes: new Map(),
+        retries: new Map(),
         databases: Array.from({ length: DATABASES }, (_, number) => number),
         next: BOOTSTRAP.index + 1,
         logTimeMs: 0,
@@ -134,7 +155,11 @@ function effective(group: Group, entry: Entry): { readonly commands: Effective[]
   const flushes: Flush[] = [];
   for (let position = 0; decoder.next(); position += 1) {
     const { opcode, slot, session, sequence, ackedBelow, args } = decoder.command;
-    if (session !== NO_SESSION && !isDue(group, session, sequence, ackedBelow)) continue;
+    if (session !== NO_SESSION) {
+      noteRetry(group, entry.index, decoder.command);
+      if (!isDue(group, session, sequence, ackedBelow)) continue;
+      group.firstIndexes.set(`${session} ${sequence}`, entry.index);
+    }
     const place = entry.index * PLACES + position;
     if (opcode === Opcode.sessionOpen && args.length === 0) openSession(group, place);
     else if (opcode === Opcode.sessionOpen) group.clients.open(place, decodeSessionNumber(args[0] as Uint8Array));
@@ -150,6 +175,14 @@ function effective(group: Group, entry: Entry): { readonly commands: Effective[]
     if (spec !== undefined) commands.push({ position, name: spec.name });
   }
   return { commands, flushes };
+}
+
+function noteRetry(group: Group, index: number, { session, sequence, ackedBelow }: CommandOrigin): void {
+  const firstIndex = group.firstIndexes.get(`${session} ${sequence}`);
+  const isClient = group.clients.has(session);
+  if (firstIndex === undefined || !(isClient || group.sessions.has(session))) return;
+  const retry: Retry = { sender: isClient ? "client" : "node", firstIndex, isPipelined: sequence > ackedBelow };
+  group.retries.set(index, [...(group.retries.get(index) ?? []), retry]);
 }
 
 function swap(databases: number[], one: number, other: number): void {
