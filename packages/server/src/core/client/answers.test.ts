@@ -193,7 +193,7 @@ test("CLUSTER SHARDS, NODES, INFO, MYID, KEYSLOT", () => {
   expect(client.ask("CLUSTER", "MYID")).toBe(node.id);
   expect(client.ask("CLUSTER", "KEYSLOT", "{foo}x")).toBe(12182);
   expect(client.ask("CLUSTER", "MEET", "a", "1")).toMatch(
-    /^-ERR unknown subcommand 'MEET'.*nodes and slots are those of the first start/,
+    /^-ERR unknown subcommand 'MEET'.*start it with --join.*sherd cluster remove/,
   );
   expect(client.ask("CLUSTER", "MYSHARDID")).toBe(node.id);
   expect(client.ask("CLUSTER", "LINKS")).toEqual([]);

@@ -14,7 +14,8 @@ import { missingFor } from "./missing-types.ts";
 
 const NO_FUNCTIONS = "There are no functions: EVAL and EVALSHA run the same code as scripts.";
 const SAVED = "Nothing has to be saved: what was acknowledged is synced on the disks of a majority.";
-const LEADERS = "Leaders are elected, and move by themselves; the nodes of a cluster are those of its first start.";
+const LEADERS =
+  "Leaders are elected automatically. To add a node, start it with --join; to remove one, run `sherd cluster remove`.";
 
 /** Commands of Redis that operators and their scripts send, and what to do instead. They are not in the command table. */
 const REFUSED: ReadonlyMap<string, ErrorReply> = new Map([
@@ -41,9 +42,7 @@ export function unknownOrRefused(name: Uint8Array, args: readonly Uint8Array[]):
 }
 
 /** Subcommands of Redis that change what is not changed here: said plainly, because scripts of operators send them. */
-const NOT_BY_COMMAND: ReadonlyMap<string, string> = new Map([
-  ["cluster", "Leaders are elected, and move by themselves; nodes and slots are those of the first start."],
-]);
+const NOT_BY_COMMAND: ReadonlyMap<string, string> = new Map([["cluster", `${LEADERS} Slots stay in their shards.`]]);
 
 /** Why a command cannot be run whatever the state is: there is no such subcommand, or not with so many arguments. */
 export function misnamed(spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
