@@ -64,6 +64,21 @@ class Plain(Strings, unittest.TestCase):
         self.client = redis.Redis(HOST, RESP_PORT, protocol=self.protocol)
         self.addCleanup(self.client.close)
 
+    def test_pipelines_larger_than_socket_buffers(self):
+        client = redis.Redis(HOST, RESP_PORT, protocol=self.protocol, socket_timeout=60)
+        self.addCleanup(client.close)
+        value = b"v" * 100_000
+        with client.pipeline(transaction=False) as pipe:
+            for n in range(300):
+                pipe.set(f"large:{n % 10}", value).get(f"large:{n % 10}")
+            self.assertTrue(pipe.execute() == [True, value] * 300)
+        key = "k" * 200
+        client.set(key, value[:1000])
+        with client.pipeline(transaction=False) as pipe:
+            for _ in range(100_000):
+                pipe.get(key)
+            self.assertTrue(pipe.execute() == [value[:1000]] * 100_000)
+
     def test_transactions(self):
         client = self.client
         client.set("{t}n", 1)

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { encodeCommand } from "@sherd/client";
 import { type Attack, times } from "../attack.ts";
 import { crowd, RawSocket } from "../raw-socket.ts";
@@ -52,4 +52,22 @@ const neverRead: Attack = {
   },
 };
 
-export const floods: readonly Attack[] = [million, neverRead];
+const onlyWrite: Attack = {
+  name: "clients that only write",
+  what: "4 connections that send ECHO of 64 KiB without end and take no byte: more than the node buffers for all",
+  async run(ground, tally) {
+    const echo = encodeCommand(["ECHO", Buffer.alloc(MIB / 16)]);
+    const count = times(ground, 4);
+    await crowd(count, count, async () => {
+      const socket = await RawSocket.dial(ground.target.host, ground.target.respPort);
+      socket.stopReading();
+      const closes = socket.closes();
+      // A socket that is full lets the loop wait; one that has failed does not, and must still get to report it.
+      while (socket.open) await Promise.all([socket.write(echo), nextTurn()]);
+      if (await closes) tally.count("closed at the limit");
+      else tally.fail("STILL OPEN");
+    });
+  },
+};
+
+export const floods: readonly Attack[] = [million, neverRead, onlyWrite];

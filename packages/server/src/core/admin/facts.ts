@@ -23,6 +23,8 @@ export interface ServerFacts {
   memory(): { readonly residentBytes: number; readonly heapBytes: number };
   /** The machine's. */
   readonly memoryBytes: number;
+  /** What the process may use, which in a container is less. The default is `memoryBytes`. */
+  readonly memoryLimitBytes?: number;
   /** Seconds of CPU used so far. */
   cpu(): { readonly userSeconds: number; readonly systemSeconds: number };
   readonly secrets: Secrets;
@@ -47,6 +49,8 @@ export interface ClientFigures {
   readonly blocked: number;
   readonly monitors: number;
   readonly unfinishedInputBytes: number;
+  /** Input of stalled clients that counts towards the limit of the node. */
+  readonly backlogBytes: number;
   readonly unreadReplyBytes: number;
   /** How much came and went in the last whole second. */
   readonly commandsPerSecond: number;

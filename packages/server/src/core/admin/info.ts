@@ -64,6 +64,7 @@ function clientFields({ clients, node, settings }: Sources): Field[] {
     ["tracking_clients", 0],
     ["monitors", clients.monitors],
     ["incomplete_input_bytes", clients.unfinishedInputBytes],
+    ["input_backlog_bytes", clients.backlogBytes],
   ];
 }
 
@@ -116,6 +117,7 @@ function statsFields({ clients, sinceReset, access, pubsub }: Sources): Field[] 
     ["acl_access_denied_channel", access.log.counts.channel],
     ["closed_idle_connections", counts.closedIdle],
     ["closed_slow_connections", counts.closedSlow],
+    ["client_query_buffer_limit_disconnections", counts.closedStalled],
     ["expired_keys", counts.expiredKeys],
     ["evicted_keys", 0],
     ["evicted_clients", counts.closedUnread],

@@ -156,6 +156,7 @@ export class CommandIntake {
   /** The client has gone. What is open goes on, unheard. */
   close(): void {
     this.#parser.close();
+    this.#client.backlog.clear();
     this.#transactions?.end();
     this.#later?.later.abandon();
     this.#later = undefined;
@@ -182,8 +183,18 @@ export class CommandIntake {
         this.#client.finish();
         return false;
       default:
-        return false;
+        return this.#refill();
     }
+  }
+
+  /** Gives the parser the next part of the backlog. False if there is none. */
+  #refill(): boolean {
+    const chunk = this.#client.backlog.shift();
+    if (chunk === undefined) return false;
+    // A client that works through a long pipeline sends nothing meanwhile, but it is not idle.
+    this.#client.activeMs = this.#shared.nowMs;
+    this.#parser.push(chunk);
+    return true;
   }
 
   #dispatch(): boolean {

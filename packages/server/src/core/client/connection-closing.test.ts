@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { decodeKeyWait, encodeKeyTold, KEY_WAIT } from "../machine/index.ts";
 import type { Request } from "../replica/index.ts";
-import { BLOCKED_INPUT_BYTES_MAX, RETIRED_SILENT_MS } from "./connection.ts";
+import { RETIRED_SILENT_MS } from "./connection.ts";
+import { BACKLOG_BYTES_FREE } from "./state/index.ts";
 import { world } from "./testing/world.ts";
 
 const manual = { manual: true } as const;
@@ -75,7 +76,7 @@ test("a client that waits for a key is read, within a limit, so that it is seen 
   client.send("PING");
   client.send("PING");
   expect(client.paused).toBe(false);
-  client.send("ECHO", "x".repeat(BLOCKED_INPUT_BYTES_MAX));
+  client.send("ECHO", "x".repeat(BACKLOG_BYTES_FREE));
   expect(client.paused).toBe(true);
 });
 

@@ -44,7 +44,7 @@ test("no client takes the node for itself: what each may have open falls as all 
   for (const one of clients) expect(one.take()).toHaveLength(CONNECTION_INFLIGHT_MAX);
 });
 
-test("a client that does not read its replies is not read either, until it does", () => {
+test("the commands of a client that does not read its replies wait until it does", () => {
   const { node, client } = world();
   client.ask("SET", "k", new Uint8Array(CONNECTION_OUTPUT_BYTES_PAUSE / 4));
   client.slow = true;
@@ -52,7 +52,7 @@ test("a client that does not read its replies is not read either, until it does"
   const before = node.executed.length;
   expect(before).toBeLessThan(12);
   client.send("GET", "k");
-  expect([client.paused, node.executed.length]).toEqual([true, before]);
+  expect(node.executed).toHaveLength(before);
   client.slow = false;
   client.catchUp();
   expect(client.paused).toBe(false);

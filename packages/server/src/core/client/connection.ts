@@ -9,8 +9,6 @@ import { Client, COMMANDS_PER_CLOCK_LOOK, type Shared } from "./state/index.ts";
 
 /** When a node ends, a connection closes after it was silent for so long: its client was told where to go. */
 export const RETIRED_SILENT_MS = 200;
-/** What a client may send behind a command that waits, and still be read: else nobody sees that it goes away. */
-export const BLOCKED_INPUT_BYTES_MAX: number = 64 * 1024;
 
 /**
  * A client's connection: when its commands are taken, when its replies leave, and when it closes. Gives the input to
@@ -36,7 +34,7 @@ export class Connection extends Client implements Turn {
   #retiring = false;
 
   constructor(id: number, socket: ClientSocket, redirect: boolean, shared: Shared, answers: LocalAnswers) {
-    super(id, socket, redirect, shared.input, shared.access, shared.facts.wallMs(), shared.nowMs);
+    super(id, socket, redirect, shared, shared.access, shared.facts.wallMs(), shared.nowMs);
     this.#shared = shared;
     this.#intake = new CommandIntake(this, shared, answers);
   }
@@ -95,13 +93,9 @@ export class Connection extends Client implements Turn {
     this.activeMs = this.#shared.nowMs;
     this.inputBytes += chunk.length;
     this.#shared.inputBytes += chunk.length;
-    this.parser.push(chunk);
-    // Most waits end within the pass, so only a client that goes on sending is stopped. What cannot be taken stays in
-    // the system's buffers then, where the client feels it.
-    if (this.#waiting && !this.#paused && !this.#isWatched()) {
-      this.#paused = true;
-      this.socket.pause();
-    }
+    // Most waits end within the pass, so only a client that goes on sending gets a backlog, and with it backpressure.
+    if (this.#waiting || this.backlog.bytes > 0) this.backlog.push(chunk);
+    else this.parser.push(chunk);
     this.#run();
   }
 
@@ -192,9 +186,12 @@ export class Connection extends Client implements Turn {
   #run(): void {
     if (this.#running || this.closed) return;
     if (this.user === undefined && this.#shared.access.undecided) {
-      this.#waiting = !this.parser.empty;
+      this.#waiting = this.unfinished;
+      this.#regulateInput();
       return;
     }
+    // A stall that has ended must not be taken for the one that may begin below.
+    if (!this.#isStalled()) this.backlog.setStalled(false);
     this.#running = true;
     let more = true;
     for (let taken = 1; more && !this.#finishing && this.#intake.mayTake; taken += 1) {
@@ -216,24 +213,40 @@ export class Connection extends Client implements Turn {
     }
     const over = !this.busy && this.#isOver(more);
     if (over) this.#finishing = true;
-    // The rest of the input is read also when the connection is over: a socket that closes with unread input is reset, and
-    // the last replies may be lost with it.
-    if (this.#paused && (over || !this.#waiting || this.#isWatched())) {
-      this.#paused = false;
-      this.socket.resume();
-    }
+    this.#regulateInput();
     if (over) this.socket.close();
     else if (this.#left) this.blockedBy?.unblock?.();
   }
 
-  /** It waits, maybe for ever, and is read meanwhile: if it goes away, others get what it waits for. */
-  #isWatched(): boolean {
-    return this.blockedBy !== undefined && this.parser.bufferedBytes <= BLOCKED_INPUT_BYTES_MAX;
+  /** Pauses or resumes the socket. */
+  #regulateInput(): void {
+    if (this.#finishing) this.backlog.clear();
+    this.backlog.setStalled(this.#isStalled());
+    // Input that will not be run is read and dropped. Otherwise a client that is still writing would never get to its last replies,
+    // and closing a socket with unread input resets it.
+    const reads = this.#finishing || this.#ended || (this.backlog.acceptsMore && !this.#keepsPause());
+    if (reads !== this.#paused) return;
+    this.#paused = !reads;
+    if (reads) this.socket.resume();
+    else this.socket.pause();
+  }
+
+  /** The backlog has moved into the parser, where commands still wait for the node. */
+  #keepsPause(): boolean {
+    return this.#paused && this.#waiting && !this.#isStalled();
+  }
+
+  /**
+   * The node cannot end this wait by itself. A blocked client must also be read to notice when it disconnects, so that other
+   * clients get what it waits for. CLIENT PAUSE is no stall: it ends at a known time.
+   */
+  #isStalled(): boolean {
+    return this.replies.unread || this.blockedBy !== undefined;
   }
 
   #isOver(more: boolean): boolean {
     if (this.#finishing) return true;
-    return !more && (this.#ended || (this.#retiring && this.parser.empty && this.#isSilent()));
+    return !more && (this.#ended || (this.#retiring && !this.unfinished && this.#isSilent()));
   }
 
   /** Its next command, sent at the sight of the last reply, could cross with the end of the connection and be lost. */

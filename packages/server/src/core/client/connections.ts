@@ -47,7 +47,8 @@ export class Connections extends Shared {
     this.waits.tick(nowMs);
     this.upkeep.tick(nowMs);
     this.slow.watch(this.node.figures.slowMoments);
-    return this.retiring || this.waits.waiting > 0 ? nowMs : this.pause.endsMs;
+    const hasStalled = this.upkeep.stalled.tick(nowMs);
+    return this.retiring || hasStalled || this.waits.waiting > 0 ? nowMs : this.pause.endsMs;
   }
 
   /**

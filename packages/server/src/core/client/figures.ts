@@ -6,13 +6,14 @@ import type { Upkeep } from "./upkeep.ts";
 
 /** What INFO and MEMORY tell of the clients, looked up when they are asked. */
 export class Figures implements ClientFigures {
-  readonly limits: Readonly<Record<string, number>> = shownLimits;
+  readonly limits: Readonly<Record<string, number>>;
   readonly #shared: Shared;
   readonly #upkeep: Upkeep;
 
   constructor(shared: Shared, upkeep: Upkeep) {
     this.#shared = shared;
     this.#upkeep = upkeep;
+    this.limits = { ...shownLimits, limit_input_backlogs_bytes: shared.backlogs.bytesMax };
   }
 
   get connected(): number {
@@ -31,6 +32,10 @@ export class Figures implements ClientFigures {
 
   get unfinishedInputBytes(): number {
     return this.#shared.input.takenBytes;
+  }
+
+  get backlogBytes(): number {
+    return this.#shared.backlogs.bytes;
   }
 
   get unreadReplyBytes(): number {
@@ -66,6 +71,7 @@ export class Figures implements ClientFigures {
       closedIdle,
       closedSlow,
       closedUnread,
+      closedStalled: this.#upkeep.stalled.closed,
       keyspaceHits: hits,
       keyspaceMisses: misses,
       expiredKeys: expired,

@@ -10,6 +10,8 @@
  *   connection to that shard is open, and the reverse; a read behind one that had to be tried again is read again, too.
  * - What a client sends is bounded before it is kept: arguments, commands, incomplete input of all connections, open
  *   commands, replies that it does not read. Beyond a bound it gets an error, is not read for a while, or is closed.
+ * - A client that writes a whole pipeline before it reads is never left waiting: its input is buffered, or it is closed
+ *   (`state/input-backlog.ts`).
  * - Whatever bytes arrive, the worst that happens is that this connection is closed.
  *
  * It does not: own sockets (`front/resp` does), run commands on shards (`node` does), or keep time.

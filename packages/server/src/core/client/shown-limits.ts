@@ -25,7 +25,7 @@ import { COMMAND_ARGS_MAX, INLINE_BYTES_MAX } from "../resp/index.ts";
 import { WAIT_MS_MAX } from "./answers/index.ts";
 import { CONNECTION_INFLIGHT_MAX, CONNECTIONS_INFLIGHT_MAX } from "./command-intake.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
-import { MONITOR_OUTPUT_BYTES_MAX } from "./state/index.ts";
+import { BACKLOG_BYTES_MAX, MONITOR_OUTPUT_BYTES_MAX } from "./state/index.ts";
 import { TRANSACTION_NODE_ANSWERS_MAX } from "./transactions/index.ts";
 import { UNREAD_REPLIES_BYTES_MAX } from "./upkeep.ts";
 
@@ -42,6 +42,7 @@ export const shownLimits: Readonly<Record<string, number>> = {
   limit_inline_bytes: INLINE_BYTES_MAX,
   limit_reply_bytes: REPLY_BYTES_MAX,
   limit_unfinished_input_bytes: INPUT_BYTES_MAX,
+  limit_input_backlog_bytes: BACKLOG_BYTES_MAX,
   limit_input_bytes_per_turn: INPUT_TURN_BYTES_MAX,
   limit_unfinished_progress_bytes: UNFINISHED_BYTES_MIN,
   limit_unfinished_progress_ms: UNFINISHED_CHECK_MS,

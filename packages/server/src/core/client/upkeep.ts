@@ -1,5 +1,6 @@
 import { INPUT_BYTES_MAX, UNFINISHED_BYTES_MIN, UNFINISHED_CHECK_MS } from "../base/index.ts";
 import { Rates } from "./rates.ts";
+import { StalledClients } from "./stalled-clients.ts";
 import type { Client, Shared } from "./state/index.ts";
 
 const KIB = 1024;
@@ -43,6 +44,7 @@ export class Upkeep {
   /** Replies that clients have not read, when they were last added up. */
   unreadBytes = 0;
   readonly rates: Rates;
+  readonly stalled: StalledClients;
   readonly #shared: Shared;
   readonly #unfinished: Map<Client, Progress> = new Map();
   #addedUpMs = 0;
@@ -52,6 +54,7 @@ export class Upkeep {
   constructor(shared: Shared) {
     this.#shared = shared;
     this.rates = new Rates(shared);
+    this.stalled = new StalledClients(shared);
   }
 
   tick(nowMs: number): void {

@@ -269,6 +269,20 @@ test("a large value in small chunks costs its length, not its square", () => {
   expect(budget.taken).toBe(0);
 });
 
+test("a command of many arguments is copied a few times, not once for each chunk", () => {
+  const budget = new Budget();
+  const parser = new RequestParser(budget);
+  const bytes = encodeCommand(Array.from({ length: 8_000 }, () => new Uint8Array(1_000)));
+  const buffers = new Set<number>();
+  for (let at = 0; at < bytes.length; at += INPUT_BYTES_FREE) {
+    expect(parser.next()).toBe(Parsed.more);
+    parser.push(bytes.slice(at, at + INPUT_BYTES_FREE));
+    buffers.add(budget.taken);
+  }
+  expect([parser.next(), parser.argCount]).toEqual([Parsed.command, 8_000]);
+  expect(buffers.size).toBeLessThan(10);
+});
+
 test("hostile bytes are commands, refused or broken; nothing is thrown, nothing is taken on a header's word", () => {
   const noise = fc.oneof(
     fc.constantFrom(

@@ -165,7 +165,7 @@ export class RequestParser {
     }
     if (!this.#owned || this.#end + chunk.length > this.#bytes.length) {
       let room = this.#roomFor(chunk);
-      // Between commands there is nothing to refuse; the connection does not let more than a chunk wait there.
+      // Between commands there is nothing to refuse; the connection keeps further input in its backlog.
       if (!this.#charge(room) && this.#missing > 0) {
         this.#refuse("too much is arriving on all connections at once; try again");
         this.#refusal = this.#problem;
@@ -398,7 +398,10 @@ export class RequestParser {
   /** How large a buffer the command that has begun gets when this chunk of it arrives. */
   #roomFor(chunk: Uint8Array): number {
     const needed = this.#end - this.#start + chunk.length;
-    const whole = this.#bulkBytes < 0 ? Number.POSITIVE_INFINITY : this.#at - this.#start + this.#bulkBytes + 2;
+    const parsed = this.#at - this.#start;
+    // A buffer that ended with the present argument would be copied again for each of many arguments.
+    const endsHere = this.#bulkBytes >= 0 && (this.#missing === 1 || this.#bulkBytes > parsed);
+    const whole = endsHere ? parsed + this.#bulkBytes + 2 : COMMAND_BYTES_MAX;
     // Doubling keeps the copying linear. A header's word alone is not enough to take memory.
     return Math.max(needed, Math.min(whole, needed * 2));
   }

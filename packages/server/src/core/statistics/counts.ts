@@ -10,6 +10,7 @@ export interface Counts {
   readonly closedIdle: number;
   readonly closedSlow: number;
   readonly closedUnread: number;
+  readonly closedStalled: number;
   readonly keyspaceHits: number;
   readonly keyspaceMisses: number;
   readonly expiredKeys: number;

@@ -1,6 +1,7 @@
 import { arch, release, totalmem, type } from "node:os";
 import { performance } from "node:perf_hooks";
 import type { DebugCommand, ServerFacts } from "../../core/admin/index.ts";
+import { memoryBytes } from "../../platform/memory.ts";
 import { platformSecrets } from "../../platform/secrets.ts";
 
 /** What the node was started with. */
@@ -22,6 +23,7 @@ export const processFacts = (version: string, settings: ProcessSettings = {}): S
     return { residentBytes: rss, heapBytes: heapUsed + external };
   },
   memoryBytes: totalmem(),
+  memoryLimitBytes: memoryBytes(),
   secrets: platformSecrets,
   cpu() {
     const { user, system } = process.cpuUsage();

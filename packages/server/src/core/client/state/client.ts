@@ -4,6 +4,7 @@ import type { CommandSpec, Later, Reply } from "../../command/index.ts";
 import type { Listener, PushedMessage, Subscriber } from "../../pubsub/index.ts";
 import { type Admission, type InputBudget, RequestParser, type RespVersion } from "../../resp/index.ts";
 import { type ClientSocket, type OpenRequest, ReplyQueue, type RequestOwner, ShardOrder } from "../requests/index.ts";
+import { type Backlogs, InputBacklog } from "./input-backlog.ts";
 
 /** What a client has queued behind MULTI, and watches. */
 export interface HeldTransaction {
@@ -81,6 +82,7 @@ export abstract class Client implements RequestOwner, Listener {
   /** The socket is gone. What is open goes on, unheard. */
   closed = false;
 
+  readonly backlog: InputBacklog;
   readonly parser: RequestParser;
   readonly order: ShardOrder = new ShardOrder();
   readonly replies: ReplyQueue;
@@ -90,7 +92,7 @@ export abstract class Client implements RequestOwner, Listener {
     id: number,
     socket: ClientSocket,
     redirect: boolean,
-    input: InputBudget,
+    { input, backlogs }: { readonly input: InputBudget; readonly backlogs: Backlogs<Client> },
     access: Admission & { readonly initial: User | undefined },
     openedMs: number,
     nowMs: number,
@@ -101,6 +103,7 @@ export abstract class Client implements RequestOwner, Listener {
     this.toCluster = redirect;
     this.openedMs = openedMs;
     this.activeMs = nowMs;
+    this.backlog = new InputBacklog(this, backlogs);
     this.parser = new RequestParser(input, access);
     this.replies = new ReplyQueue(socket, this.order);
     this.user = access.initial;
@@ -122,6 +125,10 @@ export abstract class Client implements RequestOwner, Listener {
   set user(user: User | undefined) {
     this.#user = user;
     this.parser.stranger = user === undefined;
+  }
+
+  get isAuthenticated(): boolean {
+    return this.#user !== undefined;
   }
 
   /** It waits for something that may take for ever, and may be ended: CLIENT UNBLOCK. */
@@ -150,13 +157,13 @@ export abstract class Client implements RequestOwner, Listener {
 
   /** A command has begun to arrive. */
   get unfinished(): boolean {
-    return !this.parser.empty;
+    return !this.parser.empty || this.backlog.bytes > 0;
   }
 
   get load(): ClientLoad {
     const { parser, transaction, replies } = this;
     return {
-      bufferedBytes: parser.bufferedBytes,
+      bufferedBytes: parser.bufferedBytes + this.backlog.bytes,
       spareBytes: parser.spareBytes,
       queued: transaction?.queued ?? -1,
       transactionBytes: transaction?.heldBytes ?? 0,

@@ -9,6 +9,7 @@
  */
 export { Client, type HeldTransaction } from "./client.ts";
 export { PauseMode } from "./client-pause.ts";
+export { BACKLOG_BYTES_FREE, BACKLOG_BYTES_MAX, STALL_MS_MAX } from "./input-backlog.ts";
 export { COMMANDS_PER_CLOCK_LOOK } from "./intake-turn.ts";
 export { MONITOR_OUTPUT_BYTES_MAX } from "./monitors.ts";
 export type { ReplicaWait, WaitDone, Wanted } from "./replica-waits.ts";

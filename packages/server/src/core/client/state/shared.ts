@@ -8,6 +8,7 @@ import type { InputBudget } from "../../resp/index.ts";
 import { CommandStatistics, CommandTimer, SinceReset, SlowCommands } from "../../statistics/index.ts";
 import type { Client } from "./client.ts";
 import { ClientPause } from "./client-pause.ts";
+import { Backlogs } from "./input-backlog.ts";
 import { IntakeTurn } from "./intake-turn.ts";
 import { Monitors } from "./monitors.ts";
 import { ReplicaWaits } from "./replica-waits.ts";
@@ -39,6 +40,7 @@ export class Shared {
   readonly settings: Settings;
   readonly pubsub: PubSub;
   readonly input: SharedInput = new SharedInput();
+  readonly backlogs: Backlogs<Client>;
   readonly statistics: CommandStatistics = new CommandStatistics();
   readonly sinceReset: SinceReset = new SinceReset(this.statistics);
   readonly slow: SlowCommands;
@@ -65,6 +67,7 @@ export class Shared {
   constructor(node: NodeApi, facts: ServerFacts) {
     this.node = node;
     this.facts = facts;
+    this.backlogs = new Backlogs(facts.memoryLimitBytes ?? facts.memoryBytes);
     this.access = new Access(facts.secrets);
     this.settings = new Settings(facts.directory, facts.debugCommand);
     this.pubsub = new PubSub(node);

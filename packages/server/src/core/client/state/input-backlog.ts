@@ -1,0 +1,148 @@
+const KIB = 1024;
+const MIB = 1024 * KIB;
+/** The backlog of one authenticated client: the default of Redis' `client-query-buffer-limit`. */
+export const BACKLOG_BYTES_MAX: number = 1024 * MIB;
+/** The backlogs of all clients of a node together, on a machine that has the memory: two of the largest. */
+const BACKLOGS_BYTES_MAX: number = 2 * BACKLOG_BYTES_MAX;
+/** The largest part of the process's memory that backlogs may take. Replies and the row cache need the rest. */
+const BACKLOGS_MEMORY_PART = 0.25;
+/** Any stalled client may have this backlog at once, outside the node's limit. An unauthenticated client gets no more. */
+export const BACKLOG_BYTES_FREE: number = 64 * KIB;
+/**
+ * A backlog may grow by this much for each second of the present stall. A client that reads its replies stalls only briefly, so it
+ * keeps a small backlog and feels backpressure. A client that reads nothing reaches BACKLOG_BYTES_MAX in eight seconds.
+ */
+export const BACKLOG_BYTES_PER_SECOND: number = 128 * MIB;
+/** A client whose backlog cannot grow any more is closed once its stall has lasted this long. */
+export const STALL_MS_MAX = 10_000;
+/** Input is kept in blocks of this size, so that tiny chunks cost no more memory than their bytes. */
+const BLOCK_BYTES: number = 64 * KIB;
+
+/** The client that a backlog belongs to. */
+interface BacklogOwner {
+  readonly backlog: InputBacklog;
+  readonly isAuthenticated: boolean;
+}
+
+/** The backlogs of all clients of a node. */
+export class Backlogs<Owner> {
+  readonly bytesMax: number;
+  /** The sum of what each backlog holds beyond BACKLOG_BYTES_FREE. */
+  bytes = 0;
+  /** The clients that are stalled and have a backlog. */
+  readonly stalled: Set<Owner> = new Set();
+
+  constructor(memoryBytes: number) {
+    this.bytesMax = Math.min(BACKLOGS_BYTES_MAX, Math.floor(memoryBytes * BACKLOGS_MEMORY_PART));
+  }
+
+  get isFull(): boolean {
+    return this.bytes >= this.bytesMax;
+  }
+}
+
+interface Block {
+  readonly bytes: Uint8Array;
+  length: number;
+  next: Block | undefined;
+}
+
+/**
+ * Input of one client that arrived while its commands could not be taken, and that the parser has not seen yet.
+ *
+ * Usually the socket is paused as soon as there is a backlog, because the node catches up by itself. That does not work for a
+ * *stalled* client, whose commands wait until it reads its replies or until a blocking command ends. Synchronous clients write a whole
+ * pipeline before they read, so both sides would wait for ever. The socket of a stalled client is therefore read on, within limits.
+ */
+export class InputBacklog {
+  /** How long the present stall had lasted at the last tick. */
+  stalledMs = 0;
+  readonly #owner: BacklogOwner;
+  readonly #all: Backlogs<BacklogOwner>;
+  #bytes = 0;
+  #first: Block | undefined;
+  #last: Block | undefined;
+  #isStalled = false;
+  /** The time of the first tick of the present stall. */
+  #stalledSinceMs: number | undefined;
+
+  constructor(owner: BacklogOwner, all: Backlogs<BacklogOwner>) {
+    this.#owner = owner;
+    this.#all = all;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** The backlog has reached the limit of its own client. */
+  get isFull(): boolean {
+    return this.#bytes > (this.#owner.isAuthenticated ? BACKLOG_BYTES_MAX : BACKLOG_BYTES_FREE);
+  }
+
+  /** Whether the socket should be read. */
+  get acceptsMore(): boolean {
+    if (!this.#isStalled) return this.#bytes === 0;
+    if (this.#bytes <= BACKLOG_BYTES_FREE) return true;
+    return !this.isFull && !this.#all.isFull && this.#bytes < (this.stalledMs / 1000) * BACKLOG_BYTES_PER_SECOND;
+  }
+
+  /** Begins, continues or ends a stall. A client without a backlog is never stalled. */
+  setStalled(cannotGoOn: boolean): void {
+    const isStalled = cannotGoOn && this.#bytes > 0;
+    if (isStalled === this.#isStalled) return;
+    this.#isStalled = isStalled;
+    this.#stalledSinceMs = undefined;
+    this.stalledMs = 0;
+    if (isStalled) this.#all.stalled.add(this.#owner);
+    else this.#all.stalled.delete(this.#owner);
+  }
+
+  /** Called at each tick of a stall. */
+  tick(nowMs: number): void {
+    this.#stalledSinceMs ??= nowMs;
+    this.stalledMs = nowMs - this.#stalledSinceMs;
+  }
+
+  /** Takes the chunk over. Each byte is copied at most once. */
+  push(chunk: Uint8Array): void {
+    this.#resize(this.#bytes + chunk.length);
+    let rest = chunk;
+    const last = this.#last;
+    if (last !== undefined) {
+      const fitting = chunk.subarray(0, last.bytes.length - last.length);
+      last.bytes.set(fitting, last.length);
+      last.length += fitting.length;
+      rest = chunk.subarray(fitting.length);
+    }
+    if (rest.length === 0) return;
+    // Most backlogs never get a second chunk, so the first one is not copied.
+    const bytes = last === undefined || rest.length >= BLOCK_BYTES ? rest : new Uint8Array(BLOCK_BYTES);
+    if (bytes !== rest) bytes.set(rest);
+    this.#last = { bytes, length: rest.length, next: undefined };
+    if (last === undefined) this.#first = this.#last;
+    else last.next = this.#last;
+  }
+
+  /** Removes and returns the oldest bytes, which are never written again. Undefined if there are none. */
+  shift(): Uint8Array | undefined {
+    const block = this.#first;
+    if (block === undefined) return undefined;
+    this.#first = block.next;
+    if (block.next === undefined) this.#last = undefined;
+    this.#resize(this.#bytes - block.length);
+    return block.bytes.subarray(0, block.length);
+  }
+
+  clear(): void {
+    this.#first = undefined;
+    this.#last = undefined;
+    this.#resize(0);
+    this.setStalled(false);
+  }
+
+  #resize(bytes: number): void {
+    this.#all.bytes += Math.max(bytes, BACKLOG_BYTES_FREE) - Math.max(this.#bytes, BACKLOG_BYTES_FREE);
+    this.#bytes = bytes;
+  }
+}
