@@ -1,5 +1,5 @@
-// A store inside a program: node examples/embedded/main.mjs [DIRECTORY [PORT PORT PORT PORT PORT]]
-// Counts its own runs, so run it twice.
+// Embeds a node in a program. The program counts its own runs, so run it twice.
+// Usage: node examples/embedded/main.mjs [DIRECTORY [PORT PORT PORT PORT PORT]]
 import { argv } from "node:process";
 import { startNode } from "sherd";
 import { RespConnection } from "sherd/client";
@@ -17,7 +17,7 @@ const node = await startNode({
   peerPort,
   httpPort,
   onFatal: (error) => {
-    console.error(`The store ended: ${error.message}`);
+    console.error(`The node failed: ${error.message}`);
     process.exitCode = 1;
   },
 });
@@ -31,4 +31,4 @@ const { ready, groups } = await node.status();
 console.log(`${node.name} is ${ready ? "ready" : "not ready"} with ${groups.length} groups; this is run ${runs}.`);
 
 await node.close();
-console.log("Nothing is left of the store but its files.");
+console.log("The node has shut down; its data stays on disk.");

@@ -16,7 +16,7 @@ import (
 	pb "sherd/examples/sherdpb"
 )
 
-// Calls go to all nodes in turn. The library sends a read again that a node did not answer; for writes see Session.
+// Calls are balanced round-robin. The library retries reads on UNAVAILABLE; Session retries writes.
 const serviceConfig = `{
 	"loadBalancingConfig": [{"round_robin": {}}],
 	"methodConfig": [{
@@ -28,7 +28,7 @@ const serviceConfig = `{
 	}]
 }`
 
-// Connect uses the nodes at these addresses; some of a cluster's are enough.
+// Connect balances calls over the nodes at these addresses. Any subset of the cluster's nodes is enough.
 func Connect(addresses []string) (*grpc.ClientConn, error) {
 	nodes := manual.NewBuilderWithScheme("sherd")
 	var state resolver.State
@@ -43,7 +43,7 @@ func Connect(addresses []string) (*grpc.ClientConn, error) {
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(9<<20)))
 }
 
-// Reason is the store's word for why a call failed, or empty.
+// Reason returns the Redis error prefix of a failed call, such as WRONGTYPE, or "" if there is none.
 func Reason(err error) string {
 	for _, detail := range status.Convert(err).Details() {
 		if info, ok := detail.(*errdetails.ErrorInfo); ok {
@@ -53,7 +53,8 @@ func Reason(err error) string {
 	return ""
 }
 
-// Session numbers writes, and sends each until it is answered: it takes effect once. For many goroutines.
+// Session gives each write a sequence number, so that it takes effect once however often it is retried. It is safe for
+// concurrent use.
 type Session struct {
 	token    []byte
 	mutex    sync.Mutex
@@ -63,9 +64,9 @@ type Session struct {
 }
 
 const (
-	// Numbers that may be in use.
+	// The maximum span of sequence numbers in use.
 	window = 1024
-	// Before a write is sent again.
+	// The delay before a write is retried.
 	pause = 100 * time.Millisecond
 )
 
@@ -79,7 +80,7 @@ func OpenSession(ctx context.Context, store pb.StoreClient) (*Session, error) {
 	return session, nil
 }
 
-// Once gives the write its number, and calls it again, with the same, until it is known what became of it.
+// Once calls write with a new sequence number, and retries with that number until the outcome is known or ctx is done.
 func (s *Session) Once(ctx context.Context, write func(*pb.Once) error) error {
 	once := s.begin()
 	defer s.end(once.Number)

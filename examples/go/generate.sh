@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes the package ./sherdpb from sherd.proto with the plugins that go.mod names.
-# Needs protoc, or another compiler in PROTOC, such as "python3 -m grpc_tools.protoc" (pip install grpcio-tools).
+# Generates the package ./sherdpb from sherd.proto, with the plugins listed in go.mod.
+# Requires protoc, or another compiler in PROTOC, such as "python3 -m grpc_tools.protoc" (pip install grpcio-tools).
 # Usage: generate.sh [DIRECTORY OF sherd.proto]
 set -eu
 cd "$(dirname "$0")"

@@ -1,4 +1,4 @@
-// Shows the calls of sherd.v1, and counts without a mistake while nodes come and go.
+// This program demonstrates the sherd.v1 API, including a counter that stays exact while nodes fail.
 //
 //	./generate.sh && go run . 127.0.0.1:7000 127.0.0.1:7001 127.0.0.1:7002
 package main
@@ -60,7 +60,7 @@ func tour(ctx context.Context, addresses []string) error {
 	fmt.Printf("%s: %s\n", greeting, found.Value)
 
 	err = session.Once(ctx, func(once *pb.Once) error { return increment(ctx, store, greeting, once) })
-	fmt.Printf("a text is not counted: %v %s\n", err, Reason(err))
+	fmt.Printf("incrementing text fails: %v %s\n", err, Reason(err))
 
 	if err := count(ctx, store, session); err != nil {
 		return err
@@ -76,7 +76,7 @@ func increment(ctx context.Context, store pb.StoreClient, key []byte, once *pb.O
 	return err
 }
 
-// Many increments at once, each of which counts once, although nodes may die under them.
+// count runs concurrent increments. Each is applied once, even if nodes fail meanwhile.
 func count(ctx context.Context, store pb.StoreClient, session *Session) error {
 	key := []byte("go:count")
 	failures := make([]error, workers)
@@ -92,7 +92,7 @@ func count(ctx context.Context, store pb.StoreClient, session *Session) error {
 	return errors.Join(failures...)
 }
 
-// The keys with a prefix, and their values in one call for each page.
+// list prints the keys with a prefix. It reads the values with one Batch call per page.
 func list(ctx context.Context, store pb.StoreClient, prefix []byte) error {
 	pages, err := store.Scan(ctx, &pb.ScanRequest{Prefix: prefix})
 	if err != nil {
@@ -120,7 +120,7 @@ func list(ctx context.Context, store pb.StoreClient, prefix []byte) error {
 	}
 }
 
-// The first of the maps that Watch sends; the next comes when something has changed.
+// leaders prints the leaders from the first map that Watch sends. Watch sends another map after each change.
 func leaders(ctx context.Context, cluster pb.ClusterClient) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

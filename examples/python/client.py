@@ -1,8 +1,8 @@
-"""A small client of sherd's gRPC service. `./generate.sh` makes the stubs that it imports.
+"""A small client for sherd's KVStore gRPC service. `./generate.sh` generates the stubs that it imports.
 
     with Client(["127.0.0.1:7000", "127.0.0.1:7001"]) as store:
         store.put("greeting", "hello")
-        store.get("greeting")   # "hello"; None when there is no such key
+        store.get("greeting")   # "hello"; None if the key does not exist
         store.delete("greeting")
 """
 
@@ -14,9 +14,9 @@ import grpc
 import kvstore_pb2
 import kvstore_pb2_grpc
 
-# gRPC receives 4 MiB at most unless told otherwise; a value of sherd may have 8.
+# By default gRPC receives at most 4 MiB, but a value can be 8 MiB long.
 MESSAGE_BYTES_MAX = 9 * 1024 * 1024
-# What a node that does not answer may cost before the next one is tried, in seconds.
+# How long to wait for a connection to one node before trying the next, in seconds.
 CONNECT_SECONDS = 1.0
 
 
@@ -25,13 +25,13 @@ class StoreError(Exception):
 
 
 class Unavailable(StoreError):
-    """No address could take the call; nothing was done."""
+    """No node accepted the call, so it had no effect."""
 
 
 class Indeterminate(Exception):
     """A write whose outcome is unknown: it may have taken effect, or still may. Read the key to find out.
 
-    Not a StoreError, so that code which repeats failed writes does not repeat these unless it means to.
+    This is not a StoreError, so that code that retries failed writes does not retry these by accident.
     """
 
 
@@ -44,7 +44,7 @@ class _Node:
             address,
             options=[
                 ("grpc.max_receive_message_length", MESSAGE_BYTES_MAX),
-                # A node that restarts is tried again soon, not after gRPC's growing pauses of up to two minutes.
+                # Reconnect quickly after a node restarts. By default, gRPC backs off for up to two minutes.
                 ("grpc.max_reconnect_backoff_ms", 1000),
             ],
         )
@@ -56,7 +56,7 @@ class _Node:
         self._connected = state is grpc.ChannelConnectivity.READY
 
     def connect(self, seconds: float) -> bool:
-        """False: no call can have reached the node, so another one may be asked for the same write."""
+        """Returns False if there is no connection. Nothing was sent then, so a write can go to another node."""
         if self._connected:
             return True
         ready = grpc.channel_ready_future(self._channel)
@@ -74,32 +74,32 @@ class _Node:
 
 
 class Client:
-    """Talks to one node, and to the next of `addresses` when that one is not available. Any node serves any key.
+    """Uses one node, and fails over to the next of `addresses` when it is unavailable. Any node serves any key.
 
-    `seconds` bounds each call, whatever it takes. May be used by several threads at once.
+    `seconds` is the timeout of each call, including failover. The client is thread-safe.
     """
 
     def __init__(self, addresses: list[str], seconds: float = 5.0):
         if not addresses:
-            raise ValueError("at least one address, such as 127.0.0.1:7000")
+            raise ValueError("addresses must contain at least one address, such as 127.0.0.1:7000")
         self._nodes = [_Node(address) for address in addresses]
         self._seconds = seconds
         self._lock = threading.Lock()
         self._preferred = 0
 
     def get(self, key: str) -> str | None:
-        """The value, or None when there is no such key. Raises StoreError; never None for a failure."""
+        """Returns the value, or None if the key does not exist. A failure raises StoreError."""
         reply = self._call("Get", kvstore_pb2.String(Data=key), is_write=False)
         if not reply.Success:
             raise StoreError(_text(reply.Data))
         return reply.Data if reply.Exists else None
 
     def put(self, key: str, value: str) -> None:
-        """Returns when the write is on the disks of a majority. Raises StoreError or Indeterminate."""
+        """Returns when the write is on disk on a quorum of replicas. Raises StoreError or Indeterminate."""
         self._write("Put", kvstore_pb2.KeyValuePair(Key=key, Value=value))
 
     def delete(self, key: str) -> None:
-        """Also succeeds when there is no such key. Raises StoreError or Indeterminate."""
+        """Deletes a key, and succeeds even if it does not exist. Raises StoreError or Indeterminate."""
         self._write("Delete", kvstore_pb2.String(Data=key))
 
     def close(self) -> None:
@@ -130,7 +130,7 @@ class Client:
             try:
                 reply = getattr(node.stub, method)(request, timeout=max(0.001, deadline - time.monotonic()))
             except grpc.RpcError as error:
-                if not _may_go_on(error, is_write):
+                if not _may_fail_over(error, is_write):
                     raise _failure(node, error, is_write) from error
                 failures.append(f"{node.address}: {error.code().name} {error.details()}")
                 continue
@@ -140,18 +140,18 @@ class Client:
         raise Unavailable("; ".join(failures))
 
     def _in_order(self) -> list[_Node]:
-        """The one that answered last comes first."""
+        """Returns the nodes in failover order, starting with the one that replied last."""
         with self._lock:
             at = self._preferred
         return self._nodes[at:] + self._nodes[:at]
 
 
-def _may_go_on(error: grpc.RpcError, is_write: bool) -> bool:
-    """Whether the next node may be asked: nothing was done, or doing it twice does no harm."""
+def _may_fail_over(error: grpc.RpcError, is_write: bool) -> bool:
+    """Returns whether the call is safe to retry on the next node: it had no effect, or it is a read."""
     if error.code() is grpc.StatusCode.UNAVAILABLE:
-        # The connection broke under the call. A write may have arrived before it did.
+        # The connection broke during the call. A write may have arrived before it did.
         return not is_write
-    # The node had too many calls and did not begin this one. (For a read: or the reply was too large.)
+    # The node was overloaded and did not start the call, or the reply to a read was too large.
     return error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED
 
 

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes a virtual environment with gRPC for Python and the stubs of both services beside it.
-# Usage: generate.sh [DIRECTORY]   (default: beside this script; needs python3 with venv, and PyPI)
+# Creates a virtual environment with gRPC for Python, and generates the stubs of both services next to it.
+# Usage: generate.sh [DIRECTORY]   (default: this script's directory; requires python3 with venv, and PyPI)
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 into=${1:-$here}

@@ -1,4 +1,4 @@
-"""Tests of client.py: against a server of its own that misbehaves, and against a real cluster.
+"""Tests client.py against a scripted fake server and against a real cluster.
 
     SHERD_GRPC=127.0.0.1:7000 .venv/bin/python -m unittest test_client
 """
@@ -24,7 +24,7 @@ def free_address() -> str:
 
 
 class Scripted(kvstore_pb2_grpc.KVStoreServicer):
-    """Answers every call as it was told, and counts them."""
+    """Gives a scripted reply to every call, and counts the calls."""
 
     def __init__(self, answer):
         self.answer = answer
@@ -76,7 +76,7 @@ class Errors(unittest.TestCase):
             with self.assertRaisesRegex(StoreError, "^MISCONF"):
                 write()
 
-    def test_an_unknown_outcome_has_an_exception_of_its_own(self):
+    def test_an_unknown_outcome_raises_indeterminate(self):
         client = self.connect(self.serve("ERROR: INDETERMINATE the leader was lost").address)
         for write in (lambda: client.put("k", "v"), lambda: client.delete("k")):
             with self.assertRaises(Indeterminate):
@@ -89,16 +89,16 @@ class Errors(unittest.TestCase):
         self.assertIsNone(client.get("k"))
         self.assertEqual(server.calls, 2)
 
-    def test_when_no_address_is_left_nothing_was_done(self):
+    def test_unavailable_is_raised_when_no_node_is_reachable(self):
         with self.assertRaises(Unavailable):
             self.connect(free_address(), free_address()).put("k", "v")
 
-    def test_a_node_that_is_too_busy_is_passed_over(self):
+    def test_an_overloaded_node_is_skipped(self):
         busy, idle = self.serve(grpc.StatusCode.RESOURCE_EXHAUSTED), self.serve(None)
         self.connect(busy.address, idle.address).put("k", "v")
         self.assertEqual((busy.calls, idle.calls), (1, 1))
 
-    def test_a_connection_lost_under_a_call_reads_elsewhere_but_does_not_write_twice(self):
+    def test_a_lost_connection_retries_a_read_but_not_a_write(self):
         broken, sound = self.serve(grpc.StatusCode.UNAVAILABLE), self.serve(None)
         client = self.connect(broken.address, sound.address)
         with self.assertRaises(Indeterminate):
@@ -121,7 +121,7 @@ KEPT = {"python:empty": "", "python:text": "värde 🜁\0\r\n", "python:largest"
 @unittest.skipUnless("SHERD_GRPC" in os.environ, "SHERD_GRPC (host:port) names no cluster")
 class Cluster(unittest.TestCase):
     def setUp(self):
-        # The first address is nobody's: the second one serves.
+        # Nothing listens on the first address, so the client fails over to the second.
         self.store = Client([free_address(), os.environ["SHERD_GRPC"]], seconds=30)
         self.addCleanup(self.store.close)
 
@@ -133,7 +133,7 @@ class Cluster(unittest.TestCase):
         self.store.delete("python:k")
         self.assertIsNone(self.store.get("python:k"))
 
-    def test_values_come_back_as_they_were(self):
+    def test_values_round_trip_unchanged(self):
         for key, value in KEPT.items():
             self.store.put(key, value)
         for key, value in KEPT.items():
@@ -156,7 +156,7 @@ class Cluster(unittest.TestCase):
 
 @unittest.skipUnless("SHERD_GRPC_AGAIN" in os.environ, "SHERD_GRPC_AGAIN names no cluster that Cluster ran on before")
 class AfterRestart(unittest.TestCase):
-    def test_values_are_still_as_they_were(self):
+    def test_values_survive_a_restart(self):
         with Client([os.environ["SHERD_GRPC_AGAIN"]], seconds=30) as store:
             for key, value in KEPT.items():
                 self.assertTrue(store.get(key) == value, key)

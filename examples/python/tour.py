@@ -1,4 +1,4 @@
-"""Shows the calls of sherd.v1, and counts without a mistake while nodes come and go.
+"""Demonstrates the sherd.v1 API, including a counter that stays exact while nodes fail.
 
     ./generate.sh && .venv/bin/python tour.py 127.0.0.1:7000 127.0.0.1:7001 127.0.0.1:7002
 """
@@ -16,7 +16,7 @@ from grpc_status import rpc_status
 import sherd_pb2 as sherd
 from sherd_pb2_grpc import ClusterStub, StoreStub
 
-# Calls go to all nodes in turn. The library sends a read again that a node did not answer; for writes see Session.
+# Calls are balanced round-robin. The library retries reads on UNAVAILABLE; Session retries writes.
 SERVICE_CONFIG = {
     "loadBalancingConfig": [{"round_robin": {}}],
     "methodConfig": [
@@ -32,14 +32,14 @@ SERVICE_CONFIG = {
         }
     ],
 }
-# What does not tell how a write ended.
-UNSETTLED = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.UNKNOWN, grpc.StatusCode.DEADLINE_EXCEEDED}
+# Statuses that leave the outcome of a write unknown.
+IN_DOUBT = {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.UNKNOWN, grpc.StatusCode.DEADLINE_EXCEEDED}
 SECONDS = 60
 INCREMENTS = 1000
 
 
 def connect(addresses: list[str]) -> grpc.Channel:
-    """Uses the nodes at these addresses (numbers, not names); some of a cluster's are enough."""
+    """Balances calls over these nodes, given as IPv4 addresses with ports. Any subset of the cluster is enough."""
     return grpc.insecure_channel(
         "ipv4:" + ",".join(addresses),
         options=[
@@ -50,7 +50,7 @@ def connect(addresses: list[str]) -> grpc.Channel:
 
 
 def reason(error: grpc.RpcError) -> str:
-    """The store's word for why a call failed, or nothing."""
+    """Returns the Redis error prefix of a failed call, such as WRONGTYPE, or an empty string."""
     info = error_details_pb2.ErrorInfo()
     status = rpc_status.from_call(error)
     for detail in status.details if status else ():
@@ -59,10 +59,10 @@ def reason(error: grpc.RpcError) -> str:
 
 
 class Session:
-    """Numbers writes, and sends each until it is answered: it takes effect once. For many threads."""
+    """Gives each write a sequence number, so that it takes effect once however often it is retried. Thread-safe."""
 
-    WINDOW = 1024  # Numbers that may be in use.
-    PAUSE = 0.1  # Seconds before a write is sent again.
+    WINDOW = 1024  # The maximum span of sequence numbers in use.
+    PAUSE = 0.1  # The delay before a write is retried, in seconds.
 
     def __init__(self, store: StoreStub):
         self._store = store
@@ -72,7 +72,7 @@ class Session:
         self._open: set[int] = set()
 
     def write(self, method, request, seconds: float = SECONDS):
-        """The reply. Raises UNKNOWN, UNAVAILABLE or DEADLINE_EXCEEDED only when the time is over."""
+        """Returns the reply. Retries on UNKNOWN, UNAVAILABLE and DEADLINE_EXCEEDED until `seconds` have passed."""
         deadline = time.monotonic() + seconds
         request.once.CopyFrom(self._begin())
         try:
@@ -80,7 +80,7 @@ class Session:
                 try:
                     return method(request, timeout=max(0.001, deadline - time.monotonic()))
                 except grpc.RpcError as error:
-                    if error.code() not in UNSETTLED or time.monotonic() + self.PAUSE > deadline:
+                    if error.code() not in IN_DOUBT or time.monotonic() + self.PAUSE > deadline:
                         raise
                 time.sleep(self.PAUSE)
         finally:
@@ -118,20 +118,20 @@ def tour(channel: grpc.Channel) -> None:
     try:
         increment(greeting)
     except grpc.RpcError as error:
-        print("a text is not counted:", error.code().name, reason(error), error.details())
+        print("incrementing text fails:", error.code().name, reason(error), error.details())
 
-    # Each counts once, although nodes may die under them.
+    # Each increment is applied once, even if nodes fail meanwhile.
     with ThreadPoolExecutor(10) as threads:
         list(threads.map(increment, [b"python:count"] * INCREMENTS))
 
-    # The keys with a prefix, and their values in one call for each page.
+    # Scan the keys with a prefix, and read their values with one Batch call per page.
     for page in store.Scan(sherd.ScanRequest(prefix=b"python:")):
         gets = [sherd.Operation(get=sherd.GetRequest(key=key)) for key in page.keys]
         reply = store.Batch(sherd.BatchRequest(operations=gets), timeout=SECONDS)
         for key, result in zip(page.keys, reply.results):
             print(key.decode(), "=", result.get.value.decode())
 
-    # The first of the maps that Watch sends; the next comes when something has changed.
+    # Read only the first map that Watch sends. Watch sends another map after each change.
     maps = ClusterStub(channel).Watch(sherd.WatchRequest())
     for shard in next(maps).shards:
         print(f"shard {shard.id} is led by {shard.leader}")

@@ -72,7 +72,7 @@ test("examples/python: gRPC, with stubs made here, while nodes are killed", TIME
   const output = await tour("python", (addresses) =>
     run(python, [here("../../examples/python/tour.py"), ...addresses], { env }),
   );
-  expect(output).toContain("a text is not counted: FAILED_PRECONDITION ERR value is not an integer");
+  expect(output).toContain("incrementing text fails: FAILED_PRECONDITION ERR value is not an integer");
 });
 
 test("examples/go: gRPC, with stubs made here, while nodes are killed", TIMEOUT, async ({ skip }) => {
@@ -91,7 +91,7 @@ test("examples/go: gRPC, with stubs made here, while nodes are killed", TIMEOUT,
   const built = await run("go", ["build", "-o", "tour", "."], { cwd });
   expect(built, built.output).toMatchObject({ code: 0 });
   const output = await tour("go", (addresses) => run(join(cwd, "tour"), addresses));
-  expect(output).toMatch(/a text is not counted: .*FailedPrecondition.* ERR/);
+  expect(output).toMatch(/incrementing text fails: .*FailedPrecondition.* ERR/);
 });
 
 async function pythonStubs(): Promise<{ made: Run; python: string; stubs: string }> {
