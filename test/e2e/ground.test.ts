@@ -19,7 +19,7 @@ process.stdin.on("data", (text) => {
   socket.send(message, ${PORT}, host, () => console.log("sent"));
 });`;
 
-/** A program in a node's namespace that prints what it is sent, and sends what it is told to. */
+/** A UDP endpoint in a node's namespace. It prints the datagrams that it receives, and sends datagrams on request. */
 class Station {
   readonly #child: ChildProcess;
   readonly #lines: AsyncIterator<string>;
@@ -31,7 +31,7 @@ class Station {
     onTestFinished(() => void this.#child.kill("SIGKILL"));
   }
 
-  /** Resolves when it has left the socket. */
+  /** Resolves when the datagram has been sent. */
   async send(host: string, message: string): Promise<void> {
     this.#child.stdin!.write(`${host} ${message}\n`);
     expect(await this.heard()).toBe("sent");
@@ -42,7 +42,7 @@ class Station {
   }
 }
 
-test("a cut link loses what is sent one way, silently, until it is joined; all of the network is gone afterwards", async (context) => {
+test("a one-way partition drops packets silently until it is healed, and dispose removes the network", async (context) => {
   const network = await Namespaces.create(PREFIX, ["a", "b"]);
   if (typeof network === "string") {
     console.warn(`partitions: not tested (${network})`);
@@ -70,7 +70,7 @@ test("a cut link loses what is sent one way, silently, until it is joined; all o
   expect(await runCommand("ip", "link")).not.toContain(PREFIX);
 });
 
-test("a small disk is filled to the brim, freed, and gone afterwards", async (context) => {
+test("a small disk can be filled completely, freed and unmounted", async (context) => {
   const disk = await SmallDisk.mount(PREFIX);
   if (typeof disk === "string") {
     console.warn(`full disks: not tested (${disk})`);

@@ -18,10 +18,10 @@ const OPTIONS: ChaosOptions = {
   clients: 10,
 };
 
-/** The runs bound themselves; on a busy machine they take a multiple of their faults. */
+/** A run enforces its own time limit. On a busy host it takes several times as long as its faults. */
 const MS_MAX = OPTIONS.minutes * 60_000 + MARGIN_MS;
 
-/** Its summary is printed when the test fails. */
+/** Runs the chaos test, and prints its summary if the test fails. */
 async function run(options: ChaosOptions, hooks: ChaosHooks): Promise<ChaosResult> {
   const result = await runChaos(options, hooks);
   onTestFinished(({ task }) => {
@@ -32,24 +32,24 @@ async function run(options: ChaosOptions, hooks: ChaosHooks): Promise<ChaosResul
 }
 
 test(
-  "a cluster of real nodes under load keeps its promises through kill -9 and SIGSTOP",
+  "a cluster of real nodes under load stays linearizable through kill -9 and SIGSTOP",
   async () => {
     const result = await run(OPTIONS, { print: () => {} });
     expect(result.failure).toBeUndefined();
-    // The schedule of this seed.
+    // These are the faults that this seed schedules.
     expect(Object.fromEntries(faultCounts(result.injected))).toEqual({ pause: 1, kill: 2 });
     expect(result.verdicts).toMatchObject({ broken: [] });
     expect(result.verdicts?.linearizable).toBeGreaterThanOrEqual(OPTIONS.shards);
-    // On a slow machine there may be no time for some: no failure, but never silent.
+    // A slow host may not check every history in time. That is reported, but is not a failure.
     const undecided = result.verdicts?.undecided ?? 0;
-    if (undecided > 0) console.warn(`UNDECIDED: ${undecided} histories of ${result.keys} were not judged.`);
+    if (undecided > 0) console.warn(`UNDECIDED: ${undecided} histories of ${result.keys} were not checked.`);
     expect(result.kept).toBeUndefined();
   },
   MS_MAX,
 );
 
 test(
-  "one reply that is a lie is found, and everything about it is kept",
+  "a single falsified reply is detected, and the run's files are kept",
   async () => {
     let lied: () => void = () => {};
     const until = new Promise<void>((resolve) => {

@@ -1,18 +1,20 @@
-/** Every bound of the chaos program, with its reason. Milliseconds unless the name says otherwise. */
+/** The limits of the chaos test, each with its reason. Times are in milliseconds. */
 
-/** A started node says that it is ready: it recovers, finds the others and waits for leaders; on a busy machine, too. */
+/** Time for a started node to become ready: to recover, find its peers and learn the leaders, even on a busy host. */
 export const NODE_READY_MS_MAX = 60_000;
-/** After the last fault every shard acknowledges a write within this: the promise that the program holds a cluster to. */
+/** After the last fault, every shard must acknowledge a write within this time. This is the test's liveness check. */
 export const SERVES_AGAIN_MS_MAX = 30_000;
-/** What clients wait for after they were told to stop: longer than the longest time-out of one, and a retry of it. */
+/** Time for the clients to stop. It exceeds the longest client timeout plus one retry. */
 export const CLIENTS_STOP_MS_MAX = 40_000;
-/** Reading every key once at the end. */
+/** Time for the final read of every key. */
 export const FINAL_READS_MS_MAX = 60_000;
-/** Histories that are not looked at within this time count as undecided. */
+/** Time for the linearizability checks. Histories that have not been checked by then count as undecided. */
 export const CHECK_MS_MAX = 60_000;
-/** A node that is asked to stop stops: its own bounds (3 s for leaderships, 10 s for closing), and some. */
+/** Time for a graceful shutdown: the node's own limits (3 s to transfer leaderships, 10 s to close) plus a margin. */
 export const NODE_STOP_MS_MAX = 20_000;
-/** After --minutes the whole ends within this, or the run failed: the sum of what follows the faults, and some. */
+/**
+ * The run fails unless it finishes within this time after --minutes. It is the sum of the later phases plus a margin.
+ */
 export const MARGIN_MS: number =
   NODE_READY_MS_MAX +
   SERVES_AGAIN_MS_MAX +
@@ -22,16 +24,16 @@ export const MARGIN_MS: number =
   NODE_STOP_MS_MAX +
   30_000;
 
-/** Operations of one key, after which another takes its place: what the checker decides at once. */
+/** A key is replaced by a new one after this many operations, so that the checker can decide its history quickly. */
 export const KEY_OPERATIONS_MAX = 300;
-/** ... and those of them whose outcome is unknown: each doubles the orders in the worst case, ... */
+/** A key is also replaced after this many unknown outcomes. In the worst case, each doubles the checker's search. */
 export const KEY_UNKNOWN_MAX = 25;
-/** ... and where writes do not simply overwrite (several keys, NX, XX), that case is the usual one. */
+/** The same limit for multi-key and conditional writes (NX, XX), for which the worst case is the usual one. */
 export const SLOT_UNKNOWN_MAX = 5;
-/** Commands that a client which pipelines sends together. */
+/** Maximum number of commands that a client pipelines. */
 export const PIPELINE_MAX = 4;
-/** A client whose command could not be sent waits so long, so that a dead node is not dialled in a circle. */
+/** How long a client waits after a failed command, so that it does not reconnect to a dead node in a tight loop. */
 export const BACK_OFF_MS = 100;
 
-/** A tmpfs with room for the reserve of a node (128 MiB), the log's retained entries (256 MiB), segments and rows. */
+/** Size of the tmpfs. It fits a node's disk reserve (128 MiB), its retained log (256 MiB), open segments and data. */
 export const SMALL_DISK_BYTES: number = 768 * 1024 * 1024;

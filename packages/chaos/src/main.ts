@@ -1,7 +1,8 @@
 /**
- * npm run chaos: a cluster of real nodes under load, faults by a seeded schedule, and the verdict of the simulator's
- * checkers. Exit code 0: every promise was kept; 1: one was broken, or the run failed; 2: usage; 130: interrupted.
- * docs/inside/chaos.md.
+ * npm run chaos: runs a cluster of real nodes under load, injects faults from a seeded schedule, and checks the
+ * histories with the simulator's checkers. See docs/inside/chaos.md.
+ *
+ * Exit codes: 0 if all checks passed, 1 for a violation or a failed run, 2 for a usage error, 130 if interrupted.
  */
 import { type ChaosOptions, parseOptions, USAGE } from "./options.ts";
 import { minutesMax, report } from "./report.ts";
@@ -19,7 +20,7 @@ async function main(): Promise<number> {
   }
   const interrupted = new AbortController();
   const interrupt = (): void => interrupted.abort();
-  // Namespaces and mounts would stay behind.
+  // Turn a crash into an interruption, so that the run still removes its network namespaces and mounts.
   let crash: unknown;
   process.on("uncaughtException", (error) => {
     crash ??= error;
@@ -27,12 +28,12 @@ async function main(): Promise<number> {
   });
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(signal, interrupt);
   console.log(
-    `seed ${options.seed}: ${options.minutes} minutes of faults, over within ${minutesMax(options.minutes)} minutes`,
+    `seed ${options.seed}: ${options.minutes} minutes of faults; the run finishes within ${minutesMax(options.minutes)} minutes`,
   );
   const result = await runChaos(options, { print: (line) => console.log(line), signal: interrupted.signal });
   console.log(report(options, result).join("\n"));
   if (crash !== undefined) {
-    console.error("this program failed:", crash);
+    console.error("The chaos test itself crashed:", crash);
     return 1;
   }
   if (result.interrupted) return 130;

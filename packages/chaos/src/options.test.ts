@@ -2,12 +2,12 @@ import { expect, test } from "vitest";
 import { FAULT_KINDS } from "./faults/index.ts";
 import { parseOptions } from "./options.ts";
 
-test("without options: all faults, three nodes, another seed each time", () => {
+test("the defaults are all faults, three nodes and a random seed", () => {
   expect(parseOptions([])).toMatchObject({ minutes: 5, faults: FAULT_KINDS, nodes: 3, replicas: 3, shards: 5 });
   expect(parseOptions([]).seed).not.toBe(parseOptions([]).seed);
 });
 
-test("every node holds every shard, unless told otherwise", () => {
+test("by default every node has a replica of every shard", () => {
   expect(parseOptions(["--nodes", "5"]).replicas).toBe(5);
   expect(parseOptions(["--nodes", "5", "--replicas", "3"]).replicas).toBe(3);
 });

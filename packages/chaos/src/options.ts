@@ -3,9 +3,9 @@ import { FAULT_KINDS, type FaultKind } from "./faults/index.ts";
 
 export interface ChaosOptions {
   readonly seed: bigint;
-  /** Of faults; see MARGIN_MS for what follows. */
+  /** How long faults are injected. MARGIN_MS bounds the phases that follow. */
   readonly minutes: number;
-  /** Of the schedule, if they are over before the minutes are. */
+  /** Maximum number of rounds. Fault injection stops after `rounds` or `minutes`, whichever comes first. */
   readonly rounds: number;
   readonly faults: readonly FaultKind[];
   readonly nodes: number;
@@ -22,7 +22,7 @@ const NODES_MAX = 9;
 const REPLICAS_MAX = 7;
 const SEEDS = 2 ** 32;
 
-/** Throws a RangeError or TypeError that says what is wrong. */
+/** Parses the command line. Throws a RangeError or TypeError that describes the problem. */
 export function parseOptions(args: readonly string[]): ChaosOptions {
   const { values } = parseArgs({
     args: [...args],
@@ -38,7 +38,7 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
     },
   });
   const minutes = Number(values.minutes);
-  if (!(minutes > 0)) throw new RangeError("--minutes takes a number above 0");
+  if (!(minutes > 0)) throw new RangeError("--minutes must be a positive number");
   const nodes = integer("nodes", values.nodes, NODES_MAX);
   return {
     seed: values.seed === undefined ? BigInt(Math.floor(Math.random() * SEEDS)) : seedOf(values.seed),
@@ -47,7 +47,7 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
     faults: values.faults.split(",").map(faultOf),
     nodes,
     shards: integer("shards", values.shards, 64),
-    // Every node holds every shard, so that a minority of the nodes is a minority of each shard.
+    // By default every node has a replica of every shard, so a minority of the nodes is a minority of each shard.
     replicas: integer(
       "replicas",
       values.replicas ?? String(Math.min(nodes, REPLICAS_MAX)),
@@ -58,20 +58,20 @@ export function parseOptions(args: readonly string[]): ChaosOptions {
 }
 
 function seedOf(text: string): bigint {
-  if (!/^\d{1,19}$/.test(text)) throw new RangeError("--seed takes a whole number");
+  if (!/^\d{1,19}$/.test(text)) throw new RangeError("--seed must be a non-negative integer");
   return BigInt(text);
 }
 
 function faultOf(text: string): FaultKind {
   const kind = FAULT_KINDS.find((candidate) => candidate === text.trim());
-  if (kind === undefined) throw new RangeError(`--faults takes ${FAULT_KINDS.join(", ")}; not ${text}`);
+  if (kind === undefined) throw new RangeError(`--faults accepts ${FAULT_KINDS.join(", ")}, but not ${text}`);
   return kind;
 }
 
 function integer(name: string, text: string, most: number): number {
   const value = Number(text);
   if (!Number.isSafeInteger(value) || value < 1 || value > most) {
-    throw new RangeError(`--${name} takes a number from 1 to ${most}`);
+    throw new RangeError(`--${name} must be an integer from 1 to ${most}`);
   }
   return value;
 }

@@ -4,7 +4,7 @@ import { type ChaosResult, faultCounts, faultsDuring } from "./run.ts";
 
 const HISTORY_SHOWN = 60;
 
-/** The summary of a run, a line each. */
+/** Formats the summary of a run as lines. */
 export function report(options: ChaosOptions, result: ChaosResult): string[] {
   const lines = ["", `${(result.tookMs / 1000).toFixed(1)} s, ${result.operations} operations on ${result.keys} keys`];
   lines.push(`outcomes    ${list(result.counts)}`);
@@ -13,9 +13,9 @@ export function report(options: ChaosOptions, result: ChaosResult): string[] {
   for (const [shard, gap] of result.longestGaps.entries()) {
     const during = faultsDuring(result.injected, gap).join("; ") || "no fault";
     const at = `at ${(gap.fromMs / 1000).toFixed(1)} s`;
-    lines.push(`shard ${shard + 1}     longest without a write ${seconds(gap.ms)} ${at} (${during})`);
+    lines.push(`shard ${shard + 1}     longest write outage ${seconds(gap.ms)} ${at} (${during})`);
   }
-  if (result.servedAgainMs !== undefined) lines.push(`served again ${seconds(result.servedAgainMs)} after the faults`);
+  if (result.servedAgainMs !== undefined) lines.push(`recovered ${seconds(result.servedAgainMs)} after the faults`);
   const { verdicts } = result;
   if (verdicts === undefined) lines.push("histories   not checked");
   else {
@@ -29,19 +29,19 @@ export function report(options: ChaosOptions, result: ChaosResult): string[] {
 function verdict(options: ChaosOptions, result: ChaosResult): string[] {
   const { failure, interrupted, verdicts, kept } = result;
   if (interrupted) return ["", "interrupted"];
-  if (failure === undefined) return ["", `seed ${options.seed}: every promise was kept`];
+  if (failure === undefined) return ["", `seed ${options.seed}: all checks passed`];
   const lines = ["", `SEED ${options.seed} FAILED: ${failure.message}`];
   for (const { key, at, lines: history } of verdicts?.broken ?? []) {
     const from = Math.max(0, at - HISTORY_SHOWN / 2);
-    lines.push("", `${key} (began .. ended, ms; ! is what nothing explains):`);
+    lines.push("", `${key} (start .. end in ms; ! marks operations that cannot be linearized):`);
     lines.push(...history.slice(from, from + HISTORY_SHOWN));
   }
-  if (kept !== undefined) lines.push("", `logs, data, faults and whole histories: ${kept}`);
-  lines.push(`the same faults again: ${again(options)}`);
+  if (kept !== undefined) lines.push("", `logs, data, faults and full histories: ${kept}`);
+  lines.push(`to repeat the schedule: ${again(options)}`);
   return lines;
 }
 
-/** A run is over within this time, in minutes. */
+/** Returns the maximum duration of a run, in minutes. */
 export const minutesMax = (minutes: number): number => Math.ceil(minutes + MARGIN_MS / 60_000);
 
 function again({ seed, minutes, rounds, faults, nodes, shards, replicas, clients }: ChaosOptions): string {

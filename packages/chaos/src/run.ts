@@ -6,12 +6,12 @@ import { type Extras, Stage } from "./stage.ts";
 import { type BrokenHistory, checkHistories, type Gap, type Verdicts } from "./workload/index.ts";
 
 export interface ChaosResult {
-  /** The first promise that was broken, or why the run could not go on. */
+  /** The first violation, or the error that stopped the run. */
   readonly failure: Error | undefined;
   readonly interrupted: boolean;
   readonly verdicts: Verdicts | undefined;
   readonly tookMs: number;
-  /** From the end of the last fault until every shard had acknowledged a write; undefined: it did not come so far. */
+  /** The time from the end of the last fault until every shard had acknowledged a write, if the run got that far. */
   readonly servedAgainMs: number | undefined;
   readonly operations: number;
   readonly keys: number;
@@ -19,21 +19,21 @@ export interface ChaosResult {
   readonly reasons: ReadonlyMap<string, number>;
   readonly injected: readonly Injected[];
   readonly longestGaps: readonly Gap[];
-  /** What was wished for and could not be done here. */
+  /** The requested faults that this host cannot inject. */
   readonly skipped: readonly string[];
-  /** Where logs, data and histories are, when something broke. */
+  /** After a failure, the directory in which logs, data and histories were kept. */
   readonly kept: string | undefined;
 }
 
 export interface ChaosHooks extends Extras {
   readonly print: (line: string) => void;
-  /** Ends the run at once; it cleans up. */
+  /** Aborts the run. The run still cleans up. */
   readonly signal?: AbortSignal;
 }
 
 /**
- * One run: a cluster, its clients, faults for some minutes, and the verdict. Whatever happens, processes, namespaces and
- * mounts are gone when it resolves; the directory stays if a promise was broken.
+ * Runs one chaos test: starts a cluster and its clients, injects faults, and checks the histories. All processes,
+ * namespaces and mounts are gone when it resolves. After a failure, the cluster's directory is kept.
  */
 export async function runChaos(options: ChaosOptions, hooks: ChaosHooks): Promise<ChaosResult> {
   const failed = new AbortController();
@@ -63,7 +63,7 @@ export async function runChaos(options: ChaosOptions, hooks: ChaosHooks): Promis
     hooks.signal?.removeEventListener("abort", interrupt);
   }
   const interrupted = hooks.signal?.aborted === true;
-  // What was seen until something else broke may show more than that did.
+  // Check the histories even after another failure, because they may reveal a further violation.
   if (!interrupted) verdicts ??= checkHistories(stage.recorder);
   const broken: readonly BrokenHistory[] = verdicts?.broken ?? [];
   const failure = (failed.signal.reason as Error | undefined) ?? broken[0]?.violation;
@@ -85,7 +85,9 @@ export async function runChaos(options: ChaosOptions, hooks: ChaosHooks): Promis
   };
 }
 
-/** What goes on behind a failure ends by itself when the stage is cleaned; nobody hears of it. */
+/**
+ * Awaits `work`, but rejects as soon as the run fails. The abandoned work stops during cleanup; its errors are ignored.
+ */
 async function orFailed(work: Promise<void>, failed: AbortSignal): Promise<void> {
   work.catch(() => {});
   await Promise.race([
@@ -98,16 +100,19 @@ async function orFailed(work: Promise<void>, failed: AbortSignal): Promise<void>
 }
 
 const late = (minutes: number): Violation =>
-  new Violation("the run ends in time", `it goes on ${MARGIN_MS / 1000} s after its ${minutes} minutes of faults`);
+  new Violation(
+    "the run ends in time",
+    `it is still running ${MARGIN_MS / 1000} s after its ${minutes} minutes of faults`,
+  );
 
-/** Faults by kind, as they were injected. */
+/** Counts the injected faults by kind. */
 export function faultCounts(injected: readonly Injected[]): Map<string, number> {
   const counts = new Map<string, number>();
   for (const { fault } of injected) counts.set(fault.kind, (counts.get(fault.kind) ?? 0) + 1);
   return counts;
 }
 
-/** What was broken during a gap. */
+/** Describes the faults that overlapped a write outage. */
 export function faultsDuring(injected: readonly Injected[], { fromMs, ms }: Gap): string[] {
   return injected
     .filter((one) => one.fromMs < fromMs + ms && one.untilMs > fromMs)

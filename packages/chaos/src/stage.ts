@@ -21,20 +21,23 @@ import {
 } from "./workload/index.ts";
 
 export interface Extras {
-  /** Replaces a client, so that a test can make one lie. */
+  /** Wraps a client, so that a test can make it report false results. */
   readonly disguise?: (caller: Caller, at: number) => Caller;
-  /** The clients go on until it resolves, though the faults are over. */
+  /** Keeps the clients running after the faults until this promise resolves. */
   readonly until?: Promise<void>;
 }
 
-/** Who follows redirections, who relies on forwarding, who is foreign: in turn. */
+/** Client kinds, assigned round-robin: following redirections, relying on forwarding, and third-party (ioredis). */
 const CLIENT_KINDS = ["routed", "forwarded", "routed", "forwarded", "foreign"] as const;
-/** Some give up soon, some wait for whatever the node still does. */
+/** Some clients time out early, and others wait long enough for any reply that the node may still send. */
 const REPLY_TIMEOUTS_MS = [3_000, 15_000] as const;
-/** A few hundred operations a second in all: enough for every fault to meet some, few enough for the checkers. */
+/**
+ * Think time. It gives a few hundred operations per second in total: enough that every fault hits some operations, and
+ * few enough for the checkers.
+ */
 const THINK_MS = [1, 25] as const;
 
-/** The cluster of one run, its clients and its faults: what happens on it, step by step, and how it is cleared. */
+/** The cluster, clients and faults of one run. Each phase of the run, including cleanup, is a method. */
 export class Stage {
   readonly recorder: Recorder = new Recorder();
   readonly #options: ChaosOptions;
@@ -52,7 +55,7 @@ export class Stage {
   #workers: Worker[] = [];
   #loops: Promise<void>[] = [];
 
-  /** `fail` ends the run; `failed` tells that it has ended so. */
+  /** `fail` aborts the run with an error, and `failed` signals that this has happened. */
   constructor(
     options: ChaosOptions,
     hooks: Extras & { readonly print: (line: string) => void },
@@ -79,7 +82,7 @@ export class Stage {
     return this.#gaps?.longest ?? [];
   }
 
-  /** Ground, nodes, clients. */
+  /** Sets up the environment, and starts the nodes and the clients. */
   async build(): Promise<void> {
     const { nodes: count, shards, replicas, faults } = this.#options;
     const names = Array.from({ length: count }, (_, at) => `node-${at + 1}`);
@@ -94,7 +97,7 @@ export class Stage {
     this.#skipped.push(...ground.skipped);
     const hosts = names.map((name) => ground.host(name, 0));
     const file = await ProcessCluster.place({ nodes: count, shards, replicas, hosts });
-    // From here to the nodes' start in one step: `clean` sees all of it or nothing.
+    // There is no await from here until the nodes are spawned, so `clean` sees either all of them or none.
     this.#failed.throwIfAborted();
     const cluster = new ProcessCluster(file, {
       data: (name) =>
@@ -110,7 +113,7 @@ export class Stage {
     await this.#startClients(nodes);
   }
 
-  /** Faults by the schedule, for so many minutes or rounds; resolves when the last one has ended. */
+  /** Injects the scheduled faults for the configured minutes or rounds. Resolves when the last fault is healed. */
   async break(): Promise<void> {
     const { minutes, rounds: roundsMax } = this.#options;
     const nodes = must(this.#nodes);
@@ -130,7 +133,7 @@ export class Stage {
     const rounds = schedule(this.#random.stream("faults"), {
       nodes: nodes.names,
       kinds,
-      // With one replica there is no minority; one node may be away all the same.
+      // A shard with one or two replicas tolerates no failure, but one node is failed anyway.
       awayMax: Math.max(1, Math.floor((this.#options.replicas - 1) / 2)),
       diskNode: ground.diskNode,
       slow: ground.network !== undefined && ground.network.slowReason === undefined,
@@ -142,7 +145,10 @@ export class Stage {
     }
   }
 
-  /** Every shard takes writes again; the milliseconds until then. The clients have stopped when it resolves. */
+  /**
+   * Waits until every shard accepts writes again, and then stops the clients. Returns the recovery time in
+   * milliseconds.
+   */
   async settle(): Promise<number> {
     const gaps = must(this.#gaps);
     const healedMs = this.recorder.nowMs;
@@ -153,8 +159,8 @@ export class Stage {
     await this.#within(Promise.all(all), SERVES_AGAIN_MS_MAX, () => {
       const which = [...silent].map((shard) => shard + 1).join(", ");
       return new Violation(
-        "the cluster serves again",
-        `shard ${which}: no write ${SERVES_AGAIN_MS_MAX} ms after the faults`,
+        "the cluster recovers",
+        `shard ${which}: no write within ${SERVES_AGAIN_MS_MAX} ms after the faults`,
       );
     });
     const servedAgainMs = this.recorder.nowMs - healedMs;
@@ -163,13 +169,13 @@ export class Stage {
     for (const worker of this.#workers) worker.stop();
     await this.#within(Promise.all(this.#loops), CLIENTS_STOP_MS_MAX, () => {
       const open = this.recorder.open.map((operation) => `\n  ${describe(operation)} of ${operation.key}`);
-      const what = `${open.length} of clients are not answered ${CLIENTS_STOP_MS_MAX} ms after the last was sent:${open.join("")}`;
+      const what = `${open.length} requests have no reply ${CLIENTS_STOP_MS_MAX} ms after the last was sent:${open.join("")}`;
       return new Violation("every request is answered", what);
     });
     return servedAgainMs;
   }
 
-  /** Reads every key, with new clients: part of its history. */
+  /** Reads every key with new clients, and adds the reads to the histories. */
   async readAll(): Promise<void> {
     const nodes = must(this.#nodes);
     const callers = [
@@ -180,7 +186,7 @@ export class Stage {
     try {
       const reading = readKeys(this.recorder, callers, over.signal);
       await this.#within(reading, FINAL_READS_MS_MAX, () => {
-        return new Violation("the cluster serves again", `not every key was read in ${FINAL_READS_MS_MAX} ms`);
+        return new Violation("the cluster recovers", `not every key was read in ${FINAL_READS_MS_MAX} ms`);
       });
     } finally {
       over.abort();
@@ -192,7 +198,10 @@ export class Stage {
     await must(this.#nodes).stopAll();
   }
 
-  /** Everything that the system was given is gone afterwards; the directory too, or its path is returned. */
+  /**
+   * Removes all processes and system resources. Also removes the directory, unless `keep` is set; then returns its
+   * path.
+   */
   async clean(keep: boolean, broken: readonly BrokenHistory[]): Promise<string | undefined> {
     for (const worker of this.#workers) worker.close();
     await this.#nodes?.close();
@@ -218,7 +227,7 @@ export class Stage {
     for (const name of cluster.names) {
       writeFileSync(join(cluster.directory, `${name}.output`), cluster.output(name));
       const logs = join(cluster.dataOf(name), "logs");
-      // The small disk ends with the run.
+      // Copy the logs, because the small disk is about to be unmounted.
       if (disk !== undefined && logs.startsWith(disk.path) && existsSync(logs)) {
         cpSync(logs, join(cluster.directory, `${name}-logs`), { recursive: true });
       }
@@ -260,7 +269,7 @@ export class Stage {
     }
   }
 
-  /** Rejects with the error when it is late, and with the failure of the run. */
+  /** Awaits `work`. Rejects with `timeoutError()` after `ms`, or with the run's error if the run fails first. */
   async #within(work: Promise<unknown>, ms: number, late: () => Error): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     const over = new AbortController();
@@ -287,6 +296,6 @@ function isPossible(kind: FaultKind, ground: Ground): boolean {
 }
 
 function must<T>(value: T | undefined): T {
-  if (value === undefined) throw new Error("the stage is not built");
+  if (value === undefined) throw new Error("the run has not been set up");
   return value;
 }

@@ -1,32 +1,32 @@
 import { ClientError, RespError, type RespValue } from "@sherd/client";
 import { Violation } from "@sherd/sim/world";
 
-/** What became of one attempt of a command. */
+/** The result of one attempt of a command. */
 export type Told =
   | { readonly outcome: "done"; readonly value: Value }
-  /** It certainly had no effect and will have none. */
+  /** The attempt had no effect and never will. */
   | { readonly outcome: "refused"; readonly why: string }
-  /** It may have an effect, now or later, or never. */
+  /** The attempt may have taken effect, or still may. */
   | { readonly outcome: "unknown"; readonly why: string };
 
-/** What the commands of the workloads answer. */
+/** The replies that the workload's commands can get. */
 export type Value = string | number | null | readonly (string | null)[];
 
-/** A client as a user would have it. It never sends a command again that may have taken effect. */
+/** Adapts a real client to the workload. It never retries a command that may have taken effect. */
 export interface Caller {
   readonly kind: string;
-  /** Whether commands sent together on one key take effect in that order. */
+  /** True if pipelined commands on one key take effect in the order in which they were sent. */
   readonly keepsOrder: boolean;
   call(key: string, args: readonly string[]): Promise<Told>;
-  /** All nodes have moved: what it knew leads nowhere. Nothing is under way. */
+  /** Connects again after all nodes have changed their addresses. No command may be in flight. */
   reconnect(): void;
   close(): void;
 }
 
-/** Errors of which the store says that the command had no effect. */
+/** Errors with which the server guarantees that the command had no effect. */
 const REFUSED_KINDS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "TRYAGAIN", "LOADING", "MISCONF"]);
 
-/** What an error reply says, by its first word. Any other is a bug of the store, or of this program. */
+/** Classifies an error reply by its prefix. An unexpected prefix is a bug in the server or in this program. */
 export function toldByError(text: string): Told {
   const [kind] = text.split(" ") as [string];
   if (kind === "INDETERMINATE") return { outcome: "unknown", why: kind };
@@ -44,7 +44,7 @@ export function toldByReply(reply: RespValue): Told {
 function bulk(reply: RespValue): string | null {
   if (reply === null) return null;
   if (reply instanceof Uint8Array) return new TextDecoder().decode(reply);
-  throw new Violation("replies fit their commands", `a command was answered with ${JSON.stringify(reply)}`);
+  throw new Violation("replies fit their commands", `a command got the reply ${JSON.stringify(reply)}`);
 }
 
 export function toldByClientError(error: unknown): Told {

@@ -1,7 +1,7 @@
 import type { PlacedNode } from "../cluster/index.ts";
 import type { Caller, Told } from "./caller.ts";
 
-/** Of clients on the same machine; a pulled cable answers nothing. */
+/** Connect timeout. The nodes are on this host, so only a partitioned node takes this long. */
 export const CONNECT_MS = 1_500;
 
 export interface Seed {
@@ -9,26 +9,26 @@ export interface Seed {
   readonly port: number;
 }
 
-/** A library's client for clusters. */
+/** Adapts a cluster client library. */
 export interface ClusterLibrary<Client> {
   readonly name: string;
-  /** `seeds`: where the nodes are when it is called. */
+  /** `seeds` returns the nodes' current addresses. */
   connect(seeds: () => readonly Seed[], replyTimeoutMs: number): Client;
   call(client: Client, key: string, args: readonly string[]): Promise<Told>;
   disconnect(client: Client): void;
 }
 
-/** On the cluster ports of all nodes: the library follows MOVED by itself. */
+/** Calls the nodes' cluster ports through a library that follows MOVED redirections. */
 export class ClusterCaller<Client> implements Caller {
   readonly kind: string;
-  /** A command that is redirected is overtaken. */
+  /** Later commands can overtake a redirected command. */
   readonly keepsOrder = false;
   readonly #library: ClusterLibrary<Client>;
   readonly #nodes: () => readonly PlacedNode[];
   readonly #replyTimeoutMs: number;
   #client: Client;
 
-  /** `nodes`: where they are now. */
+  /** `nodes` returns the nodes' current addresses. */
   constructor(library: ClusterLibrary<Client>, nodes: () => readonly PlacedNode[], replyTimeoutMs: number) {
     this.kind = library.name;
     this.#library = library;

@@ -2,15 +2,16 @@ import { Cluster, ReplyError } from "ioredis";
 import { toldByError, type Value } from "./caller.ts";
 import { type ClusterLibrary, CONNECT_MS, type Seed } from "./cluster-caller.ts";
 
-/** Between attempts to find any node of the cluster. */
+/** Delay between attempts to reach any node of the cluster. */
 const RETRY_MS = 200;
 
 /**
- * ioredis, which knows nothing of sherd. It tries TRYAGAIN and CLUSTERDOWN again by itself. By default it would also send
- * again what a lost connection left unanswered: that is switched off, because such a command may take effect twice.
+ * ioredis, as a third-party client that knows nothing about sherd. It retries TRYAGAIN and CLUSTERDOWN by itself. By
+ * default it also resends unanswered commands after a lost connection. That is disabled here, because such a command
+ * could take effect twice.
  *
- * While it finds no node it keeps commands, without a limit of time, and looks only where nodes were when it began. If all
- * have moved since, it would wait for ever: so it is told where they are, as by a registry of services.
+ * While ioredis cannot reach any node, it queues commands indefinitely and tries only its startup nodes. If all nodes
+ * have moved, it would wait forever, so the retry strategy updates the startup nodes, as service discovery would.
  */
 export const foreign: ClusterLibrary<Cluster> = {
   name: "ioredis",
@@ -29,7 +30,7 @@ export const foreign: ClusterLibrary<Cluster> = {
         connectTimeout: CONNECT_MS,
       },
     });
-    // Each command is told of what concerns it; without a listener the emitter would throw.
+    // Each command gets its own error. This listener only keeps the emitter from throwing.
     cluster.on("error", () => {});
     return cluster;
   },
@@ -39,7 +40,7 @@ export const foreign: ClusterLibrary<Cluster> = {
       return { outcome: "done", value: (await cluster.call(name as string, ...args)) as Value };
     } catch (error) {
       if (error instanceof ReplyError) return toldByError((error as Error).message);
-      // Its own errors do not say whether the command was sent.
+      // The errors of ioredis itself do not say whether the command was sent.
       return { outcome: "unknown", why: `ioredis: ${(error as Error).message.split(".")[0]}` };
     }
   },

@@ -4,10 +4,10 @@ import type { PlacedNode } from "../cluster/index.ts";
 import { type Caller, type Told, toldByClientError, toldByReply } from "./caller.ts";
 import { CONNECT_MS } from "./cluster-caller.ts";
 
-/** Of a command; afterwards the next one goes to another node. */
+/** The probability that the caller switches to a random node before a command. */
 const MOVE_PROBABILITY = 0.01;
 
-/** One connection to the forwarding port of any node, as a client that knows nothing of clusters has it. */
+/** A standalone (non-cluster) client: one connection to the RESP port of any node, which forwards the commands. */
 export class ForwardedCaller implements Caller {
   readonly kind = "forwarded";
   readonly keepsOrder = true;
@@ -17,7 +17,7 @@ export class ForwardedCaller implements Caller {
   #connection: RespConnection | undefined;
   #inflight = 0;
 
-  /** `nodes`: where they are now. */
+  /** `nodes` returns the nodes' current addresses. */
   constructor(nodes: () => readonly PlacedNode[], random: Random, replyTimeoutMs: number) {
     this.#nodes = nodes;
     this.#random = random;
@@ -46,7 +46,7 @@ export class ForwardedCaller implements Caller {
   }
 
   #open(): RespConnection {
-    // Only between commands: what is sent together stays on one connection, or has no order.
+    // Switch only when nothing is in flight. Pipelined commands keep their order only on a single connection.
     if (this.#inflight === 0 && this.#random.chance(MOVE_PROBABILITY)) this.close();
     if (this.#connection === undefined || (this.#connection.closed && this.#inflight === 0)) {
       const { host, respPort } = this.#random.pick(this.#nodes());

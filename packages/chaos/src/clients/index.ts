@@ -1,12 +1,12 @@
 /**
- * clients: how the workloads reach the nodes.
+ * clients: adapters through which the workload reaches the nodes.
  *
  * Invariants
- * - One call is one attempt: whatever may have taken effect is not sent again, here or in the library behind it.
- * - An answer is `refused` only when it says that nothing was done; whatever is not known is `unknown`.
- * - An error that the store does not document breaks a promise.
+ * - One call is one attempt. Neither the adapter nor its library retries a command that may have taken effect.
+ * - A result is `refused` only if the error guarantees that the command had no effect. Otherwise it is `unknown`.
+ * - An undocumented error reply is a violation.
  *
- * It does not: choose commands, or record them.
+ * This folder does not choose or record commands.
  */
 export { type Caller, type Told, type Value } from "./caller.ts";
 export { ClusterCaller } from "./cluster-caller.ts";

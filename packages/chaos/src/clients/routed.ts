@@ -2,7 +2,7 @@ import { ClusterConnections } from "@sherd/client";
 import { toldByClientError, toldByReply } from "./caller.ts";
 import { type ClusterLibrary, CONNECT_MS } from "./cluster-caller.ts";
 
-/** `@sherd/client`. */
+/** `ClusterConnections` from `@sherd/client`, which routes each command by its slot. */
 export const routed: ClusterLibrary<ClusterConnections> = {
   name: "routed",
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type Ended, SherdProcess } from "./node-process.ts";
 import { freePorts } from "./ports.ts";
 
-/** A node of a cluster file. */
+/** A node's entry in a cluster file. */
 export interface PlacedNode {
   readonly name: string;
   readonly host: string;
@@ -16,13 +16,13 @@ export interface PlacedNode {
   readonly httpPort: number;
 }
 
-/** What `sherd node --cluster` reads. It checks it itself. */
+/** The contents of the file that `sherd node --cluster` reads. The node validates the file. */
 export interface PlacedCluster {
   readonly cluster: string;
   readonly shards: number;
   readonly replicas: number;
   readonly nodes: readonly PlacedNode[];
-  /** No node founds it any more. */
+  /** Set once the cluster has been bootstrapped, so that no node bootstraps it again. */
   readonly begun?: true | undefined;
 }
 
@@ -30,19 +30,21 @@ export interface ProcessClusterOptions {
   readonly nodes?: number;
   readonly shards?: number;
   readonly replicas?: number;
-  /** Host of each node. Default: all 127.0.0.1. */
+  /** The host of each node. The default is 127.0.0.1 for all. */
   readonly hosts?: readonly string[];
-  /** Parent of the data directory of a node. Default: one in the cluster's own directory. */
+  /** Returns the parent of a node's data directory. By default it is inside the cluster's temporary directory. */
   readonly data?: (name: string) => string;
-  /** Further arguments of a node, at each of its starts. */
+  /** Returns additional arguments for every start of a node. */
   readonly args?: (name: string) => readonly string[];
-  /** What a node's process is started by; see SherdProcess. */
+  /** Returns a wrapper command for a node's process. See `SherdProcess`. */
   readonly runner?: (name: string) => readonly string[];
-  /** The `sherd` that a node's next process runs; undefined: this version's. */
+  /** Returns the `sherd` executable for a node's next start, or undefined for the current build. */
   readonly cli?: (name: string) => string | undefined;
 }
 
-/** Real `sherd node` processes on free ports and a temporary directory. Whoever makes it disposes of it. */
+/**
+ * A cluster of real `sherd node` processes on free ports, in a temporary directory. Its creator must call `dispose`.
+ */
 export class ProcessCluster {
   readonly directory: string;
   readonly clusterFile: string;
@@ -58,7 +60,7 @@ export class ProcessCluster {
     this.writeFile(file);
   }
 
-  /** A new cluster on ports that are free now. */
+  /** Builds the cluster file of a new cluster, with ports that are currently free. */
   static async place(options: ProcessClusterOptions = {}): Promise<PlacedCluster> {
     const count = options.nodes ?? 3;
     const nodes = await placed(
@@ -81,7 +83,7 @@ export class ProcessCluster {
 
   node(name: string): PlacedNode {
     const node = this.file.nodes.find((candidate) => candidate.name === name);
-    if (node === undefined) throw new Error(`no node ${name}`);
+    if (node === undefined) throw new Error(`there is no node named ${name}`);
     return node;
   }
 
@@ -95,11 +97,11 @@ export class ProcessCluster {
     return this.#processes.get(name)?.running === true;
   }
 
-  /** Does not wait. */
+  /** Spawns a node without waiting for it to become ready. */
   begin(name: string, ...args: string[]): SherdProcess {
-    if (this.isRunning(name)) throw new Error(`${name} runs`);
+    if (this.isRunning(name)) throw new Error(`${name} is already running`);
     const common = ["--cluster", this.clusterFile, "--name", name, "--data", this.#parentOf(name), "--supervised"];
-    // In network namespaces of the test's own, where nobody else is.
+    // A non-loopback address requires --insecure. Such addresses are in the test's private network namespaces.
     const open = this.node(name).host.startsWith("127.") ? [] : ["--insecure"];
     const own = this.#options.args?.(name) ?? [];
     const { runner, cli } = this.#options;
@@ -108,7 +110,7 @@ export class ProcessCluster {
     return process;
   }
 
-  /** Resolves when the node is ready. */
+  /** Starts a node, and resolves when it is ready. */
   async start(name: string, ...args: string[]): Promise<void> {
     await this.begin(name, ...args).ready;
   }
@@ -118,7 +120,7 @@ export class ProcessCluster {
     await Promise.all(begun.map((process) => process.ready));
   }
 
-  /** kill -9 */
+  /** Kills a node with SIGKILL. */
   kill(name: string): Promise<Ended> {
     return this.process(name).signal("SIGKILL");
   }
@@ -131,7 +133,7 @@ export class ProcessCluster {
     return this.process(name).signal("SIGTERM");
   }
 
-  /** Gives every node other ports, and other hosts if asked, for its next start. */
+  /** Assigns new ports, and optionally new hosts, to all nodes. They take effect at each node's next start. */
   async moveAll(hosts?: readonly string[]): Promise<void> {
     const nodes = await placed(
       this.file.nodes.map((node, at) => ({ name: node.name, host: hosts?.[at] ?? node.host })),
@@ -139,7 +141,7 @@ export class ProcessCluster {
     this.writeFile({ ...this.file, nodes });
   }
 
-  /** Gives one node other ports and another host for its next start. */
+  /** Assigns new ports and a new host to one node. They take effect at its next start. */
   async move(name: string, host: string): Promise<void> {
     const [moved] = await placed([{ name, host }]);
     const nodes = this.file.nodes.map((node) => (node.name === name ? (moved as PlacedNode) : node));
@@ -148,7 +150,7 @@ export class ProcessCluster {
 
   writeFile(file: PlacedCluster): void {
     this.file = file;
-    // One node a line, so that people can read it.
+    // Write one node per line, for readability.
     const nodes = file.nodes.map((node) => `    ${JSON.stringify(node)}`).join(",\n");
     const { nodes: _, ...shape } = file;
     writeFileSync(this.clusterFile, `${JSON.stringify(shape).slice(0, -1)},\n  "nodes": [\n${nodes}\n  ]\n}\n`);
@@ -166,7 +168,7 @@ export class ProcessCluster {
     }
   }
 
-  /** What a node's last process printed. */
+  /** Returns the output of a node's latest process. */
   output(name: string): string {
     return this.#processes.get(name)?.output ?? "";
   }

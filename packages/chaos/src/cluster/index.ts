@@ -1,11 +1,11 @@
 /**
- * cluster: real `sherd node` processes, for the chaos program and for the tests of `test/`.
+ * cluster: real `sherd node` processes, for the chaos test and for the tests in `test/`.
  *
  * Invariants
- * - Ports are given out once by a process and lie below those that the system takes for outgoing connections.
- * - Nodes end with the process that started them.
+ * - A process hands out each port once, and all ports are below the ephemeral port range.
+ * - Nodes exit when the process that started them exits.
  *
- * It does not: know a test runner, or dispose of itself.
+ * This folder does not depend on a test runner, and does not dispose of clusters automatically.
  */
 export { type PlacedCluster, type PlacedNode, ProcessCluster, type ProcessClusterOptions } from "./cluster.ts";
 export { SherdProcess } from "./node-process.ts";

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
-/** The built program: what a user runs. The same path from the sources and from the build. */
+/** The built executable that users run. The relative path is the same from the sources and from the build. */
 const CLI: string = fileURLToPath(new URL("../../../server/bin/sherd.cjs", import.meta.url));
 
 export interface Ended {
@@ -9,17 +9,18 @@ export interface Ended {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** A started `sherd` process. It ends with this process at the latest, because it is told when the channel closes. */
+/** A `sherd` child process. It does not outlive this process, because it exits when its IPC channel closes. */
 export class SherdProcess {
   readonly #child: ChildProcess;
-  /** What it printed, both streams. */
+  /** The combined standard output and standard error. */
   output = "";
   readonly ended: Promise<Ended>;
-  /** A node says so itself. Rejects, with what it printed, when the process ends before. */
+  /** Resolves when the node reports that it is ready. Rejects with the output if the process exits before that. */
   readonly ready: Promise<void>;
 
   /**
-   * `runner`: a program (with arguments) that becomes the given one, as `nsenter` does. `cli`: the `sherd` of another version.
+   * `runner` is a wrapper command that execs the given program, such as `nsenter`. `cli` selects the `sherd`
+   * executable, for example that of another version.
    */
   constructor(args: readonly string[], runner: readonly string[] = [], cli: string = CLI) {
     const [program, ...rest] = [...runner, process.execPath, cli, ...args] as [string, ...string[]];
@@ -38,7 +39,7 @@ export class SherdProcess {
         reject(new Error(`sherd ${args.join(" ")} ended (${signal ?? code}) before it was ready:\n${this.output}`)),
       );
     });
-    // Not everybody waits for it.
+    // Not every caller awaits `ready`, so prevent an unhandled rejection.
     this.ready.catch(() => {});
   }
 
@@ -50,7 +51,7 @@ export class SherdProcess {
     return this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
-  /** Resolves when the process is gone. */
+  /** Sends a signal, and resolves when the process has exited. */
   signal(signal: NodeJS.Signals): Promise<Ended> {
     if (this.running) this.#child.kill(signal);
     return this.ended;

@@ -1,18 +1,18 @@
 import { createServer } from "node:net";
 
 /**
- * Below the range from which the system takes ports for outgoing connections (32768.. on Linux): a node that is down
- * for a moment must not find that a client's connection has taken its port.
+ * The ports are below the ephemeral range (32768 and up on Linux). Otherwise an outgoing connection could take the port
+ * of a node that is briefly down.
  */
 const FROM = 12_000;
 const COUNT = 20_000;
 /**
- * Each process goes on from a place of its own: ports that are picked here and there would now and then be those that a
- * cluster of another test is about to take, or whose node is just down.
+ * Each process allocates ports sequentially from a random start. Independently random ports would more often collide
+ * with those of another test's cluster, which look free before its nodes start and while they are down.
  */
 let next: number = Math.floor(Math.random() * COUNT);
 
-/** Ports that are free on all loopback addresses, each given out once by this process, until it has had all. */
+/** Returns ports that are free on all loopback addresses. No port is returned twice until the range wraps around. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) {

@@ -4,20 +4,20 @@ import type { Ground, Namespaces, SmallDisk } from "../ground/index.ts";
 import type { Nodes } from "./nodes.ts";
 import { describeFault, type Fault, type Round } from "./schedule.ts";
 
-/** A node that looks at its disk then refuses what adds data. */
+/** Free space below the node's reserve. At this level the node rejects writes that add data. */
 const NEARLY_FULL_BYTES: number = DISK_RESERVE_BYTES / 2;
 
-/** What a node whose disk was full may take from the failed write to the end of its process. */
+/** How long a node may take to exit after a write has failed on a full disk. */
 const DYING_MS = 3_000;
 
 export interface Injected {
   readonly fault: Fault;
   readonly fromMs: number;
-  /** When the node served again, or the link was whole. */
+  /** When the fault ended: the node was ready again, or the link was restored. */
   untilMs: number;
 }
 
-/** Makes faults happen, and ends each one, whatever comes between. */
+/** Injects faults and heals them. */
 export class Faults {
   readonly #nodes: Nodes;
   readonly #ground: Ground;
@@ -32,7 +32,7 @@ export class Faults {
     this.#print = print;
   }
 
-  /** Resolves when all of its faults have ended. `stop` ends them early; nothing begins then. */
+  /** Runs one round, and resolves when all of its faults are healed. `stop` heals them early and skips the rest. */
   async run(round: Round, stop: AbortSignal): Promise<void> {
     await pause(round.pauseMs, stop);
     const results = await Promise.allSettled(round.faults.map((fault) => this.#run(fault, stop)));
@@ -77,7 +77,8 @@ export class Faults {
   }
 
   async #fill(disk: SmallDisk, node: string, brim: boolean, hold: () => Promise<void>): Promise<void> {
-    // A log or a store that cannot write ends its process, and a launcher would start it again.
+    // A node exits if it cannot write its log or store. In production a supervisor would restart it, as this method
+    // does.
     this.#nodes.excuse(node);
     try {
       await disk.fill(brim ? 0 : NEARLY_FULL_BYTES);
@@ -86,7 +87,7 @@ export class Faults {
       disk.free();
     }
     if (await this.#nodes.hasEnded(node, DYING_MS, "SHERD_DISK_FULL"))
-      this.#print(`${node} had ended on its full disk`);
+      this.#print(`${node} exited because its disk was full`);
     await this.#nodes.start(node);
   }
 
@@ -119,7 +120,7 @@ export class Faults {
   }
 }
 
-/** Ends early, without an error, when stopped. */
+/** Sleeps for `ms`, and returns early without an error when `stop` is aborted. */
 async function pause(ms: number, stop: AbortSignal): Promise<void> {
   await sleep(ms, undefined, { signal: stop }).catch((error: unknown) => {
     if (!stop.aborted) throw error;

@@ -1,13 +1,13 @@
 /**
- * faults: what happens to the nodes, when, and how it ends.
+ * faults: schedules, injects and heals faults.
  *
  * Invariants
- * - The schedule (kinds, nodes, durations, order) is a function of the seed and the options.
- * - Never more nodes are away at once than the replicas can spare, except when all are killed together.
- * - Every fault ends: by its duration, or because the run stops.
- * - A node that ends by itself is a broken promise, unless its disk was full.
+ * - The schedule (kinds, nodes, durations and order) depends only on the seed and the options.
+ * - No more nodes fail at once than the replication factor tolerates, except when all nodes are killed together.
+ * - Every fault is healed, after its duration or when the run stops.
+ * - An unexpected exit of a node is a violation, unless its disk was full.
  *
- * It does not: judge what clients saw.
+ * This folder does not check what the clients observed.
  */
 export { Faults, type Injected } from "./faults.ts";
 export { Nodes } from "./nodes.ts";

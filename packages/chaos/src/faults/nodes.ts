@@ -5,12 +5,12 @@ import { NODE_READY_MS_MAX, NODE_STOP_MS_MAX } from "../limits.ts";
 
 const LAST_WORDS_CHARACTERS = 5_000;
 
-/** The nodes, and which of them run because they should. One that ends by itself breaks a promise. */
+/** Starts and stops the nodes, and tracks which of them should be running. An unexpected exit is a violation. */
 export class Nodes {
   readonly #cluster: ProcessCluster;
   readonly #host: (name: string, generation: number) => string;
   readonly #onViolation: (violation: Violation) => void;
-  /** May be gone, or go by themselves. */
+  /** The nodes that are allowed to be down or to exit. */
   readonly #excused = new Set<string>();
   #generation = 0;
   #closed = false;
@@ -34,12 +34,14 @@ export class Nodes {
     return this.#cluster.file.nodes;
   }
 
-  /** Grows when all nodes have moved at once, so that nothing that a client knows leads anywhere. */
+  /**
+   * Increases each time all nodes change their addresses at once, which invalidates every address that clients know.
+   */
   get generation(): number {
     return this.#generation;
   }
 
-  /** From now on until it is started again it may end by itself. */
+  /** Allows the node to exit until it is next started. */
   excuse(name: string): void {
     this.#excused.add(name);
   }
@@ -48,7 +50,7 @@ export class Nodes {
     return this.#cluster.isRunning(name);
   }
 
-  /** Whether its process has ended, or does so within this time. If so, its log must say why in these words. */
+  /** Returns whether the node has exited, or exits within `withinMs`. If so, the end of its log must contain `why`. */
   async hasEnded(name: string, withinMs: number, why: string): Promise<boolean> {
     const late = new AbortController();
     const waited = sleep(withinMs, false, { signal: late.signal }).catch(() => false);
@@ -56,7 +58,7 @@ export class Nodes {
     const gone = await Promise.race([ended.then(() => true), waited]).finally(() => late.abort());
     const lastWords = this.#cluster.log(name).slice(-LAST_WORDS_CHARACTERS);
     if (gone && !this.#closed && !lastWords.includes(why)) {
-      throw new Violation("a node says why it ends", `${name} ended without ${why}:\n${lastWords}`);
+      throw new Violation("a node logs why it exits", `${name} exited without logging ${why}:\n${lastWords}`);
     }
     return gone;
   }
@@ -70,7 +72,7 @@ export class Nodes {
     process.kill(this.#cluster.process(name).pid, signal);
   }
 
-  /** If it does not run; resolves when it serves. */
+  /** Starts the node unless it is running, and resolves when it is ready. */
   async start(name: string): Promise<void> {
     if (this.#closed) return;
     this.#excused.delete(name);
@@ -79,13 +81,13 @@ export class Nodes {
     void node.ended.then(({ code, signal }) => {
       if (this.#closed || this.#excused.has(name)) return;
       const how = signal === null ? `with exit code ${code}` : `by ${signal}`;
-      this.#onViolation(new Violation("a node does not end by itself", `${name} ended ${how}:\n${node.output}`));
+      this.#onViolation(new Violation("a node does not exit unexpectedly", `${name} exited ${how}:\n${node.output}`));
     });
     const late = new AbortController();
     await Promise.race([
       node.ready,
       sleep(NODE_READY_MS_MAX, undefined, { signal: late.signal }).then(() => {
-        throw new Violation("a started node is ready in time", `${name} was not after ${NODE_READY_MS_MAX} ms`);
+        throw new Violation("a started node is ready in time", `${name} was not ready after ${NODE_READY_MS_MAX} ms`);
       }),
     ]).finally(() => late.abort());
   }
@@ -94,7 +96,7 @@ export class Nodes {
     await Promise.all(this.names.map((name) => this.start(name)));
   }
 
-  /** For its next start. */
+  /** Assigns a new address to the node for its next start. */
   async move(name: string): Promise<void> {
     await this.#cluster.move(name, this.#nextHost(name));
   }
@@ -104,7 +106,7 @@ export class Nodes {
     this.#generation += 1;
   }
 
-  /** SIGTERM: each must say that it closed as asked. */
+  /** Stops all nodes with SIGTERM. Each must exit with code 0. */
   async stopAll(): Promise<void> {
     await Promise.all(
       this.names.map(async (name) => {
@@ -113,13 +115,13 @@ export class Nodes {
         const { code, signal } = await this.#cluster.terminate(name);
         clearTimeout(late);
         if (code === 0) return;
-        const how = `${name} ended with ${signal ?? code}:\n${this.#cluster.output(name)}`;
-        throw new Violation("SIGTERM closes a node", how);
+        const how = `${name} exited with ${signal ?? code}:\n${this.#cluster.output(name)}`;
+        throw new Violation("SIGTERM shuts a node down cleanly", how);
       }),
     );
   }
 
-  /** Nothing is started any more; what runs is killed. */
+  /** Kills all running nodes and prevents further starts. */
   async close(): Promise<void> {
     this.#closed = true;
     await this.#cluster.killRunning();

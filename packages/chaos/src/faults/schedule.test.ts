@@ -10,12 +10,12 @@ function rounds(seed: bigint, options: ScheduleOptions, count = 300): Round[] {
   return Array.from({ length: count }, () => all.next().value);
 }
 
-test("a seed makes the same schedule again, another seed another one", () => {
+test("the same seed gives the same schedule, and another seed gives another", () => {
   expect(rounds(1n, ALL)).toEqual(rounds(1n, ALL));
   expect(rounds(1n, ALL)).not.toEqual(rounds(2n, ALL));
 });
 
-test("never more nodes than may be away, each once, unless all are killed together", () => {
+test("a round affects distinct nodes, no more than are tolerated, unless it kills all", () => {
   const seen = new Set<string>();
   for (const { faults } of rounds(3n, ALL)) {
     for (const { kind } of faults) seen.add(kind);
@@ -32,12 +32,12 @@ test("never more nodes than may be away, each once, unless all are killed togeth
   );
 });
 
-test("only what was asked for, on the disk that can be filled, within the time that a node bears", () => {
+test("only the requested faults occur, disk faults hit the small disk, and none lasts 10 s", () => {
   for (const { faults } of rounds(5n, { ...ALL, kinds: ["disk", "pause"] })) {
     for (const fault of faults) {
       if (fault.kind === "disk") expect(fault.node).toBe("node-5");
       else expect(fault).toMatchObject({ kind: "pause" });
-      // Longer than 10 s, and a node takes its disk for hanging.
+      // After 10 s, a node concludes that its disk hangs.
       expect(fault.forMs).toBeLessThan(10_000);
     }
   }

@@ -1,34 +1,34 @@
 import type { Random } from "@sherd/sim/world";
 
-/** What --faults takes. */
+/** The values that --faults accepts. */
 export const FAULT_KINDS = ["kill", "pause", "disk", "partition", "restart-all", "addresses"] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
 interface Timed {
   readonly node: string;
-  /** After the beginning of its round. */
+  /** The delay from the start of the round. */
   readonly afterMs: number;
   readonly forMs: number;
 }
 
-/** One thing that happens to one node (or, `restart-all`, to all) and ends. */
+/** A temporary fault of one node or, for `restart-all`, of all nodes. */
 export type Fault =
-  /** kill -9; started again after `forMs`, at other addresses if it `moves`. */
+  /** SIGKILL, and a restart after `forMs`. For `addresses`, the node restarts with a new address and new ports. */
   | (Timed & { readonly kind: "kill" | "addresses" })
-  /** SIGSTOP, then SIGCONT. */
+  /** SIGSTOP, followed by SIGCONT. */
   | (Timed & { readonly kind: "pause" })
-  /** `brim`: not a byte is left; else a little less than the node keeps in reserve. */
+  /** Fills the disk completely, or else until less than the node's reserve is free. */
   | (Timed & { readonly kind: "disk"; readonly brim: boolean })
-  /** Its cable is pulled: nobody reaches it, clients neither. */
+  /** The node's link is down, so neither peers nor clients can reach it. */
   | (Timed & { readonly kind: "unplug" })
-  /** Its peers do not reach it and it not them; clients do. */
+  /** The node is partitioned from its peers in both directions. Clients can still reach it. */
   | (Timed & { readonly kind: "cut-off" })
-  /** What it sends to `to` is lost. */
+  /** An asymmetric partition: packets from the node to `to` are dropped. */
   | (Timed & { readonly kind: "one-way"; readonly to: string })
   | (Timed & { readonly kind: "slow"; readonly delayMs: number; readonly lossPercent: number })
   | { readonly kind: "restart-all"; readonly afterMs: number; readonly forMs: number; readonly moves: boolean };
 
-/** Faults of different nodes at overlapping times. The next round begins when all have ended. */
+/** Overlapping faults of different nodes. The next round starts when all of them are healed. */
 export interface Round {
   readonly pauseMs: number;
   readonly faults: readonly Fault[];
@@ -37,32 +37,32 @@ export interface Round {
 export interface ScheduleOptions {
   readonly nodes: readonly string[];
   readonly kinds: readonly FaultKind[];
-  /** Nodes that may be away at the same time. */
+  /** Maximum number of nodes that may be faulty at the same time. */
   readonly awayMax: number;
-  /** Whose disk can be filled. */
+  /** The node whose disk can be filled. */
   readonly diskNode: string;
-  /** Whether links can be slowed down. */
+  /** True if latency and packet loss can be injected. */
   readonly slow: boolean;
 }
 
 const PAUSE_MS = [200, 4_000] as const;
 const AWAY_MS = [0, 6_000] as const;
-/** Shorter than 10 s, after which a node takes its disk for hanging and ends. */
+/** Less than the 10 s after which a node concludes that its disk hangs, and exits. */
 const STOPPED_MS = [100, 8_000] as const;
 const PARTED_MS = [300, 10_000] as const;
 const FULL_MS = [2_000, 8_000] as const;
 const ALL_AWAY_MS = [0, 2_000] as const;
-/** Faults of one round begin within this time. */
+/** All faults of a round start within this time. */
 const SPREAD_MS = 3_000;
-/** Most rounds break as much as may be broken. */
+/** Most rounds fail as many nodes as are tolerated. With this probability, a round fails one fewer. */
 const ONE_LESS_PROBABILITY = 0.3;
 const WHOLE_PROBABILITY = 0.15;
 
-/** What happens in a run. A function of the seed and the options alone; it does not end. */
+/** Generates an endless sequence of rounds that depends only on the seed and the options. */
 export function* schedule(random: Random, options: ScheduleOptions): Generator<Round, never> {
   const single = options.kinds.filter((kind) => kind !== "restart-all");
   const whole = options.kinds.includes("restart-all");
-  if (single.length === 0 && !whole) throw new RangeError("a schedule needs a kind of fault");
+  if (single.length === 0 && !whole) throw new RangeError("a schedule needs at least one kind of fault");
   for (;;) {
     const pauseMs = Math.round(random.between(...PAUSE_MS));
     if (whole && (single.length === 0 || random.chance(WHOLE_PROBABILITY))) {
@@ -84,7 +84,10 @@ export function* schedule(random: Random, options: ScheduleOptions): Generator<R
 const within = (random: Random, [low, high]: readonly [number, number]): number =>
   Math.round(random.between(low, high));
 
-/** Takes its node from those that are `left`; undefined when it can only happen to one that is not. */
+/**
+ * Generates a fault for a node in `left`, and removes the node from it. Returns undefined for a disk fault if the node
+ * with the small disk is already taken.
+ */
 function faultOfOne(
   random: Random,
   options: ScheduleOptions,
@@ -136,7 +139,7 @@ export function describeFault(fault: Fault): string {
     case "pause":
       return `SIGSTOP of ${fault.node} for ${forMs} ms`;
     case "disk":
-      return `${fault.node}'s disk ${fault.brim ? "full to the brim" : "nearly full"} for ${forMs} ms`;
+      return `${fault.node}'s disk ${fault.brim ? "completely full" : "nearly full"} for ${forMs} ms`;
     case "unplug":
       return `${fault.node} unplugged for ${forMs} ms`;
     case "cut-off":

@@ -2,20 +2,20 @@ import { Namespaces } from "./namespaces.ts";
 import { SmallDisk } from "./small-disk.ts";
 
 export interface GroundWishes {
-  /** Begins every name that the system is given. */
+  /** The prefix of every namespace, device and mount that is created. */
   readonly prefix: string;
   readonly names: readonly string[];
   readonly disk: boolean;
   readonly partition: boolean;
 }
 
-/** What the nodes stand on: their network, and the disk of one of them. */
+/** The environment of the nodes: their network, and a small disk for one of them. */
 export class Ground {
   readonly network: Namespaces | undefined;
   readonly disk: SmallDisk | undefined;
-  /** Its data lies on the small disk. */
+  /** The node whose data is on the small disk. */
   readonly diskNode: string;
-  /** What was wished for and cannot be done here, each with its reason. */
+  /** The requested features that this host cannot provide, each with the reason. */
   readonly skipped: readonly string[];
   readonly #names: readonly string[];
 
@@ -47,10 +47,10 @@ export class Ground {
     return new Ground(wishes, network, disk, skipped);
   }
 
-  /** Where a node listens; it has two addresses, and takes the other one when it moves. */
+  /** Returns a node's address. Each node has two, and switches to the other one whenever it moves. */
   host(name: string, generation: number): string {
     if (this.network !== undefined) return this.network.host(name, generation);
-    // Only Linux answers on all of 127.0.0.0/8.
+    // Only Linux treats all of 127.0.0.0/8 as loopback addresses.
     if (process.platform !== "linux") return "127.0.0.1";
     return `127.0.${generation % 2}.${this.#names.indexOf(name) + 1}`;
   }
@@ -59,7 +59,7 @@ export class Ground {
     return this.network?.runner(name) ?? [];
   }
 
-  /** The processes on it must be gone. */
+  /** Removes the network and the disk. The nodes must have exited. */
   async dispose(): Promise<void> {
     try {
       await this.network?.dispose();

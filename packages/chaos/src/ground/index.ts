@@ -1,12 +1,12 @@
 /**
- * ground: what the nodes stand on and can lose: a network of namespaces, a small disk.
+ * environment: the infrastructure into which faults are injected: network namespaces and a small disk.
  *
  * Invariants
- * - Every name given to the system begins with the run's own prefix, and `dispose` removes all of them, however far the
- *   making came.
- * - What cannot be made on this machine is left out, with the reason; never silently.
+ * - The name of every system resource starts with the run's prefix. `dispose` removes them all, even after a partial
+ *   setup.
+ * - A feature that this host cannot provide is skipped and reported with the reason.
  *
- * It does not: decide when something breaks.
+ * This folder does not decide when faults occur.
  */
 export { Ground } from "./ground.ts";
 export type { Namespaces } from "./namespaces.ts";

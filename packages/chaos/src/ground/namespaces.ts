@@ -1,35 +1,36 @@
 import { reasonOf, runCommand } from "./run-command.ts";
 
-/** Of RFC 2544, for measurements between machines of one's own: no host of the internet has such an address. */
+/** This range is reserved for benchmarking (RFC 2544), so no host on the internet uses it. */
 const NETWORK = "198.18";
 const PREFIX_LENGTH = 24;
 const THIRD_BYTES = 256;
-/** Host bytes of the nodes' first and second addresses; a node that moves takes the other one. */
+/** The last octets at which the nodes' first and second addresses start. A node switches addresses when it moves. */
 const FIRST_HOST = 10;
 const SECOND_HOST = 110;
-/** Of no card: the bridge sends frames to it to everybody, and nobody takes them. */
+/** A MAC address that no interface has. The bridge floods frames for it, and every node discards them. */
 const NOBODY = "02:00:5e:00:00:00";
 const DEVICE = "eth0";
 
 interface Place {
   readonly namespace: string;
-  /** The bridge's end of the node's cable. */
+  /** The bridge's end of the node's veth pair. */
   readonly port: string;
   readonly addresses: readonly [string, string];
 }
 
 /**
- * A network namespace for each node, on one bridge; this process and its clients stay outside, at the bridge itself.
+ * One network namespace per node, all attached to one bridge. This process and its clients stay in the host's namespace
+ * and use the bridge's own address.
  *
- * A direction from one node to another is cut by a false entry in the sender's table of neighbours: what it sends leaves
- * and arrives nowhere, and nobody is told, as in a real network. (A blackhole route would tell the sender at once.)
+ * A one-way partition is a bogus entry in the sender's neighbour (ARP) table. Packets are then dropped silently, as in
+ * a real network, whereas a blackhole route would give the sender an immediate error.
  */
 export class Namespaces {
   readonly #bridge: string;
   readonly #places: ReadonlyMap<string, Place>;
   readonly #cuts = new Set<string>();
   readonly #slow = new Set<string>();
-  /** Why links cannot be made slow, if they cannot. */
+  /** Why latency and packet loss cannot be injected, or undefined if they can. */
   slowReason: string | undefined;
 
   private constructor(bridge: string, places: ReadonlyMap<string, Place>) {
@@ -37,7 +38,10 @@ export class Namespaces {
     this.#places = places;
   }
 
-  /** `prefix`: begins every name; at most 10 characters, because devices have 15. The reason why not, as a text. */
+  /**
+   * Creates the network, or returns the reason why it cannot be created. `prefix` starts every name. It can have at
+   * most 10 characters, because device names are limited to 15.
+   */
   static async create(prefix: string, names: readonly string[]): Promise<Namespaces | string> {
     if (process.platform !== "linux") return "needs Linux";
     let network: Namespaces | undefined;
@@ -58,11 +62,11 @@ export class Namespaces {
       return network;
     } catch (error) {
       await network?.dispose();
-      return `network namespaces cannot be made: ${reasonOf(error)}`;
+      return `network namespaces cannot be created: ${reasonOf(error)}`;
     }
   }
 
-  /** `generation`: odd ones are the second address. */
+  /** Returns the node's first address for an even `generation`, and its second for an odd one. */
   host(name: string, generation: number): string {
     return this.#place(name).addresses[generation % 2 === 0 ? 0 : 1];
   }
@@ -71,7 +75,7 @@ export class Namespaces {
     return ["nsenter", `--net=/run/netns/${this.#place(name).namespace}`, "--"];
   }
 
-  /** Nobody reaches the node any more, and it nobody. */
+  /** Takes the node's link down, which isolates it from peers and clients. */
   async unplug(name: string): Promise<void> {
     await runCommand("ip", "link", "set", this.#place(name).port, "down");
   }
@@ -80,7 +84,7 @@ export class Namespaces {
     await runCommand("ip", "link", "set", this.#place(name).port, "up");
   }
 
-  /** What `from` sends to `to` is lost, not what comes back. */
+  /** Drops the packets from `from` to `to`. The opposite direction is not affected. */
   async cut(from: string, to: string): Promise<void> {
     this.#cuts.add(`${from} ${to}`);
     for (const address of this.#place(to).addresses) {
@@ -108,13 +112,13 @@ export class Namespaces {
     await runCommand("tc", "-n", namespace, "qdisc", "del", "dev", DEVICE, "root");
   }
 
-  /** Removes all of it, as far as it was made. The processes in it must be gone. */
+  /** Removes whatever part of the network exists. The processes in the namespaces must have exited. */
   async dispose(): Promise<void> {
     const existing = await runCommand("ip", "netns", "list");
     const spaces = new Set(existing.split("\n").map((line) => line.split(" ")[0]));
     const links = new Set(await deviceNames());
     for (const { namespace, port } of this.#places.values()) {
-      // Deleting one end deletes the cable.
+      // Deleting one end of a veth pair deletes both.
       if (links.has(port)) await runCommand("ip", "link", "del", port);
       if (spaces.has(namespace)) await runCommand("ip", "netns", "del", namespace);
     }
@@ -134,7 +138,7 @@ export class Namespaces {
       }
       await this.#ip(name, "link", "set", DEVICE, "up");
       await this.#ip(name, "link", "set", "lo", "up");
-      // Who may make namespaces may still not be allowed to enter them with a process.
+      // Permission to create a namespace does not imply permission to enter it, so check that too.
       const [program, ...args] = this.runner(name) as [string, ...string[]];
       await runCommand(program, ...args, "true");
     }
@@ -143,7 +147,7 @@ export class Namespaces {
       await this.slowDown(first as string, 1, 0);
       await this.speedUp(first as string);
     } catch (error) {
-      this.slowReason = `tc netem is not there: ${reasonOf(error)}`;
+      this.slowReason = `tc netem is not available: ${reasonOf(error)}`;
       this.#slow.clear();
     }
   }
@@ -164,7 +168,7 @@ async function deviceNames(): Promise<string[]> {
   return links.map(({ ifname }) => ifname);
 }
 
-/** A network of 254 hosts that this machine does not use. */
+/** Finds a /24 subnet for which this host has no route, and returns its third octet. */
 async function freeThirdByte(): Promise<number> {
   const routes = await runCommand("ip", "-j", "route");
   for (let tries = 0; tries < THIRD_BYTES; tries += 1) {

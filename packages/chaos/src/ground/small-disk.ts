@@ -8,7 +8,7 @@ import { reasonOf, runCommand } from "./run-command.ts";
 const MIB = 1024 * 1024;
 const CHUNK: Uint8Array = new Uint8Array(MIB);
 
-/** A tmpfs for the data of one node, which can be filled and freed. */
+/** A tmpfs for one node's data, which can be filled and freed. */
 export class SmallDisk {
   readonly path: string;
 
@@ -16,7 +16,7 @@ export class SmallDisk {
     this.path = path;
   }
 
-  /** The reason why there cannot be one, as a text. */
+  /** Mounts the disk, or returns the reason why it cannot be mounted. */
   static async mount(prefix: string): Promise<SmallDisk | string> {
     if (process.platform !== "linux") return "needs Linux";
     if (freemem() < 2 * SMALL_DISK_BYTES) return "too little free memory for a tmpfs";
@@ -30,13 +30,13 @@ export class SmallDisk {
     }
   }
 
-  /** Leaves so many bytes free, or none: then as much as fits is written. */
+  /** Fills the disk until at most `leaveBytes` are free. With 0, writes until the disk is full. */
   async fill(leaveBytes: number): Promise<void> {
     const file = await open(this.#filler, "a");
     try {
       for (;;) {
         if (leaveBytes > 0 && (await this.#freeBytes()) <= leaveBytes) return;
-        // A short write is the last one.
+        // A short write means that the disk is full.
         const { bytesWritten } = await file.write(CHUNK);
         if (bytesWritten < CHUNK.length) return;
       }

@@ -1,6 +1,6 @@
 import type { Caller, Told } from "../clients/index.ts";
 
-/** A caller whose answers are those of another, but for what `answer` makes of them. */
+/** Wraps a caller, replacing only its `call` method. */
 function through(honest: Caller, answer: (key: string, args: readonly string[]) => Promise<Told>): Caller {
   return {
     kind: "liar",
@@ -12,8 +12,8 @@ function through(honest: Caller, answer: (key: string, args: readonly string[]) 
 }
 
 /**
- * Answers one GET with a value that it has seen replaced. Every value is written once, so it cannot come back: found,
- * whatever the other clients do.
+ * Returns a stale value for one GET: a value that this caller has seen overwritten. Every value is written only once,
+ * so the read is a violation regardless of what the other clients do.
  */
 export function staleOnce(honest: Caller, lied: () => void): Caller {
   const replaced = new Map<string, string>();
@@ -35,7 +35,7 @@ export function staleOnce(honest: Caller, lied: () => void): Caller {
   });
 }
 
-/** Acknowledges writes that it does not send, once it has sent `after`. */
+/** After `after` real SETs, acknowledges further SETs without sending them. */
 export function losesWrites(honest: Caller, after: number): Caller {
   let sent = 0;
   return through(honest, (key, args) => {
@@ -45,7 +45,7 @@ export function losesWrites(honest: Caller, after: number): Caller {
   });
 }
 
-/** Says of writes that they were certainly not done, although they were. */
+/** Reports SETs as having had no effect, although they were applied. */
 export function deniesWrites(honest: Caller): Caller {
   return through(honest, async (key, args) => {
     const told = await honest.call(key, args);
@@ -53,7 +53,7 @@ export function deniesWrites(honest: Caller): Caller {
   });
 }
 
-/** Sends each of these commands twice, as a client does that tries again what it should not. */
+/** Sends every command of this name twice, like a client that retries unsafely. */
 export function sendsTwice(honest: Caller, name: string): Caller {
   return through(honest, async (key, args) => {
     if (args[0] === name) await honest.call(key, args);
@@ -61,7 +61,7 @@ export function sendsTwice(honest: Caller, name: string): Caller {
   });
 }
 
-/** Of several keys it deletes two. */
+/** Deletes only the first two keys of a multi-key DEL. */
 export function deletesHalf(honest: Caller): Caller {
   return through(honest, async (key, args) => {
     if (args[0] !== "DEL" || args.length < 4) return honest.call(key, args);
@@ -74,7 +74,7 @@ export function deletesHalf(honest: Caller): Caller {
   });
 }
 
-/** Does not know how every second write ended; half of them were not even sent. */
+/** Reports an unknown outcome for every second write. Half of those writes are never sent. */
 export function forgets(honest: Caller): Caller {
   let writes = 0;
   return through(honest, async (key, args) => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Gaps } from "./gaps.ts";
 
-test("the longest time without an acknowledged write, up to the end and not beyond", () => {
+test("the longest time without an acknowledged write is tracked until the end of the run", () => {
   const gaps = new Gaps(2, 100);
   gaps.acknowledged(0, 100, 150);
   gaps.acknowledged(0, 100, 400);
@@ -15,7 +15,7 @@ test("the longest time without an acknowledged write, up to the end and not beyo
   ]);
 });
 
-test("who waits for a write is told of one that began since", async () => {
+test("writeSince resolves only for a write that began at or after the given time", async () => {
   const gaps = new Gaps(1, 0);
   let told = 0;
   const waiting = gaps.writeSince(0, 50).then(() => (told += 1));

@@ -3,7 +3,7 @@ export interface Gap {
   readonly ms: number;
 }
 
-/** How long each shard acknowledged no write, and who waits for one. */
+/** Tracks each shard's longest time without an acknowledged write, and lets callers wait for the next write. */
 export class Gaps {
   readonly #lastMs: number[];
   readonly #longest: Gap[];
@@ -34,7 +34,7 @@ export class Gaps {
     );
   }
 
-  /** The last gaps end here: clients stop, and nothing more is expected. */
+  /** Closes the current gaps and stops tracking, because the clients are about to stop. */
   end(nowMs: number): void {
     for (const shard of this.#lastMs.keys()) this.#close(shard, nowMs);
     this.#ended = true;

@@ -1,13 +1,14 @@
 /**
- * workload: what clients do, what they saw, and whether it can be.
+ * workload: generates the clients' operations, records their histories, and checks them for linearizability.
  *
  * Invariants
- * - An operation is recorded before it is sent and ended after its answer: the recorded interval contains the real one.
- * - Every written value is written once. A history is bounded, so that the checker decides it; one that it does not
- *   decide is counted.
- * - The checkers are the simulator's.
+ * - An operation is recorded before it is sent and completed after its reply, so the recorded interval contains the
+ *   real one.
+ * - Every written value is unique. Histories are bounded so that the checker can decide them; any that it cannot decide
+ *   are counted.
+ * - The checkers are those of the simulator.
  *
- * It does not: connect to anything, or break anything.
+ * This folder does not open connections for the workload or inject faults.
  */
 export { type Gap, Gaps } from "./gaps.ts";
 export { KeyRing } from "./key-ring.ts";

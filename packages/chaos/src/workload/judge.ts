@@ -17,7 +17,9 @@ export function argsOf(operation: Operation): string[] {
   }
 }
 
-/** Sets what an acknowledged operation saw. */
+/**
+ * Records the reply of an acknowledged operation. Throws a violation if the reply has the wrong type for the command.
+ */
 export function takeResult(recorder: Recorder, operation: Operation, value: Value): void {
   if (fits(recorder, operation, value)) return;
   const what = `${operation.client} #${operation.id} ${operation.kind} ${operation.keys.join(" ")}`;

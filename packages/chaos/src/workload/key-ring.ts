@@ -3,18 +3,18 @@ import type { Random } from "@sherd/sim/world";
 import { KEY_OPERATIONS_MAX, KEY_UNKNOWN_MAX, SLOT_UNKNOWN_MAX } from "../limits.ts";
 import type { Recorder } from "./recorder.ts";
 
-/** What kinds of data a key may hold; each has a model in the checkers. */
+/** The kinds of data that a key can hold. The checkers have a model for each. */
 const KEY_KINDS = ["register", "counter", "list", "slot"] as const;
 type KeyKind = (typeof KEY_KINDS)[number];
 
-/** A range of them. */
+/** An inclusive range of hash slots. */
 export interface Slots {
   readonly from: number;
   readonly to: number;
 }
 
 export interface LiveKey {
-  /** Of its history: the key, or the hash tag of several. */
+  /** The name of the history: the key, or the hash tag of a group of keys. */
   readonly name: string;
   readonly kind: KeyKind;
   readonly shard: number;
@@ -22,17 +22,17 @@ export interface LiveKey {
   unknown: number;
 }
 
-/** All clients turn to one shard for so long, then to the next. */
+/** All clients favour one hot shard for this long, and then the next shard. */
 const HOT_MS = 500;
 const HOT_PROBABILITY = 0.6;
 
-/** The keys in use: one of each kind in each shard, replaced by a new one before its history is too long to check. */
+/** The keys in use: one of each kind per shard. A key is replaced before its history becomes too long to check. */
 export class KeyRing {
   readonly #shards: readonly (readonly Slots[])[];
   readonly #live = new Map<string, LiveKey>();
   #made = 0;
 
-  /** `shards`: the slots of each. */
+  /** `shards` lists the slot ranges of each shard. */
   constructor(shards: readonly (readonly Slots[])[]) {
     this.#shards = shards;
   }

@@ -4,10 +4,12 @@ import { BACK_OFF_MS } from "../limits.ts";
 import { argsOf, takeResult } from "./judge.ts";
 import type { Recorder } from "./recorder.ts";
 
-/** Reads of one client at a time. */
+/** The number of concurrent reads per client. */
 const TOGETHER = 8;
 
-/** A GET of every key that was used, through one or the other of the callers, until it is answered or `stop` says so. */
+/**
+ * Reads every key that was used, through any of the callers. Each GET is retried until it succeeds or `stop` aborts.
+ */
 export async function readKeys(recorder: Recorder, callers: readonly Caller[], stop: AbortSignal): Promise<void> {
   const keys = [...recorder.keys].flatMap((history) =>
     [...new Set(recorder.of(history).flatMap((operation) => operation.keys))].map((key) => ({ history, key })),

@@ -1,6 +1,6 @@
 import { Histories, type Operation, type Outcome, type Wanted } from "@sherd/sim/checkers";
 
-/** All that clients did and saw, by key. */
+/** Records the operations of all clients, as one history per key. */
 export class Recorder {
   readonly #startedMs: number = performance.now();
   readonly #histories: Histories;
@@ -15,7 +15,7 @@ export class Recorder {
     );
   }
 
-  /** Since the beginning of the run. */
+  /** Milliseconds since the start of the run. */
   get nowMs(): number {
     return performance.now() - this.#startedMs;
   }
@@ -24,17 +24,17 @@ export class Recorder {
     return this.#histories.operations;
   }
 
-  /** By kind and outcome. */
+  /** The number of operations by kind and outcome. */
   get counts(): ReadonlyMap<string, number> {
     return this.#counts;
   }
 
-  /** Why operations were refused or stayed unknown. */
+  /** The number of refused and unknown operations by reason. */
   get reasons(): ReadonlyMap<string, number> {
     return this.#reasons;
   }
 
-  /** Those that have no answer yet. */
+  /** The operations that have no reply yet. */
   get open(): readonly Operation[] {
     return [...this.#histories.open];
   }
@@ -47,19 +47,21 @@ export class Recorder {
     return this.#histories.of(key);
   }
 
-  /** Called before the command is sent. `history`: the key, or the hash tag of keys that are used together. */
+  /** Call before the command is sent. `history` is the key, or the hash tag of keys that are used together. */
   begin(client: string, history: string, wanted: Wanted, behind?: readonly Operation[]): Operation {
     return this.#histories.begin(client, history, wanted, behind);
   }
 
-  /** Called after the answer has come. */
+  /** Call after the reply has arrived. */
   end(operation: Operation, outcome: Exclude<Outcome, "open">, why?: string): void {
     this.#histories.end(operation, outcome);
     add(this.#counts, `${operation.kind} ${outcome}`);
     if (why !== undefined) add(this.#reasons, `${outcome}: ${why}`);
   }
 
-  /** A value that was read, as the text that was written: long values are kept once. */
+  /**
+   * Interns a value that was read: returns the string that was written, so that a long value is held in memory once.
+   */
   asWritten(text: string): string {
     const written = this.#histories.writerOf(text);
     return written?.kind === "set" && written.value === text ? written.value : text;

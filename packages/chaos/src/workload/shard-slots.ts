@@ -4,7 +4,7 @@ import type { PlacedNode } from "../cluster/index.ts";
 import { BACK_OFF_MS, SERVES_AGAIN_MS_MAX } from "../limits.ts";
 import type { Slots } from "./key-ring.ts";
 
-/** The slots of each shard, as a node tells its clients once it knows a leader of every shard. */
+/** Returns the slot ranges of each shard. Polls CLUSTER SHARDS until the node knows a leader for every shard. */
 export async function shardSlots(nodes: readonly PlacedNode[], shards: number): Promise<readonly Slots[][]> {
   const [{ host, clusterPort }] = nodes as [PlacedNode, ...PlacedNode[]];
   const connection = new RespConnection({ host, port: clusterPort });
@@ -16,7 +16,7 @@ export async function shardSlots(nodes: readonly PlacedNode[], shards: number): 
       if (led.length === shards) return led.map(({ ranges }) => ranges).sort(bySlot);
       if (performance.now() > untilMs) {
         throw new Error(
-          `CLUSTER SHARDS tells ${told.length} shards, ${led.length} with a leader, instead of ${shards}`,
+          `CLUSTER SHARDS lists ${told.length} shards, ${led.length} with a leader, instead of ${shards}`,
         );
       }
       await sleep(BACK_OFF_MS);
@@ -34,7 +34,7 @@ const list = (value: RespValue | undefined): readonly RespValue[] | undefined =>
 const text = (value: RespValue | undefined): string | undefined =>
   value instanceof Uint8Array ? new TextDecoder().decode(value) : undefined;
 
-/** In RESP2: names and values by turns. */
+/** Parses one shard of CLUSTER SHARDS. In RESP2, a map is an array of alternating names and values. */
 function shardOf(shard: RespValue): { readonly ranges: Slots[]; readonly hasLeader: boolean } {
   const slots = (list(fieldOf(shard, "slots")) ?? []).map(Number);
   const ranges: Slots[] = [];

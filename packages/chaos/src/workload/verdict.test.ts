@@ -13,7 +13,7 @@ const OPERATIONS = 400;
 const EVERYWHERE = { host: "", port: 0 };
 const WHOLE = [[{ from: 0, to: 16_383, leader: EVERYWHERE, replicas: [] }]];
 
-/** A store that does what it should. */
+/** A correct in-memory store. */
 class Honest implements Caller {
   readonly kind = "honest";
   readonly keepsOrder = false;
@@ -56,7 +56,7 @@ class Honest implements Caller {
   }
 }
 
-/** Two clients, one of which goes through `disguise`; then every key is read honestly, and all of it is judged. */
+/** Runs two clients, one of them wrapped by `wrapCaller`. Then reads every key directly, and checks the histories. */
 async function judged(disguise: (honest: Caller) => Caller): Promise<Verdicts> {
   const honest = new Honest();
   const recorder = new Recorder();
@@ -80,14 +80,14 @@ async function judged(disguise: (honest: Caller) => Caller): Promise<Verdicts> {
   return checkHistories(recorder);
 }
 
-test("an honest store passes, also when clients do not know how their writes ended", async () => {
+test("a correct store passes, even if some writes have unknown outcomes", async () => {
   expect(await judged((honest) => honest)).toMatchObject({ undecided: 0, broken: [] });
   const { linearizable, broken } = await judged(forgets);
   expect(broken).toEqual([]);
   expect(linearizable).toBeGreaterThan(0);
 });
 
-test("one stale read is found, and its history says where", async () => {
+test("a single stale read is detected and marked in its history", async () => {
   let lies = 0;
   const { broken } = await judged((honest) => staleOnce(honest, () => (lies += 1)));
   expect(lies).toBe(1);
@@ -107,7 +107,7 @@ test.each([
   expect(broken.length).toBeGreaterThan(0);
 });
 
-test("histories for which there is no time are counted as undecided", async () => {
+test("histories left unchecked at the time limit count as undecided", async () => {
   const recorder = new Recorder();
   recorder.end(recorder.begin("a", "k", { kind: "set", keys: ["k"] }), "done");
   expect(checkHistories(recorder, -1)).toEqual({ linearizable: 0, undecided: 1, broken: [] });

@@ -5,7 +5,7 @@ import type { Recorder } from "./recorder.ts";
 
 export interface Verdicts {
   readonly linearizable: number;
-  /** Searches that were given up, and histories for which there was no time. */
+  /** Histories for which the checker gave up its search, or which were not checked before the time limit. */
   readonly undecided: number;
   readonly broken: readonly BrokenHistory[];
 }
@@ -13,16 +13,16 @@ export interface Verdicts {
 export interface BrokenHistory {
   readonly key: string;
   readonly violation: Violation;
-  /** The whole history of the key, a line each. */
+  /** The key's full history, with one operation per line. */
   readonly lines: readonly string[];
-  /** The first line that is marked. */
+  /** The index of the first marked line. */
   readonly at: number;
 }
 
-/** Of the operations that nothing explains. */
+/** How many of the operations that cannot be linearized a violation's message lists. */
 const STUCK_SHOWN = 5;
 
-/** The simulator's checkers, over every key. */
+/** Runs the simulator's checkers on the history of every key. */
 export function checkHistories(recorder: Recorder, msMax: number = CHECK_MS_MAX): Verdicts {
   const untilMs = performance.now() + msMax;
   const broken: BrokenHistory[] = [];

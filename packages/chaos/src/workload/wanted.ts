@@ -5,7 +5,7 @@ import type { LiveKey } from "./key-ring.ts";
 const LONG_VALUE_PROBABILITY = 0.03;
 const LONG_VALUE_BYTES = 100_000;
 const VALUE_BYTES = 200;
-/** Of a slot, the keys that are used together. */
+/** The suffixes of the keys that share a hash tag and are used together. */
 const MEMBERS = ["a", "b", "c"] as const;
 
 export function chooseOperation(random: Random, { kind, name }: LiveKey): Wanted {
@@ -26,7 +26,7 @@ export function chooseOperation(random: Random, { kind, name }: LiveKey): Wanted
   }
 }
 
-/** Several keys of one slot: what is done to them together must be seen together. */
+/** Chooses an operation on several keys of one slot. Multi-key operations must be atomic. */
 function chooseInSlot(random: Random, at: number, tag: string): Wanted {
   const all = MEMBERS.map((member) => tag + member);
   const one = [random.pick(all)];

@@ -10,19 +10,19 @@ import type { KeyRing, LiveKey } from "./key-ring.ts";
 import type { Recorder } from "./recorder.ts";
 import { chooseOperation } from "./wanted.ts";
 
-/** What all workers share. */
+/** The state that all workers share. */
 export interface Workload {
   readonly recorder: Recorder;
   readonly keys: KeyRing;
   readonly gaps: Gaps;
-  /** Of a client between its commands, from .. to. */
+  /** The minimum and maximum time for which a client waits between commands. */
   readonly thinkMs: readonly [number, number];
   readonly nodes: { readonly placed: readonly PlacedNode[]; readonly generation: number };
 }
 
 const WRITES: ReadonlySet<Operation["kind"]> = new Set(["set", "mset", "del", "incr", "append"]);
 
-/** One client: a few commands, their answers, a moment of thought, and again. */
+/** One client's loop: send a few commands, wait for their replies, pause for the think time, and repeat. */
 export class Worker {
   readonly #name: string;
   readonly #caller: Caller;
@@ -38,7 +38,7 @@ export class Worker {
     this.#workload = workload;
   }
 
-  /** Until stopped. Rejects with a `Violation`. */
+  /** Runs until the worker is stopped. Rejects with a `Violation`. */
   async run(): Promise<void> {
     while (!this.#stopped) {
       const { nodes, thinkMs } = this.#workload;
@@ -51,18 +51,18 @@ export class Worker {
     }
   }
 
-  /** Nothing new is sent. */
+  /** Stops sending new commands. */
   stop(): void {
     this.#stopped = true;
   }
 
-  /** What is under way ends as unknown. */
+  /** Stops the worker and closes its connections. Commands in flight get the outcome `unknown`. */
   close(): void {
     this.#stopped = true;
     this.#caller.close();
   }
 
-  /** False when nothing was acknowledged. */
+  /** Sends one batch of commands. Returns false if none of them was acknowledged. */
   async #batch(): Promise<boolean> {
     const count = this.#caller.keepsOrder ? 1 + this.#random.below(PIPELINE_MAX) : 1;
     const sent: Operation[] = [];
