@@ -5,7 +5,7 @@ import { MARGIN_MS } from "../../packages/chaos/src/limits.ts";
 import type { ChaosOptions } from "../../packages/chaos/src/options.ts";
 import { report } from "../../packages/chaos/src/report.ts";
 import { type ChaosHooks, type ChaosResult, faultCounts, runChaos } from "../../packages/chaos/src/run.ts";
-import { staleOnce } from "../../packages/chaos/src/testing/liars.ts";
+import { staleOnce } from "../../packages/chaos/src/testing/faulty-callers.ts";
 
 const OPTIONS: ChaosOptions = {
   seed: 127n,
@@ -55,8 +55,8 @@ test(
     const until = new Promise<void>((resolve) => {
       lied = resolve;
     });
-    const disguise = (caller: Caller, at: number): Caller => (at === 0 ? staleOnce(caller, lied) : caller);
-    const result = await run({ ...OPTIONS, rounds: 1 }, { print: () => {}, disguise, until });
+    const wrapCaller = (caller: Caller, at: number): Caller => (at === 0 ? staleOnce(caller, lied) : caller);
+    const result = await run({ ...OPTIONS, rounds: 1 }, { print: () => {}, wrapCaller, until });
     expect(result.failure).toMatchObject({ promise: "every key is linearizable" });
     expect(result.verdicts?.broken).toHaveLength(1);
     const said = report(OPTIONS, result).join("\n");

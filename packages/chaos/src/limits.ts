@@ -3,7 +3,7 @@
 /** Time for a started node to become ready: to recover, find its peers and learn the leaders, even on a busy host. */
 export const NODE_READY_MS_MAX = 60_000;
 /** After the last fault, every shard must acknowledge a write within this time. This is the test's liveness check. */
-export const SERVES_AGAIN_MS_MAX = 30_000;
+export const RECOVERY_MS_MAX = 30_000;
 /** Time for the clients to stop. It exceeds the longest client timeout plus one retry. */
 export const CLIENTS_STOP_MS_MAX = 40_000;
 /** Time for the final read of every key. */
@@ -17,7 +17,7 @@ export const NODE_STOP_MS_MAX = 20_000;
  */
 export const MARGIN_MS: number =
   NODE_READY_MS_MAX +
-  SERVES_AGAIN_MS_MAX +
+  RECOVERY_MS_MAX +
   CLIENTS_STOP_MS_MAX +
   FINAL_READS_MS_MAX +
   CHECK_MS_MAX +

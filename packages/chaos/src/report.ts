@@ -15,7 +15,7 @@ export function report(options: ChaosOptions, result: ChaosResult): string[] {
     const at = `at ${(gap.fromMs / 1000).toFixed(1)} s`;
     lines.push(`shard ${shard + 1}     longest write outage ${seconds(gap.ms)} ${at} (${during})`);
   }
-  if (result.servedAgainMs !== undefined) lines.push(`recovered ${seconds(result.servedAgainMs)} after the faults`);
+  if (result.recoveryMs !== undefined) lines.push(`recovered ${seconds(result.recoveryMs)} after the faults`);
   const { verdicts } = result;
   if (verdicts === undefined) lines.push("histories   not checked");
   else {
@@ -37,14 +37,14 @@ function verdict(options: ChaosOptions, result: ChaosResult): string[] {
     lines.push(...history.slice(from, from + HISTORY_SHOWN));
   }
   if (kept !== undefined) lines.push("", `logs, data, faults and full histories: ${kept}`);
-  lines.push(`to repeat the schedule: ${again(options)}`);
+  lines.push(`to repeat the schedule: ${repeatCommand(options)}`);
   return lines;
 }
 
 /** Returns the maximum duration of a run, in minutes. */
 export const minutesMax = (minutes: number): number => Math.ceil(minutes + MARGIN_MS / 60_000);
 
-function again({ seed, minutes, rounds, faults, nodes, shards, replicas, clients }: ChaosOptions): string {
+function repeatCommand({ seed, minutes, rounds, faults, nodes, shards, replicas, clients }: ChaosOptions): string {
   const length = `--minutes ${minutes}${Number.isFinite(rounds) ? ` --rounds ${rounds}` : ""}`;
   const shape = `--nodes ${nodes} --shards ${shards} --replicas ${replicas} --clients ${clients}`;
   return `npm run chaos -- --seed ${seed} ${length} --faults ${faults.join(",")} ${shape}`;

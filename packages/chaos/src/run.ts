@@ -1,8 +1,8 @@
 import { Random, Violation } from "@sherd/sim/world";
-import { describeFault, type Injected } from "./faults/index.ts";
+import { ChaosRun, type TestHooks } from "./chaos-run.ts";
+import { describeFault, type InjectedFault } from "./faults/index.ts";
 import { MARGIN_MS } from "./limits.ts";
 import type { ChaosOptions } from "./options.ts";
-import { type Extras, Stage } from "./stage.ts";
 import { type BrokenHistory, checkHistories, type Gap, type Verdicts } from "./workload/index.ts";
 
 export interface ChaosResult {
@@ -12,12 +12,12 @@ export interface ChaosResult {
   readonly verdicts: Verdicts | undefined;
   readonly tookMs: number;
   /** The time from the end of the last fault until every shard had acknowledged a write, if the run got that far. */
-  readonly servedAgainMs: number | undefined;
+  readonly recoveryMs: number | undefined;
   readonly operations: number;
   readonly keys: number;
   readonly counts: ReadonlyMap<string, number>;
   readonly reasons: ReadonlyMap<string, number>;
-  readonly injected: readonly Injected[];
+  readonly injected: readonly InjectedFault[];
   readonly longestGaps: readonly Gap[];
   /** The requested faults that this host cannot inject. */
   readonly skipped: readonly string[];
@@ -25,7 +25,7 @@ export interface ChaosResult {
   readonly kept: string | undefined;
 }
 
-export interface ChaosHooks extends Extras {
+export interface ChaosHooks extends TestHooks {
   readonly print: (line: string) => void;
   /** Aborts the run. The run still cleans up. */
   readonly signal?: AbortSignal;
@@ -38,24 +38,24 @@ export interface ChaosHooks extends Extras {
 export async function runChaos(options: ChaosOptions, hooks: ChaosHooks): Promise<ChaosResult> {
   const failed = new AbortController();
   const fail = (error: Error): void => failed.abort(error);
-  const watchdog = setTimeout(() => fail(late(options.minutes)), options.minutes * 60_000 + MARGIN_MS);
+  const watchdog = setTimeout(() => fail(overrunViolation(options.minutes)), options.minutes * 60_000 + MARGIN_MS);
   const interrupt = (): void => fail(new Error("interrupted"));
   hooks.signal?.addEventListener("abort", interrupt);
   if (hooks.signal?.aborted === true) interrupt();
-  const stage = new Stage(options, hooks, new Random(options.seed), fail, failed.signal);
-  let servedAgainMs: number | undefined;
+  const run = new ChaosRun(options, hooks, new Random(options.seed), fail, failed.signal);
+  let recoveryMs: number | undefined;
   let verdicts: Verdicts | undefined;
-  const play = async (): Promise<void> => {
-    await stage.build();
-    await stage.break();
-    servedAgainMs = await stage.settle();
-    await stage.readAll();
-    await stage.stopNodes();
-    hooks.print(`checking ${stage.recorder.operations} operations`);
-    verdicts = checkHistories(stage.recorder);
+  const runPhases = async (): Promise<void> => {
+    await run.setUp();
+    await run.injectFaults();
+    recoveryMs = await run.awaitRecovery();
+    await run.readAll();
+    await run.stopNodes();
+    hooks.print(`checking ${run.recorder.operations} operations`);
+    verdicts = checkHistories(run.recorder);
   };
   try {
-    await orFailed(play(), failed.signal);
+    await orFailed(runPhases(), failed.signal);
   } catch (error) {
     fail(error as Error);
   } finally {
@@ -64,23 +64,23 @@ export async function runChaos(options: ChaosOptions, hooks: ChaosHooks): Promis
   }
   const interrupted = hooks.signal?.aborted === true;
   // Check the histories even after another failure, because they may reveal a further violation.
-  if (!interrupted) verdicts ??= checkHistories(stage.recorder);
+  if (!interrupted) verdicts ??= checkHistories(run.recorder);
   const broken: readonly BrokenHistory[] = verdicts?.broken ?? [];
   const failure = (failed.signal.reason as Error | undefined) ?? broken[0]?.violation;
-  const kept = await stage.clean(failure !== undefined && !interrupted, broken);
+  const kept = await run.clean(failure !== undefined && !interrupted, broken);
   return {
     failure,
     interrupted,
     verdicts,
-    tookMs: stage.recorder.nowMs,
-    servedAgainMs,
-    operations: stage.recorder.operations,
-    keys: [...stage.recorder.keys].length,
-    counts: stage.recorder.counts,
-    reasons: stage.recorder.reasons,
-    injected: stage.injected,
-    longestGaps: stage.longestGaps,
-    skipped: stage.skipped,
+    tookMs: run.recorder.nowMs,
+    recoveryMs,
+    operations: run.recorder.operations,
+    keys: [...run.recorder.keys].length,
+    counts: run.recorder.counts,
+    reasons: run.recorder.reasons,
+    injected: run.injected,
+    longestGaps: run.longestGaps,
+    skipped: run.skipped,
     kept,
   };
 }
@@ -99,21 +99,21 @@ async function orFailed(work: Promise<void>, failed: AbortSignal): Promise<void>
   ]);
 }
 
-const late = (minutes: number): Violation =>
+const overrunViolation = (minutes: number): Violation =>
   new Violation(
     "the run ends in time",
     `it is still running ${MARGIN_MS / 1000} s after its ${minutes} minutes of faults`,
   );
 
 /** Counts the injected faults by kind. */
-export function faultCounts(injected: readonly Injected[]): Map<string, number> {
+export function faultCounts(injected: readonly InjectedFault[]): Map<string, number> {
   const counts = new Map<string, number>();
   for (const { fault } of injected) counts.set(fault.kind, (counts.get(fault.kind) ?? 0) + 1);
   return counts;
 }
 
 /** Describes the faults that overlapped a write outage. */
-export function faultsDuring(injected: readonly Injected[], { fromMs, ms }: Gap): string[] {
+export function faultsDuring(injected: readonly InjectedFault[], { fromMs, ms }: Gap): string[] {
   return injected
     .filter((one) => one.fromMs < fromMs + ms && one.untilMs > fromMs)
     .map(({ fault }) => describeFault(fault));

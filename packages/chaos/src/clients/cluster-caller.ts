@@ -1,8 +1,8 @@
 import type { PlacedNode } from "../cluster/index.ts";
-import type { Caller, Told } from "./caller.ts";
+import type { AttemptResult, Caller } from "./caller.ts";
 
 /** Connect timeout. The nodes are on this host, so only a partitioned node takes this long. */
-export const CONNECT_MS = 1_500;
+export const CONNECT_TIMEOUT_MS = 1_500;
 
 export interface Seed {
   readonly host: string;
@@ -14,7 +14,7 @@ export interface ClusterLibrary<Client> {
   readonly name: string;
   /** `seeds` returns the nodes' current addresses. */
   connect(seeds: () => readonly Seed[], replyTimeoutMs: number): Client;
-  call(client: Client, key: string, args: readonly string[]): Promise<Told>;
+  call(client: Client, key: string, args: readonly string[]): Promise<AttemptResult>;
   disconnect(client: Client): void;
 }
 
@@ -37,7 +37,7 @@ export class ClusterCaller<Client> implements Caller {
     this.#client = this.#connect();
   }
 
-  async call(key: string, args: readonly string[]): Promise<Told> {
+  async call(key: string, args: readonly string[]): Promise<AttemptResult> {
     return await this.#library.call(this.#client, key, args);
   }
 

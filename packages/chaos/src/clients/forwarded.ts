@@ -1,8 +1,8 @@
 import { RespConnection } from "@sherd/client";
 import type { Random } from "@sherd/sim/world";
 import type { PlacedNode } from "../cluster/index.ts";
-import { type Caller, type Told, toldByClientError, toldByReply } from "./caller.ts";
-import { CONNECT_MS } from "./cluster-caller.ts";
+import { type AttemptResult, type Caller, classifyClientError, classifyReply } from "./caller.ts";
+import { CONNECT_TIMEOUT_MS } from "./cluster-caller.ts";
 
 /** The probability that the caller switches to a random node before a command. */
 const MOVE_PROBABILITY = 0.01;
@@ -24,13 +24,13 @@ export class ForwardedCaller implements Caller {
     this.#replyTimeoutMs = replyTimeoutMs;
   }
 
-  async call(_key: string, args: readonly string[]): Promise<Told> {
+  async call(_key: string, args: readonly string[]): Promise<AttemptResult> {
     const connection = this.#open();
     this.#inflight += 1;
     try {
-      return toldByReply(await connection.call(args));
+      return classifyReply(await connection.call(args));
     } catch (error) {
-      return toldByClientError(error);
+      return classifyClientError(error);
     } finally {
       this.#inflight -= 1;
     }
@@ -54,7 +54,7 @@ export class ForwardedCaller implements Caller {
         host,
         port: respPort,
         replyTimeoutMs: this.#replyTimeoutMs,
-        connectTimeoutMs: CONNECT_MS,
+        connectTimeoutMs: CONNECT_TIMEOUT_MS,
       });
     }
     return this.#connection;

@@ -9,6 +9,6 @@
  *
  * This folder does not check what the clients observed.
  */
-export { Faults, type Injected } from "./faults.ts";
-export { Nodes } from "./nodes.ts";
+export { FaultInjector, type InjectedFault } from "./fault-injector.ts";
+export { NodeSupervisor } from "./node-supervisor.ts";
 export { describeFault, FAULT_KINDS, type FaultKind, schedule } from "./schedule.ts";

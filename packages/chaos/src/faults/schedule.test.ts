@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { FAULT_KINDS, type Round, type ScheduleOptions, schedule } from "./schedule.ts";
 
 const NODES = ["node-1", "node-2", "node-3", "node-4", "node-5"];
-const ALL: ScheduleOptions = { nodes: NODES, kinds: FAULT_KINDS, awayMax: 2, diskNode: "node-5", slow: true };
+const ALL: ScheduleOptions = { nodes: NODES, kinds: FAULT_KINDS, faultyMax: 2, diskNode: "node-5", slow: true };
 
 function rounds(seed: bigint, options: ScheduleOptions, count = 300): Round[] {
   const all = schedule(new Random(seed), options);
@@ -24,7 +24,7 @@ test("a round affects distinct nodes, no more than are tolerated, unless it kill
       continue;
     }
     const nodes = faults.map((fault) => (fault.kind === "restart-all" ? "all" : fault.node));
-    expect(nodes.length).toBeLessThanOrEqual(ALL.awayMax);
+    expect(nodes.length).toBeLessThanOrEqual(ALL.faultyMax);
     expect(new Set(nodes).size).toBe(nodes.length);
   }
   expect([...seen].sort()).toEqual(

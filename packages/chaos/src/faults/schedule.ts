@@ -18,7 +18,7 @@ export type Fault =
   /** SIGSTOP, followed by SIGCONT. */
   | (Timed & { readonly kind: "pause" })
   /** Fills the disk completely, or else until less than the node's reserve is free. */
-  | (Timed & { readonly kind: "disk"; readonly brim: boolean })
+  | (Timed & { readonly kind: "disk"; readonly completely: boolean })
   /** The node's link is down, so neither peers nor clients can reach it. */
   | (Timed & { readonly kind: "unplug" })
   /** The node is partitioned from its peers in both directions. Clients can still reach it. */
@@ -38,7 +38,7 @@ export interface ScheduleOptions {
   readonly nodes: readonly string[];
   readonly kinds: readonly FaultKind[];
   /** Maximum number of nodes that may be faulty at the same time. */
-  readonly awayMax: number;
+  readonly faultyMax: number;
   /** The node whose disk can be filled. */
   readonly diskNode: string;
   /** True if latency and packet loss can be injected. */
@@ -46,32 +46,32 @@ export interface ScheduleOptions {
 }
 
 const PAUSE_MS = [200, 4_000] as const;
-const AWAY_MS = [0, 6_000] as const;
+const DOWN_MS = [0, 6_000] as const;
 /** Less than the 10 s after which a node concludes that its disk hangs, and exits. */
 const STOPPED_MS = [100, 8_000] as const;
-const PARTED_MS = [300, 10_000] as const;
+const PARTITION_MS = [300, 10_000] as const;
 const FULL_MS = [2_000, 8_000] as const;
-const ALL_AWAY_MS = [0, 2_000] as const;
+const ALL_DOWN_MS = [0, 2_000] as const;
 /** All faults of a round start within this time. */
 const SPREAD_MS = 3_000;
 /** Most rounds fail as many nodes as are tolerated. With this probability, a round fails one fewer. */
 const ONE_LESS_PROBABILITY = 0.3;
-const WHOLE_PROBABILITY = 0.15;
+const RESTART_ALL_PROBABILITY = 0.15;
 
 /** Generates an endless sequence of rounds that depends only on the seed and the options. */
 export function* schedule(random: Random, options: ScheduleOptions): Generator<Round, never> {
   const single = options.kinds.filter((kind) => kind !== "restart-all");
-  const whole = options.kinds.includes("restart-all");
-  if (single.length === 0 && !whole) throw new RangeError("a schedule needs at least one kind of fault");
+  const restartAll = options.kinds.includes("restart-all");
+  if (single.length === 0 && !restartAll) throw new RangeError("a schedule needs at least one kind of fault");
   for (;;) {
     const pauseMs = Math.round(random.between(...PAUSE_MS));
-    if (whole && (single.length === 0 || random.chance(WHOLE_PROBABILITY))) {
+    if (restartAll && (single.length === 0 || random.chance(RESTART_ALL_PROBABILITY))) {
       const moves = options.kinds.includes("addresses") && random.chance(0.5);
-      yield { pauseMs, faults: [{ kind: "restart-all", afterMs: 0, forMs: within(random, ALL_AWAY_MS), moves }] };
+      yield { pauseMs, faults: [{ kind: "restart-all", afterMs: 0, forMs: within(random, ALL_DOWN_MS), moves }] };
       continue;
     }
     const left = [...options.nodes];
-    const count = Math.max(1, options.awayMax - (random.chance(ONE_LESS_PROBABILITY) ? 1 : 0));
+    const count = Math.max(1, options.faultyMax - (random.chance(ONE_LESS_PROBABILITY) ? 1 : 0));
     const faults: Fault[] = [];
     for (let at = 0; at < count; at += 1) {
       const fault = faultOfOne(random, options, random.pick(single), left, at === 0 ? 0 : random.below(SPREAD_MS));
@@ -101,17 +101,17 @@ function faultOfOne(
   switch (kind) {
     case "kill":
     case "addresses":
-      return { kind, node, afterMs, forMs: within(random, AWAY_MS) };
+      return { kind, node, afterMs, forMs: within(random, DOWN_MS) };
     case "pause":
       return { kind, node, afterMs, forMs: within(random, STOPPED_MS) };
     case "disk":
-      return { kind, node, afterMs, forMs: within(random, FULL_MS), brim: random.chance(0.4) };
+      return { kind, node, afterMs, forMs: within(random, FULL_MS), completely: random.chance(0.4) };
     case "partition":
-      return parted(random, options, { node, afterMs, forMs: within(random, PARTED_MS) });
+      return partitionFault(random, options, { node, afterMs, forMs: within(random, PARTITION_MS) });
   }
 }
 
-function parted(random: Random, { nodes, slow }: ScheduleOptions, timed: Timed): Fault {
+function partitionFault(random: Random, { nodes, slow }: ScheduleOptions, timed: Timed): Fault {
   const others = nodes.filter((name) => name !== timed.node);
   switch (random.below(slow ? 4 : 3)) {
     case 0:
@@ -139,7 +139,7 @@ export function describeFault(fault: Fault): string {
     case "pause":
       return `SIGSTOP of ${fault.node} for ${forMs} ms`;
     case "disk":
-      return `${fault.node}'s disk ${fault.brim ? "completely full" : "nearly full"} for ${forMs} ms`;
+      return `${fault.node}'s disk ${fault.completely ? "completely full" : "nearly full"} for ${forMs} ms`;
     case "unplug":
       return `${fault.node} unplugged for ${forMs} ms`;
     case "cut-off":

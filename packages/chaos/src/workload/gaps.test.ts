@@ -17,11 +17,11 @@ test("the longest time without an acknowledged write is tracked until the end of
 
 test("writeSince resolves only for a write that began at or after the given time", async () => {
   const gaps = new Gaps(1, 0);
-  let told = 0;
-  const waiting = gaps.writeSince(0, 50).then(() => (told += 1));
+  let resolved = 0;
+  const waiting = gaps.writeSince(0, 50).then(() => (resolved += 1));
   gaps.acknowledged(0, 40, 60);
   await Promise.resolve();
-  expect(told).toBe(0);
+  expect(resolved).toBe(0);
   gaps.acknowledged(0, 50, 70);
   await waiting;
 });

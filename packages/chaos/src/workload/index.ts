@@ -11,7 +11,7 @@
  * This folder does not open connections for the workload or inject faults.
  */
 export { type Gap, Gaps } from "./gaps.ts";
-export { KeyRing } from "./key-ring.ts";
+export { KeyPool } from "./key-pool.ts";
 export { readKeys } from "./read-keys.ts";
 export { Recorder } from "./recorder.ts";
 export { shardSlots } from "./shard-slots.ts";

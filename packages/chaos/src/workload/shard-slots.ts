@@ -1,22 +1,22 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RespConnection, type RespValue } from "@sherd/client";
 import type { PlacedNode } from "../cluster/index.ts";
-import { BACK_OFF_MS, SERVES_AGAIN_MS_MAX } from "../limits.ts";
-import type { Slots } from "./key-ring.ts";
+import { BACK_OFF_MS, RECOVERY_MS_MAX } from "../limits.ts";
+import type { Slots } from "./key-pool.ts";
 
 /** Returns the slot ranges of each shard. Polls CLUSTER SHARDS until the node knows a leader for every shard. */
 export async function shardSlots(nodes: readonly PlacedNode[], shards: number): Promise<readonly Slots[][]> {
   const [{ host, clusterPort }] = nodes as [PlacedNode, ...PlacedNode[]];
   const connection = new RespConnection({ host, port: clusterPort });
-  const untilMs = performance.now() + SERVES_AGAIN_MS_MAX;
+  const untilMs = performance.now() + RECOVERY_MS_MAX;
   try {
     for (;;) {
-      const told = (list(await connection.call(["CLUSTER", "SHARDS"])) ?? []).map(shardOf);
-      const led = told.filter((shard) => shard.hasLeader);
+      const listed = (list(await connection.call(["CLUSTER", "SHARDS"])) ?? []).map(shardOf);
+      const led = listed.filter((shard) => shard.hasLeader);
       if (led.length === shards) return led.map(({ ranges }) => ranges).sort(bySlot);
       if (performance.now() > untilMs) {
         throw new Error(
-          `CLUSTER SHARDS lists ${told.length} shards, ${led.length} with a leader, instead of ${shards}`,
+          `CLUSTER SHARDS lists ${listed.length} shards, ${led.length} with a leader, instead of ${shards}`,
         );
       }
       await sleep(BACK_OFF_MS);
@@ -45,7 +45,7 @@ function shardOf(shard: RespValue): { readonly ranges: Slots[]; readonly hasLead
 }
 
 function fieldOf(pairs: RespValue, name: string): RespValue | undefined {
-  const words = list(pairs) ?? [];
-  const at = words.findIndex((word, place) => place % 2 === 0 && text(word) === name);
-  return at === -1 ? undefined : words[at + 1];
+  const items = list(pairs) ?? [];
+  const at = items.findIndex((item, index) => index % 2 === 0 && text(item) === name);
+  return at === -1 ? undefined : items[at + 1];
 }

@@ -1,9 +1,9 @@
 import { Random } from "@sherd/sim/world";
 import { expect, test } from "vitest";
-import type { Caller, Told, Value } from "../clients/index.ts";
-import { deletesHalf, deniesWrites, forgets, losesWrites, sendsTwice, staleOnce } from "../testing/liars.ts";
+import type { AttemptResult, Caller, Value } from "../clients/index.ts";
+import { deletesHalf, deniesWrites, forgets, losesWrites, sendsTwice, staleOnce } from "../testing/faulty-callers.ts";
 import { Gaps } from "./gaps.ts";
-import { KeyRing } from "./key-ring.ts";
+import { KeyPool } from "./key-pool.ts";
 import { readKeys } from "./read-keys.ts";
 import { Recorder } from "./recorder.ts";
 import { checkHistories, type Verdicts } from "./verdict.ts";
@@ -11,7 +11,7 @@ import { Worker, type Workload } from "./worker.ts";
 
 const OPERATIONS = 400;
 const EVERYWHERE = { host: "", port: 0 };
-const WHOLE = [[{ from: 0, to: 16_383, leader: EVERYWHERE, replicas: [] }]];
+const ONE_SHARD = [[{ from: 0, to: 16_383, leader: EVERYWHERE, replicas: [] }]];
 
 /** A correct in-memory store. */
 class Honest implements Caller {
@@ -19,7 +19,7 @@ class Honest implements Caller {
   readonly keepsOrder = false;
   readonly #rows = new Map<string, string>();
 
-  async call(_key: string, [name, ...args]: readonly string[]): Promise<Told> {
+  async call(_key: string, [name, ...args]: readonly string[]): Promise<AttemptResult> {
     return { outcome: "done", value: this.#do(name as string, args) };
   }
 
@@ -57,19 +57,19 @@ class Honest implements Caller {
 }
 
 /** Runs two clients, one of them wrapped by `wrapCaller`. Then reads every key directly, and checks the histories. */
-async function judged(disguise: (honest: Caller) => Caller): Promise<Verdicts> {
+async function runAndCheck(wrapCaller: (honest: Caller) => Caller): Promise<Verdicts> {
   const honest = new Honest();
   const recorder = new Recorder();
   const gaps = new Gaps(1, 0);
   const workload: Workload = {
     recorder,
-    keys: new KeyRing(WHOLE),
+    keys: new KeyPool(ONE_SHARD),
     gaps,
     thinkMs: [0, 0],
     nodes: { placed: [], generation: 0 },
   };
   const random = new Random(4n);
-  const workers = [honest, disguise(honest)].map(
+  const workers = [honest, wrapCaller(honest)].map(
     (caller, at) => new Worker(`client-${at}`, caller, random.stream(`${at}`), workload),
   );
   const loops = workers.map((worker) => worker.run());
@@ -81,15 +81,15 @@ async function judged(disguise: (honest: Caller) => Caller): Promise<Verdicts> {
 }
 
 test("a correct store passes, even if some writes have unknown outcomes", async () => {
-  expect(await judged((honest) => honest)).toMatchObject({ undecided: 0, broken: [] });
-  const { linearizable, broken } = await judged(forgets);
+  expect(await runAndCheck((honest) => honest)).toMatchObject({ undecided: 0, broken: [] });
+  const { linearizable, broken } = await runAndCheck(forgets);
   expect(broken).toEqual([]);
   expect(linearizable).toBeGreaterThan(0);
 });
 
 test("a single stale read is detected and marked in its history", async () => {
   let lies = 0;
-  const { broken } = await judged((honest) => staleOnce(honest, () => (lies += 1)));
+  const { broken } = await runAndCheck((honest) => staleOnce(honest, () => (lies += 1)));
   expect(lies).toBe(1);
   expect(broken).toHaveLength(1);
   expect(broken[0]?.violation).toMatchObject({ promise: "every key is linearizable" });
@@ -102,8 +102,8 @@ test.each([
   ["an INCR that counts twice", (honest: Caller) => sendsTwice(honest, "INCR")],
   ["half of a DEL of several keys", deletesHalf],
   ["an APPEND that appends twice", (honest: Caller) => sendsTwice(honest, "APPEND")],
-])("%s are found", async (_, disguise) => {
-  const { broken } = await judged(disguise);
+])("%s are found", async (_, wrapCaller) => {
+  const { broken } = await runAndCheck(wrapCaller);
   expect(broken.length).toBeGreaterThan(0);
 });
 

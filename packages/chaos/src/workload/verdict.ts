@@ -33,12 +33,12 @@ export function checkHistories(recorder: Recorder, msMax: number = CHECK_MS_MAX)
     const verdict = performance.now() > untilMs ? { linearizable: undefined } : checkKey(history);
     if (verdict.linearizable === undefined) undecided += 1;
     else if (verdict.linearizable) linearizable += 1;
-    else broken.push(breach(key, history, verdict.stuck));
+    else broken.push(brokenHistory(key, history, verdict.stuck));
   }
   return { linearizable, undecided, broken };
 }
 
-function breach(key: string, history: readonly Operation[], stuck: readonly Operation[]): BrokenHistory {
+function brokenHistory(key: string, history: readonly Operation[], stuck: readonly Operation[]): BrokenHistory {
   const shown = stuck.slice(0, STUCK_SHOWN).map((operation) => `\n  ${describe(operation)}`);
   const detail = `${key}: no order of ${history.length} operations explains what one of these saw:${shown.join("")}`;
   const marked = new Set(stuck);

@@ -4,16 +4,16 @@ import type { Random } from "@sherd/sim/world";
 import type { Caller } from "../clients/index.ts";
 import type { PlacedNode } from "../cluster/index.ts";
 import { BACK_OFF_MS, PIPELINE_MAX } from "../limits.ts";
+import { argsOf, recordReply } from "./commands.ts";
 import type { Gaps } from "./gaps.ts";
-import { argsOf, takeResult } from "./judge.ts";
-import type { KeyRing, LiveKey } from "./key-ring.ts";
+import type { KeyPool, LiveKey } from "./key-pool.ts";
+import { chooseOperation } from "./operations.ts";
 import type { Recorder } from "./recorder.ts";
-import { chooseOperation } from "./wanted.ts";
 
 /** The state that all workers share. */
 export interface Workload {
   readonly recorder: Recorder;
-  readonly keys: KeyRing;
+  readonly keys: KeyPool;
   readonly gaps: Gaps;
   /** The minimum and maximum time for which a client waits between commands. */
   readonly thinkMs: readonly [number, number];
@@ -71,8 +71,8 @@ export class Worker {
       const { recorder, keys } = this.#workload;
       const key = keys.choose(this.#random, recorder);
       const behind = sent.filter((operation) => operation.key === key.name).slice(-1);
-      const wanted = chooseOperation(this.#random, key);
-      const operation = recorder.begin(this.#name, key.name, wanted, behind);
+      const planned = chooseOperation(this.#random, key);
+      const operation = recorder.begin(this.#name, key.name, planned, behind);
       key.operations += 1;
       sent.push(operation);
       calls.push(this.#call(operation, key));
@@ -82,13 +82,13 @@ export class Worker {
 
   async #call(operation: Operation, key: LiveKey): Promise<boolean> {
     const { recorder, gaps } = this.#workload;
-    const told = await this.#caller.call(operation.key, argsOf(operation));
-    if (told.outcome !== "done") {
-      if (told.outcome === "unknown") key.unknown += 1;
-      recorder.end(operation, told.outcome, `${this.#caller.kind} ${told.why}`);
+    const result = await this.#caller.call(operation.key, argsOf(operation));
+    if (result.outcome !== "done") {
+      if (result.outcome === "unknown") key.unknown += 1;
+      recorder.end(operation, result.outcome, `${this.#caller.kind} ${result.why}`);
       return false;
     }
-    takeResult(recorder, operation, told.value);
+    recordReply(recorder, operation, result.value);
     recorder.end(operation, "done");
     if (WRITES.has(operation.kind)) gaps.acknowledged(key.shard, operation.beganMs, operation.endedMs);
     return true;

@@ -1,16 +1,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { DISK_RESERVE_BYTES } from "sherd/core/base";
-import type { Ground, Namespaces, SmallDisk } from "../ground/index.ts";
-import type { Nodes } from "./nodes.ts";
+import type { Environment, Namespaces, SmallDisk } from "../environment/index.ts";
+import type { NodeSupervisor } from "./node-supervisor.ts";
 import { describeFault, type Fault, type Round } from "./schedule.ts";
 
 /** Free space below the node's reserve. At this level the node rejects writes that add data. */
 const NEARLY_FULL_BYTES: number = DISK_RESERVE_BYTES / 2;
 
 /** How long a node may take to exit after a write has failed on a full disk. */
-const DYING_MS = 3_000;
+const EXIT_WAIT_MS = 3_000;
 
-export interface Injected {
+export interface InjectedFault {
   readonly fault: Fault;
   readonly fromMs: number;
   /** When the fault ended: the node was ready again, or the link was restored. */
@@ -18,16 +18,16 @@ export interface Injected {
 }
 
 /** Injects faults and heals them. */
-export class Faults {
-  readonly #nodes: Nodes;
-  readonly #ground: Ground;
+export class FaultInjector {
+  readonly #nodes: NodeSupervisor;
+  readonly #environment: Environment;
   readonly #nowMs: () => number;
   readonly #print: (line: string) => void;
-  readonly injected: Injected[] = [];
+  readonly injected: InjectedFault[] = [];
 
-  constructor(nodes: Nodes, ground: Ground, nowMs: () => number, print: (line: string) => void) {
+  constructor(nodes: NodeSupervisor, environment: Environment, nowMs: () => number, print: (line: string) => void) {
     this.#nodes = nodes;
-    this.#ground = ground;
+    this.#environment = environment;
     this.#nowMs = nowMs;
     this.#print = print;
   }
@@ -42,7 +42,7 @@ export class Faults {
   async #run(fault: Fault, stop: AbortSignal): Promise<void> {
     await pause(fault.afterMs, stop);
     if (stop.aborted) return;
-    const injected: Injected = { fault, fromMs: this.#nowMs(), untilMs: Number.POSITIVE_INFINITY };
+    const injected: InjectedFault = { fault, fromMs: this.#nowMs(), untilMs: Number.POSITIVE_INFINITY };
     this.injected.push(injected);
     this.#print(describeFault(fault));
     try {
@@ -70,28 +70,28 @@ export class Faults {
         await hold();
         return this.#nodes.startAll();
       case "disk":
-        return this.#fill(this.#ground.disk as SmallDisk, fault.node, fault.brim, hold);
+        return this.#fill(this.#environment.disk as SmallDisk, fault.node, fault.completely, hold);
       default:
-        return this.#part(this.#ground.network as Namespaces, fault, hold);
+        return this.#partition(this.#environment.network as Namespaces, fault, hold);
     }
   }
 
-  async #fill(disk: SmallDisk, node: string, brim: boolean, hold: () => Promise<void>): Promise<void> {
+  async #fill(disk: SmallDisk, node: string, completely: boolean, hold: () => Promise<void>): Promise<void> {
     // A node exits if it cannot write its log or store. In production a supervisor would restart it, as this method
     // does.
-    this.#nodes.excuse(node);
+    this.#nodes.allowExit(node);
     try {
-      await disk.fill(brim ? 0 : NEARLY_FULL_BYTES);
+      await disk.fill(completely ? 0 : NEARLY_FULL_BYTES);
       await hold();
     } finally {
       disk.free();
     }
-    if (await this.#nodes.hasEnded(node, DYING_MS, "SHERD_DISK_FULL"))
+    if (await this.#nodes.hasExited(node, EXIT_WAIT_MS, "SHERD_DISK_FULL"))
       this.#print(`${node} exited because its disk was full`);
     await this.#nodes.start(node);
   }
 
-  async #part(
+  async #partition(
     network: Namespaces,
     fault: Extract<Fault, { kind: "unplug" | "cut-off" | "one-way" | "slow" }>,
     hold: () => Promise<void>,

@@ -27,7 +27,7 @@ const HOT_MS = 500;
 const HOT_PROBABILITY = 0.6;
 
 /** The keys in use: one of each kind per shard. A key is replaced before its history becomes too long to check. */
-export class KeyRing {
+export class KeyPool {
   readonly #shards: readonly (readonly Slots[])[];
   readonly #live = new Map<string, LiveKey>();
   #made = 0;

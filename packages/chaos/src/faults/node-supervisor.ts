@@ -3,15 +3,15 @@ import { Violation } from "@sherd/sim/world";
 import type { PlacedNode, ProcessCluster } from "../cluster/index.ts";
 import { NODE_READY_MS_MAX, NODE_STOP_MS_MAX } from "../limits.ts";
 
-const LAST_WORDS_CHARACTERS = 5_000;
+const LOG_TAIL_CHARACTERS = 5_000;
 
 /** Starts and stops the nodes, and tracks which of them should be running. An unexpected exit is a violation. */
-export class Nodes {
+export class NodeSupervisor {
   readonly #cluster: ProcessCluster;
   readonly #host: (name: string, generation: number) => string;
   readonly #onViolation: (violation: Violation) => void;
   /** The nodes that are allowed to be down or to exit. */
-  readonly #excused = new Set<string>();
+  readonly #mayExit = new Set<string>();
   #generation = 0;
   #closed = false;
   readonly #generations = new Map<string, number>();
@@ -42,8 +42,8 @@ export class Nodes {
   }
 
   /** Allows the node to exit until it is next started. */
-  excuse(name: string): void {
-    this.#excused.add(name);
+  allowExit(name: string): void {
+    this.#mayExit.add(name);
   }
 
   isRunning(name: string): boolean {
@@ -51,20 +51,20 @@ export class Nodes {
   }
 
   /** Returns whether the node has exited, or exits within `withinMs`. If so, the end of its log must contain `why`. */
-  async hasEnded(name: string, withinMs: number, why: string): Promise<boolean> {
-    const late = new AbortController();
-    const waited = sleep(withinMs, false, { signal: late.signal }).catch(() => false);
+  async hasExited(name: string, withinMs: number, why: string): Promise<boolean> {
+    const timeout = new AbortController();
+    const waited = sleep(withinMs, false, { signal: timeout.signal }).catch(() => false);
     const { ended } = this.#cluster.process(name);
-    const gone = await Promise.race([ended.then(() => true), waited]).finally(() => late.abort());
-    const lastWords = this.#cluster.log(name).slice(-LAST_WORDS_CHARACTERS);
-    if (gone && !this.#closed && !lastWords.includes(why)) {
-      throw new Violation("a node logs why it exits", `${name} exited without logging ${why}:\n${lastWords}`);
+    const gone = await Promise.race([ended.then(() => true), waited]).finally(() => timeout.abort());
+    const logTail = this.#cluster.log(name).slice(-LOG_TAIL_CHARACTERS);
+    if (gone && !this.#closed && !logTail.includes(why)) {
+      throw new Violation("a node logs why it exits", `${name} exited without logging ${why}:\n${logTail}`);
     }
     return gone;
   }
 
   async kill(name: string): Promise<void> {
-    this.excuse(name);
+    this.allowExit(name);
     await this.#cluster.kill(name);
   }
 
@@ -75,21 +75,21 @@ export class Nodes {
   /** Starts the node unless it is running, and resolves when it is ready. */
   async start(name: string): Promise<void> {
     if (this.#closed) return;
-    this.#excused.delete(name);
+    this.#mayExit.delete(name);
     if (this.isRunning(name)) return;
     const node = this.#cluster.begin(name);
     void node.ended.then(({ code, signal }) => {
-      if (this.#closed || this.#excused.has(name)) return;
+      if (this.#closed || this.#mayExit.has(name)) return;
       const how = signal === null ? `with exit code ${code}` : `by ${signal}`;
       this.#onViolation(new Violation("a node does not exit unexpectedly", `${name} exited ${how}:\n${node.output}`));
     });
-    const late = new AbortController();
+    const timeout = new AbortController();
     await Promise.race([
       node.ready,
-      sleep(NODE_READY_MS_MAX, undefined, { signal: late.signal }).then(() => {
+      sleep(NODE_READY_MS_MAX, undefined, { signal: timeout.signal }).then(() => {
         throw new Violation("a started node is ready in time", `${name} was not ready after ${NODE_READY_MS_MAX} ms`);
       }),
-    ]).finally(() => late.abort());
+    ]).finally(() => timeout.abort());
   }
 
   async startAll(): Promise<void> {
@@ -110,10 +110,10 @@ export class Nodes {
   async stopAll(): Promise<void> {
     await Promise.all(
       this.names.map(async (name) => {
-        this.excuse(name);
-        const late = setTimeout(() => void this.#cluster.kill(name), NODE_STOP_MS_MAX);
+        this.allowExit(name);
+        const timeout = setTimeout(() => void this.#cluster.kill(name), NODE_STOP_MS_MAX);
         const { code, signal } = await this.#cluster.terminate(name);
-        clearTimeout(late);
+        clearTimeout(timeout);
         if (code === 0) return;
         const how = `${name} exited with ${signal ?? code}:\n${this.#cluster.output(name)}`;
         throw new Violation("SIGTERM shuts a node down cleanly", how);

@@ -1,12 +1,12 @@
 import type { Wanted } from "@sherd/sim/checkers";
 import type { Random } from "@sherd/sim/world";
-import type { LiveKey } from "./key-ring.ts";
+import type { LiveKey } from "./key-pool.ts";
 
 const LONG_VALUE_PROBABILITY = 0.03;
 const LONG_VALUE_BYTES = 100_000;
 const VALUE_BYTES = 200;
 /** The suffixes of the keys that share a hash tag and are used together. */
-const MEMBERS = ["a", "b", "c"] as const;
+const KEY_SUFFIXES = ["a", "b", "c"] as const;
 
 export function chooseOperation(random: Random, { kind, name }: LiveKey): Wanted {
   const at = random.fraction();
@@ -28,7 +28,7 @@ export function chooseOperation(random: Random, { kind, name }: LiveKey): Wanted
 
 /** Chooses an operation on several keys of one slot. Multi-key operations must be atomic. */
 function chooseInSlot(random: Random, at: number, tag: string): Wanted {
-  const all = MEMBERS.map((member) => tag + member);
+  const all = KEY_SUFFIXES.map((suffix) => tag + suffix);
   const one = [random.pick(all)];
   const on = (kind: Wanted["kind"], keys: readonly string[]): Wanted => ({ kind, keys, valueBytes: 0 });
   if (at < 0.2) return on("get", one);
@@ -36,8 +36,8 @@ function chooseInSlot(random: Random, at: number, tag: string): Wanted {
   if (at < 0.5) return on("exists", all);
   if (at < 0.6) return on("del", random.chance(0.5) ? all : one);
   if (at < 0.7) return on("mset", all);
-  const wanted = on("set", one);
-  return at < 0.85 ? wanted : { ...wanted, only: random.chance(0.6) ? "nx" : "xx" };
+  const operation = on("set", one);
+  return at < 0.85 ? operation : { ...operation, only: random.chance(0.6) ? "nx" : "xx" };
 }
 
 function valueBytes(random: Random): number {

@@ -3,9 +3,9 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished, test } from "vitest";
-import { Namespaces } from "../../packages/chaos/src/ground/namespaces.ts";
-import { runCommand } from "../../packages/chaos/src/ground/run-command.ts";
-import { SmallDisk } from "../../packages/chaos/src/ground/small-disk.ts";
+import { Namespaces } from "../../packages/chaos/src/environment/namespaces.ts";
+import { runCommand } from "../../packages/chaos/src/environment/run-command.ts";
+import { SmallDisk } from "../../packages/chaos/src/environment/small-disk.ts";
 
 const PREFIX = `sht${process.pid.toString(36)}`;
 const PORT = 9;

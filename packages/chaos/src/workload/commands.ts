@@ -20,7 +20,7 @@ export function argsOf(operation: Operation): string[] {
 /**
  * Records the reply of an acknowledged operation. Throws a violation if the reply has the wrong type for the command.
  */
-export function takeResult(recorder: Recorder, operation: Operation, value: Value): void {
+export function recordReply(recorder: Recorder, operation: Operation, value: Value): void {
   if (fits(recorder, operation, value)) return;
   const what = `${operation.client} #${operation.id} ${operation.kind} ${operation.keys.join(" ")}`;
   throw new Violation("replies fit their commands", `${what}: ${JSON.stringify(value)}`);

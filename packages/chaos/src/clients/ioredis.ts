@@ -1,6 +1,6 @@
 import { Cluster, ReplyError } from "ioredis";
-import { toldByError, type Value } from "./caller.ts";
-import { type ClusterLibrary, CONNECT_MS, type Seed } from "./cluster-caller.ts";
+import { classifyError, type Value } from "./caller.ts";
+import { type ClusterLibrary, CONNECT_TIMEOUT_MS, type Seed } from "./cluster-caller.ts";
 
 /** Delay between attempts to reach any node of the cluster. */
 const RETRY_MS = 200;
@@ -13,7 +13,7 @@ const RETRY_MS = 200;
  * While ioredis cannot reach any node, it queues commands indefinitely and tries only its startup nodes. If all nodes
  * have moved, it would wait forever, so the retry strategy updates the startup nodes, as service discovery would.
  */
-export const foreign: ClusterLibrary<Cluster> = {
+export const ioredis: ClusterLibrary<Cluster> = {
   name: "ioredis",
 
   connect(seeds, replyTimeoutMs) {
@@ -27,7 +27,7 @@ export const foreign: ClusterLibrary<Cluster> = {
         autoResendUnfulfilledCommands: false,
         maxRetriesPerRequest: 0,
         commandTimeout: replyTimeoutMs,
-        connectTimeout: CONNECT_MS,
+        connectTimeout: CONNECT_TIMEOUT_MS,
       },
     });
     // Each command gets its own error. This listener only keeps the emitter from throwing.
@@ -39,7 +39,7 @@ export const foreign: ClusterLibrary<Cluster> = {
     try {
       return { outcome: "done", value: (await cluster.call(name as string, ...args)) as Value };
     } catch (error) {
-      if (error instanceof ReplyError) return toldByError((error as Error).message);
+      if (error instanceof ReplyError) return classifyError((error as Error).message);
       // The errors of ioredis itself do not say whether the command was sent.
       return { outcome: "unknown", why: `ioredis: ${(error as Error).message.split(".")[0]}` };
     }

@@ -8,6 +8,6 @@
  *
  * This folder does not decide when faults occur.
  */
-export { Ground } from "./ground.ts";
+export { Environment } from "./environment.ts";
 export type { Namespaces } from "./namespaces.ts";
 export type { SmallDisk } from "./small-disk.ts";

@@ -1,7 +1,7 @@
 import { Namespaces } from "./namespaces.ts";
 import { SmallDisk } from "./small-disk.ts";
 
-export interface GroundWishes {
+export interface EnvironmentOptions {
   /** The prefix of every namespace, device and mount that is created. */
   readonly prefix: string;
   readonly names: readonly string[];
@@ -10,7 +10,7 @@ export interface GroundWishes {
 }
 
 /** The environment of the nodes: their network, and a small disk for one of them. */
-export class Ground {
+export class Environment {
   readonly network: Namespaces | undefined;
   readonly disk: SmallDisk | undefined;
   /** The node whose data is on the small disk. */
@@ -20,31 +20,31 @@ export class Ground {
   readonly #names: readonly string[];
 
   private constructor(
-    wishes: GroundWishes,
+    options: EnvironmentOptions,
     network: Namespaces | undefined,
     disk: SmallDisk | undefined,
     skipped: string[],
   ) {
-    this.#names = wishes.names;
+    this.#names = options.names;
     this.network = network;
     this.disk = disk;
-    this.diskNode = wishes.names.at(-1) as string;
+    this.diskNode = options.names.at(-1) as string;
     this.skipped = skipped;
   }
 
-  static async prepare(wishes: GroundWishes): Promise<Ground> {
+  static async prepare(options: EnvironmentOptions): Promise<Environment> {
     const skipped: string[] = [];
     const made = <T extends object>(what: string, result: T | string): T | undefined => {
       if (typeof result !== "string") return result;
       skipped.push(`${what}: ${result}`);
       return undefined;
     };
-    const network = wishes.partition
-      ? made("partition", await Namespaces.create(wishes.prefix, wishes.names))
+    const network = options.partition
+      ? made("partition", await Namespaces.create(options.prefix, options.names))
       : undefined;
     if (network?.slowReason !== undefined) skipped.push(`slow links: ${network.slowReason}`);
-    const disk = wishes.disk ? made("disk", await SmallDisk.mount(wishes.prefix)) : undefined;
-    return new Ground(wishes, network, disk, skipped);
+    const disk = options.disk ? made("disk", await SmallDisk.mount(options.prefix)) : undefined;
+    return new Environment(options, network, disk, skipped);
   }
 
   /** Returns a node's address. Each node has two, and switches to the other one whenever it moves. */

@@ -2,17 +2,17 @@ import { cpSync, existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe } from "@sherd/sim/checkers";
 import { type Random, Violation } from "@sherd/sim/world";
-import { type Caller, ClusterCaller, ForwardedCaller, foreign, routed } from "./clients/index.ts";
+import { type Caller, ClusterCaller, ForwardedCaller, ioredis, routed } from "./clients/index.ts";
 import { ProcessCluster } from "./cluster/index.ts";
-import { type FaultKind, Faults, type Injected, Nodes, schedule } from "./faults/index.ts";
-import { Ground } from "./ground/index.ts";
-import { CLIENTS_STOP_MS_MAX, FINAL_READS_MS_MAX, SERVES_AGAIN_MS_MAX } from "./limits.ts";
+import { Environment } from "./environment/index.ts";
+import { FaultInjector, type FaultKind, type InjectedFault, NodeSupervisor, schedule } from "./faults/index.ts";
+import { CLIENTS_STOP_MS_MAX, FINAL_READS_MS_MAX, RECOVERY_MS_MAX } from "./limits.ts";
 import type { ChaosOptions } from "./options.ts";
 import {
   type BrokenHistory,
   type Gap,
   Gaps,
-  KeyRing,
+  KeyPool,
   Recorder,
   readKeys,
   shardSlots,
@@ -20,15 +20,15 @@ import {
   type Workload,
 } from "./workload/index.ts";
 
-export interface Extras {
+export interface TestHooks {
   /** Wraps a client, so that a test can make it report false results. */
-  readonly disguise?: (caller: Caller, at: number) => Caller;
+  readonly wrapCaller?: (caller: Caller, at: number) => Caller;
   /** Keeps the clients running after the faults until this promise resolves. */
   readonly until?: Promise<void>;
 }
 
 /** Client kinds, assigned round-robin: following redirections, relying on forwarding, and third-party (ioredis). */
-const CLIENT_KINDS = ["routed", "forwarded", "routed", "forwarded", "foreign"] as const;
+const CLIENT_KINDS = ["routed", "forwarded", "routed", "forwarded", "ioredis"] as const;
 /** Some clients time out early, and others wait long enough for any reply that the node may still send. */
 const REPLY_TIMEOUTS_MS = [3_000, 15_000] as const;
 /**
@@ -38,19 +38,19 @@ const REPLY_TIMEOUTS_MS = [3_000, 15_000] as const;
 const THINK_MS = [1, 25] as const;
 
 /** The cluster, clients and faults of one run. Each phase of the run, including cleanup, is a method. */
-export class Stage {
+export class ChaosRun {
   readonly recorder: Recorder = new Recorder();
   readonly #options: ChaosOptions;
-  readonly #hooks: Extras & { readonly print: (line: string) => void };
+  readonly #hooks: TestHooks & { readonly print: (line: string) => void };
   readonly #random: Random;
   readonly #fail: (error: Error) => void;
   readonly #failed: AbortSignal;
   readonly #skipped: string[] = [];
-  #preparing: Promise<Ground> | undefined;
-  #ground: Ground | undefined;
+  #preparing: Promise<Environment> | undefined;
+  #environment: Environment | undefined;
   #cluster: ProcessCluster | undefined;
-  #nodes: Nodes | undefined;
-  #faults: Faults | undefined;
+  #nodes: NodeSupervisor | undefined;
+  #faults: FaultInjector | undefined;
   #gaps: Gaps | undefined;
   #workers: Worker[] = [];
   #loops: Promise<void>[] = [];
@@ -58,7 +58,7 @@ export class Stage {
   /** `fail` aborts the run with an error, and `failed` signals that this has happened. */
   constructor(
     options: ChaosOptions,
-    hooks: Extras & { readonly print: (line: string) => void },
+    hooks: TestHooks & { readonly print: (line: string) => void },
     random: Random,
     fail: (error: Error) => void,
     failed: AbortSignal,
@@ -74,7 +74,7 @@ export class Stage {
     return this.#skipped;
   }
 
-  get injected(): readonly Injected[] {
+  get injected(): readonly InjectedFault[] {
     return this.#faults?.injected ?? [];
   }
 
@@ -83,29 +83,31 @@ export class Stage {
   }
 
   /** Sets up the environment, and starts the nodes and the clients. */
-  async build(): Promise<void> {
+  async setUp(): Promise<void> {
     const { nodes: count, shards, replicas, faults } = this.#options;
     const names = Array.from({ length: count }, (_, at) => `node-${at + 1}`);
-    this.#preparing = Ground.prepare({
+    this.#preparing = Environment.prepare({
       prefix: `shc${process.pid.toString(36)}`,
       names,
       disk: faults.includes("disk"),
       partition: faults.includes("partition"),
     });
-    const ground = await this.#preparing;
-    this.#ground = ground;
-    this.#skipped.push(...ground.skipped);
-    const hosts = names.map((name) => ground.host(name, 0));
+    const environment = await this.#preparing;
+    this.#environment = environment;
+    this.#skipped.push(...environment.skipped);
+    const hosts = names.map((name) => environment.host(name, 0));
     const file = await ProcessCluster.place({ nodes: count, shards, replicas, hosts });
     // There is no await from here until the nodes are spawned, so `clean` sees either all of them or none.
     this.#failed.throwIfAborted();
     const cluster = new ProcessCluster(file, {
       data: (name) =>
-        ground.disk !== undefined && name === ground.diskNode ? ground.disk.path : join(cluster.directory, "data"),
-      runner: (name) => ground.runner(name),
+        environment.disk !== undefined && name === environment.diskNode
+          ? environment.disk.path
+          : join(cluster.directory, "data"),
+      runner: (name) => environment.runner(name),
     });
     this.#cluster = cluster;
-    const nodes = new Nodes(cluster, (name, generation) => ground.host(name, generation), this.#fail);
+    const nodes = new NodeSupervisor(cluster, (name, generation) => environment.host(name, generation), this.#fail);
     this.#nodes = nodes;
     await nodes.startAll();
     this.#print(`${count} nodes, ${shards} shards of ${replicas} replicas, seed ${this.#options.seed}`);
@@ -114,18 +116,18 @@ export class Stage {
   }
 
   /** Injects the scheduled faults for the configured minutes or rounds. Resolves when the last fault is healed. */
-  async break(): Promise<void> {
+  async injectFaults(): Promise<void> {
     const { minutes, rounds: roundsMax } = this.#options;
     const nodes = must(this.#nodes);
-    const ground = must(this.#ground);
-    const faults = new Faults(
+    const environment = must(this.#environment);
+    const faults = new FaultInjector(
       nodes,
-      ground,
+      environment,
       () => this.recorder.nowMs,
       (line) => this.#print(line),
     );
     this.#faults = faults;
-    const kinds = this.#options.faults.filter((kind) => isPossible(kind, ground));
+    const kinds = this.#options.faults.filter((kind) => isPossible(kind, environment));
     if (kinds.length === 0) throw new Error("none of the faults can be injected here");
     const over = new AbortController();
     const timer = setTimeout(() => over.abort(), Math.ceil(minutes * 60_000));
@@ -134,9 +136,9 @@ export class Stage {
       nodes: nodes.names,
       kinds,
       // A shard with one or two replicas tolerates no failure, but one node is failed anyway.
-      awayMax: Math.max(1, Math.floor((this.#options.replicas - 1) / 2)),
-      diskNode: ground.diskNode,
-      slow: ground.network !== undefined && ground.network.slowReason === undefined,
+      faultyMax: Math.max(1, Math.floor((this.#options.replicas - 1) / 2)),
+      diskNode: environment.diskNode,
+      slow: environment.network !== undefined && environment.network.slowReason === undefined,
     });
     try {
       for (let done = 0; done < roundsMax && !stop.aborted; done += 1) await faults.run(rounds.next().value, stop);
@@ -149,21 +151,21 @@ export class Stage {
    * Waits until every shard accepts writes again, and then stops the clients. Returns the recovery time in
    * milliseconds.
    */
-  async settle(): Promise<number> {
+  async awaitRecovery(): Promise<number> {
     const gaps = must(this.#gaps);
     const healedMs = this.recorder.nowMs;
     this.#print("no more faults");
     const shards = Array.from({ length: this.#options.shards }, (_, shard) => shard);
     const silent = new Set(shards);
     const all = shards.map((shard) => gaps.writeSince(shard, healedMs).then(() => silent.delete(shard)));
-    await this.#within(Promise.all(all), SERVES_AGAIN_MS_MAX, () => {
+    await this.#within(Promise.all(all), RECOVERY_MS_MAX, () => {
       const which = [...silent].map((shard) => shard + 1).join(", ");
       return new Violation(
         "the cluster recovers",
-        `shard ${which}: no write within ${SERVES_AGAIN_MS_MAX} ms after the faults`,
+        `shard ${which}: no write within ${RECOVERY_MS_MAX} ms after the faults`,
       );
     });
-    const servedAgainMs = this.recorder.nowMs - healedMs;
+    const recoveryMs = this.recorder.nowMs - healedMs;
     await this.#hooks.until;
     gaps.end(this.recorder.nowMs);
     for (const worker of this.#workers) worker.stop();
@@ -172,7 +174,7 @@ export class Stage {
       const what = `${open.length} requests have no reply ${CLIENTS_STOP_MS_MAX} ms after the last was sent:${open.join("")}`;
       return new Violation("every request is answered", what);
     });
-    return servedAgainMs;
+    return recoveryMs;
   }
 
   /** Reads every key with new clients, and adds the reads to the histories. */
@@ -205,12 +207,12 @@ export class Stage {
   async clean(keep: boolean, broken: readonly BrokenHistory[]): Promise<string | undefined> {
     for (const worker of this.#workers) worker.close();
     await this.#nodes?.close();
-    const ground = await this.#preparing;
+    const environment = await this.#preparing;
     const cluster = this.#cluster;
     try {
       if (keep && cluster !== undefined) this.#writeFindings(cluster, broken);
     } finally {
-      await ground?.dispose();
+      await environment?.dispose();
     }
     if (keep) return cluster?.directory;
     await cluster?.dispose();
@@ -223,7 +225,7 @@ export class Stage {
     for (const { key, lines } of broken) {
       writeFileSync(join(cluster.directory, `history-${key.replace(":", "-")}.txt`), `${lines.join("\n")}\n`);
     }
-    const disk = this.#ground?.disk;
+    const disk = this.#environment?.disk;
     for (const name of cluster.names) {
       writeFileSync(join(cluster.directory, `${name}.output`), cluster.output(name));
       const logs = join(cluster.dataOf(name), "logs");
@@ -234,19 +236,19 @@ export class Stage {
     }
   }
 
-  async #startClients(nodes: Nodes): Promise<void> {
+  async #startClients(nodes: NodeSupervisor): Promise<void> {
     const shards = await shardSlots(nodes.placed, this.#options.shards);
     this.#failed.throwIfAborted();
     const gaps = new Gaps(shards.length, this.recorder.nowMs);
     this.#gaps = gaps;
-    const keys = new KeyRing(shards);
+    const keys = new KeyPool(shards);
     const workload: Workload = { recorder: this.recorder, keys, gaps, thinkMs: THINK_MS, nodes };
     for (let at = 0; at < this.#options.clients; at += 1) {
       const random = this.#random.stream(`client ${at}`);
       const caller = this.#caller(at, nodes, random);
       const worker = new Worker(
         `${caller.kind}-${at + 1}`,
-        this.#hooks.disguise?.(caller, at) ?? caller,
+        this.#hooks.wrapCaller?.(caller, at) ?? caller,
         random,
         workload,
       );
@@ -257,11 +259,11 @@ export class Stage {
     }
   }
 
-  #caller(at: number, nodes: Nodes, random: Random): Caller {
+  #caller(at: number, nodes: NodeSupervisor, random: Random): Caller {
     const timeoutMs = REPLY_TIMEOUTS_MS[Math.floor(at / CLIENT_KINDS.length) % 2] as number;
     switch (CLIENT_KINDS[at % CLIENT_KINDS.length]) {
-      case "foreign":
-        return new ClusterCaller(foreign, () => nodes.placed, timeoutMs);
+      case "ioredis":
+        return new ClusterCaller(ioredis, () => nodes.placed, timeoutMs);
       case "forwarded":
         return new ForwardedCaller(() => nodes.placed, random, timeoutMs);
       default:
@@ -270,11 +272,11 @@ export class Stage {
   }
 
   /** Awaits `work`. Rejects with `timeoutError()` after `ms`, or with the run's error if the run fails first. */
-  async #within(work: Promise<unknown>, ms: number, late: () => Error): Promise<void> {
+  async #within(work: Promise<unknown>, ms: number, timeoutError: () => Error): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     const over = new AbortController();
     const otherwise = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => reject(late()), ms);
+      timer = setTimeout(() => reject(timeoutError()), ms);
       const failed = (): void => reject(this.#failed.reason as Error);
       this.#failed.addEventListener("abort", failed, { signal: over.signal });
     });
@@ -289,9 +291,9 @@ export class Stage {
   }
 }
 
-function isPossible(kind: FaultKind, ground: Ground): boolean {
-  if (kind === "disk") return ground.disk !== undefined;
-  if (kind === "partition") return ground.network !== undefined;
+function isPossible(kind: FaultKind, environment: Environment): boolean {
+  if (kind === "disk") return environment.disk !== undefined;
+  if (kind === "partition") return environment.network !== undefined;
   return true;
 }
 

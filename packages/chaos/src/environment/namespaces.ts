@@ -8,10 +8,10 @@ const THIRD_BYTES = 256;
 const FIRST_HOST = 10;
 const SECOND_HOST = 110;
 /** A MAC address that no interface has. The bridge floods frames for it, and every node discards them. */
-const NOBODY = "02:00:5e:00:00:00";
+const UNUSED_MAC = "02:00:5e:00:00:00";
 const DEVICE = "eth0";
 
-interface Place {
+interface NodeNetwork {
   readonly namespace: string;
   /** The bridge's end of the node's veth pair. */
   readonly port: string;
@@ -27,15 +27,15 @@ interface Place {
  */
 export class Namespaces {
   readonly #bridge: string;
-  readonly #places: ReadonlyMap<string, Place>;
+  readonly #nodes: ReadonlyMap<string, NodeNetwork>;
   readonly #cuts = new Set<string>();
   readonly #slow = new Set<string>();
   /** Why latency and packet loss cannot be injected, or undefined if they can. */
   slowReason: string | undefined;
 
-  private constructor(bridge: string, places: ReadonlyMap<string, Place>) {
+  private constructor(bridge: string, nodes: ReadonlyMap<string, NodeNetwork>) {
     this.#bridge = bridge;
-    this.#places = places;
+    this.#nodes = nodes;
   }
 
   /**
@@ -47,8 +47,8 @@ export class Namespaces {
     let network: Namespaces | undefined;
     try {
       const third = await freeThirdByte();
-      const places = new Map(
-        names.map((name, at): [string, Place] => [
+      const nodes = new Map(
+        names.map((name, at): [string, NodeNetwork] => [
           name,
           {
             namespace: `${prefix}-${at + 1}`,
@@ -57,7 +57,7 @@ export class Namespaces {
           },
         ]),
       );
-      network = new Namespaces(`${prefix}br`, places);
+      network = new Namespaces(`${prefix}br`, nodes);
       await network.#build(`${NETWORK}.${third}.1`);
       return network;
     } catch (error) {
@@ -68,37 +68,37 @@ export class Namespaces {
 
   /** Returns the node's first address for an even `generation`, and its second for an odd one. */
   host(name: string, generation: number): string {
-    return this.#place(name).addresses[generation % 2 === 0 ? 0 : 1];
+    return this.#node(name).addresses[generation % 2 === 0 ? 0 : 1];
   }
 
   runner(name: string): readonly string[] {
-    return ["nsenter", `--net=/run/netns/${this.#place(name).namespace}`, "--"];
+    return ["nsenter", `--net=/run/netns/${this.#node(name).namespace}`, "--"];
   }
 
   /** Takes the node's link down, which isolates it from peers and clients. */
   async unplug(name: string): Promise<void> {
-    await runCommand("ip", "link", "set", this.#place(name).port, "down");
+    await runCommand("ip", "link", "set", this.#node(name).port, "down");
   }
 
   async plug(name: string): Promise<void> {
-    await runCommand("ip", "link", "set", this.#place(name).port, "up");
+    await runCommand("ip", "link", "set", this.#node(name).port, "up");
   }
 
   /** Drops the packets from `from` to `to`. The opposite direction is not affected. */
   async cut(from: string, to: string): Promise<void> {
     this.#cuts.add(`${from} ${to}`);
-    for (const address of this.#place(to).addresses) {
-      await this.#ip(from, "neigh", "replace", address, "lladdr", NOBODY, "dev", DEVICE, "nud", "permanent");
+    for (const address of this.#node(to).addresses) {
+      await this.#ip(from, "neigh", "replace", address, "lladdr", UNUSED_MAC, "dev", DEVICE, "nud", "permanent");
     }
   }
 
   async join(from: string, to: string): Promise<void> {
     if (!this.#cuts.delete(`${from} ${to}`)) return;
-    for (const address of this.#place(to).addresses) await this.#ip(from, "neigh", "del", address, "dev", DEVICE);
+    for (const address of this.#node(to).addresses) await this.#ip(from, "neigh", "del", address, "dev", DEVICE);
   }
 
   async slowDown(name: string, delayMs: number, lossPercent: number): Promise<void> {
-    const { namespace, port } = this.#place(name);
+    const { namespace, port } = this.#node(name);
     const how = ["netem", "delay", `${delayMs}ms`, `${Math.ceil(delayMs / 2)}ms`, "loss", `${lossPercent}%`];
     this.#slow.add(name);
     await runCommand("tc", "qdisc", "replace", "dev", port, "root", ...how);
@@ -107,7 +107,7 @@ export class Namespaces {
 
   async speedUp(name: string): Promise<void> {
     if (!this.#slow.delete(name)) return;
-    const { namespace, port } = this.#place(name);
+    const { namespace, port } = this.#node(name);
     await runCommand("tc", "qdisc", "del", "dev", port, "root");
     await runCommand("tc", "-n", namespace, "qdisc", "del", "dev", DEVICE, "root");
   }
@@ -117,7 +117,7 @@ export class Namespaces {
     const existing = await runCommand("ip", "netns", "list");
     const spaces = new Set(existing.split("\n").map((line) => line.split(" ")[0]));
     const links = new Set(await deviceNames());
-    for (const { namespace, port } of this.#places.values()) {
+    for (const { namespace, port } of this.#nodes.values()) {
       // Deleting one end of a veth pair deletes both.
       if (links.has(port)) await runCommand("ip", "link", "del", port);
       if (spaces.has(namespace)) await runCommand("ip", "netns", "del", namespace);
@@ -129,7 +129,7 @@ export class Namespaces {
     await runCommand("ip", "link", "add", this.#bridge, "type", "bridge");
     await runCommand("ip", "addr", "add", `${own}/${PREFIX_LENGTH}`, "dev", this.#bridge);
     await runCommand("ip", "link", "set", this.#bridge, "up");
-    for (const [name, { namespace, port, addresses }] of this.#places) {
+    for (const [name, { namespace, port, addresses }] of this.#nodes) {
       await runCommand("ip", "netns", "add", namespace);
       await runCommand("ip", "link", "add", port, "type", "veth", "peer", "name", DEVICE, "netns", namespace);
       await runCommand("ip", "link", "set", port, "master", this.#bridge, "up");
@@ -142,7 +142,7 @@ export class Namespaces {
       const [program, ...args] = this.runner(name) as [string, ...string[]];
       await runCommand(program, ...args, "true");
     }
-    const [first] = this.#places.keys();
+    const [first] = this.#nodes.keys();
     try {
       await this.slowDown(first as string, 1, 0);
       await this.speedUp(first as string);
@@ -153,13 +153,13 @@ export class Namespaces {
   }
 
   async #ip(name: string, ...args: readonly string[]): Promise<void> {
-    await runCommand("ip", "-n", this.#place(name).namespace, ...args);
+    await runCommand("ip", "-n", this.#node(name).namespace, ...args);
   }
 
-  #place(name: string): Place {
-    const place = this.#places.get(name);
-    if (place === undefined) throw new Error(`no namespace for ${name}`);
-    return place;
+  #node(name: string): NodeNetwork {
+    const node = this.#nodes.get(name);
+    if (node === undefined) throw new Error(`no namespace for ${name}`);
+    return node;
   }
 }
 
