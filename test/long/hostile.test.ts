@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { attacks, runHostile } from "../../packages/chaos/src/hostile/index.ts";
 
-test("noise, floods and rude clients: no node ends, others are answered rightly, nothing is lost", async () => {
+test("under malformed input and floods, no node exits, other clients get correct replies, and no write is lost", async () => {
   const result = await runHostile({ seed: 1, scale: 0.01, attacks }, (line) => console.log(line));
   expect(result.failures).toEqual([]);
   expect(result.rows).toHaveLength(attacks.length);

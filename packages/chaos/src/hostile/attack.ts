@@ -1,26 +1,26 @@
 import type { PlacedNode } from "../cluster/index.ts";
 import type { Dice } from "./dice.ts";
 
-/** What an attack works with. */
+/** The parameters of one attack. */
 export interface Ground {
-  /** The node that is attacked. */
+  /** The node under attack. */
   readonly target: PlacedNode;
   readonly dice: Dice;
-  /** Multiplies how often things are tried; 1 is the full attack. */
+  /** A multiplier for the number of attempts. 1 is the full attack. */
   readonly scale: number;
 }
 
 export interface Attack {
   readonly name: string;
-  /** For the report: what is sent, in a sentence. */
+  /** A one-sentence description of the input, for the report. */
   readonly what: string;
   run(ground: Ground, tally: Tally): Promise<void>;
 }
 
-/** What was tried and how each ended. */
+/** Counts the attempts of an attack by outcome. */
 export class Tally {
   readonly outcomes: Map<string, number>;
-  /** What must not have happened. */
+  /** The outcomes that fail the run. */
   readonly failures: Set<string>;
 
   constructor(outcomes: Readonly<Record<string, number>> = {}, failures: readonly string[] = []) {
@@ -44,5 +44,5 @@ export class Tally {
   }
 }
 
-/** How often, at this scale: at least once. */
+/** Scales a count by the attack's scale. The result is at least 1. */
 export const times = (ground: Ground, full: number): number => Math.max(1, Math.round(full * ground.scale));

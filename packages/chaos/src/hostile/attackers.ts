@@ -1,6 +1,6 @@
 /**
- * The process of the attackers. They have one of their own: what an attack costs those who send it must not be measured as
- * the waiting of the bystanders.
+ * Runs the attacks in a child process. Otherwise the CPU time spent on sending an attack would be measured as latency
+ * of the bystanders.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { argv } from "node:process";
@@ -10,11 +10,11 @@ import { Tally } from "./attack.ts";
 import { attacks } from "./attacks/index.ts";
 import { Dice } from "./dice.ts";
 
-/** The built program, also when the sources are run. */
+/** The child always runs the built file, even when the parent runs from the sources. */
 const PROGRAM: string = fileURLToPath(new URL("../../dist/hostile/attackers.js", import.meta.url));
 
 interface Order {
-  /** Of the attack. */
+  /** The name of the attack. */
   readonly name: string;
   readonly target: PlacedNode;
   readonly seed: number;
@@ -26,13 +26,14 @@ interface Outcome {
   readonly failures: readonly string[];
 }
 
-/** Attacks as it is told, one at a time. */
+/** A handle to the child process, which runs one attack at a time. */
 export class Attackers {
   readonly #child: ChildProcess = fork(PROGRAM);
 
   attack(order: Order): Promise<Tally> {
     return new Promise((resolve, reject) => {
-      const ended = (code: number | null): void => reject(new Error(`${order.name}: the attackers ended (${code})`));
+      const ended = (code: number | null): void =>
+        reject(new Error(`${order.name}: the attacker process exited (${code})`));
       this.#child.once("exit", ended);
       this.#child.once("message", ({ outcomes, failures }: Outcome) => {
         this.#child.off("exit", ended);
@@ -57,8 +58,8 @@ async function carryOut({ name, target, seed, scale }: Order): Promise<void> {
 }
 
 if (argv[1] === PROGRAM) {
-  // If it fails, the process ends with what went wrong, and so does the run.
+  // If an attack throws, the unhandled rejection ends this process, which fails the run.
   process.on("message", (order: Order) => void carryOut(order));
-  // What an attack left open ends with its process.
+  // Exiting closes any connections that an attack left open.
   process.on("disconnect", () => process.exit());
 }

@@ -1,14 +1,16 @@
 import { RespConnection, RespError } from "@sherd/client";
 import type { PlacedNode } from "../cluster/index.ts";
 
-/** Between two requests of a bystander: they are guests, not a benchmark. */
+/** The pause between a bystander's requests. Bystanders are light background traffic, not a benchmark. */
 const PAUSE_MS = 4;
-/** A refusal itself comes after three seconds; this is for a machine that has more to do than it can. */
+/**
+ * How long to retry while a shard has no leader. One attempt fails after 3 s; the rest allows for an overloaded host.
+ */
 const LEADER_FOUND_MS = 30_000;
-/** Refusals that say so: nothing wrong was told, and the same request may be sent again. */
+/** Transient errors. They are not wrong results, and the request can be retried. */
 const REFUSALS = new Set(["CLUSTERDOWN", "TRYAGAIN", "INDETERMINATE"]);
 
-/** Clients that behave: each writes numbers to a key of its own and reads them back, through all nodes in turn. */
+/** Well-behaved clients, spread over all nodes. Each writes increasing numbers to its own key and reads them back. */
 export class Bystanders {
   readonly #nodes: readonly PlacedNode[];
   readonly #loops: Promise<void>[] = [];
@@ -16,9 +18,9 @@ export class Bystanders {
   readonly #values: (number | undefined)[] = [];
   #latenciesMs: number[] = [];
   #stopped = false;
-  /** An answer that was not the right one: there must be none. */
+  /** Descriptions of incorrect replies. Any entry fails the run. */
   readonly wrong: string[] = [];
-  /** Requests that were refused, by what was said: a leader was lost. None on a machine that can bear the attack. */
+  /** Counts transient errors by message. They mean that a leader was lost, which happens only on an overloaded host. */
   readonly refused: Map<string, number> = new Map();
   acknowledged = 0;
 
@@ -27,7 +29,7 @@ export class Bystanders {
     for (let id = 0; id < count; id += 1) this.#loops.push(this.#run(id));
   }
 
-  /** Latencies in milliseconds since the last call, sorted. */
+  /** Returns the latencies since the last call, in milliseconds, sorted. */
   takeLatencies(): number[] {
     const taken = this.#latenciesMs.sort((left, right) => left - right);
     this.#latenciesMs = [];
@@ -40,7 +42,7 @@ export class Bystanders {
     for (const connection of this.#connections) connection.destroy();
   }
 
-  /** Reads every key at `node`. What is missing or old is added to `wrong`. */
+  /** Reads every key through `node`, and adds missing or stale values to `wrong`. */
   async verify(node: PlacedNode): Promise<void> {
     const connection = new RespConnection({ host: node.host, port: node.respPort });
     for (const [id, value] of this.#values.entries()) {
@@ -51,7 +53,7 @@ export class Bystanders {
     connection.destroy();
   }
 
-  /** A refusal tells nothing of the key: a leader was lost, and is found again. */
+  /** Reads a key. A transient error says nothing about the key, so the read is retried until there is a leader. */
   async #find(connection: RespConnection, key: string): Promise<string> {
     const untilMs = performance.now() + LEADER_FOUND_MS;
     for (;;) {

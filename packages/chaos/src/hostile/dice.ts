@@ -1,4 +1,4 @@
-/** Random numbers from a seed (mulberry32): an attack that broke something can be sent again. */
+/** A seeded PRNG (mulberry32), so that an attack that caused a failure can be repeated. */
 export class Dice {
   #state: number;
 
@@ -6,7 +6,7 @@ export class Dice {
     this.#state = seed >>> 0;
   }
 
-  /** 32 bits. */
+  /** Returns an unsigned 32-bit integer. */
   next(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0;
     let mixed = this.#state;
@@ -15,7 +15,7 @@ export class Dice {
     return (mixed ^ (mixed >>> 14)) >>> 0;
   }
 
-  /** From 0 to `limit` - 1. */
+  /** Returns an integer from 0 to `limit` - 1. */
   below(limit: number): number {
     return this.next() % limit;
   }
@@ -30,7 +30,7 @@ export class Dice {
     return bytes;
   }
 
-  /** Changes, takes out, doubles or puts in some bytes. */
+  /** Returns a copy in which a few bytes are replaced, deleted, duplicated or inserted. */
   mutate(original: Uint8Array): Buffer {
     let bytes = Buffer.from(original);
     const changes = 1 + this.below(6);

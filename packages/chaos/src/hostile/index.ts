@@ -1,14 +1,14 @@
 /**
- * hostile: what the outside may send to a node, sent to a cluster of real processes that serves others meanwhile.
+ * hostile: sends malformed and excessive input to a cluster of real processes while the cluster serves other clients.
  *
  * Invariants
- * - Attackers know nothing but ports; bystanders are clients that behave, and judge: every answer they get must be right.
- * - After each attack the processes must be the same, and everything that was acknowledged must be there; at the end
- *   also after kill -9 of all of them.
- * - An attack is a function of the seed. What it ends in is counted by kind, for people; few kinds are failures.
+ * - Attackers know only the ports. Bystanders are well-behaved clients, and every reply that they get must be correct.
+ * - After each attack, no node may have exited, and every acknowledged write must be readable. At the end, this must
+ *   also hold after all nodes have been killed with SIGKILL and restarted.
+ * - An attack depends only on the seed. Its outcomes are counted by kind for the report; only a few kinds are failures.
  *
- * It does not: break machines (packages/chaos), speak as a member of the cluster (peers that lie are no fault that Raft
- * is made for), or attack what TLS and users protect.
+ * This folder does not inject host faults (the rest of packages/chaos does), impersonate a cluster member (Raft does
+ * not tolerate Byzantine peers), or test TLS and ACLs.
  */
 export { attacks } from "./attacks/index.ts";
 export { type HostileOptions, type HostileResult, runHostile } from "./run.ts";

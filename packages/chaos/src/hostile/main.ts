@@ -1,6 +1,8 @@
 /**
- * npm run hostile [-- --seed N --scale 0.1 --only TEXT --write]: all attacks on a cluster of real processes, a line for each.
- * `--write` puts the table into docs/inside/hostile-input.md. Exit code 1: something broke.
+ * npm run hostile [-- --seed N --scale 0.1 --only TEXT --write]
+ *
+ * Runs the attacks against a cluster of real processes, and prints one line for each. `--write` updates the table in
+ * docs/inside/hostile-input.md. The exit code is 1 if a check failed.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
@@ -24,15 +26,15 @@ const seed = Number(values.seed);
 const scale = Number(values.scale);
 if (chosen.length === 0 || !Number.isInteger(seed) || !(scale > 0)) {
   console.error(
-    `--seed takes a whole number, --scale a number above 0, --only a part of: ${attacks.map(({ name }) => name).join("; ")}`,
+    `--seed must be an integer, --scale a positive number, and --only part of one of these names: ${attacks.map(({ name }) => name).join("; ")}`,
   );
   process.exit(2);
 }
 const result = await runHostile({ seed, scale, attacks: chosen }, (line) => console.log(line));
 for (const failure of result.failures) console.error(`BROKEN: ${failure}`);
 console.log(
-  `${result.rows.reduce((sum, { tried }) => sum + tried, 0)} tried; ${result.acknowledged} writes of bystanders acknowledged, ` +
-    `${result.failures.length === 0 ? "all there, all answers right, no process ended" : `${result.failures.length} failures`}`,
+  `${result.rows.reduce((sum, { tried }) => sum + tried, 0)} attempts; ${result.acknowledged} writes of bystanders acknowledged, ` +
+    `${result.failures.length === 0 ? "none lost, all replies correct, no node exited" : `${result.failures.length} failures`}`,
 );
 const refused = Object.entries(result.refused);
 for (const [kind, count] of refused) console.error(`BROKEN: ${count} requests of bystanders were refused: ${kind}`);
@@ -56,10 +58,10 @@ function table({ quiet, rows, acknowledged }: HostileResult): string {
     ]),
   );
   return (
-    `Seed ${seed}, scale ${scale}, ${new Date().toISOString().slice(0, 10)}, Node ${process.versions.node}, ` +
+    `Seed ${seed}, scale ${scale}, Node ${process.versions.node}, ` +
     `${cpus().length} processors, ${Math.round(totalmem() / GIB)} GiB, attackers on the same machine. ` +
-    `${acknowledged.toLocaleString("en")} writes of bystanders were acknowledged; all were there at the end, after kill -9 of all nodes.\n\n` +
-    line(["attack", "tried", "how it was taken", "others' p50, ms", "p99", "max", "node's peak, MiB", "stolen, %"]) +
+    `${acknowledged.toLocaleString("en")} writes of bystanders were acknowledged; none was lost after kill -9 of all nodes.\n\n` +
+    line(["attack", "attempts", "outcomes", "bystanders' p50, ms", "p99", "max", "peak RSS, MiB", "CPU steal, %"]) +
     line(["---", "--:", "---", "--:", "--:", "--:", "--:", "--:"]) +
     body.join("")
   );

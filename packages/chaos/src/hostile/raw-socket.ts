@@ -2,22 +2,22 @@ import { connect, type Socket } from "node:net";
 
 const HEAD_BYTES = 256;
 /**
- * For a machine that is busy with the attack itself. The longest that a node takes by design: its gRPC server asks for a
- * sign of life after 20 s, and waits 10 s.
+ * Timeout for a reply, with a margin for a host that the attack keeps busy. The longest wait by design is 30 s: the
+ * gRPC server sends a keepalive ping after 20 s, and waits 10 s for the response.
  */
 const ANSWER_MS = 90_000;
 
-/** A connection without manners: no protocol, no error that would matter. */
+/** A plain TCP connection that follows no protocol and ignores errors. */
 export class RawSocket {
   readonly #socket: Socket;
-  /** What came back: how much, and how it began. */
+  /** The number of bytes received. `head` holds the first of them. */
   receivedBytes = 0;
   head: Buffer = Buffer.alloc(0);
   open = false;
   readonly closed: Promise<void>;
   readonly opened: Promise<boolean>;
 
-  /** Resolves when it is open, or was refused. */
+  /** Resolves when the connection is open or has been refused. */
   static async dial(host: string, port: number): Promise<RawSocket> {
     const socket = new RawSocket(host, port);
     await socket.opened;
@@ -39,35 +39,37 @@ export class RawSocket {
         resolve();
       }),
     );
-    // Being thrown out is what an attacker expects: `closed` says so.
+    // Attacks expect to be disconnected, and `closed` reports it.
     this.#socket.on("error", () => {});
     this.#socket.on("data", (chunk: Buffer) => {
       this.receivedBytes += chunk.length;
       if (this.head.length < HEAD_BYTES) this.head = Buffer.concat([this.head, chunk]).subarray(0, HEAD_BYTES);
     });
-    // The other side said that it will send nothing more: then neither do we.
+    // When the node half-closes the connection, close this side too.
     this.#socket.on("end", () => this.#socket.end());
   }
 
-  /** Resolves when the system has taken the bytes, or the connection is gone. */
+  /** Resolves when the kernel has accepted the bytes or the connection has closed. */
   async write(bytes: Uint8Array | string): Promise<void> {
     if (this.#socket.destroyed || this.#socket.write(bytes)) return;
     await Promise.race([new Promise<void>((resolve) => this.#socket.once("drain", resolve)), this.closed]);
   }
 
-  /** Takes nothing that is sent from now on. */
+  /** Stops reading from the socket. */
   stopReading(): void {
     this.#socket.pause();
   }
 
-  /** Sends this and closes our side; whether the other side closed within the time. It is destroyed afterwards. */
+  /**
+   * Sends the bytes and half-closes the connection. Returns whether the node closed it in time, and then destroys it.
+   */
   async finish(bytes: Uint8Array | string, withinMs: number = ANSWER_MS): Promise<boolean> {
     await this.write(bytes);
     if (!this.#socket.destroyed) this.#socket.end();
     return this.closes(withinMs);
   }
 
-  /** The first line of what came back. */
+  /** The first line received. */
   get line(): string {
     return this.head.toString("latin1").split("\r\n", 1)[0] as string;
   }
@@ -76,7 +78,7 @@ export class RawSocket {
     this.#socket.destroy();
   }
 
-  /** Whether the other side closed within the time; it is destroyed afterwards. */
+  /** Returns whether the node closes the connection in time, and then destroys it. */
   async closes(withinMs: number = ANSWER_MS): Promise<boolean> {
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<false>((resolve) => {
@@ -89,7 +91,7 @@ export class RawSocket {
   }
 }
 
-/** Runs `count` tasks, so many at a time. */
+/** Runs `count` tasks, at most `atOnce` of them concurrently. */
 export async function crowd(count: number, atOnce: number, task: (n: number) => Promise<void>): Promise<void> {
   let next = 0;
   const worker = async (): Promise<void> => {

@@ -8,17 +8,17 @@ import { forgetPeak, peakMib, processorTicks } from "./proc.ts";
 
 const BYSTANDERS = 12;
 const QUIET_MS = 5_000;
-/** After the start leaders are spread, and the first requests run code that is not compiled yet: it is not counted. */
+/** Warm-up time, which is not measured. After startup, leaders are still being balanced and the JIT is compiling. */
 const SETTLE_MS = 10_000;
 
 export interface HostileOptions {
   readonly seed: number;
-  /** 1: the full attacks. */
+  /** A multiplier for the size of the attacks. 1 is the full size. */
   readonly scale: number;
   readonly attacks: readonly Attack[];
 }
 
-/** What one attack did. Times in milliseconds, of the bystanders' requests. */
+/** The result of one attack. The latencies are those of the bystanders' requests. */
 export interface HostileRow {
   readonly name: string;
   readonly what: string;
@@ -28,24 +28,24 @@ export interface HostileRow {
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly maxMs: number;
-  /** The most memory that the attacked node held. */
+  /** The peak resident memory of the attacked node. */
   readonly peakMib: number;
-  /** Percent of the processors' time that other guests of the host took meanwhile: it makes everybody wait. */
+  /** CPU steal time during the attack, in percent. High steal time raises all latencies. */
   readonly stolenPercent: number;
 }
 
 export interface HostileResult {
   readonly quiet: HostileRow;
   readonly rows: readonly HostileRow[];
-  /** What must not have happened. */
+  /** The checks that failed. */
   readonly failures: readonly string[];
-  /** Bystanders' requests that had to be sent again, by what was said. */
+  /** The number of bystander requests that had to be retried, by error message. */
   readonly refused: Readonly<Record<string, number>>;
-  /** Writes of bystanders that were acknowledged, and were there at the end. */
+  /** The number of acknowledged bystander writes. */
   readonly acknowledged: number;
 }
 
-/** A cluster of three, bystanders on all nodes, and the attacks one after the other on the first node. */
+/** Starts three nodes with bystanders on all of them, and runs the attacks in sequence against the first node. */
 export async function runHostile(options: HostileOptions, print: (line: string) => void): Promise<HostileResult> {
   const cluster = new ProcessCluster(await ProcessCluster.place());
   const attackers = new Attackers();
@@ -53,7 +53,7 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
     await cluster.startAll();
     const nodes = cluster.file.nodes;
     const [target, other] = nodes;
-    if (target === undefined || other === undefined) throw new Error("there are three nodes");
+    if (target === undefined || other === undefined) throw new Error("the cluster must have at least two nodes");
     const bystanders = new Bystanders(nodes, BYSTANDERS);
     const pids = cluster.names.map((name) => cluster.process(name).pid);
     const failures: string[] = [];
@@ -68,7 +68,7 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
       const seconds = (performance.now() - begunMs) / 1000;
       for (const [at, node] of cluster.names.entries()) {
         if (!cluster.isRunning(node))
-          throw new Error(`${name}: ${node} (process ${pids[at]}) ended\n${cluster.output(node)}`);
+          throw new Error(`${name}: ${node} (process ${pids[at]}) exited\n${cluster.output(node)}`);
       }
       await bystanders.verify(other);
       const latencies = bystanders.takeLatencies();
@@ -87,13 +87,13 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
       };
       for (const failure of tally.failures) failures.push(`${name}: ${failure}`);
       print(
-        `${name}: ${row.tried} in ${row.seconds} s, others' p99 ${row.p99Ms} ms, at most ${row.maxMs} ms, ${row.peakMib} MiB, stolen ${row.stolenPercent} %, ${JSON.stringify(row.outcomes)}`,
+        `${name}: ${row.tried} in ${row.seconds} s, bystanders' p99 ${row.p99Ms} ms, max ${row.maxMs} ms, ${row.peakMib} MiB, CPU steal ${row.stolenPercent} %, ${JSON.stringify(row.outcomes)}`,
       );
       return row;
     };
 
     await sleep(SETTLE_MS * options.scale);
-    const quiet = await measure("nothing", "no attack: what the bystanders see by themselves", () =>
+    const quiet = await measure("nothing", "the baseline, without an attack", () =>
       sleep(QUIET_MS * options.scale, new Tally()),
     );
     const rows: HostileRow[] = [];

@@ -7,7 +7,7 @@ const CONNECTIONS = 10_000;
 const DIALS_AT_ONCE = 200;
 const HELD_MS = 10_000;
 
-/** Opens so many connections; those that were accepted. The bystanders have theirs already. */
+/** Opens `count` connections and returns those that were accepted. The bystanders are already connected. */
 async function open({ target }: Ground, count: number): Promise<RawSocket[]> {
   const sockets: RawSocket[] = [];
   await crowd(count, DIALS_AT_ONCE, async () => {
@@ -27,14 +27,14 @@ const idle: Attack = {
       const socket = sockets[n] as RawSocket;
       const closed = await socket.finish("PING\r\n");
       if (socket.line === "" && !closed) return tally.fail("NO ANSWER");
-      tally.count(socket.line === "+PONG" ? "served" : socket.line || "closed without a word");
+      tally.count(socket.line === "+PONG" ? "served" : socket.line || "closed without a reply");
     });
   },
 };
 
 const halfClosed: Attack = {
   name: "half-closed sockets",
-  what: "a pipeline, or a part of a command, and our side closed at once",
+  what: "a pipeline or a partial command, followed by a half-close",
   run: (ground, tally) =>
     crowd(times(ground, 3_000), 64, async (n) => {
       const socket = await RawSocket.dial(ground.target.host, ground.target.respPort);
@@ -49,7 +49,7 @@ const halfClosed: Attack = {
 
 const vanishing: Attack = {
   name: "vanishing clients",
-  what: "connections that are reset while commands are open",
+  what: "connections that are reset while commands are in flight",
   run: (ground, tally) =>
     crowd(times(ground, 5_000), 64, async (n) => {
       const socket = await RawSocket.dial(ground.target.host, ground.target.respPort);
@@ -72,7 +72,7 @@ const slowLoris: Attack = {
       await sleep(500);
     }
     for (const socket of sockets) {
-      tally.count(socket.open ? "held, costs what it sent" : "closed");
+      tally.count(socket.open ? "kept open" : "closed");
       socket.destroy();
     }
   },
@@ -80,7 +80,7 @@ const slowLoris: Attack = {
 
 const unfinished: Attack = {
   name: "unfinished commands",
-  what: "200 connections that each send 8 MB of a command and stop: more than the node holds for all",
+  what: "200 connections that each send 8 MB of a command and stop: more than the node buffers in total",
   async run(ground, tally) {
     const sockets = await open(ground, times(ground, 200));
     const value = Buffer.concat([

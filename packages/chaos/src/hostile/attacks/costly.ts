@@ -6,7 +6,7 @@ import { put } from "./put.ts";
 
 const MIB = 1024 * 1024;
 const VALUE_BYTES_MAX = 8 * MIB;
-/** As many as a node takes from a connection before it has answered. */
+/** The number of commands that a node accepts from one connection before it has replied. */
 const PIPELINE = 4_096;
 
 type Command = readonly (string | Uint8Array)[];
@@ -16,7 +16,7 @@ const encoded = (commands: readonly Command[]): Buffer =>
 const repeated = (times: number, ...commands: readonly Command[]): Command[] =>
   Array.from({ length: times }, () => commands).flat();
 const key = (name: string): string => `{hostile}${name}`;
-/** Encoded once: encoding millions of commands would keep the bystanders, who are in this process, waiting for it. */
+/** Encodes the commands once and repeats the bytes, because encoding millions of commands would take too long. */
 function pipeline(times: number, commands: readonly Command[]): Buffer {
   const one = encoded(commands);
   return Buffer.alloc(one.length * times, one);
@@ -24,7 +24,7 @@ function pipeline(times: number, commands: readonly Command[]): Buffer {
 
 const costly: Attack = {
   name: "costly commands",
-  what: "commands that ask for the most work with the fewest bytes: LCS, BITOP, SETRANGE, MGET of many keys, EXEC of 10,000",
+  what: "short commands that cause the most work: LCS, BITOP, SETRANGE, MGET of many keys, EXEC of 10,000",
   run: (ground, tally) =>
     crowd(times(ground, 60), 4, async (n) => {
       const socket = await RawSocket.dial(ground.target.host, ground.target.respPort);
@@ -45,12 +45,15 @@ const costly: Attack = {
         ["QUIT"],
       ];
       await socket.write(Buffer.concat(commands.map((command) => encodeCommand(command))));
-      if (await socket.closes()) tally.count("answered to the end");
+      if (await socket.closes()) tally.count("answered completely");
       else tally.fail("NOT ANSWERED");
     }),
 };
 
-/** What costs most: the largest table of LCS, walks over values of the largest size, and as many of them as an EXEC may have. */
+/**
+ * The most expensive reads: the largest LCS table, scans of maximum-size values, and the most such scans one EXEC
+ * allows.
+ */
 const COSTLY_READS: readonly (readonly Command[])[] = [
   [["LCS", key("short"), key("short"), "LEN"]],
   [["BITCOUNT", key("large")]],
@@ -62,7 +65,7 @@ const costlyReads: Attack = {
   name: "pipelines of costly reads",
   what:
     "100 connections with 4,096 reads each (LCS, BITCOUNT and BITPOS of 8 MiB, EXEC of 17 BITCOUNT), far more than can be " +
-    "answered, for twenty seconds; a client that wants one BITCOUNT meanwhile",
+    "answered, for twenty seconds; meanwhile another client sends one BITCOUNT",
   async run(ground, tally) {
     const { host, respPort } = ground.target;
     await put(ground, key("short"), Buffer.alloc(1_440, 1), tally);
@@ -81,7 +84,7 @@ const costlyReads: Attack = {
     else tally.fail("a single BITCOUNT NOT ANSWERED");
     await sleep(20_000 * ground.scale);
     for (const socket of sockets) {
-      tally.count(socket.open ? "answered in turns, until it left" : "closed");
+      tally.count(socket.open ? "served until it disconnected" : "closed");
       socket.destroy();
     }
   },
@@ -101,13 +104,13 @@ const ownAnswers: Attack = {
     });
     await sleep(10_000 * ground.scale);
     for (const socket of sockets) {
-      tally.count(socket.open ? "answered in turns, until it left" : "closed");
+      tally.count(socket.open ? "served until it disconnected" : "closed");
       socket.destroy();
     }
   },
 };
 
-/** EXECs of about the most work that an EXEC may be. */
+/** Transactions that come close to the work limit of one EXEC. */
 const COSTLY_WRITES: readonly (readonly Command[])[] = [
   [
     ["MULTI"],
@@ -121,13 +124,13 @@ const COSTLY_WRITES: readonly (readonly Command[])[] = [
 
 const costlyWrites: Attack = {
   name: "pipelines of costly writes",
-  what: "pipelines of eight EXECs that write, each of the most work that one may be (SETRANGE on 8 MiB, LCS, BITFIELD)",
+  what: "pipelines of eight writing EXECs, each close to the work limit (SETRANGE on 8 MiB, LCS, BITFIELD)",
   async run(ground, tally) {
     await put(ground, key("short"), Buffer.alloc(1_440, 1), tally);
     await crowd(times(ground, 30), 3, async (n) => {
       const socket = await RawSocket.dial(ground.target.host, ground.target.respPort);
       const writes = pipeline(times(ground, 8), COSTLY_WRITES[n % 3] as Command[]);
-      if (await socket.finish(Buffer.concat([writes, encoded([["QUIT"]])]))) tally.count("answered to the end");
+      if (await socket.finish(Buffer.concat([writes, encoded([["QUIT"]])]))) tally.count("answered completely");
       else tally.fail("NOT ANSWERED");
     });
   },
@@ -135,7 +138,7 @@ const costlyWrites: Attack = {
 
 const growing: Attack = {
   name: "values that grow in flight",
-  what: "SETRANGE makes eight values of nearly 8 MiB out of a few bytes, and four APPENDs to each follow in the same pipeline",
+  what: "SETRANGE creates eight values of nearly 8 MiB from a few bytes, and four APPENDs to each follow in the same pipeline",
   run: (ground, tally) =>
     crowd(times(ground, 8), 2, async (n) => {
       const socket = await RawSocket.dial(ground.target.host, ground.target.respPort);
@@ -143,7 +146,7 @@ const growing: Attack = {
       const commands: Command[] = names.map((name) => ["SETRANGE", name, String(VALUE_BYTES_MAX - 1_000), "x"]);
       commands.push(...repeated(4, ...names.map((name) => ["APPEND", name, "x"])));
       commands.push(...names.map((name) => ["DEL", name]), ["QUIT"]);
-      if (await socket.finish(encoded(commands))) tally.count("answered to the end");
+      if (await socket.finish(encoded(commands))) tally.count("answered completely");
       else tally.fail("NOT ANSWERED");
     }),
 };

@@ -30,7 +30,7 @@ const million: Attack = {
 
 const neverRead: Attack = {
   name: "clients that never read",
-  what: "100 connections that ask for 8 MB values a hundred times each and take no byte",
+  what: "100 connections that each request an 8 MB value a hundred times and never read",
   async run(ground, tally) {
     await put(ground, "hostile:large", Buffer.alloc(8 * MIB, 0x61), tally);
     const sockets = Array.from(
@@ -46,7 +46,7 @@ const neverRead: Attack = {
     });
     await sleep(8_000 * ground.scale);
     for (const socket of sockets) {
-      tally.count(socket.open ? "held back, nothing piled up" : "closed");
+      tally.count(socket.open ? "kept open under backpressure" : "closed");
       socket.destroy();
     }
   },
@@ -54,7 +54,7 @@ const neverRead: Attack = {
 
 const onlyWrite: Attack = {
   name: "clients that only write",
-  what: "4 connections that send ECHO of 64 KiB without end and take no byte: more than the node buffers for all",
+  what: "4 connections that send ECHO of 64 KiB endlessly and never read: more than the node buffers in total",
   async run(ground, tally) {
     const echo = encodeCommand(["ECHO", Buffer.alloc(MIB / 16)]);
     const count = times(ground, 4);
@@ -62,7 +62,7 @@ const onlyWrite: Attack = {
       const socket = await RawSocket.dial(ground.target.host, ground.target.respPort);
       socket.stopReading();
       const closes = socket.closes();
-      // A socket that is full lets the loop wait; one that has failed does not, and must still get to report it.
+      // A write to a failed socket returns immediately, so yield to the event loop to let the socket report it.
       while (socket.open) await Promise.all([socket.write(echo), nextTurn()]);
       if (await closes) tally.count("closed at the limit");
       else tally.fail("STILL OPEN");

@@ -1,4 +1,4 @@
-/** attacks: a file per kind. Each counts how what it sent was taken, and says which of that must not be. */
+/** attacks: one file per category. Each attack counts its outcomes and marks those that are failures. */
 import type { Attack } from "../attack.ts";
 import { connections } from "./connections.ts";
 import { costlyAttacks } from "./costly.ts";

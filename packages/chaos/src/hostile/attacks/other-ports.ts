@@ -4,12 +4,12 @@ import { crowd, RawSocket } from "../raw-socket.ts";
 
 const MIB = 1024 * 1024;
 const AT_ONCE = 16;
-/** Some of these stay until the server asks for a sign of life. */
+/** Higher concurrency for HTTP/2, because some of these connections stay open until the server's keepalive ping. */
 const HTTP2_AT_ONCE = 64;
-/** An attacker gives up a call after so long. */
+/** Timeout of one gRPC call. */
 const CALL_MS = 10_000;
 const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/** Magic and version of a node's stream; docs/formats/peer.md. */
+/** The magic number and version that start a peer stream. See docs/formats/peer.md. */
 const PEER_PREAMBLE = Buffer.from("534845524450520a01000000", "hex");
 
 async function send(port: number, { target }: Ground, bytes: Uint8Array, tally: Tally): Promise<void> {
@@ -19,7 +19,7 @@ async function send(port: number, { target }: Ground, bytes: Uint8Array, tally: 
   else tally.fail("STILL OPEN");
 }
 
-/** Length, CRC and type as frames have them, and nonsense within. */
+/** Builds a frame with a header of the right size (length, CRC and type) and random contents. */
 function peerFrame(ground: Ground): Buffer {
   const { dice } = ground;
   const body = dice.bytes(dice.below(300));
@@ -30,7 +30,7 @@ function peerFrame(ground: Ground): Buffer {
 
 const peer: Attack = {
   name: "peer port: frames",
-  what: "noise, and streams that begin as a node's and go on with broken frames",
+  what: "noise, and a valid peer preamble followed by malformed frames",
   run: (ground, tally) =>
     crowd(times(ground, 5_000), AT_ONCE, async (n) => {
       const { dice } = ground;
@@ -42,7 +42,7 @@ const peer: Attack = {
 
 const http2: Attack = {
   name: "gRPC: HTTP/2 noise",
-  what: "noise, and streams that begin as HTTP/2 and go on with broken frames",
+  what: "noise, and a valid HTTP/2 preface followed by malformed frames",
   run: (ground, tally) =>
     crowd(times(ground, 3_000), HTTP2_AT_ONCE, async (n) => {
       const { dice } = ground;
@@ -56,7 +56,7 @@ const http2: Attack = {
     }),
 };
 
-/** One call with a body as it comes; what the trailers say. */
+/** Makes one call with a raw body, and returns its gRPC status. */
 function call(session: ClientHttp2Session, path: string, body: Uint8Array): Promise<string> {
   return new Promise((resolve) => {
     const stream = session.request({
@@ -73,7 +73,8 @@ function call(session: ClientHttp2Session, path: string, body: Uint8Array): Prom
     stream.on("response", take).on("trailers", take).resume();
     stream.on("error", () => {});
     const over = (): void => resolve(status ?? "stream reset");
-    // With its answer, the server may close a stream that still sends: Node says "close" only when all is sent, so never.
+    // The server can reply and close while the stream is still sending. Node emits "close" only after everything is
+    // sent, which then never happens, so "end" counts too.
     stream.on("end", over).on("close", over);
     stream.setTimeout(CALL_MS, () => resolve("no answer in time"));
     stream.end(body);
@@ -89,7 +90,7 @@ function message(bytes: Uint8Array, length = bytes.length, compressed = 0): Buff
 
 const grpc: Attack = {
   name: "gRPC: messages",
-  what: "calls whose messages are noise, cut short, said to be compressed or too large, to methods that exist and not",
+  what: "calls whose messages are random, truncated, falsely marked as compressed or too large, to known and unknown methods",
   async run(ground, tally) {
     const { dice } = ground;
     const paths = [
@@ -123,7 +124,7 @@ const grpc: Attack = {
 
 const http: Attack = {
   name: "HTTP",
-  what: "noise, endless headers and requests that never end, to the port of health and metrics",
+  what: "noise, endless headers and requests that never end, to the health and metrics port",
   run: (ground, tally) =>
     crowd(times(ground, 1_000), AT_ONCE, async (n) => {
       const { dice } = ground;

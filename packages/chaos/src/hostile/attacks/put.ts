@@ -2,11 +2,11 @@ import { encodeCommand } from "@sherd/client";
 import type { Ground, Tally } from "../attack.ts";
 import { RawSocket } from "../raw-socket.ts";
 
-/** Refusals of a shard that has lost its leader, perhaps to the attack before: it finds another one. */
+/** Transient errors of a shard that has lost its leader, possibly because of the previous attack. */
 const MAY_BE_SENT_AGAIN = /^-(CLUSTERDOWN|INDETERMINATE|TRYAGAIN)/;
 const LEADER_FOUND_MS = 30_000;
 
-/** A value that an attack asks for. */
+/** Stores a value that an attack will read. */
 export async function put({ target }: Ground, key: string, value: Uint8Array, tally: Tally): Promise<void> {
   const untilMs = performance.now() + LEADER_FOUND_MS;
   for (;;) {

@@ -5,18 +5,18 @@ import { crowd, RawSocket } from "../raw-socket.ts";
 
 const AT_ONCE = 32;
 
-/** Sends the bytes, closes our side, and counts how the node took it. */
+/** Sends the bytes, half-closes the connection, and counts the node's response. */
 async function send(port: number, { target }: Ground, bytes: Uint8Array, tally: Tally): Promise<void> {
   const socket = new RawSocket(target.host, port);
   if (!(await socket.opened)) return tally.count("refused");
   if (!(await socket.finish(bytes))) return tally.fail("STILL OPEN");
   const text = socket.head.toString("latin1");
-  if (text === "") tally.count("closed without a word");
+  if (text === "") tally.count("closed without a reply");
   else if (text.includes("Protocol error")) tally.count("protocol error, closed");
   else tally.count(text.includes("-") ? "answered, with errors" : "answered");
 }
 
-/** A pipeline as clients send it, on keys of its own. */
+/** Builds a valid pipeline of random commands, on keys that the bystanders do not use. */
 function pipeline(dice: Dice): Buffer {
   const key = (): string => `hostile:${dice.below(50)}`;
   const commands: (() => (string | Uint8Array)[])[] = [
@@ -52,7 +52,7 @@ const noise: Attack = {
 
 const mutants: Attack = {
   name: "RESP: mutated pipelines",
-  what: "pipelines of up to 20 commands with bytes changed, left out, doubled or put in, to both ports",
+  what: "pipelines of up to 20 commands with bytes replaced, deleted, duplicated or inserted, to both ports",
   run: (ground, tally) =>
     crowd(times(ground, 20_000), AT_ONCE, async (n) => {
       const port = n % 2 === 0 ? ground.target.respPort : ground.target.clusterPort;
