@@ -1,6 +1,8 @@
-// node packages/bench/dist/connection.js [--seconds N]: what a command costs between a client's bytes and the node, and
-// back. "constant" answers every command with the same reply, so what is measured is the connection alone; "map" runs the
-// commands on a Map, which adds what they and their rows cost.
+// node packages/bench/dist/connection.js [--seconds N]
+//
+// Measures the CPU cost of connection handling per command, from request bytes to reply bytes. The "constant" node
+// gives every command the same reply, which isolates the connection code. The "map" node runs the commands on a Map,
+// which adds the cost of the commands and their rows.
 import { encodeCommand } from "@sherd/client/protocol";
 import type { ServerFacts } from "sherd/core/admin";
 import { groupId, LEVEL_NEWEST, nodeId } from "sherd/core/base";
@@ -13,7 +15,7 @@ const KEYS = 10_000;
 const VALUE_BYTES = 80;
 const id = nodeId("a".repeat(40));
 
-/** What a real node uses for `Env.latin1`. */
+/** The same implementation of `Env.latin1` that a real node uses. */
 const toLatin1 = (bytes: Uint8Array): string => Buffer.prototype.latin1Slice.call(bytes, 0, bytes.length);
 
 interface NodeKind {
@@ -145,7 +147,9 @@ function chunksOf(command: "GET" | "SET", pipeline: number): Uint8Array[] {
   return chunks;
 }
 
-/** CPU time, garbage collection included, because the machine's other work does not count into it. */
+/**
+ * Returns the CPU time per command, including garbage collection. Unlike wall time, it excludes other work on the host.
+ */
 function measure(command: "GET" | "SET", pipeline: number, kind: NodeKind, seconds: number): number {
   const node = new FakeNode(kind);
   const connections = new Connections(node.api, facts);
@@ -187,7 +191,7 @@ for (const constant of [true, false]) {
     for (const command of ["GET", "SET"] as const) {
       for (const pipeline of [1, 16]) {
         const cost = measure(command, pipeline, { constant, deferred }, seconds).toFixed(3);
-        const when = deferred ? "at the pass's end" : "at once";
+        const when = deferred ? "at the end of the iteration" : "immediately";
         console.log(
           `${command} pipeline ${pipeline}, ${constant ? "constant" : "map"} node, answered ${when}: ${cost}`,
         );

@@ -1,5 +1,5 @@
 /**
- * What three nodes take of a processor while nobody uses them: in each minute from their start on.
+ * Measures the CPU usage of three idle nodes, for each minute after they start.
  *
  *   npm run bench -- idle [--shards 5] [--minutes 4]
  */

@@ -1,10 +1,11 @@
 /**
- * Three nodes that get more and more keys: rates with each number beside those with the first, and memory. Each test runs without a pause, so
- * that it pays for its flushes and merges.
+ * Measures throughput and memory of three nodes as the number of keys grows. Each rate is also given relative to the
+ * first size. The tests run without pauses, so that they include the cost of flushes and compactions.
  *
  *   npm run bench -- keys [--keys 100000,1000000] [--seconds 20] [--cache-mib N] [--kills 0]
  *
- * `--kills`: in the end all nodes are killed so often under load; it tells when each shard has answered a read and a write again.
+ * `--kills N` then kills all nodes N times under load, and reports how long it takes until every shard serves a read
+ * and a write again.
  */
 import { readFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
@@ -19,9 +20,9 @@ import { STRING_FILLING, STRING_TESTS, type Test } from "./redis/tests.ts";
 import { firstAnswerMs } from "./restart/pipeline.ts";
 
 const CONNECTIONS = 64;
-/** The runtime compiles meanwhile. */
+/** Warm-up time for JIT compilation. */
 const WARMING_SECONDS = 3;
-/** Nodes that have started have shared out their shards by then. */
+/** Time for restarted nodes to balance their leaders. */
 const SETTLING_MS = 15_000;
 
 const { values } = parseArgs({
@@ -72,7 +73,7 @@ async function killAll(cluster: Cluster, keys: number): Promise<number> {
   const probes = (await slotsOf(cluster.clusterPort)).map(([from, to]) => keyIn(from, to));
   const load = await Load.on(cluster.clusterPort, keys, 1);
   const writes = STRING_TESTS.findLast(({ name }) => name.startsWith("SET")) as Test;
-  // It ends with its connections. Only a failure before the kill is one.
+  // The load fails when the nodes are killed. Only a failure before that is an error.
   const writing = load.measure(writes, CONNECTIONS, Number.POSITIVE_INFINITY);
   await Promise.race([writing, delay(seconds * 1_000)]);
   const killedMs = performance.now();
@@ -87,7 +88,7 @@ async function killAll(cluster: Cluster, keys: number): Promise<number> {
   );
 }
 
-/** The first key of the load in these slots. */
+/** Returns the first of the load's keys that is in this slot range. */
 function keyIn(from: number, to: number): string {
   for (let number = 0; ; number += 1) {
     const key = `key:{${textOf(number)}}`;

@@ -1,11 +1,13 @@
 /**
- * What the log costs on this machine's disk, next to the bare writes it stands on.
+ * Measures the write-ahead log on this host's disk, compared with raw writes.
  *
  *   node scripts/run.mjs packages/bench/dist/log.js [--directory DIR] [--seconds 3] [--bytes 160]
  *
- * Bare: appends of one entry's bytes, one after the other: to a growing file with fdatasync, and into a zero-filled file
- * with O_DSYNC. Log: batches of entries, the next one gathered while the one before is written; the last column is
- * the processor time of all threads (with making the entries) in microseconds an entry. Recovery: 250 MiB read at a start.
+ * - "bare": sequential writes of one entry's size, either appended to a growing file with fdatasync, or written into a
+ *   zero-filled file with O_DSYNC.
+ * - "log": group commit, where the next batch accumulates while the previous one is written. The last column is the CPU
+ *   time of all threads per entry, in microseconds, including the creation of the entries.
+ * - "recovery": the time to read 250 MiB at startup.
  */
 import { randomBytes } from "node:crypto";
 import { closeSync, constants, fdatasync, mkdtempSync, openSync, rmSync, write, writeSync } from "node:fs";
@@ -63,7 +65,7 @@ function summarize(latenciesMs: number[], count: number, elapsedMs: number): Res
   return { perSecond: (count * 1000) / elapsedMs, p50Ms: at(0.5), p99Ms: at(0.99) };
 }
 
-/** One write after the other of one entry's bytes. */
+/** Measures sequential, durable raw writes of one entry's size. */
 async function bare(path: string, zeroed: boolean): Promise<Result> {
   const descriptor = openSync(path, constants.O_RDWR | constants.O_CREAT | (zeroed ? constants.O_DSYNC : 0), 0o644);
   if (zeroed) {
@@ -99,12 +101,12 @@ function open(directory: string, options: LogOptions): Promise<Log> {
 
 const closed = (log: Log): Promise<void> => new Promise((resolve) => log.close(resolve));
 
-/** Batches of entries, two under way: one being written, one gathered. */
+/** Appends batches of entries with two in flight: one is being written while the next accumulates. */
 async function batches(log: Log, batch: number): Promise<Result & { readonly cpuMicros: number }> {
   const data = new Uint8Array(randomBytes(ENTRY_BYTES));
   const latencies: number[] = [];
   const ticker = setInterval(() => log.tick(), 50);
-  // The first segments are made while a new log already serves; what is measured is the state after that.
+  // A new log preallocates its first segments in the background. Wait for that, to measure the steady state.
   while (log.stats.segments < 2) await new Promise((resolve) => setTimeout(resolve, 10));
   const before = process.cpuUsage();
   const startMs = performance.now();
@@ -137,7 +139,7 @@ async function batches(log: Log, batch: number): Promise<Result & { readonly cpu
   return { ...summarize(latencies, appended, elapsedMs), cpuMicros: (user + system) / appended };
 }
 
-/** Fills the log up to its limit and measures the next start. */
+/** Fills the log up to its size limit, and measures how long it takes to reopen. */
 async function recovery(directory: string, entryBytes: number): Promise<string> {
   const log = await open(directory, {});
   const data = new Uint8Array(randomBytes(entryBytes));

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { cpus } from "node:os";
 
 const STAT = "/proc/stat";
-/** Fields of its first line, in order: user nice system idle iowait irq softirq steal. */
+/** The first line of /proc/stat has these fields: user nice system idle iowait irq softirq steal. */
 const STEAL = 7;
 const FIELDS = 8;
 
@@ -10,7 +10,7 @@ export interface Machine {
   readonly processors: number;
   readonly model: string;
   readonly node: string;
-  /** See `StolenTime`; since this program began. */
+  /** CPU steal time since this program started. See `StealTime`. */
   readonly stolenPercent: number | undefined;
 }
 
@@ -20,13 +20,15 @@ interface ProcessorTimes {
 }
 
 /**
- * Which share of the processors' time other guests of the same host had. Figures of two runs in which it differs do not
- * compare, and a high one makes every wait long.
+ * Measures CPU steal time: the share of CPU time that the hypervisor gave to other virtual machines. Runs with
+ * different steal times are not comparable, and high steal time raises all latencies.
  */
 export class StolenTime {
   #since: ProcessorTimes | undefined = processorTimes();
 
-  /** Percent since the last call, or since it was made. Undefined where the system does not tell. */
+  /**
+   * Returns the percentage since the last call or since construction, or undefined if the system does not report it.
+   */
   takePercent(): number | undefined {
     const [since, now] = [this.#since, processorTimes()];
     this.#since = now;
@@ -37,7 +39,7 @@ export class StolenTime {
 
 const sinceStart = new StolenTime();
 
-/** What the figures of a report are figures of. Once, at the end. */
+/** Describes the host for a report. Call it once, at the end of the run. */
 export function machine(): Machine {
   return {
     processors: cpus().length,
@@ -58,9 +60,9 @@ function processorTimes(): ProcessorTimes | undefined {
   return { stolen: times[STEAL] ?? 0, all: times.reduce((sum, time) => sum + time, 0) };
 }
 
-/** Processor seconds of processes since their start, of all their threads. */
+/** Returns the total CPU time of the processes and all their threads since they started, in seconds. */
 export function cpuSecondsOf(processIds: readonly number[]): number {
-  /** Of Linux' /proc; the same on all common systems. */
+  /** The unit of times in Linux's /proc. It is the same on all common systems. */
   const CLOCK_TICKS_PER_SECOND = 100;
   let ticks = 0;
   for (const id of processIds) {
@@ -70,9 +72,9 @@ export function cpuSecondsOf(processIds: readonly number[]): number {
   return ticks / CLOCK_TICKS_PER_SECOND;
 }
 
-/** `machine` as the last line of a report. */
+/** Formats `machine()` as the last line of a report. */
 export function machineLine(): string {
   const { processors, model, node, stolenPercent } = machine();
-  const stolen = `other guests of the host had ${stolenPercent ?? "?"} % of the processors' time`;
+  const stolen = `CPU steal ${stolenPercent ?? "?"} %`;
   return `${processors} processors (${model}), Node ${node}; ${stolen}\n`;
 }

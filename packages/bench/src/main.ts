@@ -1,20 +1,20 @@
 /**
- * npm run bench -- PROGRAM [OPTIONS]: runs one of the benchmark programs of this folder.
+ * npm run bench -- PROGRAM [OPTIONS] runs one of these benchmarks.
  *
- *   cluster     three nodes on this machine under redis-benchmark
- *   redis       this build and Redis Cluster, in turn
- *   keys        three nodes with more and more keys: rates, memory, and the time from kill -9 of all until they serve
- *   idle        what nodes take while nobody uses them
- *   compare     this build and another, in turn
- *   restart     a node full of keys: memory, and the time from kill -9 until it serves again
- *   replace     the disk of one of three nodes is lost: the time until all is replicated again, and what others wait
- *   expiry      keys that all end in the same second: what others wait
- *   log         the write-ahead log, beside bare writes
- *   store       the store: loading, updates, misses, restart, memory
+ *   cluster     three nodes on this host under redis-benchmark
+ *   redis       this build compared with Redis Cluster
+ *   keys        throughput, memory and crash recovery time of three nodes as the number of keys grows
+ *   idle        CPU usage of idle nodes
+ *   compare     this build compared with another build
+ *   restart     memory and crash recovery time of one node with many keys
+ *   replace     time to re-replicate after one of three nodes loses its disk, and client latency meanwhile
+ *   expiry      client latency while many keys expire in the same second
+ *   log         the write-ahead log compared with raw writes
+ *   store       the storage layer: loading, updates, misses, restart and memory
  *   peer        the transport between nodes
- *   client      client libraries on one cluster: @sherd/client, ioredis, node-redis
- *   connection  a client's connection, at a node that answers at once
- *   raft-core   the Raft core alone
+ *   client      client libraries on one cluster: @sherd/client, ioredis and node-redis
+ *   connection  connection handling alone, with a fake node that replies immediately
+ *   raft-core   the Raft library alone
  */
 const PROGRAMS: Readonly<Record<string, string>> = {
   cluster: "./cluster/main.js",

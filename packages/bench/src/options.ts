@@ -1,7 +1,7 @@
-/** The value of an option that is a number. */
+/** Parses an integer option that must be at least `least`. */
 export function wholeNumber(name: string, given: string | undefined, least: number): number {
   const number = Number(given);
   if (!Number.isSafeInteger(number) || number < least)
-    throw new RangeError(`--${name} takes a whole number from ${least} on`);
+    throw new RangeError(`--${name} must be an integer of at least ${least}`);
   return number;
 }

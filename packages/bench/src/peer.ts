@@ -1,10 +1,11 @@
 /**
- * What the peer transport costs: two processes on loopback, one sends, the other confirms each pass's messages.
+ * Measures the peer transport between two processes on loopback. One sends batches of messages, and the other
+ * acknowledges each batch.
  *
  *   node scripts/run.mjs packages/bench/dist/peer.js
  *
- * Beside each figure stands that of bare sockets, which write and read the same bytes in the same portions in the same
- * run, without frames or checksums: the ratio is what to compare, the absolute figures depend on the machine.
+ * The same run measures raw sockets that carry the same bytes in the same batches, without framing or checksums.
+ * Compare the ratio between the two, because the absolute numbers depend on the host.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { connect, createServer, type Server, type Socket } from "node:net";
@@ -35,11 +36,11 @@ const CONFIRMATION = new Uint8Array(1);
 
 interface Measured {
   readonly messagesPerSecond: number;
-  /** Both processes together. */
+  /** The CPU time of both processes together. */
   readonly cpuUsPerMessage: number;
 }
 
-/** How one side sends a pass's messages, and hears that passes were received. */
+/** Sends one batch of messages, as a node does in one event-loop iteration. */
 interface Sender {
   sendPass(): void;
 }
@@ -164,7 +165,7 @@ function ask<T>(child: ChildProcess, question: Case | "cpu"): Promise<T> {
   return answer;
 }
 
-/** Keeps `window` passes under way; `confirmed` is called by the sender's connection. */
+/** Keeps `window` batches in flight. The sender's connection calls `confirmed` for each acknowledged batch. */
 class Flow {
   readonly #sender: Sender;
   passes = 0;
@@ -244,7 +245,7 @@ async function send(): Promise<void> {
   });
 
   process.stdout.write(
-    "message bytes  a pass    messages/s      MB/s  CPU us/message  bare sockets: messages/s  CPU us\n",
+    "message bytes   batch    messages/s      MB/s  CPU us/message  bare sockets: messages/s  CPU us\n",
   );
   for (const each of CASES) {
     const message = new Uint8Array(each.messageBytes).fill(7);

@@ -4,7 +4,7 @@ import { type Answer, ClientError, RespConnection, RespError } from "@sherd/clie
 const INFLIGHT = 1_000;
 const HOST = "127.0.0.1";
 
-/** Gives `count` commands to one connection, so many at a time; every answer must be the right one. Rate per second. */
+/** Pipelines `count` commands on one connection, checks every reply, and returns the rate per second. */
 export async function pipeline(
   port: number,
   count: number,
@@ -20,7 +20,7 @@ export async function pipeline(
       const at = sent;
       sent += 1;
       send(connection, at, (answer) => {
-        if (!right(answer, at)) return reject(new Error(`command ${at} was answered ${describe(answer)}`));
+        if (!right(answer, at)) return reject(new Error(`command ${at} got an unexpected reply: ${describe(answer)}`));
         answered += 1;
         if (answered === count) resolve();
         else if (sent < count) next();

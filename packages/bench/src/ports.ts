@@ -4,13 +4,13 @@ const HOST = "127.0.0.1";
 const STEP = 400;
 const TRIES = 10;
 
-/** What has to be added to these ports so that all of them are free: somebody else's servers must not get this load. */
+/** Returns an offset at which all of these ports are free, so that the load cannot reach an unrelated server. */
 export async function freeOffset(ports: readonly number[]): Promise<number> {
   for (let offset = 0; offset < TRIES * STEP; offset += STEP) {
     const areFree = await Promise.all(ports.map((port) => isFree(port + offset)));
     if (!areFree.includes(false)) return offset;
   }
-  throw new Error(`ports such as ${ports[0]} are taken, ${TRIES} times in a row`);
+  throw new Error(`ports such as ${ports[0]} are in use at all ${TRIES} offsets that were tried`);
 }
 
 function isFree(port: number): Promise<boolean> {

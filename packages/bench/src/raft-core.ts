@@ -1,10 +1,11 @@
 /**
- * What the Raft core costs: three replicas in one thread, messages handed over in memory, writes durable at once.
+ * Measures the CPU cost of the Raft library. Three replicas run in one thread, messages are passed in memory, and
+ * writes are durable immediately.
  *
  *   node scripts/run.mjs packages/bench/dist/raft-core.js
  *
- * Each round packs the operations of a group into one entry, as a pass does. Reported per operation and node: the CPU
- * time of all rounds (of this process, so that other load on the machine counts less) divided by operations and by three.
+ * Each round batches a group's operations into one entry, as a node does in one event-loop iteration. The result is
+ * this process's CPU time per operation and node. CPU time is less sensitive to other load on the host than wall time.
  */
 import { readFileSync } from "node:fs";
 import { type GroupId, groupId, type Index, type ReplicaId, replicaId } from "sherd/core/base";
@@ -31,7 +32,7 @@ class BenchNode implements RaftEvents {
   readonly replica: ReplicaId;
   readonly outbox: { readonly group: GroupId; readonly message: OutMessage }[] = [];
   committedBytes = 0;
-  /** There is input that the core has not seen: a node runs a pass for nothing less. */
+  /** True if there is input that Raft has not processed. A real node also runs Raft only in that case. */
   hasInput = true;
   readonly #persisted: {
     readonly group: GroupId;
@@ -63,7 +64,7 @@ class BenchNode implements RaftEvents {
     }
   }
 
-  /** Runs the core until it has nothing more to say; a disk that takes no time. */
+  /** Runs Raft until it produces no more output. Writes complete immediately. */
   settle(): void {
     let more = this.hasInput;
     this.hasInput = false;
@@ -101,7 +102,7 @@ class BenchNode implements RaftEvents {
   onConfState(): void {}
 }
 
-/** Until no message is under way. */
+/** Delivers messages until none is in flight. */
 function exchange(nodes: readonly BenchNode[]): void {
   let busy = true;
   while (busy) {
@@ -123,7 +124,7 @@ function measure(groupCount: number, opsPerRound: number): void {
   const startedMs = performance.now();
   const nodes = REPLICAS.map((replica) => new BenchNode(replica, groups));
   const openMs = (performance.now() - startedMs) / nodes.length;
-  // Leaders spread over the nodes, as in a real cluster.
+  // Spread the leaders over the nodes, as in a real cluster.
   const leaderOf = (group: GroupId): BenchNode => nodes[group % nodes.length] as BenchNode;
   for (const group of groups) leaderOf(group).core.campaign(group);
   for (const node of nodes) node.hasInput = true;
@@ -151,7 +152,7 @@ function measure(groupCount: number, opsPerRound: number): void {
   const { rounds, cpuUs } = runFor(MEASURED_MS);
   const ops = rounds * groupCount * opsPerRound;
   const committed = ((nodes[0]?.committedBytes ?? 0) - before) / VALUE_BYTES;
-  // Followers learn of a commit with the next append: the last round may be missing on this node, nothing else.
+  // Followers learn of a commit with the next append, so only the last round may be missing on this node.
   if (committed < ops - 2 * groupCount * opsPerRound)
     throw new Error(`${committed} of ${ops} operations were committed`);
   const perOpUs = cpuUs / ops / nodes.length;
@@ -165,7 +166,7 @@ function measure(groupCount: number, opsPerRound: number): void {
   console.log(columns.join(""));
 }
 
-// The first core compiles the module; that belongs to no row.
+// The first run includes compiling the WebAssembly module, so ignore its result.
 measure(1, 1);
 console.log("-- compiled");
 measure(1, 1);

@@ -1,15 +1,15 @@
 /**
- * Measures the store over its LevelDB engine as a node uses it, without Raft, log and network:
+ * Measures the store on its LevelDB engine, as a node uses it, but without Raft, the write-ahead log or the network.
  *
- *     node packages/bench/dist/store.js [--keys 1000000] [--value-bytes 80] [--cache-mib 64] [--data DIR]
- *       [--ends] [--load-only] [--write-buffer-mib N]
+ *   node packages/bench/dist/store.js [--keys 1000000] [--value-bytes 80] [--cache-mib 64] [--data DIR]
+ *     [--ttl] [--load-only] [--write-buffer-mib N]
  *
- * With --ends every key has an end, so that each row has a second one in the index of endings.
- * A directory given with --data is kept, and found by the next run with the same --keys: so a restart of a process with
- * nothing in memory is measured.
+ * With --ttl (or its older name, --ends), every key has a TTL, and therefore a second row in the expiry index. A
+ * directory given with --data is kept. A later run with the same --keys reuses it, which measures a restart with cold
+ * caches.
  *
- * Prints a row for each phase: operations a second, CPU a operation of the main thread and of the whole process, and
- * what the process holds. Run it on a machine that does nothing else; compare figures of one run with each other.
+ * For each phase, the output shows operations per second, CPU time per operation for the main thread and the whole
+ * process, and memory use. Run it on an otherwise idle host, and compare only numbers from the same run.
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -37,6 +37,7 @@ const { values: options } = parseArgs({
     "value-bytes": { type: "string", default: "80" },
     "cache-mib": { type: "string", default: "64" },
     data: { type: "string" },
+    ttl: { type: "boolean", default: false },
     ends: { type: "boolean", default: false },
     "load-only": { type: "boolean", default: false },
     "write-buffer-mib": { type: "string" },
@@ -47,18 +48,18 @@ const VALUE_BYTES = Number(options["value-bytes"]);
 const CACHE_BYTES = Number(options["cache-mib"]) << 20;
 const WRITE_BUFFER =
   options["write-buffer-mib"] === undefined ? {} : { writeBufferBytes: Number(options["write-buffer-mib"]) << 20 };
-/** Nothing removes them here, whatever the time. */
-const ENDS_MS = options.ends ? 2_000_000_000_000 : 0;
-/** Of shards on a node; their slots are spread. */
+/** The expiry time of the keys, or 0 for none. This benchmark never deletes expired keys. */
+const ENDS_MS = options.ttl || options.ends ? 2_000_000_000_000 : 0;
+/** The number of keyspaces, one per shard replica on a node. The slots are spread over them. */
 const SPACES = 5;
 const SLOTS = 16_384;
-/** Batches (entries) of which rows are being fetched at once. */
+/** The number of batches (log entries) whose rows are being fetched concurrently. */
 const WINDOW = 4;
 
 const made = options.data === undefined;
 const data = options.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-store-"));
 
-/** A node's loop: passes on request, a tick every 50 ms. */
+/** A node's event loop: iterations on request, and a tick every 50 ms. */
 class Loop {
   store: Store | undefined;
   #requested = false;
@@ -106,11 +107,11 @@ class Loop {
   }
 }
 
-/** The hashes of neighbours lie far apart, as those of real keys do. */
+/** Maps consecutive numbers to distant hashes, as with real keys. */
 const hash = (n: number): number => (Math.imul(n, 2_654_435_761) ^ (n >>> 7)) >>> 0;
 const slotOf = (n: number): Slot => slot(hash(n) % SLOTS);
 const spaceOf = (n: number): number => slotOf(n) % SPACES;
-/** Made from bytes, as a node does: text put together from pieces is slower to look up, and larger. */
+/** Builds the key from bytes, as a node does. A concatenated string would be larger and slower to look up. */
 const nameOf = (n: number): string =>
   Buffer.from(`user:${hash(n).toString(16).padStart(8, "0")}:${String(n).padStart(12, "0")}:profile`).toString(
     "latin1",
@@ -118,7 +119,7 @@ const nameOf = (n: number): string =>
 const keyOf = (n: number): RowKey => ({ slot: slotOf(n), key: nameOf(n) });
 
 const noise = new Uint8Array(1 << 16).map((_, i) => (Math.imul(i, i + 40_503) >>> 4) & 0xff);
-/** Half of it compresses. */
+/** Returns a value of which half is compressible. */
 function payloadOf(n: number): Uint8Array {
   const payload = new Uint8Array(VALUE_BYTES);
   payload.set(noise.subarray(hash(n) % 60_000).subarray(0, VALUE_BYTES >> 1));
@@ -131,7 +132,7 @@ interface Cpu {
   readonly mainMs: number;
 }
 
-/** The main thread's own time stands in /proc, in ticks of 10 ms. */
+/** Samples CPU time. The main thread's time comes from /proc, in ticks of 10 ms. */
 function cpu(): Cpu {
   const { user, system } = process.cpuUsage();
   const fields = readFileSync(`/proc/self/task/${process.pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
@@ -142,7 +143,7 @@ function cpu(): Cpu {
   };
 }
 
-/** With `node --expose-gc`: what is live, without garbage. */
+/** Samples memory use. With `node --expose-gc`, garbage is collected first. */
 function memory(): Record<"anonymousMib" | "mappedMib" | "heapMib" | "buffersMib", number> {
   globalThis.gc?.();
   const status = readFileSync("/proc/self/status", "utf8");
@@ -195,7 +196,10 @@ async function phase(name: string, operations: number, run: () => Promise<void>)
 const fetchRows = (space: Space, keys: readonly RowKey[]): Promise<Pins> =>
   new Promise((done) => space.fetch(keys, done));
 
-/** `batch` keys become one entry of one space: fetched, then `apply`d, then counted as applied. */
+/**
+ * Processes keys in batches, as one log entry per keyspace: fetch the rows, call `apply`, and advance the applied
+ * index.
+ */
 async function entries(
   store: Store,
   total: number,
@@ -241,7 +245,7 @@ const read = (space: Space, n: number): void => {
 
 const flush = (store: Store): Promise<void> => new Promise((done) => store.flush(done));
 
-/** Main-thread time of one call on rows in memory, without anything around it. */
+/** Measures the main-thread time of a single call on rows that are in memory. */
 function resident(store: Store): void {
   const count = 20_000;
   const space = store.spaces[0] as Space;
@@ -279,13 +283,13 @@ async function load(store: Store): Promise<void> {
     for (let n = 0; n < KEYS >> 1; n += 1) bytesMade += keyOf(n).key.length + payloadOf(n).length + nameOf(n).length;
   });
   if (bytesMade === 0) throw new Error("nothing was made");
-  await phase("load new keys, 64 an entry", KEYS, async () => {
+  await phase("load new keys, 64 per entry", KEYS, async () => {
     await entries(store, KEYS, 64, (i) => i, put);
     await flush(store);
   });
 }
 
-/** Opens the store and reads one row: what a restart takes, apart from the log. */
+/** Opens the store and reads one row. This is the cost of a restart, excluding the write-ahead log. */
 async function opened(loop: Loop, name: string): Promise<{ readonly engine: Engine; readonly store: Store }> {
   const start = performance.now();
   const found = await loop.open();
@@ -322,21 +326,24 @@ async function used(store: Store): Promise<void> {
   resident(store);
   await flush(store);
   const some = Math.min(KEYS, 300_000);
-  await phase("update random keys, 64 an entry", some, async () => {
+  await phase("update random keys, 64 per entry", some, async () => {
     await entries(store, some, 64, random, put);
     await flush(store);
   });
   for (const batch of [1, 16, 128]) {
     const reads = Math.max(5_000, some >> (batch === 1 ? 4 : 1));
-    await phase(`read random keys, ${batch} an entry`, reads, () => entries(store, reads, batch, random, read));
-    await phase(`read absent keys, ${batch} an entry`, reads, () =>
+    await phase(`read random keys, ${batch} per entry`, reads, () => entries(store, reads, batch, random, read));
+    await phase(`read absent keys, ${batch} per entry`, reads, () =>
       entries(store, reads, batch, (i) => KEYS * (2 + batch) + i, read),
     );
   }
   await phase("snapshot of one space, rows", Math.floor(KEYS / SPACES), () => readSnapshot(store));
 }
 
-/** Records of spaces lie in space 0, behind slot ffff, under class 52; one goes with the last row of its space. */
+/**
+ * The range of the keyspaces' metadata records: keyspace 0, slot 0xffff, class 0x52. A record is deleted together with
+ * the last row of its keyspace.
+ */
 const SPACE_RECORDS = {
   from: Uint8Array.of(0, 0, 0, 0, 0xff, 0xff, 0x52),
   to: Uint8Array.of(0, 0, 0, 0, 0xff, 0xff, 0x53),
@@ -345,11 +352,11 @@ const SPACE_RECORDS = {
   values: false,
 };
 
-/** As FLUSHALL does, then until the last row is deleted in the background. */
+/** Clears all keyspaces as FLUSHALL does, and waits until the background deletion has finished. */
 async function emptied(engine: Engine, store: Store): Promise<void> {
   const delays = monitorEventLoopDelay({ resolution: 1 });
   delays.enable();
-  await phase("give back the space of all keys", KEYS, async () => {
+  await phase("reclaim the space of all keys", KEYS, async () => {
     for (const space of store.spaces) {
       space.clear();
       space.applied(index(space.appliedIndex + 1));
@@ -362,7 +369,7 @@ async function emptied(engine: Engine, store: Store): Promise<void> {
   delays.disable();
   const ms = (ns: number): string => (ns / 1e6).toFixed(1);
   console.log(
-    `turns of the loop meanwhile: p50 ${ms(delays.percentile(50))}, p99 ${ms(delays.percentile(99))}, max ${ms(delays.max)} ms`,
+    `event-loop delay meanwhile: p50 ${ms(delays.percentile(50))}, p99 ${ms(delays.percentile(99))}, max ${ms(delays.max)} ms`,
   );
   console.log(`${((await sizeBytes(engine)) / 2 ** 20).toFixed(0)} MiB on disk are left`);
 }

@@ -1,13 +1,15 @@
 /**
- * node counts.js LIBRARY PORT CALLS KEY: increments keys that begin with KEY without a pause, until its input ends. Prints a
- * line when it has begun, and one in the end: how many increments were acknowledged, by key, and what the others failed with.
+ * node counts.js LIBRARY PORT CALLS KEY
+ *
+ * Continuously increments keys with the prefix KEY until standard input closes. Prints one line when it has started. At
+ * the end, prints the number of acknowledged increments per key and the errors of the others.
  */
 import { once } from "node:events";
 import { LIBRARIES, type LibraryName } from "./libraries.ts";
 
 export interface Counts {
   readonly acknowledged: Readonly<Record<string, number>>;
-  /** By message. */
+  /** The number of failures by error message. */
   readonly errors: Readonly<Record<string, number>>;
 }
 
@@ -27,10 +29,10 @@ async function work(worker: number): Promise<void> {
       await library.increment(key);
       acknowledged[key] += 1;
     } catch (error) {
-      // Addresses and slots differ from one to the next.
+      // Mask the numbers, so that errors that differ only in addresses and slots are counted together.
       const message = String(error).replaceAll(/\d+/g, "N").slice(0, 80);
       errors[message] = (errors[message] ?? 0) + 1;
-      // Whoever is refused at once would otherwise do nothing but ask again.
+      // Back off, because a call that fails immediately would otherwise cause a busy loop.
       await new Promise((resolve) => setTimeout(resolve, 10));
     }
   }

@@ -11,7 +11,9 @@ export interface KillsResult {
   readonly acknowledged: number;
   readonly failed: number;
   readonly errors: Counts["errors"];
-  /** Increments that the store has and nobody was told of: the library repeated them, or they count among the failed ones. */
+  /**
+   * Increments that were applied but not acknowledged: duplicates from retries, or calls that were reported as failed.
+   */
   readonly surplus: number;
   readonly lost: number;
 }
@@ -25,7 +27,7 @@ const LOOK_MS = 100;
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Increments through one library while each node is killed once; its launcher starts it again. */
+/** Runs increments through one library while each node is killed once. The launcher restarts the nodes. */
 export async function countUnderKills(cluster: Cluster, library: LibraryName): Promise<KillsResult> {
   const prefix = `count:${library}:`;
   const args = [COUNTS, library, String(cluster.clusterPort), String(CALLS), prefix];
@@ -56,7 +58,7 @@ export async function countUnderKills(cluster: Cluster, library: LibraryName): P
   };
 }
 
-/** Until the node runs as another process and is ready. */
+/** Waits until the node has been restarted and is ready. */
 async function whole(cluster: Cluster, node: number, killed: number): Promise<void> {
   const untilMs = performance.now() + WHOLE_MS_MAX;
   while (performance.now() < untilMs) {

@@ -2,7 +2,7 @@ import { connect } from "@sherd/client";
 import { Cluster } from "ioredis";
 import { createCluster } from "redis";
 
-/** What the benchmark does with a library, each used as its own documentation begins. */
+/** The operations that the benchmark needs. Each library is set up as in its own quick start. */
 export interface Library {
   get(key: string): Promise<unknown>;
   set(key: string, value: string): Promise<unknown>;
@@ -11,7 +11,7 @@ export interface Library {
 }
 
 const HOST = "127.0.0.1";
-/** Cluster ports of `sherd start` follow each other. */
+/** `sherd start` gives the nodes consecutive cluster ports. */
 const nodesFrom = (port: number): { readonly host: string; readonly port: number }[] =>
   [0, 1, 2].map((node) => ({ host: HOST, port: port + node }));
 
@@ -25,10 +25,10 @@ async function sherd(port: number): Promise<Library> {
   };
 }
 
-/** `pipelining`: its option that sends the calls of one turn together, which is off by default. */
+/** `pipelining` enables ioredis' automatic pipelining, which is off by default. */
 function ioredis(port: number, pipelining: boolean): Promise<Library> {
   const cluster = new Cluster(nodesFrom(port), { enableAutoPipelining: pipelining });
-  // Nodes that go away are part of the benchmark; each call tells what became of it.
+  // The benchmark kills nodes on purpose, and each call reports its own error.
   cluster.on("error", () => {});
   return Promise.resolve({
     get: (key) => cluster.get(key),

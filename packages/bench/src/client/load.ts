@@ -1,4 +1,8 @@
-/** node load.js LIBRARY PORT COMMAND CALLS SECONDS: one library under a closed loop, in a process of its own. Prints JSON. */
+/**
+ * node load.js LIBRARY PORT COMMAND CALLS SECONDS
+ *
+ * Runs a closed-loop load through one library, in its own process, and prints the result as JSON.
+ */
 import { createHistogram, performance } from "node:perf_hooks";
 import { GCProfiler, getHeapStatistics } from "node:v8";
 import { LIBRARIES, type LibraryName } from "./libraries.ts";
@@ -7,7 +11,7 @@ export interface Load {
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** Of the client's process. */
+  /** CPU time of the client process. */
   readonly cpuMicrosPerCall: number;
   readonly bytesPerCall: number;
   readonly errors: number;
@@ -69,7 +73,7 @@ let held = usedNow();
 await run(Number(seconds));
 const tookMs = performance.now() - beganMs;
 const cpu = process.cpuUsage(cpuBefore);
-// What a collection finds, less what the one before has left, was allocated between them.
+// The bytes allocated between two collections are the heap size before the second minus the size after the first.
 let allocated = 0;
 for (const { beforeGC, afterGC } of profiler.stop().statistics) {
   allocated += used(beforeGC.heapStatistics) - held;

@@ -1,11 +1,12 @@
 /**
- * Client libraries for Node on the same three nodes, each as its documentation begins, in a process of its own, in turn:
- * @sherd/client, ioredis (without and with its automatic pipelining) and node-redis. First speed, with 1, 64 and 512 calls
- * at once; then increments while each node is killed once, and whether the counts are right.
+ * Compares Node client libraries on the same three nodes: @sherd/client, ioredis (with and without automatic
+ * pipelining) and node-redis. Each runs in its own process, set up as in its quick start. The benchmark first measures
+ * throughput with 1, 64 and 512 concurrent calls. It then runs increments while each node is killed once, and checks
+ * the counts.
  *
  *   npm run bench -- client [--seconds 3] [--rounds 3] [--record FILE] [--port-offset 0] [--only speed|kills]
  *
- * Clients and nodes share the machine's processors. The CPU time of the client's process varies less than the rates do.
+ * Clients and nodes share the host's CPUs, so the client's CPU time is a more stable measure than throughput.
  */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -44,7 +45,7 @@ function measure(cluster: Cluster, library: LibraryName, command: "get" | "set",
   return { library, command, calls, ...load };
 }
 
-/** Of several rounds, each figure's median: one round may have met a burst of other work. */
+/** Takes the median of each statistic over the rounds, because other work on the host can disturb a single round. */
 function median(rounds: readonly Speed[]): Speed {
   const of = (figure: (speed: Speed) => number): number =>
     rounds.map(figure).sort((left, right) => left - right)[rounds.length >> 1] as number;
@@ -65,7 +66,7 @@ function speeds(cluster: Cluster): Speed[] {
     for (const calls of [1, 64, 512]) {
       const rounds = new Map<LibraryName, Speed[]>(names.map((name) => [name, []]));
       for (let round = 0; round < Number(values.rounds); round += 1) {
-        // Another one begins each time, so that a machine whose speed drifts treats all alike.
+        // Rotate the order, so that drift in the host's speed affects all libraries equally.
         const order = names.map((_, at) => names[(at + round) % names.length] as LibraryName);
         for (const name of order) rounds.get(name)?.push(measure(cluster, name, command, calls));
       }
@@ -94,7 +95,7 @@ function speedRow(speed: Speed): string {
 const killsRow = ({ library, acknowledged, failed, surplus, lost }: KillsResult): string =>
   `kills    ${library.padEnd(20)} ${acknowledged} acknowledged, ${failed} failed, ${surplus} too many in the store, ${lost} lost`;
 
-/** What npm publishes, in bytes. */
+/** Returns the size of the published npm package, in bytes. */
 function packageSize(): { readonly size: number; readonly unpackedSize: number } {
   const folder = fileURLToPath(new URL("../../../client", import.meta.url));
   const [packed] = JSON.parse(

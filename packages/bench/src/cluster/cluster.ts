@@ -11,22 +11,22 @@ import { freeOffset } from "../ports.ts";
 
 const CLI = fileURLToPath(import.meta.resolve("sherd/package.json")).replace("package.json", "bin/sherd.cjs");
 const PORTS = { resp: 26_379, cluster: 27_379, grpc: 27_000, peer: 27_100, http: 27_080 };
-/** All that a cluster of three nodes listens on. */
+/** All ports on which a three-node cluster listens. */
 export const CLUSTER_PORTS: readonly number[] = Object.values(PORTS).flatMap((port) => [port, port + 1, port + 2]);
 const NODES = 3;
 
 export interface ClusterOptions {
-  /** 3 unless said otherwise. */
+  /** The number of nodes. The default is 3. */
   readonly nodes?: number;
-  /** Another build's `bin/sherd.cjs`. */
+  /** The path of another build's `bin/sherd.cjs`. */
   readonly cli?: string;
   /** Added to every port, so that two clusters can run side by side. */
   readonly portOffset?: number;
-  /** Further options of `sherd start`. */
+  /** Additional arguments for `sherd start`. */
   readonly more?: readonly string[];
 }
 
-/** A cluster of `sherd start`, on ports of its own. */
+/** A cluster launched with `sherd start`, on ports that are reserved for benchmarks. */
 export class Cluster {
   readonly clusterPort: number;
   readonly respPort: number;
@@ -73,7 +73,7 @@ export class Cluster {
     return new Cluster(launcher, data, options, Math.round(performance.now() - began));
   }
 
-  /** Process id of a node, from 1 on, as of its last start. */
+  /** Returns the process id of a node's latest start. Nodes are numbered from 1. */
   processId(node: number): number {
     const run = JSON.parse(readFileSync(join(this.directory(node), "run.json"), "utf8")) as { pid: number };
     return run.pid;
@@ -83,17 +83,17 @@ export class Cluster {
     return Array.from({ length: this.#nodes }, (_, at) => this.processId(at + 1));
   }
 
-  /** Of a node, from 1 on. */
+  /** Returns the URL of a node's metrics. Nodes are numbered from 1. */
   metricsUrl(node: number): string {
     return `http://127.0.0.1:${this.#httpPort + node - 1}/metrics`;
   }
 
-  /** The same. */
+  /** Returns the URL of a node's status. Nodes are numbered from 1. */
   statusUrl(node: number): string {
     return `http://127.0.0.1:${this.#httpPort + node - 1}/status`;
   }
 
-  /** Runs `sherd` with these words, which take the HTTP port of a node. */
+  /** Runs a `sherd` command that accepts `--http-port`, against the first node. */
   async say(...words: readonly string[]): Promise<{ readonly code: number | null; readonly output: string }> {
     const child = spawn(process.execPath, [CLI, ...words, "--http-port", String(this.#httpPort)]);
     let output = "";
@@ -107,7 +107,7 @@ export class Cluster {
     return join(this.#data, `node-${node}`);
   }
 
-  /** CPU seconds of all nodes since their start. */
+  /** Returns the total CPU time of all nodes since they started, in seconds. */
   cpuSeconds(): number {
     return cpuSecondsOf(this.processIds());
   }
@@ -119,7 +119,7 @@ export class Cluster {
   }
 }
 
-/** Three nodes for as long as `use` takes, in a directory that is removed then. `more`: as in `ClusterOptions`. */
+/** Runs `use` with a three-node cluster in a temporary directory. `extraArgs` are passed to `sherd start`. */
 export async function withCluster(
   more: readonly string[],
   use: (cluster: Cluster, data: string) => Promise<void>,

@@ -1,11 +1,11 @@
 /**
- * Two builds of sherd, each three nodes on this machine, under redis-benchmark in turn: what a command costs in one,
- * compared with the other. Which of the two goes first changes from pair to pair, so a machine whose speed drifts
- * treats both alike.
+ * Compares the cost of a command in two builds of sherd. Each runs as three nodes on this host, and redis-benchmark
+ * loads them alternately. The order changes with each pair of runs, so that drift in the host's speed affects both
+ * equally.
  *
  *   npm run bench -- compare --against DIR [--rounds 4] [--pairs 3] [--nodes 3] [--only "set 64"]
  *
- * DIR: another checkout, installed and built. A ratio below 1 means that this build needs less.
+ * DIR is another checkout, installed and built. Ratios are this build's value divided by the other's.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -24,7 +24,7 @@ const { values } = parseArgs({
     only: { type: "string", default: "" },
   },
 });
-if (values.against === undefined) throw new RangeError("--against takes the folder of another build");
+if (values.against === undefined) throw new RangeError("--against must be the directory of another build");
 const against = values.against;
 const rounds = count("rounds");
 const pairs = count("pairs");
@@ -38,20 +38,20 @@ const ALL: readonly Series[] = [
   { command: "get", connections: 64, pipeline: 16, operations: 600_000 },
 ];
 const chosen = ALL.filter((series) => nameOf(series).startsWith(values.only));
-/** To the ports of the other cluster: below those that the system gives to clients. */
+/** The port offset of the other cluster. It is negative to stay below the ephemeral port range. */
 const OFFSET = -5_000;
-/** The first runs measure the compiler of the runtime. */
+/** The first runs are discarded, because they include JIT compilation. */
 const WARM_UPS = 3;
 
 type Pair = readonly [ours: Measured, other: Measured];
 const measured = new Map<Series, Pair[]>(chosen.map((series) => [series, []]));
 for (let round = 0; round < rounds; round += 1) await measureRound(round);
 for (const [series, found] of measured) process.stdout.write(`${row(series, found)}\n`);
-process.stdout.write(`other guests of the host had ${machine().stolenPercent ?? "?"} % of the processors' time\n`);
+process.stdout.write(`CPU steal ${machine().stolenPercent ?? "?"} %\n`);
 
 /**
- * With new clusters each time: which nodes lead which shards, and how the processes came to lie in memory, make one
- * cluster dearer than another of the same build for as long as they run.
+ * Each round starts new clusters. Leader placement and memory layout can make one cluster consistently slower than
+ * another cluster of the same build.
  */
 async function measureRound(round: number): Promise<void> {
   const data = mkdtempSync(join(tmpdir(), "sherd-compare-"));
@@ -73,7 +73,7 @@ async function measureRound(round: number): Promise<void> {
   }
 }
 
-/** One after the other; which comes first changes with the turn. */
+/** Runs both functions in sequence. The parity of `turn` decides which runs first. */
 async function inTurn<T>(turn: number, ours: () => Promise<T>, other: () => Promise<T>): Promise<[T, T]> {
   if (turn % 2 === 0) {
     const first = await ours();
@@ -85,7 +85,7 @@ async function inTurn<T>(turn: number, ours: () => Promise<T>, other: () => Prom
 
 function count(name: "rounds" | "pairs" | "nodes"): number {
   const number = Number(values[name]);
-  if (!Number.isSafeInteger(number) || number < 1) throw new RangeError(`--${name} takes a number from 1 on`);
+  if (!Number.isSafeInteger(number) || number < 1) throw new RangeError(`--${name} must be a positive integer`);
   return number;
 }
 
@@ -103,5 +103,5 @@ function row(series: Series, pairs: readonly Pair[]): string {
   const rate = pairs.map(([a, b]) => a.perSecond / b.perSecond);
   const micros = pairs.map(([a]) => a.nodeCpuMicrosPerOperation).toSorted((a, b) => a - b);
   const median = (micros[Math.floor(micros.length / 2)] as number).toFixed(1);
-  return `${nameOf(series).padEnd(12)} CPU for each ${spread(cpu)}, now ${median} µs; rate ${spread(rate)}`;
+  return `${nameOf(series).padEnd(12)} CPU per command ${spread(cpu)}, now ${median} µs; rate ${spread(rate)}`;
 }

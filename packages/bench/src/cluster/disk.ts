@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 const SAMPLES = 300;
 const BYTES = 160;
 
-/** What one small durable append costs here, without anything of sherd: milliseconds. */
+/** Measures the latency of a small append plus fdatasync, without sherd, in milliseconds. */
 export async function syncLatency(directory: string): Promise<{ p50: number; p99: number }> {
   const path = join(directory, "fdatasync.probe");
   const file = openSync(path, "w");

@@ -1,11 +1,11 @@
 /**
- * Three nodes on this machine, 5 shards × 3 replicas, every write synced on a majority, under redis-benchmark (Debian:
- * redis-tools) on the cluster ports; and the disk alone, in the same run, as the yardstick.
+ * Runs redis-benchmark (Debian: redis-tools) against the cluster ports of three nodes on this host. The cluster has 5
+ * shards × 3 replicas, and syncs every write on a quorum. The same run measures the disk's sync latency as a baseline.
  *
  *   npm run bench -- cluster [--scale 1] [--record FILE] [--data DIR]
  *
- * Load generator and nodes share the machine's processors, so the figures are those of the whole machine. CPU seconds of
- * the nodes are given beside the rates: they vary less than the rates do on a shared machine.
+ * The load generator and the nodes share the CPUs, so the rates are those of the whole host. The nodes' CPU time is
+ * also reported, because it is more stable than the rates on a shared host.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -24,7 +24,7 @@ const { values } = parseArgs({
   },
 });
 
-/** Enough operations for redis-benchmark, which ends on ticks of 250 ms, to be off by little. */
+/** redis-benchmark finishes on 250 ms ticks, so each series needs enough operations to keep that error small. */
 const scale = Number(values.scale);
 const many = (count: number): number => Math.max(1_000, Math.round(count * scale));
 const SERIES: readonly Series[] = [
@@ -41,7 +41,7 @@ const SERIES: readonly Series[] = [
 const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-"));
 const cluster = await Cluster.start(join(data, "cluster"));
 try {
-  // The first runs measure the compiler of the runtime: they are not counted.
+  // Warm up. These runs include JIT compilation and are not counted.
   for (const command of ["set", "get"] as const) {
     await redisBenchmark(cluster, { command, connections: 64, pipeline: 1, operations: many(200_000) }, "one per slot");
   }
@@ -73,6 +73,6 @@ try {
 function row(one: Measured): string {
   const { series } = one;
   const name = `${series.command.toUpperCase()} ${series.connections} connections, pipeline ${series.pipeline}, ${one.keys}`;
-  const cpu = `${one.nodeCpuMicrosPerOperation.toFixed(1)} µs of the nodes' CPU each`;
+  const cpu = `${one.nodeCpuMicrosPerOperation.toFixed(1)} µs of node CPU per command`;
   return `${name.padEnd(56)} ${String(Math.round(one.perSecond)).padStart(8)}/s  p50 ${one.p50Ms} ms  ${cpu}`;
 }

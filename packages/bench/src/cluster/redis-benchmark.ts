@@ -9,7 +9,7 @@ export interface Series {
   readonly operations: number;
 }
 
-/** redis-benchmark writes one key per node unless it is told to draw them. */
+/** redis-benchmark uses one key per node unless `-r` makes it choose random keys. */
 export type Keys = "one per slot" | "100,000 random";
 
 export interface Measured {

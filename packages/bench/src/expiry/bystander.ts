@@ -2,10 +2,10 @@ import { performance } from "node:perf_hooks";
 import { type Answer, ClientError, RespConnection, RespError } from "@sherd/client";
 
 const PAUSE_MS = 2;
-/** Its keys are spread over all shards. */
+/** The number of keys that the bystander uses. They are spread over all shards. */
 export const KEYS = 64;
 
-/** Milliseconds from sending to the answer. */
+/** Request latencies, in milliseconds. */
 export interface Waits {
   readonly count: number;
   readonly p50Ms: number;
@@ -13,7 +13,7 @@ export interface Waits {
   readonly maxMs: number;
 }
 
-/** Clients that write and read keys that do not end, each one at a time, and note what they waited. */
+/** Background clients that write and read keys without a TTL, one request at a time each, and record the latencies. */
 export class Bystander {
   readonly #host: string;
   readonly #port: number;
@@ -28,7 +28,7 @@ export class Bystander {
     this.#ended = Promise.all(Array.from({ length: clients }, () => this.#run()));
   }
 
-  /** Since the last call. */
+  /** Returns the latencies since the last call. */
   take(): Waits {
     const sorted = this.#waitsMs.sort((left, right) => left - right);
     this.#waitsMs = [];
@@ -37,7 +37,7 @@ export class Bystander {
     return { count: sorted.length, p50Ms: at(0.5), p99Ms: at(0.99), maxMs: at(1) };
   }
 
-  /** Of those that ended since the last call of this. */
+  /** Returns the highest latency among the requests that completed since the last call of this method. */
   takeLongestMs(): number {
     const longestMs = this.#longestMs;
     this.#longestMs = 0;

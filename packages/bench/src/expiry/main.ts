@@ -1,11 +1,10 @@
 /**
- * Nodes full of keys that all end in the same second, and clients that want something else just then: what they
- * wait, before and after, and how long it takes until the space is back.
+ * Loads keys that all expire in the same second. Measures other clients' latency before and after the expiry, and how
+ * long it takes to delete the expired keys.
  *
  *   npm run bench -- expiry [--keys 10000000] [--nodes 3] [--load-minutes N] [--record FILE] [--data DIR]
  *
- * `--load-minutes`: the keys end so long after the start and must be there by then. Without it, the time that loading them
- * takes is estimated.
+ * `--load-minutes` is the time allowed for loading; the keys expire shortly after it. By default it is estimated.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -21,13 +20,13 @@ import { Nodes } from "./nodes.ts";
 import { type Phase, Phases } from "./phases.ts";
 
 const QUIET_MS = 10_000;
-/** So many keys are loaded first, to find out how long all of them take: they must be there before they end. */
+/** This many keys are loaded first to estimate the load time, because all keys must be loaded before they expire. */
 const SAMPLE = 200_000;
-/** Loading becomes slower with the keys. */
+/** A safety factor for the estimate, because loading slows down as the number of keys grows. */
 const SAFETY = 1.6;
-/** So often a load that will not be done in time is noticed: after each such part of it, ... */
+/** The load runs in this many parts. After each part, the benchmark checks whether it will finish in time. */
 const PARTS = 20;
-/** ... when so many are done: a node that has just started is slow. */
+/** The checks start after this many parts, because a node is slow just after it has started. */
 const PARTS_TO_JUDGE = 5;
 const HOST = "127.0.0.1";
 const LOOK_MS = 1_000;
@@ -43,9 +42,9 @@ const { values } = parseArgs({
   },
 });
 const keys = Number(values.keys);
-if (!Number.isSafeInteger(keys) || keys < 1) throw new RangeError("--keys takes a number from 1 on");
+if (!Number.isSafeInteger(keys) || keys < 1) throw new RangeError("--keys must be a positive integer");
 const nodes = Number(values.nodes);
-if (!Number.isSafeInteger(nodes) || nodes < 1) throw new RangeError("--nodes takes a number from 1 on");
+if (!Number.isSafeInteger(nodes) || nodes < 1) throw new RangeError("--nodes must be a positive integer");
 const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-"));
 const cluster = await Cluster.start(join(data, "cluster"), { nodes });
 try {
@@ -76,7 +75,7 @@ async function measure(): Promise<Record<string, unknown>> {
   const undisturbed = phases.undisturbed();
   const removedPerSecond = Math.round(keys / Math.max(1, goneAfterSeconds));
   tell("undisturbed", `${undisturbed.seconds} seconds of these, max ${undisturbed.maxMs} ms`);
-  tell("space given back", `${goneAfterSeconds} s after their end: ${removedPerSecond} keys/s`);
+  tell("space reclaimed", `${goneAfterSeconds} s after the expiry: ${removedPerSecond} keys/s`);
   await bystander.stop();
   return {
     when: new Date().toISOString(),
@@ -92,13 +91,13 @@ async function measure(): Promise<Record<string, unknown>> {
   };
 }
 
-/** How long all keys may take, by a part of them. */
+/** Estimates the time to load all keys from a sample. */
 async function estimatedMs(): Promise<number> {
   const perSecond = await load(Math.min(SAMPLE, keys), Date.now() + HOUR_MS);
   return Math.round((keys / perSecond) * SAFETY * 1_000);
 }
 
-/** All keys, in parts. Rate per second. */
+/** Loads all keys, in parts, and returns the rate per second. */
 async function loadBefore(endMs: number): Promise<number> {
   const beganMs = Date.now();
   for (let part = 1, loaded = 0; part <= PARTS; part += 1) {
@@ -107,7 +106,7 @@ async function loadBefore(endMs: number): Promise<number> {
     loaded = upTo;
     const doneMs = beganMs + ((Date.now() - beganMs) * PARTS) / part;
     if (part >= PARTS_TO_JUDGE && doneMs > endMs - QUIET_MS) {
-      throw new Error(`the keys take too long to load: ${loaded} are there, and some would end before all are`);
+      throw new Error(`loading is too slow: after ${loaded} keys, it would not finish before they expire`);
     }
   }
   return Math.round(keys / ((Date.now() - beganMs) / 1_000));
@@ -123,7 +122,7 @@ function load(count: number, endMs: number, from = 0): Promise<number> {
   );
 }
 
-/** Until nothing is left of them: DBSIZE counts rows, also those that nobody sees any more. Seconds. */
+/** Waits until the expired keys are deleted, and returns the seconds since `sinceMs`. DBSIZE counts them until then. */
 async function untilGone(sinceMs: number, phases: Phases): Promise<number> {
   const connection = await RespConnection.open({ host: HOST, port: cluster.respPort });
   phases.restartSeconds();
@@ -150,7 +149,7 @@ function tellPhase(what: string, phase: Phase): Phase {
   const { count, p50Ms, p99Ms, maxMs, stolenPercent, pauseMs } = phase;
   tell(
     what,
-    `${count} writes and reads, p50 ${p50Ms} ms, p99 ${p99Ms} ms, max ${maxMs} ms; stolen ${stolenPercent} %, pause of a node ${pauseMs} ms`,
+    `${count} writes and reads, p50 ${p50Ms} ms, p99 ${p99Ms} ms, max ${maxMs} ms; CPU steal ${stolenPercent} %, longest event-loop lag ${pauseMs} ms`,
   );
   return phase;
 }

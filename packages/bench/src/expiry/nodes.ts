@@ -4,7 +4,7 @@ import type { Cluster } from "../cluster/cluster.ts";
 
 const LAG = /^nodejs_eventloop_lag_max_seconds (\S+)$/m;
 
-/** What kept the nodes of a cluster from their work. */
+/** Measures what delays the nodes: event-loop lag and waiting for a CPU. */
 export class Nodes {
   readonly #cluster: Cluster;
   readonly #count: number;
@@ -17,21 +17,24 @@ export class Nodes {
     this.#waitedMs = this.#waited();
   }
 
-  /** The longest time since the last call in which a node's event loop took no turn. Asking takes the nodes some time, too. */
+  /**
+   * Returns the highest event-loop lag of any node since the last call. Scraping the metrics itself costs the nodes
+   * time.
+   */
   async takePauseMs(): Promise<number> {
     let longest = 0;
     for (let node = 1; node <= this.#count; node += 1) {
       const page = await fetch(this.#cluster.metricsUrl(node));
       const seconds = LAG.exec(await page.text())?.[1];
-      if (seconds === undefined) throw new Error("the metrics do not say how long the event loop paused");
+      if (seconds === undefined) throw new Error("the metrics do not include the event-loop lag");
       longest = Math.max(longest, Number(seconds) * 1_000);
     }
     return Number(longest.toFixed(1));
   }
 
   /**
-   * For how much of the time since the last call a node could have run and did not get a processor, because other processes
-   * had them: in percent, of all nodes together. 0 where the system does not tell.
+   * Returns the time that the nodes spent runnable but waiting for a CPU since the last call. It is a percentage of
+   * wall time, summed over all nodes, or 0 if the system does not report it.
    */
   takeWaitedPercent(): number {
     const waitedMs = this.#waited();
@@ -42,7 +45,7 @@ export class Nodes {
     return Number(percent.toFixed(1));
   }
 
-  /** Of the first thread of each process: that of the event loop. */
+  /** Returns the total run-queue wait of the nodes' main threads, which run their event loops, in milliseconds. */
   #waited(): number {
     let waitedNs = 0;
     for (let node = 1; node <= this.#count; node += 1) {

@@ -2,30 +2,30 @@ import { StolenTime } from "../machine.ts";
 import type { Bystander, Waits } from "./bystander.ts";
 import type { Nodes } from "./nodes.ts";
 
-/** Above these shares of a second, what it says is what other programs did. */
+/** Above these percentages, a second's latency reflects other load on the host rather than sherd. */
 const STOLEN_PERCENT_MAX = 3;
 const WAITED_PERCENT_MAX = 5;
 
-/** One second of the removal. */
+/** The measurements of one second while expired keys are being deleted. */
 export interface Second {
-  /** Since the keys ended. */
+  /** Seconds since the keys expired. */
   readonly second: number;
   readonly keysLeft: number;
-  /** The bystander's longest wait that ended in it. */
+  /** The highest latency among the bystander's requests that completed in this second. */
   readonly maxMs: number;
-  /** Of the processors' time, by other guests of the host. */
+  /** CPU steal time. */
   readonly stolenPercent: number;
-  /** Of the time of the nodes' first threads: no processor was free. */
+  /** The time that the nodes' main threads spent waiting for a CPU. */
   readonly waitedPercent: number;
 }
 
 export interface Phase extends Waits {
   readonly stolenPercent: number | undefined;
-  /** Longest pause of a node's event loop. */
+  /** The highest event-loop lag of any node. */
   readonly pauseMs: number;
 }
 
-/** Notes a bystander's waits in parts, each with what explains them. */
+/** Records the bystander's latencies by phase and by second, together with the system statistics that explain them. */
 export class Phases {
   readonly #bystander: Bystander;
   readonly #nodes: Nodes;
@@ -38,20 +38,20 @@ export class Phases {
     this.#nodes = nodes;
   }
 
-  /** Since the last call. */
+  /** Returns the measurements since the last call. */
   async take(): Promise<Phase> {
     const waits = this.#bystander.take();
     return { ...waits, stolenPercent: this.#ofPhase.takePercent(), pauseMs: await this.#nodes.takePauseMs() };
   }
 
-  /** Seconds begin now. */
+  /** Resets the per-second measurements. */
   restartSeconds(): void {
     this.#bystander.takeLongestMs();
     this.#ofSecond.takePercent();
     this.#nodes.takeWaitedPercent();
   }
 
-  /** Since the last call. */
+  /** Records the measurements since the last call as one second. */
   second(sinceMs: number, keysLeft: number): void {
     this.seconds.push({
       second: Math.round((Date.now() - sinceMs) / 1_000),
@@ -62,7 +62,9 @@ export class Phases {
     });
   }
 
-  /** The longest wait of the seconds in which the nodes had the machine, each also without the one behind it. */
+  /**
+   * Returns the highest latency in undisturbed seconds: those without CPU contention in them or in the second before.
+   */
   undisturbed(): { readonly seconds: number; readonly maxMs: number } {
     const calm = ({ stolenPercent, waitedPercent }: Second): boolean =>
       stolenPercent <= STOLEN_PERCENT_MAX && waitedPercent <= WAITED_PERCENT_MAX;

@@ -1,4 +1,6 @@
-/** A thread with a second client, which sends one command at a time: in the load's own it would wait for the load. */
+/**
+ * A second client that sends one command at a time. It has its own thread, so that the load generator cannot delay it.
+ */
 import { parentPort } from "node:worker_threads";
 import { withLoad } from "./load.ts";
 import type { Test } from "./tests.ts";
@@ -10,7 +12,7 @@ export interface Errand {
   readonly seconds: number;
 }
 
-/** So many there always are. */
+/** Every run has at least this many keys. */
 const KEYS = 100;
 
 async function run({ port, members, test, seconds }: Errand): Promise<void> {

@@ -19,12 +19,12 @@ export interface Measured {
   readonly p99Ms: number;
 }
 
-/** The node does not lead the key any more: measured again, the load goes to the one that does. */
+/** The node no longer leads the key's shard. The measurement must be repeated against the new leader. */
 class LeaderMoved extends Error {}
 
 const TRIES_MAX = 10;
 
-/** Runs `use` with `Load.on`, and once more whenever a leader moves meanwhile. */
+/** Runs `use` with a new `Load`, and repeats it if a leader changes meanwhile. */
 export async function withLoad<Result>(
   port: number,
   keys: number,
@@ -36,26 +36,26 @@ export async function withLoad<Result>(
       return await use(await Load.on(port, keys, members));
     } catch (error) {
       if (!(error instanceof LeaderMoved) || tries === TRIES_MAX) throw error;
-      process.stderr.write(`${error.message.trim()}: once more\n`);
+      process.stderr.write(`${error.message.trim()}: retrying\n`);
     }
   }
 }
 
-/** What of a cluster one node leads. */
+/** The keys whose shards one node leads. */
 interface Share {
   readonly port: number;
-  /** Numbers of its keys. */
+  /** The numbers of the keys. */
   readonly keys: number[];
 }
 
-/** Where the numbers come from that a command has. */
+/** Supplies the key and member numbers for commands. */
 interface Draw {
   key(): number;
   member(): number;
   isOver(): boolean;
 }
 
-/** For each shard its first and last slot, and the port of its leader. */
+/** Returns the first slot, last slot and leader address of each shard. */
 export async function slotsOf(port: number): Promise<[number, number, [unknown, number]][]> {
   const connection = await RespConnection.open({ host: HOST, port });
   const slots = await connection.call(["CLUSTER", "SLOTS"]);
@@ -67,9 +67,9 @@ export const textOf = (number: number): string => String(number).padStart(DIGITS
 const below = (end: number): number => Math.floor(Math.random() * end);
 
 /**
- * A load of commands on keys and members drawn from all, sent to the node that leads the key, as cluster clients do. redis-benchmark
- * would take all keys of a node from a single slot. Each connection is a closed loop. Replies are only counted, so that the load costs
- * little beside the nodes; what is asked for has to exist, and an error ends the run.
+ * A load generator that sends each command to the leader of its key, as cluster clients do. It draws keys from all
+ * slots, whereas redis-benchmark uses a single slot per node. Each connection is a closed loop. Replies are counted but
+ * not parsed, to keep the generator cheap. All requested data must exist; an error or null reply ends the run.
  */
 export class Load {
   readonly #shares: readonly Share[];
@@ -80,7 +80,9 @@ export class Load {
     this.#members = members;
   }
 
-  /** `port`: of any node. Finds out which node leads which of the `keys`, each of which has so many members. */
+  /**
+   * Asks the node at `port` for the slot map, and assigns the `keys` to their leaders. Each key has `members` elements.
+   */
   static async on(port: number, keys: number, members: number): Promise<Load> {
     const slots = await slotsOf(port);
     const shares = new Map<number, Share>();
@@ -99,7 +101,7 @@ export class Load {
     );
   }
 
-  /** Goes over all keys and their members once. `membersAtOnce`: how many a command has. */
+  /** Writes every element of every key once. `membersAtOnce` is the number of elements per command. */
   async fill(tests: readonly Test[], membersAtOnce: number): Promise<void> {
     const perKey = Math.ceil(this.#members / membersAtOnce);
     for (const test of tests) {
@@ -145,7 +147,7 @@ export class Load {
   }
 }
 
-/** One connection: sends a batch, waits for all of its replies, notes how long that took, sends the next. */
+/** One connection's loop: send a batch, wait for all of its replies, record the latency, and repeat. */
 function loop(port: number, test: Test, draw: Draw, waits: number[]): Promise<void> {
   const draws = drawsOf(draw);
   const batches = test.commands.map((_, first) => new Batch(test, first, draws));
@@ -164,7 +166,7 @@ function loop(port: number, test: Test, draw: Draw, waits: number[]): Promise<vo
     const take = (count: number, bytes: Uint8Array): boolean => {
       replies.take(bytes, count);
       if (replies.refusal !== undefined) {
-        const told = `${test.name} was answered ${replies.refusal}`;
+        const told = `${test.name} got the reply ${replies.refusal}`;
         reject(replies.refusal.startsWith("-MOVED") ? new LeaderMoved(told) : new Error(told));
         socket.destroy();
       } else if (replies.count === awaited) {
@@ -181,10 +183,10 @@ function loop(port: number, test: Test, draw: Draw, waits: number[]): Promise<vo
   });
 }
 
-/** By the marks that stand for them. */
+/** The number generator for each placeholder. */
 type Draws = Readonly<Record<string, () => number>>;
 
-/** Of one connection. */
+/** Creates the generators for one connection. */
 function drawsOf(draw: Draw): Draws {
   let key = 0;
   return {
@@ -199,12 +201,12 @@ function drawsOf(draw: Draw): Draws {
   };
 }
 
-/** The bytes of commands that are sent at once, and where numbers stand in them. */
+/** A pre-encoded pipeline of commands, with the offsets of its placeholders. */
 class Batch {
   readonly #bytes: Buffer;
   readonly #places: { readonly lastAt: number; readonly draw: () => number }[] = [];
 
-  /** `first`: which of the test's commands is the first one. */
+  /** `first` is the index of the test's command with which the batch starts. */
   constructor({ commands, pipeline }: Test, first: number, draws: Draws) {
     let text = "";
     for (let at = 0; at < pipeline; at += 1) {
@@ -224,7 +226,7 @@ class Batch {
     this.#bytes = Buffer.from(text);
   }
 
-  /** With new numbers. */
+  /** Fills the placeholders with new numbers, and returns the bytes. */
   drawn(): Buffer {
     for (const { lastAt, draw } of this.#places) writeDigits(this.#bytes, lastAt, draw());
     return this.#bytes;

@@ -1,14 +1,17 @@
 /**
- * This build beside Redis Cluster on the same machine, in turn: three nodes with 5 shards x 3 replicas, and three masters with a
- * replica each and `appendfsync always`. Keys are drawn from all slots; values have 80 bytes.
+ * Compares this build with Redis Cluster on the same host, alternating between them. sherd has three nodes with 5
+ * shards x 3 replicas. Redis has three masters with one replica each and `appendfsync always`. Keys are drawn from all
+ * slots, and values are 80 bytes long.
  *
  *   npm run bench -- redis [--keys 100000] [--connections 64] [--rounds 5] [--seconds 2] [--bystander]
  *   npm run bench -- redis --types [--keys 100] [--members 1000] [--pipeline 16] [--only HSET,HGET] ...
  *
- * `--types`: hashes, lists, sets, sorted sets and streams, beside SET and GET; `--only`: of the tests those that begin so.
- * `--bystander`: p99 is that of a second client, which sends one command at a time beside the load.
- * Needs redis-server and redis-cli (Debian: redis-server). Prints the table of docs/run/performance.md: medians of the rounds, and of
- * the ratios within each round.
+ * - `--types` adds hashes, lists, sets, sorted sets and streams to SET and GET.
+ * - `--only` selects the tests whose names start with one of the given prefixes.
+ * - `--bystander` reports the p99 of a second client, which sends one command at a time during the load.
+ *
+ * Requires redis-server and redis-cli (Debian: redis-server). Prints the table for docs/run/performance.md: the medians
+ * over all rounds, with each ratio computed within its round.
  */
 
 import { once } from "node:events";
@@ -49,7 +52,7 @@ const only = values.only.toUpperCase().split(",");
 const TESTS = (types ? typeTests(count("pipeline", 1)) : STRING_TESTS).filter(({ name }) =>
   only.some((start) => name.startsWith(start)),
 );
-if (TESTS.length === 0) throw new RangeError("--only takes names of commands, with commas between them");
+if (TESTS.length === 0) throw new RangeError("--only must be a comma-separated list of command names");
 
 interface Target {
   readonly port: number;
@@ -80,14 +83,14 @@ async function compare(targets: readonly Target[]): Promise<void> {
     await withLoad(port, keys, members, (load) => load.fill(STRING_FILLING, members));
     if (types) await withLoad(port, keys, members, (load) => load.fill(typeFilling(atOnce), atOnce));
   }
-  // The first round measures the compiler of the runtime: it does not count.
+  // The first round includes JIT compilation and is not counted.
   await measureRound(targets, 0);
   const measured: (readonly Round[])[] = [];
   for (let round = 1; round <= rounds; round += 1) measured.push(await measureRound(targets, round));
   process.stdout.write(table(measured));
 }
 
-/** Each test on both; who is first changes with the round. */
+/** Runs each test against both systems. The order alternates between rounds. */
 async function measureRound(targets: readonly Target[], round: number): Promise<Round[]> {
   const found: Round[] = [];
   for (const test of TESTS) {
@@ -107,7 +110,7 @@ function measure({ port, processIds }: Target, test: Test): Promise<Result> {
     bystander?.postMessage({ port, members, test, seconds } satisfies Errand);
     const told = bystander && (once(bystander, "message") as Promise<[p99Ms: number]>);
     const measuring = load.measure(test, connections, seconds);
-    // Also when the load fails, or the next one would get what is told of this.
+    // Wait for the bystander even if the load fails. Otherwise the next test would receive this test's result.
     await Promise.allSettled([measuring, told]);
     const measured = await measuring;
     const cpuMicros = ((cpuSecondsOf(processIds) - before) * 1e6) / measured.operations;

@@ -14,7 +14,7 @@ const SERVERS = 6;
 const START_MS_MAX = 30_000;
 const POLL_MS = 100;
 
-/** Redis Cluster on this machine: three masters with a replica each, every write synced before it is answered. */
+/** A Redis Cluster on this host: three masters with one replica each. Every write is synced before its reply. */
 export class RedisCluster {
   readonly clusterPort: number;
   readonly #servers: readonly ChildProcess[];
@@ -32,7 +32,7 @@ export class RedisCluster {
     const cluster = new RedisCluster(ports[0] as number, servers);
     try {
       const nodes = ports.map((port) => `${HOST}:${port}`);
-      // These and no others: they are about to be made a cluster.
+      // Check the process ids, so that no unrelated server is joined into the cluster.
       for (const [at, port] of ports.entries()) {
         await until(port, ["info", "server"], `process_id:${servers[at]?.pid}\r`);
       }
@@ -71,12 +71,12 @@ function startServer(directory: string, port: number): ChildProcess {
   };
   const args = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
   const server = spawn("redis-server", args, { stdio: "ignore" });
-  // Not installed, say: then nothing answers in time, and that is told.
+  // If spawning fails, for example because Redis is not installed, `until` times out and reports the failure.
   server.on("error", () => undefined);
   return server;
 }
 
-/** Throws what redis-cli said last, if the expected answer does not come in time. */
+/** Polls until redis-cli's output contains `expected`. On timeout, throws an error with the last output. */
 async function until(port: number, command: readonly string[], expected: string): Promise<void> {
   const endMs = Date.now() + START_MS_MAX;
   for (;;) {

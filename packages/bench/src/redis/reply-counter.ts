@@ -1,16 +1,16 @@
 const [STRING, ARRAY, ERROR, MINUS, NEWLINE, ZERO] = [0x24, 0x2a, 0x2d, 0x2d, 0x0a, 0x30];
 
-/** Counts whole RESP2 replies in a stream, without making anything of them: the load must cost little beside the nodes. */
+/** Counts complete RESP2 replies in a stream without building values, to keep the load generator cheap. */
 export class ReplyCounter {
-  /** Whole replies so far. */
+  /** The number of complete replies so far. */
   count = 0;
-  /** The last reply that was an error or null, which no test expects. */
+  /** The last error or null reply. No test expects either. */
   refusal: string | undefined;
-  /** Items that the current reply still waits for. */
+  /** The number of elements that the current reply still lacks. */
   #open = 1;
-  /** Bytes of a string that are still to come, with its end of line. */
+  /** The remaining bytes of the current bulk string, including its CRLF. */
   #skip = 0;
-  /** Of the line that has begun: its first byte (0: it has none yet), and the number in it. */
+  /** The type byte of the current line (0 at the start of a line), and the number parsed from it so far. */
   #type = 0;
   #number = 0;
   #isNegative = false;
@@ -49,7 +49,7 @@ export class ReplyCounter {
     else this.#skip = this.#number + 2;
   }
 
-  /** `items`: those that it has itself. */
+  /** Completes one element. `items` is the number of nested elements that it announces. */
   #endItem(items: number): void {
     this.#open += items - 1;
     if (this.#open > 0) return;

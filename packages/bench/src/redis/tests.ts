@@ -1,19 +1,20 @@
 /**
- * What is sent, as words. Numbers of 12 digits, drawn anew for each command, take the place of `<key>`, `<member>` (one that is there),
- * `<new>` (one that nearly never is) and `<score>`. `<same>` is the key of the command before.
+ * A command's name and arguments. For each command, these placeholders are replaced by random 12-digit numbers:
+ * `<key>`, `<member>` (an existing element), `<new>` (almost always a new element) and `<score>`. `<same>` is the key
+ * of the previous command.
  */
 export type Words = readonly string[];
 
 export interface Test {
   readonly name: string;
-  /** They take turns. */
+  /** The commands, which are sent in rotation. */
   readonly commands: readonly Words[];
-  /** Commands that a connection sends at once. */
+  /** The number of commands that a connection sends in one batch. */
   readonly pipeline: number;
 }
 
 const VALUE = "v".repeat(80);
-/** Members that one command of a filling has at most. */
+/** The maximum number of elements per command while the data is being loaded. */
 export const MEMBERS_AT_ONCE_MAX = 50;
 
 const FILLING_PIPELINE = 16;
@@ -24,19 +25,19 @@ const test = (name: string, pipeline: number, ...commands: readonly string[]): T
   pipeline,
 });
 
-/** Of the small hash and set that each key has beside it. */
+/** The elements of the small hash and the small set that exist for each key number. */
 const FEW: readonly string[] = Array.from({ length: 20 }, (_, at) => `name:${at}`);
 
 const SET = "SET key:{<key>} <value>";
 const GET = "GET key:{<key>}";
 
-/** Strings alone. */
+/** The tests for strings. */
 export const STRING_TESTS: readonly Test[] = [1, 16].flatMap((pipeline) => [
   test("SET", pipeline, SET),
   test("GET", pipeline, GET),
 ]);
 
-/** Each family's everyday commands, beside SET and GET. */
+/** The common commands of each data type, plus SET and GET. */
 export const typeTests = (pipeline: number): readonly Test[] => [
   test("SET", pipeline, SET),
   test("GET", pipeline, GET),
@@ -64,7 +65,7 @@ export const typeTests = (pipeline: number): readonly Test[] => [
 
 export const STRING_FILLING: readonly Test[] = [test("filling", 64, SET)];
 
-/** Each command has so many members. */
+/** The commands that load the collections, each with `members` elements. */
 export const typeFilling = (members: number): readonly Test[] => [
   test("filling", FILLING_PIPELINE, `HSET hash:{<key>}${" <member> <value>".repeat(members)}`),
   test("filling", FILLING_PIPELINE, `RPUSH list:{<key>}${" <value>".repeat(members)}`),
@@ -72,6 +73,6 @@ export const typeFilling = (members: number): readonly Test[] => [
   test("filling", FILLING_PIPELINE, `ZADD sorted:{<key>}${" <score> <member>".repeat(members)}`),
   test("filling", FILLING_PIPELINE, `HSET small:hash:{<key>} ${FEW.map((name) => `${name} <value>`).join(" ")}`),
   test("filling", FILLING_PIPELINE, `SADD small:set:{<key>} ${FEW.join(" ")}`),
-  // One, so that it exists.
+  // Add entries so that the stream exists.
   test("filling", FILLING_PIPELINE, "XADD stream:{<key>} * field <value>"),
 ];

@@ -1,6 +1,6 @@
 /**
- * The disk of one of three nodes is lost while clients go on: how long it takes from `sherd cluster replace` until every shard has
- * three replicas again, and what the clients wait before, meanwhile and after.
+ * Simulates the loss of one node's disk in a three-node cluster under load. Measures the time from `sherd cluster
+ * replace` until every shard has three replicas again, and client latency before, during and after.
  *
  *   npm run bench -- replace [--megabytes 1000] [--clients 16] [--record FILE] [--data DIR]
  */
@@ -19,7 +19,7 @@ import { isWhole } from "./whole.ts";
 const HOST = "127.0.0.1";
 const PHASE_MS = 10_000;
 const LOOK_MS = 200;
-/** Clients use node 1. */
+/** The node that loses its disk. The clients use node 1. */
 const LOST = 2;
 const VALUE_BYTES = 1_000;
 const READS = 100_000;
@@ -34,12 +34,12 @@ const { values } = parseArgs({
 });
 const positive = (name: "megabytes" | "clients"): number => {
   const number = Number(values[name]);
-  if (!Number.isSafeInteger(number) || number < 1) throw new RangeError(`--${name} takes a number from 1 on`);
+  if (!Number.isSafeInteger(number) || number < 1) throw new RangeError(`--${name} must be a positive integer`);
   return number;
 };
 const [megabytes, clients] = [positive("megabytes"), positive("clients")];
 const keys = (megabytes * 1e6) / VALUE_BYTES;
-/** Values are pieces of it, which cannot be compressed. */
+/** Values are slices of this random data, so they are incompressible. */
 const noise = crypto.getRandomValues(new Uint8Array(65_536));
 const valueOf = (at: number): Uint8Array => {
   const from = Math.imul(at, 40_503) & 0x7fff;
@@ -71,32 +71,32 @@ async function measure(): Promise<Record<string, unknown>> {
     const { count, p50Ms, p99Ms, maxMs, stolenPercent } = waits;
     tell(
       what,
-      `${count} writes and reads, p50 ${p50Ms} ms, p99 ${p99Ms} ms, max ${maxMs} ms; stolen ${stolenPercent} %`,
+      `${count} writes and reads, p50 ${p50Ms} ms, p99 ${p99Ms} ms, max ${maxMs} ms; CPU steal ${stolenPercent} %`,
     );
     return waits;
   };
-  // The nodes may still be writing down what was loaded.
+  // The nodes may still be flushing the loaded data.
   await pause(PHASE_MS);
   phase("warming up");
   await pause(PHASE_MS);
   const before = phase("before");
 
   process.kill(cluster.processId(LOST), "SIGKILL");
-  // In one step, and before the launcher starts the node again.
+  // Remove the directory atomically, before the launcher restarts the node.
   renameSync(cluster.directory(LOST), `${cluster.directory(LOST)}.lost`);
   const lostAt = performance.now();
   for (;;) {
     const { code, output } = await cluster.say("cluster", "replace", `node-${LOST}`);
     if (code === 0) break;
-    if (performance.now() - lostAt > 6 * PHASE_MS) throw new Error(`it cannot be replaced: ${output}`);
+    if (performance.now() - lostAt > 6 * PHASE_MS) throw new Error(`the node could not be replaced: ${output}`);
     await pause(LOOK_MS);
   }
   const saidAt = performance.now();
-  const lost = phase("until the command was taken");
+  const lost = phase("until replace was accepted");
   while (!(await isWhole(cluster.statusUrl(LOST)))) await pause(LOOK_MS);
   const seconds = Number(((performance.now() - saidAt) / 1_000).toFixed(1));
   const meanwhile = phase("until all was replicated");
-  tell("three replicas again", `after ${seconds} s; p99 ${times(meanwhile, before)} times that of before`);
+  tell("three replicas again", `after ${seconds} s; p99 ${times(meanwhile, before)} times the baseline`);
   await pause(PHASE_MS);
   const after = phase("after");
   await others.stop();

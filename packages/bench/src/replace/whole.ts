@@ -1,4 +1,4 @@
-/** What it needs of `GET /status`. */
+/** The fields of `GET /status` that this module reads. */
 interface Status {
   readonly id: string;
   readonly ready: boolean;
@@ -15,8 +15,8 @@ type Replicas = readonly { readonly node: string; readonly leaves?: boolean }[];
 const COPIES = 3;
 
 /**
- * The new node has a sound replica of every group, and the map does not know the old one any more: that is so only when no group
- * counts on a replica there.
+ * Returns true if the new node has a healthy replica of every group and the old node has left the cluster map. The old
+ * node leaves only when no group has a replica on it any more.
  */
 export async function isWhole(statusUrl: string): Promise<boolean> {
   const status = await ask(statusUrl);
@@ -32,12 +32,12 @@ export async function isWhole(statusUrl: string): Promise<boolean> {
   );
 }
 
-/** Undefined: it does not answer yet. */
+/** Returns the node's status, or undefined if the node is not reachable yet. */
 async function ask(url: string): Promise<Status | undefined> {
   try {
     return (await (await fetch(url)).json()) as Status;
   } catch (error) {
-    // What fetch says of a connection that is refused or lost.
+    // fetch throws a TypeError if the connection is refused or lost.
     if (error instanceof TypeError) return undefined;
     throw error;
   }

@@ -3,7 +3,7 @@ const NOISE_BYTES = 1024 * 1024;
 const KEY_BYTES_MIN = 30;
 const KEY_BYTES_SPREAD = 11;
 
-/** Finalizer of MurmurHash3: neighbouring numbers become unlike ones. */
+/** The MurmurHash3 finalizer, which maps consecutive numbers to unrelated ones. */
 function mix(number: number): number {
   let hash = number >>> 0;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
@@ -13,7 +13,7 @@ function mix(number: number): number {
 
 const hex = (number: number): string => number.toString(16).padStart(8, "0");
 
-/** Distinct keys of 30 to 40 bytes in no order, and values of 80 bytes that cannot be compressed; the same every time. */
+/** A deterministic data set: distinct, unordered keys of 30 to 40 bytes, and incompressible values of 80 bytes. */
 export class DataSet {
   readonly keys: number;
   readonly #noise: Uint8Array = new Uint8Array(NOISE_BYTES + VALUE_BYTES);

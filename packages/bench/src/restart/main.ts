@@ -1,6 +1,6 @@
 /**
- * One node full of keys (30 to 40 bytes, values of 80): its memory, and the time from kill -9 until the launcher has
- * brought it back and it has acknowledged a write and answered a read.
+ * Loads one node with keys of 30 to 40 bytes and values of 80 bytes. Measures its memory, and the time from kill -9
+ * until the launcher has restarted it and it has served a write and a read.
  *
  *   npm run bench -- restart [--keys 5000000] [--record FILE] [--data DIR]
  */
@@ -24,18 +24,18 @@ const { values } = parseArgs({
 });
 
 const READS = 300_000;
-/** The launcher starts a node that served for so long again at once; others wait. */
+/** The launcher restarts a node without backoff only if the node has run for this long. */
 const SERVED_WELL_MS = 10_000;
 
 interface Memory {
   readonly anonymousMiB: number;
   readonly filesMiB: number;
-  /** The most that was resident at any time. */
+  /** The peak resident memory. */
   readonly peakMiB: number;
 }
 
 const keys = Number(values.keys);
-if (!Number.isSafeInteger(keys) || keys < 1) throw new RangeError("--keys takes a number from 1 on");
+if (!Number.isSafeInteger(keys) || keys < 1) throw new RangeError("--keys must be a positive integer");
 const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-"));
 const cluster = await Cluster.start(join(data, "cluster"), { nodes: 1 });
 try {
@@ -60,7 +60,7 @@ async function measure(set: DataSet): Promise<Record<string, unknown>> {
   const first = await firstAnswers(cluster.respPort, set, killedAt);
   const readyAfterMs = readyAfter();
   tell("kill -9 to the first write", `${first.writeMs} ms, to the first read ${first.readMs} ms`);
-  tell("the node's own", `ready after ${readyAfterMs} ms`);
+  tell("according to the node", `ready after ${readyAfterMs} ms`);
   const restarted = tell("after the restart", memory());
 
   const readsPerSecond = await readRandomly(cluster.respPort, set, READS);
@@ -82,13 +82,13 @@ function memory(): Memory {
   const status = readFileSync(`/proc/${cluster.processId(1)}/status`, "utf8");
   const of = (field: string): number => {
     const line = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(status);
-    if (line === null) throw new Error(`/proc tells no ${field}: this needs Linux`);
+    if (line === null) throw new Error(`/proc does not report ${field}; this benchmark requires Linux`);
     return mebibytes(Number(line[1]) * 1024);
   };
   return { anonymousMiB: of("RssAnon"), filesMiB: of("RssFile"), peakMiB: of("VmHWM") };
 }
 
-/** What the node says of its last start: from its beginning until its shards were led. */
+/** Returns the startup time that the node logged for its last start, up to when all its shards had leaders. */
 function readyAfter(): number {
   const log = readFileSync(join(cluster.directory(1), "logs", "node.log"), "utf8");
   const said = [...log.matchAll(/is ready after (\d+) ms/g)].at(-1);

@@ -15,7 +15,7 @@ export function load(port: number, data: DataSet): Promise<number> {
   );
 }
 
-/** Keys in no order; each must have the value it was given. */
+/** Reads random keys, checks their values, and returns the rate per second. */
 export function readRandomly(port: number, data: DataSet, count: number): Promise<number> {
   const chosen = Uint32Array.from({ length: count }, () => Math.floor(Math.random() * data.keys));
   return pipeline(
@@ -26,7 +26,7 @@ export function readRandomly(port: number, data: DataSet, count: number): Promis
   );
 }
 
-/** Milliseconds since `sinceMs` (of `performance.now()`) when the first write was acknowledged, and the first read answered. */
+/** Returns the milliseconds from `sinceMs`, a `performance.now()` time, to the first successful write and read. */
 export async function firstAnswers(
   port: number,
   data: DataSet,
@@ -40,7 +40,7 @@ export async function firstAnswers(
   return { writeMs, readMs };
 }
 
-/** The same of any command. */
+/** Retries a command until it succeeds, and returns the milliseconds since `sinceMs`. */
 export async function firstAnswerMs(
   port: number,
   command: readonly (string | Uint8Array)[],
@@ -49,7 +49,7 @@ export async function firstAnswerMs(
   for (;;) {
     const answer = await once(port, command);
     if (!(answer instanceof ClientError || answer instanceof RespError)) return Math.round(performance.now() - sinceMs);
-    // Nobody listens yet, or no leader is elected: the next try is the event waited for.
+    // The node is not listening yet or has no leader. There is no event to wait for, so poll.
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
 }
