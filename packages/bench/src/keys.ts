@@ -17,13 +17,13 @@ import { machineLine } from "./machine.ts";
 import { wholeNumber } from "./options.ts";
 import { Load, slotsOf, textOf, withLoad } from "./redis/load.ts";
 import { STRING_FILLING, STRING_TESTS, type Test } from "./redis/tests.ts";
-import { firstAnswerMs } from "./restart/pipeline.ts";
+import { firstReplyMs } from "./restart/pipeline.ts";
 
 const CONNECTIONS = 64;
 /** Warm-up time for JIT compilation. */
-const WARMING_SECONDS = 3;
+const WARM_UP_SECONDS = 3;
 /** Time for restarted nodes to balance their leaders. */
-const SETTLING_MS = 15_000;
+const REBALANCE_MS = 15_000;
 
 const { values } = parseArgs({
   options: {
@@ -36,34 +36,36 @@ const { values } = parseArgs({
 const sizes = values.keys.split(",").map((size) => wholeNumber("keys", size, 100));
 const seconds = wholeNumber("seconds", values.seconds, 1);
 const kills = wholeNumber("kills", values.kills, 0);
-const say = (line: string): boolean => process.stdout.write(`${line}\n`);
-const shown = (number: number): string => Math.round(number).toLocaleString("en");
+const print = (line: string): boolean => process.stdout.write(`${line}\n`);
+const formatted = (number: number): string => Math.round(number).toLocaleString("en");
 
 await withCluster(values["cache-mib"] === undefined ? [] : ["--cache-mib", values["cache-mib"]], async (cluster) => {
-  say(`| keys | ${STRING_TESTS.map(({ name }) => name).join(" | ")} | a node's memory once they were written |`);
-  say(`|${"---|".repeat(STRING_TESTS.length + 2)}`);
+  print(`| keys | ${STRING_TESTS.map(({ name }) => name).join(" | ")} | a node's memory once they were written |`);
+  print(`|${"---|".repeat(STRING_TESTS.length + 2)}`);
   const first = new Map<Test, number>();
   for (const keys of sizes) {
     const rate = async (test: Test, forSeconds: number): Promise<number> =>
       (await withLoad(cluster.clusterPort, keys, 1, (load) => load.measure(test, CONNECTIONS, forSeconds))).perSecond;
     await withLoad(cluster.clusterPort, keys, 1, (load) => load.fill(STRING_FILLING, 1));
     const mebibytes = residentMib(cluster.processId(1));
-    if (first.size === 0) for (const test of STRING_TESTS) await rate(test, WARMING_SECONDS);
+    if (first.size === 0) for (const test of STRING_TESTS) await rate(test, WARM_UP_SECONDS);
     const cells: string[] = [];
     for (const test of STRING_TESTS) {
       const now = await rate(test, seconds);
       const before = first.get(test);
       if (before === undefined) first.set(test, now);
-      cells.push(`${shown(now)}/s${before === undefined ? "" : ` (${(now / before).toFixed(2)})`}`);
+      cells.push(`${formatted(now)}/s${before === undefined ? "" : ` (${(now / before).toFixed(2)})`}`);
     }
-    say(`| ${shown(keys)} | ${cells.join(" | ")} | ${shown(mebibytes)} MiB |`);
+    print(`| ${formatted(keys)} | ${cells.join(" | ")} | ${formatted(mebibytes)} MiB |`);
   }
   for (let kill = 0; kill < kills; kill += 1) {
-    if (kill > 0) await delay(SETTLING_MS);
-    say(`all nodes killed: each shard has answered after ${shown(await killAll(cluster, sizes.at(-1) as number))} ms`);
+    if (kill > 0) await delay(REBALANCE_MS);
+    print(
+      `all nodes killed: each shard has answered after ${formatted(await killAll(cluster, sizes.at(-1) as number))} ms`,
+    );
   }
 });
-say(`\n${machineLine()}`);
+print(`\n${machineLine()}`);
 
 function residentMib(processId: number): number {
   return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${processId}/status`, "utf8"))?.[1]) / 1024;
@@ -83,9 +85,7 @@ async function killAll(cluster: Cluster, keys: number): Promise<number> {
     ["GET", key],
     ["SET", key, "again"],
   ]);
-  return Math.max(
-    ...(await Promise.all(commands.map((command) => firstAnswerMs(cluster.respPort, command, killedMs)))),
-  );
+  return Math.max(...(await Promise.all(commands.map((command) => firstReplyMs(cluster.respPort, command, killedMs)))));
 }
 
 /** Returns the first of the load's keys that is in this slot range. */

@@ -23,7 +23,7 @@ interface ProcessorTimes {
  * Measures CPU steal time: the share of CPU time that the hypervisor gave to other virtual machines. Runs with
  * different steal times are not comparable, and high steal time raises all latencies.
  */
-export class StolenTime {
+export class StealTime {
   #since: ProcessorTimes | undefined = processorTimes();
 
   /**
@@ -37,7 +37,7 @@ export class StolenTime {
   }
 }
 
-const sinceStart = new StolenTime();
+const sinceStart = new StealTime();
 
 /** Describes the host for a report. Call it once, at the end of the run. */
 export function machine(): Machine {

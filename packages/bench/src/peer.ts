@@ -42,7 +42,7 @@ interface Measured {
 
 /** Sends one batch of messages, as a node does in one event-loop iteration. */
 interface Sender {
-  sendPass(): void;
+  sendBatch(): void;
 }
 
 function environment(): Env {
@@ -158,19 +158,19 @@ async function receive(): Promise<void> {
 // --- the sending process
 
 function ask<T>(child: ChildProcess, question: Case | "cpu"): Promise<T> {
-  const answer = new Promise<T>((resolve) => {
+  const reply = new Promise<T>((resolve) => {
     child.once("message", (message) => resolve(message as T));
   });
   child.send(question);
-  return answer;
+  return reply;
 }
 
 /** Keeps `window` batches in flight. The sender's connection calls `confirmed` for each acknowledged batch. */
 class Flow {
   readonly #sender: Sender;
-  passes = 0;
+  batches = 0;
   #running = true;
-  #underWay = 0;
+  #inflight = 0;
   #onIdle: (() => void) | undefined;
 
   constructor(sender: Sender) {
@@ -178,14 +178,14 @@ class Flow {
   }
 
   readonly confirmed = (): void => {
-    this.passes += 1;
-    this.#underWay -= 1;
-    if (this.#running) this.#pass();
-    else if (this.#underWay === 0) this.#onIdle?.();
+    this.batches += 1;
+    this.#inflight -= 1;
+    if (this.#running) this.#sendNext();
+    else if (this.#inflight === 0) this.#onIdle?.();
   };
 
   start(window: number): void {
-    for (let i = 0; i < window; i += 1) this.#pass();
+    for (let i = 0; i < window; i += 1) this.#sendNext();
   }
 
   stop(): Promise<void> {
@@ -195,9 +195,9 @@ class Flow {
     });
   }
 
-  #pass(): void {
-    this.#underWay += 1;
-    this.#sender.sendPass();
+  #sendNext(): void {
+    this.#inflight += 1;
+    this.#sender.sendBatch();
   }
 }
 
@@ -210,9 +210,9 @@ async function measure(child: ChildProcess, flow: Flow, { batch, window }: Case)
   flow.start(window);
   await elapse(WARM_UP_MS);
   const before = await ask<{ cpuUs: number }>(child, "cpu");
-  const [passes, cpu, since] = [flow.passes, cpuUs(), performance.now()];
+  const [batches, cpu, since] = [flow.batches, cpuUs(), performance.now()];
   await elapse(MEASURED_MS);
-  const messages = (flow.passes - passes) * batch;
+  const messages = (flow.batches - batches) * batch;
   const seconds = (performance.now() - since) / 1_000;
   const here = cpuUs() - cpu;
   const after = await ask<{ cpuUs: number }>(child, "cpu");
@@ -252,13 +252,13 @@ async function send(): Promise<void> {
     const pass = new Uint8Array(each.messageBytes * each.batch).fill(7);
     await ask(child, each);
     flow = new Flow({
-      sendPass: () => {
+      sendBatch: () => {
         for (let i = 0; i < each.batch; i += 1) peers.send(RECEIVER, message);
         peers.flush();
       },
     });
     const ours = await measure(child, flow, each);
-    flow = new Flow({ sendPass: () => bare.write(pass) });
+    flow = new Flow({ sendBatch: () => bare.write(pass) });
     const theirs = await measure(child, flow, each);
     process.stdout.write(`${line(each, ours, theirs)}\n`);
   }

@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { type Answer, ClientError, RespConnection, RespError } from "@sherd/client";
+import { ClientError, type CommandResult, RespConnection, RespError } from "@sherd/client";
 
 const INFLIGHT = 1_000;
 const HOST = "127.0.0.1";
@@ -8,8 +8,8 @@ const HOST = "127.0.0.1";
 export async function pipeline(
   port: number,
   count: number,
-  send: (connection: RespConnection, at: number, done: (answer: Answer) => void) => void,
-  right: (answer: Answer, at: number) => boolean,
+  send: (connection: RespConnection, at: number, done: (reply: CommandResult) => void) => void,
+  isExpected: (reply: CommandResult, at: number) => boolean,
 ): Promise<number> {
   const connection = await RespConnection.open({ host: HOST, port });
   const began = performance.now();
@@ -19,8 +19,9 @@ export async function pipeline(
     const next = (): void => {
       const at = sent;
       sent += 1;
-      send(connection, at, (answer) => {
-        if (!right(answer, at)) return reject(new Error(`command ${at} got an unexpected reply: ${describe(answer)}`));
+      send(connection, at, (reply) => {
+        if (!isExpected(reply, at))
+          return reject(new Error(`command ${at} got an unexpected reply: ${describe(reply)}`));
         answered += 1;
         if (answered === count) resolve();
         else if (sent < count) next();
@@ -33,8 +34,8 @@ export async function pipeline(
   return Math.round(count / seconds);
 }
 
-function describe(answer: Answer): string {
-  if (answer instanceof ClientError || answer instanceof RespError) return answer.message;
-  if (answer instanceof Uint8Array) return `${answer.length} other bytes`;
-  return typeof answer === "string" ? answer : "something of another type";
+function describe(reply: CommandResult): string {
+  if (reply instanceof ClientError || reply instanceof RespError) return reply.message;
+  if (reply instanceof Uint8Array) return `${reply.length} other bytes`;
+  return typeof reply === "string" ? reply : "something of another type";
 }

@@ -49,7 +49,7 @@ const CACHE_BYTES = Number(options["cache-mib"]) << 20;
 const WRITE_BUFFER =
   options["write-buffer-mib"] === undefined ? {} : { writeBufferBytes: Number(options["write-buffer-mib"]) << 20 };
 /** The expiry time of the keys, or 0 for none. This benchmark never deletes expired keys. */
-const ENDS_MS = options.ttl || options.ends ? 2_000_000_000_000 : 0;
+const EXPIRES_AT_MS = options.ttl || options.ends ? 2_000_000_000_000 : 0;
 /** The number of keyspaces, one per shard replica on a node. The slots are spread over them. */
 const SPACES = 5;
 const SLOTS = 16_384;
@@ -211,14 +211,14 @@ async function entries(
   const worker = async (): Promise<void> => {
     while (next < total) {
       while (store.full) await new Promise((resolve) => setImmediate(resolve));
-      const wanted = new Map<Space, number[]>();
+      const bySpace = new Map<Space, number[]>();
       for (let i = 0; i < batch && next < total; i += 1, next += 1) {
         const n = pick(next);
         const space = store.spaces[spaceOf(n)] as Space;
-        wanted.set(space, [...(wanted.get(space) ?? []), n]);
+        bySpace.set(space, [...(bySpace.get(space) ?? []), n]);
       }
       await Promise.all(
-        [...wanted].map(async ([space, numbers]) => {
+        [...bySpace].map(async ([space, numbers]) => {
           const pins = await fetchRows(space, numbers.map(keyOf));
           for (const n of numbers) apply(space, n);
           space.applied(index(space.appliedIndex + 1));
@@ -234,7 +234,7 @@ const put = (space: Space, n: number): void => {
   space.put(slotOf(n), latin1Bytes(nameOf(n)), {
     kind: RowKind.string,
     version: 1,
-    expiresAtMs: ENDS_MS,
+    expiresAtMs: EXPIRES_AT_MS,
     payload: payloadOf(n),
   });
 };
@@ -290,7 +290,7 @@ async function load(store: Store): Promise<void> {
 }
 
 /** Opens the store and reads one row. This is the cost of a restart, excluding the write-ahead log. */
-async function opened(loop: Loop, name: string): Promise<{ readonly engine: Engine; readonly store: Store }> {
+async function measureOpen(loop: Loop, name: string): Promise<{ readonly engine: Engine; readonly store: Store }> {
   const start = performance.now();
   const found = await loop.open();
   const space = found.store.spaces[0];
@@ -307,14 +307,14 @@ async function main(): Promise<void> {
     `${KEYS} keys of ${nameOf(0).length} bytes, values of ${VALUE_BYTES}, cache ${CACHE_BYTES >> 20} MiB, ${data}`,
   );
   print(COLUMNS);
-  const { engine, store } = await opened(loop, "open");
+  const { engine, store } = await measureOpen(loop, "open");
   if (store.spaces.length === 0) await load(store);
   if (!options["load-only"]) await used(store);
   const bytes = await sizeBytes(engine);
   await loop.close();
-  const again = await opened(loop, "open again");
+  const again = await measureOpen(loop, "open again");
   console.log(`${(bytes / 2 ** 20).toFixed(0)} MiB on disk in ${readdirSync(join(data, "store")).length} files`);
-  if (made) await emptied(again.engine, again.store);
+  if (made) await measureClear(again.engine, again.store);
   await loop.close();
   loop.end();
   if (made) rmSync(data, { recursive: true });
@@ -353,7 +353,7 @@ const SPACE_RECORDS = {
 };
 
 /** Clears all keyspaces as FLUSHALL does, and waits until the background deletion has finished. */
-async function emptied(engine: Engine, store: Store): Promise<void> {
+async function measureClear(engine: Engine, store: Store): Promise<void> {
   const delays = monitorEventLoopDelay({ resolution: 1 });
   delays.enable();
   await phase("reclaim the space of all keys", KEYS, async () => {

@@ -21,9 +21,9 @@ export interface KillsResult {
 const COUNTS = fileURLToPath(new URL("./counts.js", import.meta.url));
 const CALLS = 64;
 const NODES = 3;
-const CALM_MS = 2_000;
-const WHOLE_MS_MAX = 120_000;
-const LOOK_MS = 100;
+const KILL_INTERVAL_MS = 2_000;
+const RESTART_MS_MAX = 120_000;
+const POLL_MS = 100;
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -35,12 +35,12 @@ export async function countUnderKills(cluster: Cluster, library: LibraryName): P
   const lines = createInterface({ input: counting.stdout })[Symbol.asyncIterator]();
   await lines.next();
   for (let node = 1; node <= NODES; node += 1) {
-    await pause(CALM_MS);
+    await pause(KILL_INTERVAL_MS);
     const killed = cluster.processId(node);
     process.kill(killed, "SIGKILL");
-    await whole(cluster, node, killed);
+    await waitForRestart(cluster, node, killed);
   }
-  await pause(CALM_MS);
+  await pause(KILL_INTERVAL_MS);
   counting.stdin.end();
   const { acknowledged, errors } = JSON.parse(String((await lines.next()).value)) as Counts;
   const keys = Object.keys(acknowledged);
@@ -59,13 +59,13 @@ export async function countUnderKills(cluster: Cluster, library: LibraryName): P
 }
 
 /** Waits until the node has been restarted and is ready. */
-async function whole(cluster: Cluster, node: number, killed: number): Promise<void> {
-  const untilMs = performance.now() + WHOLE_MS_MAX;
+async function waitForRestart(cluster: Cluster, node: number, killed: number): Promise<void> {
+  const untilMs = performance.now() + RESTART_MS_MAX;
   while (performance.now() < untilMs) {
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
     if (cluster.processId(node) === killed) continue;
     const ready = await fetch(cluster.metricsUrl(node).replace("metrics", "readyz")).catch(() => undefined);
     if (ready?.ok) return;
   }
-  throw new Error(`node ${node} was not ready ${WHOLE_MS_MAX} ms after it was killed`);
+  throw new Error(`node ${node} was not ready ${RESTART_MS_MAX} ms after it was killed`);
 }

@@ -47,8 +47,8 @@ function measure(cluster: Cluster, library: LibraryName, command: "get" | "set",
 
 /** Takes the median of each statistic over the rounds, because other work on the host can disturb a single round. */
 function median(rounds: readonly Speed[]): Speed {
-  const of = (figure: (speed: Speed) => number): number =>
-    rounds.map(figure).sort((left, right) => left - right)[rounds.length >> 1] as number;
+  const of = (statistic: (speed: Speed) => number): number =>
+    rounds.map(statistic).sort((left, right) => left - right)[rounds.length >> 1] as number;
   return {
     ...(rounds[0] as Speed),
     perSecond: of((speed) => speed.perSecond),
@@ -82,14 +82,14 @@ function speeds(cluster: Cluster): Speed[] {
 
 function speedRow(speed: Speed): string {
   const { library, command, calls, perSecond, p99Ms, cpuMicrosPerCall, bytesPerCall, errors } = speed;
-  const figures = [
+  const cells = [
     `${Math.round(perSecond)}/s`,
     `p99 ${p99Ms.toFixed(1)} ms`,
     `${cpuMicrosPerCall.toFixed(1)} µs CPU`,
     `${Math.round(bytesPerCall)} bytes`,
     `${errors} errors`,
   ];
-  return `${command} ${String(calls).padStart(3)}  ${library.padEnd(20)} ${figures.map((text) => text.padStart(14)).join("")}`;
+  return `${command} ${String(calls).padStart(3)}  ${library.padEnd(20)} ${cells.map((text) => text.padStart(14)).join("")}`;
 }
 
 const killsRow = ({ library, acknowledged, failed, surplus, lost }: KillsResult): string =>

@@ -23,7 +23,7 @@ export interface ClusterOptions {
   /** Added to every port, so that two clusters can run side by side. */
   readonly portOffset?: number;
   /** Additional arguments for `sherd start`. */
-  readonly more?: readonly string[];
+  readonly extraArgs?: readonly string[];
 }
 
 /** A cluster launched with `sherd start`, on ports that are reserved for benchmarks. */
@@ -61,7 +61,7 @@ export class Cluster {
         "--nodes",
         String(options.nodes ?? NODES),
         ...ports,
-        ...(options.more ?? []),
+        ...(options.extraArgs ?? []),
       ],
       { stdio: ["ignore", "pipe", "inherit"] },
     );
@@ -94,8 +94,8 @@ export class Cluster {
   }
 
   /** Runs a `sherd` command that accepts `--http-port`, against the first node. */
-  async say(...words: readonly string[]): Promise<{ readonly code: number | null; readonly output: string }> {
-    const child = spawn(process.execPath, [CLI, ...words, "--http-port", String(this.#httpPort)]);
+  async runCli(...args: readonly string[]): Promise<{ readonly code: number | null; readonly output: string }> {
+    const child = spawn(process.execPath, [CLI, ...args, "--http-port", String(this.#httpPort)]);
     let output = "";
     for (const stream of [child.stdout, child.stderr])
       stream.setEncoding("utf8").on("data", (text) => (output += text));
@@ -121,12 +121,15 @@ export class Cluster {
 
 /** Runs `use` with a three-node cluster in a temporary directory. `extraArgs` are passed to `sherd start`. */
 export async function withCluster(
-  more: readonly string[],
+  extraArgs: readonly string[],
   use: (cluster: Cluster, data: string) => Promise<void>,
 ): Promise<void> {
   const data = mkdtempSync(join(tmpdir(), "sherd-bench-"));
   try {
-    const cluster = await Cluster.start(join(data, "sherd"), { portOffset: await freeOffset(CLUSTER_PORTS), more });
+    const cluster = await Cluster.start(join(data, "sherd"), {
+      portOffset: await freeOffset(CLUSTER_PORTS),
+      extraArgs,
+    });
     try {
       await use(cluster, data);
     } finally {

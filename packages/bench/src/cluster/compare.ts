@@ -58,12 +58,12 @@ async function measureRound(round: number): Promise<void> {
   const cli = join(against, "packages/server/bin/sherd.cjs");
   const startOurs = (): Promise<Cluster> => Cluster.start(join(data, "ours"), { nodes });
   const startOther = (): Promise<Cluster> => Cluster.start(join(data, "other"), { nodes, cli, portOffset: OFFSET });
-  const [ours, other] = await inTurn(round, startOurs, startOther);
+  const [ours, other] = await alternate(round, startOurs, startOther);
   try {
     for (const [series, found] of measured) {
       const run = (cluster: Cluster) => (): Promise<Measured> => redisBenchmark(cluster, series, "one per slot");
       for (let at = 0; at < WARM_UPS + pairs; at += 1) {
-        const pair = await inTurn(round + at, run(ours), run(other));
+        const pair = await alternate(round + at, run(ours), run(other));
         if (at >= WARM_UPS) found.push(pair);
       }
     }
@@ -74,7 +74,7 @@ async function measureRound(round: number): Promise<void> {
 }
 
 /** Runs both functions in sequence. The parity of `turn` decides which runs first. */
-async function inTurn<T>(turn: number, ours: () => Promise<T>, other: () => Promise<T>): Promise<[T, T]> {
+async function alternate<T>(turn: number, ours: () => Promise<T>, other: () => Promise<T>): Promise<[T, T]> {
   if (turn % 2 === 0) {
     const first = await ours();
     return [first, await other()];

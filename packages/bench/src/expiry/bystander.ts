@@ -1,12 +1,12 @@
 import { performance } from "node:perf_hooks";
-import { type Answer, ClientError, RespConnection, RespError } from "@sherd/client";
+import { ClientError, type CommandResult, RespConnection, RespError } from "@sherd/client";
 
 const PAUSE_MS = 2;
 /** The number of keys that the bystander uses. They are spread over all shards. */
 export const KEYS = 64;
 
 /** Request latencies, in milliseconds. */
-export interface Waits {
+export interface Latencies {
   readonly count: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -17,7 +17,7 @@ export interface Waits {
 export class Bystander {
   readonly #host: string;
   readonly #port: number;
-  #waitsMs: number[] = [];
+  #latenciesMs: number[] = [];
   #longestMs = 0;
   #stopped = false;
   readonly #ended: Promise<unknown>;
@@ -29,9 +29,9 @@ export class Bystander {
   }
 
   /** Returns the latencies since the last call. */
-  take(): Waits {
-    const sorted = this.#waitsMs.sort((left, right) => left - right);
-    this.#waitsMs = [];
+  take(): Latencies {
+    const sorted = this.#latenciesMs.sort((left, right) => left - right);
+    this.#latenciesMs = [];
     const at = (share: number): number =>
       Number((sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? 0).toFixed(2));
     return { count: sorted.length, p50Ms: at(0.5), p99Ms: at(0.99), maxMs: at(1) };
@@ -62,10 +62,10 @@ export class Bystander {
 
   async #timed(connection: RespConnection, args: readonly string[]): Promise<void> {
     const beganMs = performance.now();
-    const answer: Answer = await connection.call(args);
+    const reply: CommandResult = await connection.call(args);
     const waitedMs = performance.now() - beganMs;
-    this.#waitsMs.push(waitedMs);
+    this.#latenciesMs.push(waitedMs);
     if (waitedMs > this.#longestMs) this.#longestMs = waitedMs;
-    if (answer instanceof RespError || answer instanceof ClientError) throw answer;
+    if (reply instanceof RespError || reply instanceof ClientError) throw reply;
   }
 }

@@ -15,8 +15,8 @@ import { Cluster } from "../cluster/cluster.ts";
 import { syncLatency } from "../cluster/disk.ts";
 import { machine } from "../machine.ts";
 import { pipeline } from "../pipeline.ts";
-import { Bystander, KEYS as STAYING } from "./bystander.ts";
-import { Nodes } from "./nodes.ts";
+import { KEYS as BYSTANDER_KEYS, Bystander } from "./bystander.ts";
+import { NodeDelays } from "./node-delays.ts";
 import { type Phase, Phases } from "./phases.ts";
 
 const QUIET_MS = 10_000;
@@ -27,9 +27,9 @@ const SAFETY = 1.6;
 /** The load runs in this many parts. After each part, the benchmark checks whether it will finish in time. */
 const PARTS = 20;
 /** The checks start after this many parts, because a node is slow just after it has started. */
-const PARTS_TO_JUDGE = 5;
+const PARTS_BEFORE_CHECK = 5;
 const HOST = "127.0.0.1";
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 const HOUR_MS = 3_600_000;
 
 const { values } = parseArgs({
@@ -58,24 +58,24 @@ try {
 async function measure(): Promise<Record<string, unknown>> {
   const minutes = values["load-minutes"];
   const loadMs = minutes === undefined ? await estimatedMs() : Number(minutes) * 60_000;
-  const endMs = Date.now() + QUIET_MS + loadMs;
-  const perSecond = await loadBefore(endMs);
-  tell("load", `${keys} keys, ${perSecond}/s`);
-  await until(endMs - QUIET_MS);
+  const expiresAtMs = Date.now() + QUIET_MS + loadMs;
+  const perSecond = await loadBefore(expiresAtMs);
+  print("load", `${keys} keys, ${perSecond}/s`);
+  await until(expiresAtMs - QUIET_MS);
   const bystander = new Bystander(HOST, cluster.respPort);
-  const phases = new Phases(bystander, new Nodes(cluster, nodes));
+  const phases = new Phases(bystander, new NodeDelays(cluster, nodes));
   await phases.take();
-  await until(endMs);
-  const before = tellPhase("the ten seconds before", await phases.take());
-  const looking = untilGone(endMs, phases);
-  await until(endMs + QUIET_MS);
-  const after = tellPhase("the ten seconds after", await phases.take());
+  await until(expiresAtMs);
+  const before = printPhase("the ten seconds before", await phases.take());
+  const looking = untilGone(expiresAtMs, phases);
+  await until(expiresAtMs + QUIET_MS);
+  const after = printPhase("the ten seconds after", await phases.take());
   const goneAfterSeconds = await looking;
-  const meanwhile = tellPhase("until all were removed", await phases.take());
+  const meanwhile = printPhase("until all were removed", await phases.take());
   const undisturbed = phases.undisturbed();
   const removedPerSecond = Math.round(keys / Math.max(1, goneAfterSeconds));
-  tell("undisturbed", `${undisturbed.seconds} seconds of these, max ${undisturbed.maxMs} ms`);
-  tell("space reclaimed", `${goneAfterSeconds} s after the expiry: ${removedPerSecond} keys/s`);
+  print("undisturbed", `${undisturbed.seconds} seconds of these, max ${undisturbed.maxMs} ms`);
+  print("space reclaimed", `${goneAfterSeconds} s after the expiry: ${removedPerSecond} keys/s`);
   await bystander.stop();
   return {
     when: new Date().toISOString(),
@@ -98,27 +98,27 @@ async function estimatedMs(): Promise<number> {
 }
 
 /** Loads all keys, in parts, and returns the rate per second. */
-async function loadBefore(endMs: number): Promise<number> {
+async function loadBefore(expiresAtMs: number): Promise<number> {
   const beganMs = Date.now();
   for (let part = 1, loaded = 0; part <= PARTS; part += 1) {
     const upTo = Math.round((keys * part) / PARTS);
-    await load(upTo - loaded, endMs, loaded);
+    await load(upTo - loaded, expiresAtMs, loaded);
     loaded = upTo;
     const doneMs = beganMs + ((Date.now() - beganMs) * PARTS) / part;
-    if (part >= PARTS_TO_JUDGE && doneMs > endMs - QUIET_MS) {
+    if (part >= PARTS_BEFORE_CHECK && doneMs > expiresAtMs - QUIET_MS) {
       throw new Error(`loading is too slow: after ${loaded} keys, it would not finish before they expire`);
     }
   }
   return Math.round(keys / ((Date.now() - beganMs) / 1_000));
 }
 
-function load(count: number, endMs: number, from = 0): Promise<number> {
-  const end = String(endMs);
+function load(count: number, expiresAtMs: number, from = 0): Promise<number> {
+  const end = String(expiresAtMs);
   return pipeline(
     cluster.respPort,
     count,
     (connection, at, done) => connection.send(["SET", `ends:${from + at}`, `value ${from + at}`, "PXAT", end], done),
-    (answer) => answer === "OK",
+    (reply) => reply === "OK",
   );
 }
 
@@ -127,11 +127,11 @@ async function untilGone(sinceMs: number, phases: Phases): Promise<number> {
   const connection = await RespConnection.open({ host: HOST, port: cluster.respPort });
   phases.restartSeconds();
   for (;;) {
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     const left = await connection.call(["DBSIZE"]);
     if (typeof left !== "number") throw new Error("DBSIZE was not answered with a number");
-    phases.second(sinceMs, Math.max(0, left - STAYING));
-    if (left <= STAYING) break;
+    phases.second(sinceMs, Math.max(0, left - BYSTANDER_KEYS));
+    if (left <= BYSTANDER_KEYS) break;
   }
   connection.close();
   return Math.round((Date.now() - sinceMs) / 1_000);
@@ -141,13 +141,13 @@ async function until(wallMs: number): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, Math.max(0, wallMs - Date.now())));
 }
 
-function tell(what: string, text: string): void {
+function print(what: string, text: string): void {
   process.stdout.write(`${what.padEnd(28)} ${text}\n`);
 }
 
-function tellPhase(what: string, phase: Phase): Phase {
+function printPhase(what: string, phase: Phase): Phase {
   const { count, p50Ms, p99Ms, maxMs, stolenPercent, pauseMs } = phase;
-  tell(
+  print(
     what,
     `${count} writes and reads, p50 ${p50Ms} ms, p99 ${p99Ms} ms, max ${maxMs} ms; CPU steal ${stolenPercent} %, longest event-loop lag ${pauseMs} ms`,
   );

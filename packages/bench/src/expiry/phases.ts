@@ -1,6 +1,6 @@
-import { StolenTime } from "../machine.ts";
-import type { Bystander, Waits } from "./bystander.ts";
-import type { Nodes } from "./nodes.ts";
+import { StealTime } from "../machine.ts";
+import type { Bystander, Latencies } from "./bystander.ts";
+import type { NodeDelays } from "./node-delays.ts";
 
 /** Above these percentages, a second's latency reflects other load on the host rather than sherd. */
 const STOLEN_PERCENT_MAX = 3;
@@ -19,7 +19,7 @@ export interface Second {
   readonly waitedPercent: number;
 }
 
-export interface Phase extends Waits {
+export interface Phase extends Latencies {
   readonly stolenPercent: number | undefined;
   /** The highest event-loop lag of any node. */
   readonly pauseMs: number;
@@ -28,12 +28,12 @@ export interface Phase extends Waits {
 /** Records the bystander's latencies by phase and by second, together with the system statistics that explain them. */
 export class Phases {
   readonly #bystander: Bystander;
-  readonly #nodes: Nodes;
-  readonly #ofPhase: StolenTime = new StolenTime();
-  readonly #ofSecond: StolenTime = new StolenTime();
+  readonly #nodes: NodeDelays;
+  readonly #ofPhase: StealTime = new StealTime();
+  readonly #ofSecond: StealTime = new StealTime();
   readonly seconds: Second[] = [];
 
-  constructor(bystander: Bystander, nodes: Nodes) {
+  constructor(bystander: Bystander, nodes: NodeDelays) {
     this.#bystander = bystander;
     this.#nodes = nodes;
   }
@@ -66,10 +66,10 @@ export class Phases {
    * Returns the highest latency in undisturbed seconds: those without CPU contention in them or in the second before.
    */
   undisturbed(): { readonly seconds: number; readonly maxMs: number } {
-    const calm = ({ stolenPercent, waitedPercent }: Second): boolean =>
+    const isUndisturbed = ({ stolenPercent, waitedPercent }: Second): boolean =>
       stolenPercent <= STOLEN_PERCENT_MAX && waitedPercent <= WAITED_PERCENT_MAX;
     const seconds = this.seconds.filter(
-      (second, at) => calm(second) && (at === 0 || calm(this.seconds[at - 1] as Second)),
+      (second, at) => isUndisturbed(second) && (at === 0 || isUndisturbed(this.seconds[at - 1] as Second)),
     );
     return { seconds: seconds.length, maxMs: Math.max(0, ...seconds.map(({ maxMs }) => maxMs)) };
   }

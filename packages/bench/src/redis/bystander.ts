@@ -5,7 +5,7 @@ import { parentPort } from "node:worker_threads";
 import { withLoad } from "./load.ts";
 import type { Test } from "./tests.ts";
 
-export interface Errand {
+export interface BystanderTask {
   readonly port: number;
   readonly members: number;
   readonly test: Test;
@@ -15,9 +15,9 @@ export interface Errand {
 /** Every run has at least this many keys. */
 const KEYS = 100;
 
-async function run({ port, members, test, seconds }: Errand): Promise<void> {
+async function run({ port, members, test, seconds }: BystanderTask): Promise<void> {
   const { p99Ms } = await withLoad(port, KEYS, members, (load) => load.measure({ ...test, pipeline: 1 }, 1, seconds));
   parentPort?.postMessage(p99Ms);
 }
 
-parentPort?.on("message", (errand: Errand) => void run(errand));
+parentPort?.on("message", (task: BystanderTask) => void run(task));

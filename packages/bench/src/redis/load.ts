@@ -3,7 +3,7 @@ import { performance } from "node:perf_hooks";
 import { RespConnection } from "@sherd/client";
 import { textSlot } from "@sherd/client/protocol";
 import { ReplyCounter } from "./reply-counter.ts";
-import type { Test, Words } from "./tests.ts";
+import type { CommandTemplate, Test } from "./tests.ts";
 
 const HOST = "127.0.0.1";
 const DIGITS = 12;
@@ -42,7 +42,7 @@ export async function withLoad<Result>(
 }
 
 /** The keys whose shards one node leads. */
-interface Share {
+interface LeaderKeys {
   readonly port: number;
   /** The numbers of the keys. */
   readonly keys: number[];
@@ -72,10 +72,10 @@ const below = (end: number): number => Math.floor(Math.random() * end);
  * not parsed, to keep the generator cheap. All requested data must exist; an error or null reply ends the run.
  */
 export class Load {
-  readonly #shares: readonly Share[];
+  readonly #shares: readonly LeaderKeys[];
   readonly #members: number;
 
-  private constructor(shares: readonly Share[], members: number) {
+  private constructor(shares: readonly LeaderKeys[], members: number) {
     this.#shares = shares;
     this.#members = members;
   }
@@ -85,15 +85,15 @@ export class Load {
    */
   static async on(port: number, keys: number, members: number): Promise<Load> {
     const slots = await slotsOf(port);
-    const shares = new Map<number, Share>();
-    const owners: Share[] = [];
+    const shares = new Map<number, LeaderKeys>();
+    const owners: LeaderKeys[] = [];
     for (const [from, to, [, leader]] of slots) {
       const share = shares.get(leader) ?? { port: leader, keys: [] };
       shares.set(leader, share);
       for (let slot = from; slot <= to; slot += 1) owners[slot] = share;
     }
     for (let number = 0; number < keys; number += 1) {
-      (owners[textSlot(textOf(number))] as Share).keys.push(number);
+      (owners[textSlot(textOf(number))] as LeaderKeys).keys.push(number);
     }
     return new Load(
       [...shares.values()].filter((share) => share.keys.length > 0),
@@ -131,24 +131,24 @@ export class Load {
 
   async #run(test: Test, connections: number, drawn: readonly Draw[]): Promise<Measured> {
     const fromMs = performance.now();
-    const waits: number[] = [];
+    const latencies: number[] = [];
     const ends = await Promise.allSettled(
       Array.from({ length: connections }, (_, at) => {
         const share = at % this.#shares.length;
-        return loop((this.#shares[share] as Share).port, test, drawn[share] as Draw, waits);
+        return loop((this.#shares[share] as LeaderKeys).port, test, drawn[share] as Draw, latencies);
       }),
     );
     for (const end of ends) if (end.status === "rejected") throw end.reason;
     const seconds = (performance.now() - fromMs) / 1_000;
-    waits.sort((a, b) => a - b);
-    const at = (part: number): number => waits[Math.floor(waits.length * part)] as number;
-    const operations = waits.length * test.pipeline;
+    latencies.sort((a, b) => a - b);
+    const at = (part: number): number => latencies[Math.floor(latencies.length * part)] as number;
+    const operations = latencies.length * test.pipeline;
     return { operations, perSecond: operations / seconds, p50Ms: at(0.5), p99Ms: at(0.99) };
   }
 }
 
 /** One connection's loop: send a batch, wait for all of its replies, record the latency, and repeat. */
-function loop(port: number, test: Test, draw: Draw, waits: number[]): Promise<void> {
+function loop(port: number, test: Test, draw: Draw, latencies: number[]): Promise<void> {
   const draws = drawsOf(draw);
   const batches = test.commands.map((_, first) => new Batch(test, first, draws));
   let next = 0;
@@ -166,11 +166,11 @@ function loop(port: number, test: Test, draw: Draw, waits: number[]): Promise<vo
     const take = (count: number, bytes: Uint8Array): boolean => {
       replies.take(bytes, count);
       if (replies.refusal !== undefined) {
-        const told = `${test.name} got the reply ${replies.refusal}`;
-        reject(replies.refusal.startsWith("-MOVED") ? new LeaderMoved(told) : new Error(told));
+        const message = `${test.name} got the reply ${replies.refusal}`;
+        reject(replies.refusal.startsWith("-MOVED") ? new LeaderMoved(message) : new Error(message));
         socket.destroy();
       } else if (replies.count === awaited) {
-        waits.push(performance.now() - sentMs);
+        latencies.push(performance.now() - sentMs);
         if (draw.isOver()) socket.end();
         else send(socket);
       }
@@ -204,21 +204,21 @@ function drawsOf(draw: Draw): Draws {
 /** A pre-encoded pipeline of commands, with the offsets of its placeholders. */
 class Batch {
   readonly #bytes: Buffer;
-  readonly #places: { readonly lastAt: number; readonly draw: () => number }[] = [];
+  readonly #placeholders: { readonly lastAt: number; readonly draw: () => number }[] = [];
 
   /** `first` is the index of the test's command with which the batch starts. */
   constructor({ commands, pipeline }: Test, first: number, draws: Draws) {
     let text = "";
     for (let at = 0; at < pipeline; at += 1) {
-      const command = commands[(first + at) % commands.length] as Words;
+      const command = commands[(first + at) % commands.length] as CommandTemplate;
       text += `*${command.length}\r\n`;
-      for (const word of command) {
-        const [mark] = /<\w+>/.exec(word) ?? [];
-        const sent = mark === undefined ? word : word.replace(mark, textOf(0));
+      for (const arg of command) {
+        const [placeholder] = /<\w+>/.exec(arg) ?? [];
+        const sent = placeholder === undefined ? arg : arg.replace(placeholder, textOf(0));
         text += `$${sent.length}\r\n`;
-        if (mark !== undefined) {
-          const lastAt = text.length + word.indexOf(mark) + DIGITS - 1;
-          this.#places.push({ lastAt, draw: draws[mark] as () => number });
+        if (placeholder !== undefined) {
+          const lastAt = text.length + arg.indexOf(placeholder) + DIGITS - 1;
+          this.#placeholders.push({ lastAt, draw: draws[placeholder] as () => number });
         }
         text += `${sent}\r\n`;
       }
@@ -228,7 +228,7 @@ class Batch {
 
   /** Fills the placeholders with new numbers, and returns the bytes. */
   drawn(): Buffer {
-    for (const { lastAt, draw } of this.#places) writeDigits(this.#bytes, lastAt, draw());
+    for (const { lastAt, draw } of this.#placeholders) writeDigits(this.#bytes, lastAt, draw());
     return this.#bytes;
   }
 }

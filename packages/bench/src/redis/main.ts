@@ -21,7 +21,7 @@ import { Worker } from "node:worker_threads";
 import { withCluster } from "../cluster/cluster.ts";
 import { cpuSecondsOf, machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
-import type { Errand } from "./bystander.ts";
+import type { BystanderTask } from "./bystander.ts";
 import { type Measured, withLoad } from "./load.ts";
 import { RedisCluster } from "./redis-cluster.ts";
 import { MEMBERS_AT_ONCE_MAX, STRING_FILLING, STRING_TESTS, type Test, typeFilling, typeTests } from "./tests.ts";
@@ -107,14 +107,14 @@ async function measureRound(targets: readonly Target[], round: number): Promise<
 function measure({ port, processIds }: Target, test: Test): Promise<Result> {
   return withLoad(port, keys, members, async (load) => {
     const before = cpuSecondsOf(processIds);
-    bystander?.postMessage({ port, members, test, seconds } satisfies Errand);
-    const told = bystander && (once(bystander, "message") as Promise<[p99Ms: number]>);
+    bystander?.postMessage({ port, members, test, seconds } satisfies BystanderTask);
+    const bystanderResult = bystander && (once(bystander, "message") as Promise<[p99Ms: number]>);
     const measuring = load.measure(test, connections, seconds);
     // Wait for the bystander even if the load fails. Otherwise the next test would receive this test's result.
-    await Promise.allSettled([measuring, told]);
+    await Promise.allSettled([measuring, bystanderResult]);
     const measured = await measuring;
     const cpuMicros = ((cpuSecondsOf(processIds) - before) * 1e6) / measured.operations;
-    return { ...measured, cpuMicros, p99Ms: (await told)?.[0] ?? measured.p99Ms };
+    return { ...measured, cpuMicros, p99Ms: (await bystanderResult)?.[0] ?? measured.p99Ms };
   });
 }
 

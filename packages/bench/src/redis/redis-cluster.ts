@@ -25,9 +25,9 @@ export class RedisCluster {
   }
 
   static async start(data: string): Promise<RedisCluster> {
-    const wished = Array.from({ length: SERVERS }, (_, at) => FIRST_PORT + at);
-    const offset = await freeOffset(wished.flatMap((port) => [port, port + BUS_OFFSET]));
-    const ports = wished.map((port) => port + offset);
+    const preferred = Array.from({ length: SERVERS }, (_, at) => FIRST_PORT + at);
+    const offset = await freeOffset(preferred.flatMap((port) => [port, port + BUS_OFFSET]));
+    const ports = preferred.map((port) => port + offset);
     const servers = ports.map((port) => startServer(join(data, String(port)), port));
     const cluster = new RedisCluster(ports[0] as number, servers);
     try {
@@ -80,12 +80,12 @@ function startServer(directory: string, port: number): ChildProcess {
 async function until(port: number, command: readonly string[], expected: string): Promise<void> {
   const endMs = Date.now() + START_MS_MAX;
   for (;;) {
-    const said = await run("redis-cli", ["-p", String(port), ...command]).then(
+    const output = await run("redis-cli", ["-p", String(port), ...command]).then(
       ({ stdout }) => stdout,
       (error: Error) => error.message,
     );
-    if (said.includes(expected)) return;
-    if (Date.now() >= endMs) throw new Error(`Redis at port ${port} does not serve: ${said.trim()}`);
+    if (output.includes(expected)) return;
+    if (Date.now() >= endMs) throw new Error(`Redis at port ${port} does not serve: ${output.trim()}`);
     await delay(POLL_MS);
   }
 }

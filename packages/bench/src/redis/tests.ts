@@ -3,12 +3,12 @@
  * `<key>`, `<member>` (an existing element), `<new>` (almost always a new element) and `<score>`. `<same>` is the key
  * of the previous command.
  */
-export type Words = readonly string[];
+export type CommandTemplate = readonly string[];
 
 export interface Test {
   readonly name: string;
   /** The commands, which are sent in rotation. */
-  readonly commands: readonly Words[];
+  readonly commands: readonly CommandTemplate[];
   /** The number of commands that a connection sends in one batch. */
   readonly pipeline: number;
 }

@@ -11,14 +11,14 @@ import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { Cluster } from "../cluster/cluster.ts";
 import { syncLatency } from "../cluster/disk.ts";
-import { Bystander, type Waits } from "../expiry/bystander.ts";
-import { machine, StolenTime } from "../machine.ts";
+import { Bystander, type Latencies } from "../expiry/bystander.ts";
+import { machine, StealTime } from "../machine.ts";
 import { pipeline } from "../pipeline.ts";
-import { isWhole } from "./whole.ts";
+import { isFullyReplicated } from "./replication-status.ts";
 
 const HOST = "127.0.0.1";
 const PHASE_MS = 10_000;
-const LOOK_MS = 200;
+const POLL_MS = 200;
 /** The node that loses its disk. The clients use node 1. */
 const LOST = 2;
 const VALUE_BYTES = 1_000;
@@ -61,15 +61,15 @@ async function measure(): Promise<Record<string, unknown>> {
     cluster.respPort,
     keys,
     (connection, at, done) => connection.send(["SET", `data:${at}`, valueOf(at)], done),
-    (answer) => answer === "OK",
+    (reply) => reply === "OK",
   );
-  tell("load", `${megabytes} MB in ${keys} keys, ${perSecond}/s`);
+  print("load", `${megabytes} MB in ${keys} keys, ${perSecond}/s`);
   const others = new Bystander(HOST, cluster.respPort, clients);
-  const stolen = new StolenTime();
-  const phase = (what: string): Waits & { readonly stolenPercent: number | undefined } => {
+  const stolen = new StealTime();
+  const phase = (what: string): Latencies & { readonly stolenPercent: number | undefined } => {
     const waits = { ...others.take(), stolenPercent: stolen.takePercent() };
     const { count, p50Ms, p99Ms, maxMs, stolenPercent } = waits;
-    tell(
+    print(
       what,
       `${count} writes and reads, p50 ${p50Ms} ms, p99 ${p99Ms} ms, max ${maxMs} ms; CPU steal ${stolenPercent} %`,
     );
@@ -86,17 +86,17 @@ async function measure(): Promise<Record<string, unknown>> {
   renameSync(cluster.directory(LOST), `${cluster.directory(LOST)}.lost`);
   const lostAt = performance.now();
   for (;;) {
-    const { code, output } = await cluster.say("cluster", "replace", `node-${LOST}`);
+    const { code, output } = await cluster.runCli("cluster", "replace", `node-${LOST}`);
     if (code === 0) break;
     if (performance.now() - lostAt > 6 * PHASE_MS) throw new Error(`the node could not be replaced: ${output}`);
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
   }
-  const saidAt = performance.now();
+  const acceptedAt = performance.now();
   const lost = phase("until replace was accepted");
-  while (!(await isWhole(cluster.statusUrl(LOST)))) await pause(LOOK_MS);
-  const seconds = Number(((performance.now() - saidAt) / 1_000).toFixed(1));
+  while (!(await isFullyReplicated(cluster.statusUrl(LOST)))) await pause(POLL_MS);
+  const seconds = Number(((performance.now() - acceptedAt) / 1_000).toFixed(1));
   const meanwhile = phase("until all was replicated");
-  tell("three replicas again", `after ${seconds} s; p99 ${times(meanwhile, before)} times the baseline`);
+  print("three replicas again", `after ${seconds} s; p99 ${times(meanwhile, before)} times the baseline`);
   await pause(PHASE_MS);
   const after = phase("after");
   await others.stop();
@@ -106,9 +106,9 @@ async function measure(): Promise<Record<string, unknown>> {
     cluster.respPort,
     chosen.length,
     (connection, at, done) => connection.send(["GET", `data:${chosen[at]}`], done),
-    (answer, at) => answer instanceof Uint8Array && Buffer.compare(answer, valueOf(chosen[at] as number)) === 0,
+    (reply, at) => reply instanceof Uint8Array && Buffer.compare(reply, valueOf(chosen[at] as number)) === 0,
   );
-  tell("read back", `${chosen.length} keys, all as they were written`);
+  print("read back", `${chosen.length} keys, all as they were written`);
   return {
     when: new Date().toISOString(),
     machine: machine(),
@@ -122,7 +122,7 @@ async function measure(): Promise<Record<string, unknown>> {
   };
 }
 
-function times(one: Waits, other: Waits): number {
+function times(one: Latencies, other: Latencies): number {
   return Number((one.p99Ms / other.p99Ms).toFixed(2));
 }
 
@@ -130,6 +130,6 @@ async function pause(ms: number): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-function tell(what: string, text: string): void {
+function print(what: string, text: string): void {
   process.stdout.write(`${what.padEnd(28)} ${text}\n`);
 }

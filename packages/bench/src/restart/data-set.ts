@@ -25,9 +25,9 @@ export class DataSet {
 
   key(at: number): string {
     const hash = mix(at);
-    const unlike = `${hex(hash)}${hex(mix(hash ^ 1))}${hex(mix(hash ^ 2))}${hex(mix(hash ^ 3))}`;
+    const scrambled = `${hex(hash)}${hex(mix(hash ^ 1))}${hex(mix(hash ^ 2))}${hex(mix(hash ^ 3))}`;
     const name = `:${at.toString(36)}`;
-    return unlike.slice(0, KEY_BYTES_MIN + (hash % KEY_BYTES_SPREAD) - name.length) + name;
+    return scrambled.slice(0, KEY_BYTES_MIN + (hash % KEY_BYTES_SPREAD) - name.length) + name;
   }
 
   value(at: number): Uint8Array {

@@ -13,7 +13,7 @@ import { Cluster } from "../cluster/cluster.ts";
 import { syncLatency } from "../cluster/disk.ts";
 import { machine } from "../machine.ts";
 import { DataSet } from "./data-set.ts";
-import { firstAnswers, load, readRandomly } from "./pipeline.ts";
+import { firstReplies, load, readRandomly } from "./pipeline.ts";
 
 const { values } = parseArgs({
   options: {
@@ -25,7 +25,7 @@ const { values } = parseArgs({
 
 const READS = 300_000;
 /** The launcher restarts a node without backoff only if the node has run for this long. */
-const SERVED_WELL_MS = 10_000;
+const STABLE_UPTIME_MS = 10_000;
 
 interface Memory {
   readonly anonymousMiB: number;
@@ -48,24 +48,24 @@ try {
 
 async function measure(set: DataSet): Promise<Record<string, unknown>> {
   const servingSince = performance.now();
-  const empty = tell("empty", memory());
+  const empty = print("empty", memory());
   const loadedPerSecond = await load(cluster.respPort, set);
-  tell("load", `${keys} keys, ${loadedPerSecond}/s`);
-  const loaded = tell("after the load", memory());
-  await new Promise((resolve) => setTimeout(resolve, SERVED_WELL_MS - (performance.now() - servingSince)));
+  print("load", `${keys} keys, ${loadedPerSecond}/s`);
+  const loaded = print("after the load", memory());
+  await new Promise((resolve) => setTimeout(resolve, STABLE_UPTIME_MS - (performance.now() - servingSince)));
 
   const killed = cluster.processId(1);
   const killedAt = performance.now();
   process.kill(killed, "SIGKILL");
-  const first = await firstAnswers(cluster.respPort, set, killedAt);
+  const first = await firstReplies(cluster.respPort, set, killedAt);
   const readyAfterMs = readyAfter();
-  tell("kill -9 to the first write", `${first.writeMs} ms, to the first read ${first.readMs} ms`);
-  tell("according to the node", `ready after ${readyAfterMs} ms`);
-  const restarted = tell("after the restart", memory());
+  print("kill -9 to the first write", `${first.writeMs} ms, to the first read ${first.readMs} ms`);
+  print("according to the node", `ready after ${readyAfterMs} ms`);
+  const restarted = print("after the restart", memory());
 
   const readsPerSecond = await readRandomly(cluster.respPort, set, READS);
-  tell("random reads", `${READS}, ${readsPerSecond}/s`);
-  const read = tell("after the reads", memory());
+  print("random reads", `${READS}, ${readsPerSecond}/s`);
+  const read = print("after the reads", memory());
   return {
     when: new Date().toISOString(),
     machine: machine(),
@@ -91,9 +91,9 @@ function memory(): Memory {
 /** Returns the startup time that the node logged for its last start, up to when all its shards had leaders. */
 function readyAfter(): number {
   const log = readFileSync(join(cluster.directory(1), "logs", "node.log"), "utf8");
-  const said = [...log.matchAll(/is ready after (\d+) ms/g)].at(-1);
-  if (said === undefined) throw new Error("the node's log does not say when it was ready");
-  return Number(said[1]);
+  const logged = [...log.matchAll(/is ready after (\d+) ms/g)].at(-1);
+  if (logged === undefined) throw new Error("the node's log does not say when it was ready");
+  return Number(logged[1]);
 }
 
 function sizeOf(directory: string): number {
@@ -104,7 +104,7 @@ function mebibytes(bytes: number): number {
   return Number((bytes / 1024 / 1024).toFixed(1));
 }
 
-function tell<T extends string | Memory>(what: string, value: T): T {
+function print<T extends string | Memory>(what: string, value: T): T {
   const text =
     typeof value === "string"
       ? value

@@ -1,5 +1,5 @@
 import { performance } from "node:perf_hooks";
-import { type Answer, ClientError, RespConnection, RespError } from "@sherd/client";
+import { ClientError, type CommandResult, RespConnection, RespError } from "@sherd/client";
 import { pipeline } from "../pipeline.ts";
 import type { DataSet } from "./data-set.ts";
 
@@ -11,7 +11,7 @@ export function load(port: number, data: DataSet): Promise<number> {
     port,
     data.keys,
     (connection, at, done) => connection.send(["SET", data.key(at), data.value(at)], done),
-    (answer) => answer === "OK",
+    (reply) => reply === "OK",
   );
 }
 
@@ -22,43 +22,43 @@ export function readRandomly(port: number, data: DataSet, count: number): Promis
     port,
     count,
     (connection, at, done) => connection.send(["GET", data.key(chosen[at] as number)], done),
-    (answer, at) => answer instanceof Uint8Array && Buffer.compare(answer, data.value(chosen[at] as number)) === 0,
+    (reply, at) => reply instanceof Uint8Array && Buffer.compare(reply, data.value(chosen[at] as number)) === 0,
   );
 }
 
 /** Returns the milliseconds from `sinceMs`, a `performance.now()` time, to the first successful write and read. */
-export async function firstAnswers(
+export async function firstReplies(
   port: number,
   data: DataSet,
   sinceMs: number,
 ): Promise<{ writeMs: number; readMs: number }> {
   const last = data.keys - 1;
   const [writeMs, readMs] = await Promise.all([
-    firstAnswerMs(port, ["SET", data.key(last), data.value(last)], sinceMs),
-    firstAnswerMs(port, ["GET", data.key(0)], sinceMs),
+    firstReplyMs(port, ["SET", data.key(last), data.value(last)], sinceMs),
+    firstReplyMs(port, ["GET", data.key(0)], sinceMs),
   ]);
   return { writeMs, readMs };
 }
 
 /** Retries a command until it succeeds, and returns the milliseconds since `sinceMs`. */
-export async function firstAnswerMs(
+export async function firstReplyMs(
   port: number,
   command: readonly (string | Uint8Array)[],
   sinceMs: number,
 ): Promise<number> {
   for (;;) {
-    const answer = await once(port, command);
-    if (!(answer instanceof ClientError || answer instanceof RespError)) return Math.round(performance.now() - sinceMs);
+    const reply = await once(port, command);
+    if (!(reply instanceof ClientError || reply instanceof RespError)) return Math.round(performance.now() - sinceMs);
     // The node is not listening yet or has no leader. There is no event to wait for, so poll.
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
 }
 
-function once(port: number, command: readonly (string | Uint8Array)[]): Promise<Answer> {
+function once(port: number, command: readonly (string | Uint8Array)[]): Promise<CommandResult> {
   return new Promise((resolve) => {
     const connection = new RespConnection({ host: HOST, port });
-    connection.send(command, (answer) => {
-      resolve(answer);
+    connection.send(command, (reply) => {
+      resolve(reply);
       connection.close();
     });
   });

@@ -1,11 +1,11 @@
 import type { PlacedNode } from "../cluster/index.ts";
-import type { Dice } from "./dice.ts";
+import type { Prng } from "./prng.ts";
 
 /** The parameters of one attack. */
-export interface Ground {
+export interface AttackContext {
   /** The node under attack. */
   readonly target: PlacedNode;
-  readonly dice: Dice;
+  readonly random: Prng;
   /** A multiplier for the number of attempts. 1 is the full attack. */
   readonly scale: number;
 }
@@ -14,7 +14,7 @@ export interface Attack {
   readonly name: string;
   /** A one-sentence description of the input, for the report. */
   readonly what: string;
-  run(ground: Ground, tally: Tally): Promise<void>;
+  run(context: AttackContext, tally: Tally): Promise<void>;
 }
 
 /** Counts the attempts of an attack by outcome. */
@@ -45,4 +45,4 @@ export class Tally {
 }
 
 /** Scales a count by the attack's scale. The result is at least 1. */
-export const times = (ground: Ground, full: number): number => Math.max(1, Math.round(full * ground.scale));
+export const times = (context: AttackContext, full: number): number => Math.max(1, Math.round(full * context.scale));

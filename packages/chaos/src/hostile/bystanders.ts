@@ -6,9 +6,9 @@ const PAUSE_MS = 4;
 /**
  * How long to retry while a shard has no leader. One attempt fails after 3 s; the rest allows for an overloaded host.
  */
-const LEADER_FOUND_MS = 30_000;
+const LEADER_WAIT_MS_MAX = 30_000;
 /** Transient errors. They are not wrong results, and the request can be retried. */
-const REFUSALS = new Set(["CLUSTERDOWN", "TRYAGAIN", "INDETERMINATE"]);
+const TRANSIENT_ERRORS = new Set(["CLUSTERDOWN", "TRYAGAIN", "INDETERMINATE"]);
 
 /** Well-behaved clients, spread over all nodes. Each writes increasing numbers to its own key and reads them back. */
 export class Bystanders {
@@ -47,19 +47,19 @@ export class Bystanders {
     const connection = new RespConnection({ host: node.host, port: node.respPort });
     for (const [id, value] of this.#values.entries()) {
       if (value === undefined) continue;
-      const found = await this.#find(connection, keyOf(id));
+      const found = await this.#read(connection, keyOf(id));
       if (!(Number(found) >= value)) this.wrong.push(`${keyOf(id)} is ${found}; ${value} was acknowledged`);
     }
     connection.destroy();
   }
 
   /** Reads a key. A transient error says nothing about the key, so the read is retried until there is a leader. */
-  async #find(connection: RespConnection, key: string): Promise<string> {
-    const untilMs = performance.now() + LEADER_FOUND_MS;
+  async #read(connection: RespConnection, key: string): Promise<string> {
+    const untilMs = performance.now() + LEADER_WAIT_MS_MAX;
     for (;;) {
-      const reply = await connection.call(["GET", key]).catch(told);
+      const reply = await connection.call(["GET", key]).catch(describeError);
       if (!(reply instanceof RespError)) return text(reply);
-      if (!REFUSALS.has(reply.kind) || performance.now() > untilMs) return reply.message;
+      if (!TRANSIENT_ERRORS.has(reply.kind) || performance.now() > untilMs) return reply.message;
       this.refused.set(reply.message, (this.refused.get(reply.message) ?? 0) + 1);
     }
   }
@@ -69,21 +69,21 @@ export class Bystanders {
     const connection = new RespConnection({ host: node.host, port: node.respPort });
     this.#connections.push(connection);
     for (let value = 1; !this.#stopped; value += 1) {
-      await this.#ask(connection, ["SET", keyOf(id), String(value)], "OK");
+      await this.#request(connection, ["SET", keyOf(id), String(value)], "OK");
       this.acknowledged += 1;
       this.#values[id] = value;
-      await this.#ask(connection, ["GET", keyOf(id)], String(value));
+      await this.#request(connection, ["GET", keyOf(id)], String(value));
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     }
   }
 
-  async #ask(connection: RespConnection, args: string[], expected: string): Promise<void> {
-    const begunMs = performance.now();
-    const reply = await connection.call(args).catch(told);
-    this.#latenciesMs.push(performance.now() - begunMs);
-    if (reply instanceof RespError && REFUSALS.has(reply.kind)) {
+  async #request(connection: RespConnection, args: string[], expected: string): Promise<void> {
+    const startedMs = performance.now();
+    const reply = await connection.call(args).catch(describeError);
+    this.#latenciesMs.push(performance.now() - startedMs);
+    if (reply instanceof RespError && TRANSIENT_ERRORS.has(reply.kind)) {
       this.refused.set(reply.message, (this.refused.get(reply.message) ?? 0) + 1);
-      return this.#ask(connection, args, expected);
+      return this.#request(connection, args, expected);
     }
     const answer = text(reply);
     if (answer === expected) return;
@@ -92,7 +92,7 @@ export class Bystanders {
   }
 }
 
-const told = (error: Error): string => `(${error.message})`;
+const describeError = (error: Error): string => `(${error.message})`;
 const keyOf = (id: number): string => `bystander:${id}`;
 const text = (value: unknown): string => (value instanceof Uint8Array ? Buffer.from(value).toString() : String(value));
 

@@ -43,7 +43,7 @@ process.exitCode = result.failures.length + refused.length === 0 ? 0 : 1;
 
 function table({ quiet, rows, acknowledged }: HostileResult): string {
   const line = (cells: readonly (string | number)[]): string => `| ${cells.join(" | ")} |\n`;
-  const body = [quiet, ...rows].map(({ name, what, tried, outcomes, p50Ms, p99Ms, maxMs, peakMib, stolenPercent }) =>
+  const body = [quiet, ...rows].map(({ name, what, tried, outcomes, p50Ms, p99Ms, maxMs, peakMib, stealPercent }) =>
     line([
       `**${name}**: ${what}`,
       tried.toLocaleString("en"),
@@ -54,7 +54,7 @@ function table({ quiet, rows, acknowledged }: HostileResult): string {
       p99Ms,
       maxMs,
       peakMib,
-      stolenPercent,
+      stealPercent,
     ]),
   );
   return (

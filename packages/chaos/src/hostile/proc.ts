@@ -12,7 +12,7 @@ export function peakMib(pid: number): number {
   return Math.round(Number(kib) / KIB_PER_MIB);
 }
 
-export function forgetPeak(pid: number): void {
+export function resetPeak(pid: number): void {
   writeFileSync(`/proc/${pid}/clear_refs`, "5");
 }
 

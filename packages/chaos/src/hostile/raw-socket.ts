@@ -5,7 +5,7 @@ const HEAD_BYTES = 256;
  * Timeout for a reply, with a margin for a host that the attack keeps busy. The longest wait by design is 30 s: the
  * gRPC server sends a keepalive ping after 20 s, and waits 10 s for the response.
  */
-const ANSWER_MS = 90_000;
+const REPLY_TIMEOUT_MS = 90_000;
 
 /** A plain TCP connection that follows no protocol and ignores errors. */
 export class RawSocket {
@@ -63,7 +63,7 @@ export class RawSocket {
   /**
    * Sends the bytes and half-closes the connection. Returns whether the node closed it in time, and then destroys it.
    */
-  async finish(bytes: Uint8Array | string, withinMs: number = ANSWER_MS): Promise<boolean> {
+  async finish(bytes: Uint8Array | string, withinMs: number = REPLY_TIMEOUT_MS): Promise<boolean> {
     await this.write(bytes);
     if (!this.#socket.destroyed) this.#socket.end();
     return this.closes(withinMs);
@@ -79,12 +79,12 @@ export class RawSocket {
   }
 
   /** Returns whether the node closes the connection in time, and then destroys it. */
-  async closes(withinMs: number = ANSWER_MS): Promise<boolean> {
+  async closes(withinMs: number = REPLY_TIMEOUT_MS): Promise<boolean> {
     let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<false>((resolve) => {
+    const timeout = new Promise<false>((resolve) => {
       timer = setTimeout(() => resolve(false), withinMs);
     });
-    const closed = await Promise.race([this.closed.then(() => true), late]);
+    const closed = await Promise.race([this.closed.then(() => true), timeout]);
     clearTimeout(timer);
     this.destroy();
     return closed;
@@ -92,7 +92,11 @@ export class RawSocket {
 }
 
 /** Runs `count` tasks, at most `atOnce` of them concurrently. */
-export async function crowd(count: number, atOnce: number, task: (n: number) => Promise<void>): Promise<void> {
+export async function runConcurrently(
+  count: number,
+  atOnce: number,
+  task: (n: number) => Promise<void>,
+): Promise<void> {
   let next = 0;
   const worker = async (): Promise<void> => {
     while (next < count) {

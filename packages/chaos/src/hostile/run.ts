@@ -2,14 +2,14 @@ import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ProcessCluster } from "../cluster/index.ts";
 import { type Attack, Tally } from "./attack.ts";
-import { Attackers } from "./attackers.ts";
+import { AttackerProcess } from "./attacker-process.ts";
 import { Bystanders, percentile } from "./bystanders.ts";
-import { forgetPeak, peakMib, processorTicks } from "./proc.ts";
+import { peakMib, processorTicks, resetPeak } from "./proc.ts";
 
 const BYSTANDERS = 12;
 const QUIET_MS = 5_000;
 /** Warm-up time, which is not measured. After startup, leaders are still being balanced and the JIT is compiling. */
-const SETTLE_MS = 10_000;
+const WARM_UP_MS = 10_000;
 
 export interface HostileOptions {
   readonly seed: number;
@@ -31,7 +31,7 @@ export interface HostileRow {
   /** The peak resident memory of the attacked node. */
   readonly peakMib: number;
   /** CPU steal time during the attack, in percent. High steal time raises all latencies. */
-  readonly stolenPercent: number;
+  readonly stealPercent: number;
 }
 
 export interface HostileResult {
@@ -48,7 +48,7 @@ export interface HostileResult {
 /** Starts three nodes with bystanders on all of them, and runs the attacks in sequence against the first node. */
 export async function runHostile(options: HostileOptions, print: (line: string) => void): Promise<HostileResult> {
   const cluster = new ProcessCluster(await ProcessCluster.place());
-  const attackers = new Attackers();
+  const attacker = new AttackerProcess();
   try {
     await cluster.startAll();
     const nodes = cluster.file.nodes;
@@ -60,12 +60,12 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
 
     const measure = async (name: string, what: string, run: () => Promise<Tally>): Promise<HostileRow> => {
       const pid = cluster.process(target.name).pid;
-      forgetPeak(pid);
+      resetPeak(pid);
       bystanders.takeLatencies();
       const ticks = processorTicks();
-      const begunMs = performance.now();
+      const startedMs = performance.now();
       const tally = await run();
-      const seconds = (performance.now() - begunMs) / 1000;
+      const seconds = (performance.now() - startedMs) / 1000;
       for (const [at, node] of cluster.names.entries()) {
         if (!cluster.isRunning(node))
           throw new Error(`${name}: ${node} (process ${pids[at]}) exited\n${cluster.output(node)}`);
@@ -83,23 +83,23 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
         p99Ms: round(percentile(latencies, 0.99)),
         maxMs: round(latencies.at(-1) ?? 0),
         peakMib: peakMib(pid),
-        stolenPercent: Math.round((100 * (ticksAfter.stolen - ticks.stolen)) / Math.max(1, ticksAfter.all - ticks.all)),
+        stealPercent: Math.round((100 * (ticksAfter.stolen - ticks.stolen)) / Math.max(1, ticksAfter.all - ticks.all)),
       };
       for (const failure of tally.failures) failures.push(`${name}: ${failure}`);
       print(
-        `${name}: ${row.tried} in ${row.seconds} s, bystanders' p99 ${row.p99Ms} ms, max ${row.maxMs} ms, ${row.peakMib} MiB, CPU steal ${row.stolenPercent} %, ${JSON.stringify(row.outcomes)}`,
+        `${name}: ${row.tried} in ${row.seconds} s, bystanders' p99 ${row.p99Ms} ms, max ${row.maxMs} ms, ${row.peakMib} MiB, CPU steal ${row.stealPercent} %, ${JSON.stringify(row.outcomes)}`,
       );
       return row;
     };
 
-    await sleep(SETTLE_MS * options.scale);
+    await sleep(WARM_UP_MS * options.scale);
     const quiet = await measure("nothing", "the baseline, without an attack", () =>
       sleep(QUIET_MS * options.scale, new Tally()),
     );
     const rows: HostileRow[] = [];
     for (const [at, { name, what }] of options.attacks.entries()) {
-      const order = { name, target, seed: options.seed + at, scale: options.scale };
-      rows.push(await measure(name, what, () => attackers.attack(order)));
+      const request = { name, target, seed: options.seed + at, scale: options.scale };
+      rows.push(await measure(name, what, () => attacker.attack(request)));
     }
     await bystanders.stop();
     await cluster.killAll();
@@ -109,7 +109,7 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
     const refused = Object.fromEntries(bystanders.refused);
     return { quiet, rows, failures, refused, acknowledged: bystanders.acknowledged };
   } finally {
-    attackers.end();
+    attacker.end();
     await cluster.dispose();
   }
 }

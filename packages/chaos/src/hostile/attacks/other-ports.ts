@@ -1,6 +1,6 @@
 import { type ClientHttp2Session, connect, constants } from "node:http2";
-import { type Attack, type Ground, type Tally, times } from "../attack.ts";
-import { crowd, RawSocket } from "../raw-socket.ts";
+import { type Attack, type AttackContext, type Tally, times } from "../attack.ts";
+import { RawSocket, runConcurrently } from "../raw-socket.ts";
 
 const MIB = 1024 * 1024;
 const AT_ONCE = 16;
@@ -12,7 +12,7 @@ const PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /** The magic number and version that start a peer stream. See docs/formats/peer.md. */
 const PEER_PREAMBLE = Buffer.from("534845524450520a01000000", "hex");
 
-async function send(port: number, { target }: Ground, bytes: Uint8Array, tally: Tally): Promise<void> {
+async function send(port: number, { target }: AttackContext, bytes: Uint8Array, tally: Tally): Promise<void> {
   const socket = new RawSocket(target.host, port);
   if (!(await socket.opened)) return tally.count("refused");
   if (await socket.finish(bytes)) tally.count("closed");
@@ -20,36 +20,36 @@ async function send(port: number, { target }: Ground, bytes: Uint8Array, tally: 
 }
 
 /** Builds a frame with a header of the right size (length, CRC and type) and random contents. */
-function peerFrame(ground: Ground): Buffer {
-  const { dice } = ground;
-  const body = dice.bytes(dice.below(300));
-  const header = dice.bytes(9);
-  header.writeUInt32LE(dice.pick([body.length, dice.next(), 0, 0xffff_ffff, 32 * MIB]), 0);
+function peerFrame(context: AttackContext): Buffer {
+  const { random } = context;
+  const body = random.bytes(random.below(300));
+  const header = random.bytes(9);
+  header.writeUInt32LE(random.pick([body.length, random.next(), 0, 0xffff_ffff, 32 * MIB]), 0);
   return Buffer.concat([header, body]);
 }
 
 const peer: Attack = {
   name: "peer port: frames",
   what: "noise, and a valid peer preamble followed by malformed frames",
-  run: (ground, tally) =>
-    crowd(times(ground, 5_000), AT_ONCE, async (n) => {
-      const { dice } = ground;
-      const frames = Array.from({ length: 1 + dice.below(5) }, () => peerFrame(ground));
-      const bytes = n % 3 === 0 ? dice.bytes(1 + dice.below(2_048)) : Buffer.concat([PEER_PREAMBLE, ...frames]);
-      await send(ground.target.peerPort, ground, n % 3 === 2 ? dice.mutate(bytes) : bytes, tally);
+  run: (context, tally) =>
+    runConcurrently(times(context, 5_000), AT_ONCE, async (n) => {
+      const { random } = context;
+      const frames = Array.from({ length: 1 + random.below(5) }, () => peerFrame(context));
+      const bytes = n % 3 === 0 ? random.bytes(1 + random.below(2_048)) : Buffer.concat([PEER_PREAMBLE, ...frames]);
+      await send(context.target.peerPort, context, n % 3 === 2 ? random.mutate(bytes) : bytes, tally);
     }),
 };
 
 const http2: Attack = {
   name: "gRPC: HTTP/2 noise",
   what: "noise, and a valid HTTP/2 preface followed by malformed frames",
-  run: (ground, tally) =>
-    crowd(times(ground, 3_000), HTTP2_AT_ONCE, async (n) => {
-      const { dice } = ground;
-      const noise = dice.bytes(1 + dice.below(2_048));
+  run: (context, tally) =>
+    runConcurrently(times(context, 3_000), HTTP2_AT_ONCE, async (n) => {
+      const { random } = context;
+      const noise = random.bytes(1 + random.below(2_048));
       await send(
-        ground.target.grpcPort,
-        ground,
+        context.target.grpcPort,
+        context,
         n % 2 === 0 ? noise : Buffer.concat([Buffer.from(PREFACE), noise]),
         tally,
       );
@@ -91,8 +91,8 @@ function message(bytes: Uint8Array, length = bytes.length, compressed = 0): Buff
 const grpc: Attack = {
   name: "gRPC: messages",
   what: "calls whose messages are random, truncated, falsely marked as compressed or too large, to known and unknown methods",
-  async run(ground, tally) {
-    const { dice } = ground;
+  async run(context, tally) {
+    const { random } = context;
     const paths = [
       "/KVStore/Get",
       "/KVStore/Put",
@@ -105,18 +105,18 @@ const grpc: Attack = {
       "/",
       "/grpc.health.v1.Health/Check",
     ];
-    await crowd(times(ground, 4_000), AT_ONCE, async (n) => {
-      const session = connect(`http://${ground.target.host}:${ground.target.grpcPort}`);
+    await runConcurrently(times(context, 4_000), AT_ONCE, async (n) => {
+      const session = connect(`http://${context.target.host}:${context.target.grpcPort}`);
       session.on("error", () => {});
-      const noise = dice.bytes(dice.below(400));
+      const noise = random.bytes(random.below(400));
       const body = [
         () => message(noise),
-        () => message(noise, dice.next()),
+        () => message(noise, random.next()),
         () => message(noise, noise.length, 1),
         () => noise,
         () => (n % 97 === 0 ? message(Buffer.alloc(20 * MIB)) : message(Buffer.alloc(0))),
       ][n % 5] as () => Buffer;
-      tally.count(await call(session, dice.pick(paths), body()));
+      tally.count(await call(session, random.pick(paths), body()));
       session.destroy();
     });
   },
@@ -125,17 +125,17 @@ const grpc: Attack = {
 const http: Attack = {
   name: "HTTP",
   what: "noise, endless headers and requests that never end, to the health and metrics port",
-  run: (ground, tally) =>
-    crowd(times(ground, 1_000), AT_ONCE, async (n) => {
-      const { dice } = ground;
+  run: (context, tally) =>
+    runConcurrently(times(context, 1_000), AT_ONCE, async (n) => {
+      const { random } = context;
       const bodies = [
-        () => dice.bytes(1_000),
+        () => random.bytes(1_000),
         () => Buffer.from(`GET /${"x".repeat(100_000)} HTTP/1.1\r\n\r\n`),
         () => Buffer.from(`GET /healthz HTTP/1.1\r\nHost: x\r\n${"a: b\r\n".repeat(20_000)}\r\n`),
         () => Buffer.from("POST /healthz HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999\r\n\r\nabc"),
         () => Buffer.from("GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n".repeat(100)),
       ];
-      await send(ground.target.httpPort, ground, (bodies[n % bodies.length] as () => Buffer)(), tally);
+      await send(context.target.httpPort, context, (bodies[n % bodies.length] as () => Buffer)(), tally);
     }),
 };
 

@@ -1,12 +1,12 @@
 import { encodeCommand } from "@sherd/client";
-import { type Attack, type Ground, type Tally, times } from "../attack.ts";
-import type { Dice } from "../dice.ts";
-import { crowd, RawSocket } from "../raw-socket.ts";
+import { type Attack, type AttackContext, type Tally, times } from "../attack.ts";
+import type { Prng } from "../prng.ts";
+import { RawSocket, runConcurrently } from "../raw-socket.ts";
 
 const AT_ONCE = 32;
 
 /** Sends the bytes, half-closes the connection, and counts the node's response. */
-async function send(port: number, { target }: Ground, bytes: Uint8Array, tally: Tally): Promise<void> {
+async function send(port: number, { target }: AttackContext, bytes: Uint8Array, tally: Tally): Promise<void> {
   const socket = new RawSocket(target.host, port);
   if (!(await socket.opened)) return tally.count("refused");
   if (!(await socket.finish(bytes))) return tally.fail("STILL OPEN");
@@ -17,16 +17,16 @@ async function send(port: number, { target }: Ground, bytes: Uint8Array, tally: 
 }
 
 /** Builds a valid pipeline of random commands, on keys that the bystanders do not use. */
-function pipeline(dice: Dice): Buffer {
-  const key = (): string => `hostile:${dice.below(50)}`;
+function pipeline(random: Prng): Buffer {
+  const key = (): string => `hostile:${random.below(50)}`;
   const commands: (() => (string | Uint8Array)[])[] = [
-    () => ["SET", key(), dice.bytes(dice.below(200))],
+    () => ["SET", key(), random.bytes(random.below(200))],
     () => ["GET", key()],
     () => ["MSET", "{h}1", "a", "{h}2", "b"],
-    () => ["INCRBY", key(), String(dice.next())],
-    () => ["SETRANGE", key(), String(dice.next()), "x"],
-    () => ["BITFIELD", key(), "SET", "u8", `#${dice.next()}`, "255"],
-    () => ["EXPIRE", key(), String(dice.next())],
+    () => ["INCRBY", key(), String(random.next())],
+    () => ["SETRANGE", key(), String(random.next()), "x"],
+    () => ["BITFIELD", key(), "SET", "u8", `#${random.next()}`, "255"],
+    () => ["EXPIRE", key(), String(random.next())],
     () => ["MULTI"],
     () => ["EXEC"],
     () => ["WATCH", key()],
@@ -37,26 +37,26 @@ function pipeline(dice: Dice): Buffer {
     () => ["CLUSTER", "SLOTS"],
     () => ["INFO"],
   ];
-  return Buffer.concat(Array.from({ length: 1 + dice.below(20) }, () => encodeCommand(dice.pick(commands)())));
+  return Buffer.concat(Array.from({ length: 1 + random.below(20) }, () => encodeCommand(random.pick(commands)())));
 }
 
 const noise: Attack = {
   name: "RESP: noise",
   what: "random bytes of random length, to both ports",
-  run: (ground, tally) =>
-    crowd(times(ground, 5_000), AT_ONCE, async (n) => {
-      const port = n % 2 === 0 ? ground.target.respPort : ground.target.clusterPort;
-      await send(port, ground, ground.dice.bytes(1 + ground.dice.below(4_096)), tally);
+  run: (context, tally) =>
+    runConcurrently(times(context, 5_000), AT_ONCE, async (n) => {
+      const port = n % 2 === 0 ? context.target.respPort : context.target.clusterPort;
+      await send(port, context, context.random.bytes(1 + context.random.below(4_096)), tally);
     }),
 };
 
 const mutants: Attack = {
   name: "RESP: mutated pipelines",
   what: "pipelines of up to 20 commands with bytes replaced, deleted, duplicated or inserted, to both ports",
-  run: (ground, tally) =>
-    crowd(times(ground, 20_000), AT_ONCE, async (n) => {
-      const port = n % 2 === 0 ? ground.target.respPort : ground.target.clusterPort;
-      await send(port, ground, ground.dice.mutate(pipeline(ground.dice)), tally);
+  run: (context, tally) =>
+    runConcurrently(times(context, 20_000), AT_ONCE, async (n) => {
+      const port = n % 2 === 0 ? context.target.respPort : context.target.clusterPort;
+      await send(port, context, context.random.mutate(pipeline(context.random)), tally);
     }),
 };
 
@@ -83,9 +83,9 @@ const oversized: readonly (() => Buffer)[] = [
 const oversize: Attack = {
   name: "RESP: oversized",
   what: "lengths, keys, values, argument counts and lines beyond every limit",
-  run: (ground, tally) =>
-    crowd(times(ground, 600), 4, async (n) => {
-      await send(ground.target.respPort, ground, (oversized[n % oversized.length] as () => Buffer)(), tally);
+  run: (context, tally) =>
+    runConcurrently(times(context, 600), 4, async (n) => {
+      await send(context.target.respPort, context, (oversized[n % oversized.length] as () => Buffer)(), tally);
     }),
 };
 

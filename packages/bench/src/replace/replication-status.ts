@@ -18,8 +18,8 @@ const COPIES = 3;
  * Returns true if the new node has a healthy replica of every group and the old node has left the cluster map. The old
  * node leaves only when no group has a replica on it any more.
  */
-export async function isWhole(statusUrl: string): Promise<boolean> {
-  const status = await ask(statusUrl);
+export async function isFullyReplicated(statusUrl: string): Promise<boolean> {
+  const status = await fetchStatus(statusUrl);
   if (status === undefined) return false;
   const { id, ready, groups, map } = status;
   const all = [map.metaReplicas, ...map.shards.map(({ replicas }) => replicas)];
@@ -33,7 +33,7 @@ export async function isWhole(statusUrl: string): Promise<boolean> {
 }
 
 /** Returns the node's status, or undefined if the node is not reachable yet. */
-async function ask(url: string): Promise<Status | undefined> {
+async function fetchStatus(url: string): Promise<Status | undefined> {
   try {
     return (await (await fetch(url)).json()) as Status;
   } catch (error) {

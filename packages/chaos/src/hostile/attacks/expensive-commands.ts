@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { encodeCommand } from "@sherd/client";
 import { type Attack, times } from "../attack.ts";
-import { crowd, RawSocket } from "../raw-socket.ts";
+import { RawSocket, runConcurrently } from "../raw-socket.ts";
 import { put } from "./put.ts";
 
 const MIB = 1024 * 1024;
@@ -22,12 +22,12 @@ function pipeline(times: number, commands: readonly Command[]): Buffer {
   return Buffer.alloc(one.length * times, one);
 }
 
-const costly: Attack = {
+const expensiveCommands: Attack = {
   name: "costly commands",
   what: "short commands that cause the most work: LCS, BITOP, SETRANGE, MGET of many keys, EXEC of 10,000",
-  run: (ground, tally) =>
-    crowd(times(ground, 60), 4, async (n) => {
-      const socket = await RawSocket.dial(ground.target.host, ground.target.respPort);
+  run: (context, tally) =>
+    runConcurrently(times(context, 60), 4, async (n) => {
+      const socket = await RawSocket.dial(context.target.host, context.target.respPort);
       const key = (name: string): string => `{hostile}${name}`;
       const text = Buffer.alloc(100_000, n);
       const commands: (string | Uint8Array)[][] = [
@@ -54,35 +54,35 @@ const costly: Attack = {
  * The most expensive reads: the largest LCS table, scans of maximum-size values, and the most such scans one EXEC
  * allows.
  */
-const COSTLY_READS: readonly (readonly Command[])[] = [
+const EXPENSIVE_READS: readonly (readonly Command[])[] = [
   [["LCS", key("short"), key("short"), "LEN"]],
   [["BITCOUNT", key("large")]],
   [["BITPOS", key("large"), "1"]],
   [["MULTI"], ...repeated(17, ["BITCOUNT", key("large")]), ["EXEC"]],
 ];
 
-const costlyReads: Attack = {
+const expensiveReads: Attack = {
   name: "pipelines of costly reads",
   what:
     "100 connections with 4,096 reads each (LCS, BITCOUNT and BITPOS of 8 MiB, EXEC of 17 BITCOUNT), far more than can be " +
     "answered, for twenty seconds; meanwhile another client sends one BITCOUNT",
-  async run(ground, tally) {
-    const { host, respPort } = ground.target;
-    await put(ground, key("short"), Buffer.alloc(1_440, 1), tally);
-    await put(ground, key("large"), Buffer.alloc(VALUE_BYTES_MAX), tally);
-    const sockets = Array.from({ length: times(ground, 100) }, () => new RawSocket(host, respPort));
-    await crowd(sockets.length, sockets.length, async (n) => {
+  async run(context, tally) {
+    const { host, respPort } = context.target;
+    await put(context, key("short"), Buffer.alloc(1_440, 1), tally);
+    await put(context, key("large"), Buffer.alloc(VALUE_BYTES_MAX), tally);
+    const sockets = Array.from({ length: times(context, 100) }, () => new RawSocket(host, respPort));
+    await runConcurrently(sockets.length, sockets.length, async (n) => {
       const socket = sockets[n] as RawSocket;
       if (!(await socket.opened)) return tally.count("refused");
       await Promise.race([
-        socket.write(pipeline(times(ground, PIPELINE), COSTLY_READS[n % 4] as Command[])),
+        socket.write(pipeline(times(context, PIPELINE), EXPENSIVE_READS[n % 4] as Command[])),
         sleep(2_000),
       ]);
     });
     const bystander = await RawSocket.dial(host, respPort);
     if (await bystander.finish(encoded([["BITCOUNT", key("large")]]))) tally.count("a single BITCOUNT answered");
     else tally.fail("a single BITCOUNT NOT ANSWERED");
-    await sleep(20_000 * ground.scale);
+    await sleep(20_000 * context.scale);
     for (const socket of sockets) {
       tally.count(socket.open ? "served until it disconnected" : "closed");
       socket.destroy();
@@ -90,19 +90,19 @@ const costlyReads: Attack = {
   },
 };
 
-const ownAnswers: Attack = {
+const introspection: Attack = {
   name: "pipelines of the node's own answers",
   what: "60 connections with 4,096 INFO, COMMAND or CLIENT LIST each, all replies read, for ten seconds",
-  async run(ground, tally) {
-    const { host, respPort } = ground.target;
+  async run(context, tally) {
+    const { host, respPort } = context.target;
     const asked = [["INFO", "everything"], ["COMMAND"], ["CLIENT", "LIST"]];
-    const sockets = Array.from({ length: times(ground, 60) }, () => new RawSocket(host, respPort));
-    await crowd(sockets.length, sockets.length, async (n) => {
+    const sockets = Array.from({ length: times(context, 60) }, () => new RawSocket(host, respPort));
+    await runConcurrently(sockets.length, sockets.length, async (n) => {
       const socket = sockets[n] as RawSocket;
       if (!(await socket.opened)) return tally.count("refused");
-      await Promise.race([socket.write(pipeline(times(ground, PIPELINE), [asked[n % 3] as Command])), sleep(2_000)]);
+      await Promise.race([socket.write(pipeline(times(context, PIPELINE), [asked[n % 3] as Command])), sleep(2_000)]);
     });
-    await sleep(10_000 * ground.scale);
+    await sleep(10_000 * context.scale);
     for (const socket of sockets) {
       tally.count(socket.open ? "served until it disconnected" : "closed");
       socket.destroy();
@@ -111,7 +111,7 @@ const ownAnswers: Attack = {
 };
 
 /** Transactions that come close to the work limit of one EXEC. */
-const COSTLY_WRITES: readonly (readonly Command[])[] = [
+const EXPENSIVE_WRITES: readonly (readonly Command[])[] = [
   [
     ["MULTI"],
     ["SETRANGE", key("w"), String(VALUE_BYTES_MAX - 1), "x"],
@@ -122,14 +122,14 @@ const COSTLY_WRITES: readonly (readonly Command[])[] = [
   [["MULTI"], ...repeated(7_500, ["BITFIELD", key("f"), "SET", "u8", "0", "1", "INCRBY", "u8", "8", "1"]), ["EXEC"]],
 ];
 
-const costlyWrites: Attack = {
+const expensiveWrites: Attack = {
   name: "pipelines of costly writes",
   what: "pipelines of eight writing EXECs, each close to the work limit (SETRANGE on 8 MiB, LCS, BITFIELD)",
-  async run(ground, tally) {
-    await put(ground, key("short"), Buffer.alloc(1_440, 1), tally);
-    await crowd(times(ground, 30), 3, async (n) => {
-      const socket = await RawSocket.dial(ground.target.host, ground.target.respPort);
-      const writes = pipeline(times(ground, 8), COSTLY_WRITES[n % 3] as Command[]);
+  async run(context, tally) {
+    await put(context, key("short"), Buffer.alloc(1_440, 1), tally);
+    await runConcurrently(times(context, 30), 3, async (n) => {
+      const socket = await RawSocket.dial(context.target.host, context.target.respPort);
+      const writes = pipeline(times(context, 8), EXPENSIVE_WRITES[n % 3] as Command[]);
       if (await socket.finish(Buffer.concat([writes, encoded([["QUIT"]])]))) tally.count("answered completely");
       else tally.fail("NOT ANSWERED");
     });
@@ -139,10 +139,10 @@ const costlyWrites: Attack = {
 const growing: Attack = {
   name: "values that grow in flight",
   what: "SETRANGE creates eight values of nearly 8 MiB from a few bytes, and four APPENDs to each follow in the same pipeline",
-  run: (ground, tally) =>
-    crowd(times(ground, 8), 2, async (n) => {
-      const socket = await RawSocket.dial(ground.target.host, ground.target.respPort);
-      const names = Array.from({ length: times(ground, 8) }, (_, at) => key(`g${n % 2}:${at}`));
+  run: (context, tally) =>
+    runConcurrently(times(context, 8), 2, async (n) => {
+      const socket = await RawSocket.dial(context.target.host, context.target.respPort);
+      const names = Array.from({ length: times(context, 8) }, (_, at) => key(`g${n % 2}:${at}`));
       const commands: Command[] = names.map((name) => ["SETRANGE", name, String(VALUE_BYTES_MAX - 1_000), "x"]);
       commands.push(...repeated(4, ...names.map((name) => ["APPEND", name, "x"])));
       commands.push(...names.map((name) => ["DEL", name]), ["QUIT"]);
@@ -151,4 +151,10 @@ const growing: Attack = {
     }),
 };
 
-export const costlyAttacks: readonly Attack[] = [costly, costlyReads, ownAnswers, costlyWrites, growing];
+export const expensiveAttacks: readonly Attack[] = [
+  expensiveCommands,
+  expensiveReads,
+  introspection,
+  expensiveWrites,
+  growing,
+];

@@ -8,12 +8,12 @@ import { fileURLToPath } from "node:url";
 import type { PlacedNode } from "../cluster/index.ts";
 import { Tally } from "./attack.ts";
 import { attacks } from "./attacks/index.ts";
-import { Dice } from "./dice.ts";
+import { Prng } from "./prng.ts";
 
 /** The child always runs the built file, even when the parent runs from the sources. */
-const PROGRAM: string = fileURLToPath(new URL("../../dist/hostile/attackers.js", import.meta.url));
+const PROGRAM: string = fileURLToPath(new URL("../../dist/hostile/attacker-process.js", import.meta.url));
 
-interface Order {
+interface AttackRequest {
   /** The name of the attack. */
   readonly name: string;
   readonly target: PlacedNode;
@@ -27,19 +27,19 @@ interface Outcome {
 }
 
 /** A handle to the child process, which runs one attack at a time. */
-export class Attackers {
+export class AttackerProcess {
   readonly #child: ChildProcess = fork(PROGRAM);
 
-  attack(order: Order): Promise<Tally> {
+  attack(request: AttackRequest): Promise<Tally> {
     return new Promise((resolve, reject) => {
       const ended = (code: number | null): void =>
-        reject(new Error(`${order.name}: the attacker process exited (${code})`));
+        reject(new Error(`${request.name}: the attacker process exited (${code})`));
       this.#child.once("exit", ended);
       this.#child.once("message", ({ outcomes, failures }: Outcome) => {
         this.#child.off("exit", ended);
         resolve(new Tally(outcomes, failures));
       });
-      this.#child.send(order);
+      this.#child.send(request);
     });
   }
 
@@ -48,18 +48,18 @@ export class Attackers {
   }
 }
 
-async function carryOut({ name, target, seed, scale }: Order): Promise<void> {
+async function runAttack({ name, target, seed, scale }: AttackRequest): Promise<void> {
   const attack = attacks.find((candidate) => candidate.name === name);
   if (attack === undefined) throw new Error(`there is no attack "${name}"`);
   const tally = new Tally();
-  await attack.run({ target, dice: new Dice(seed), scale }, tally);
+  await attack.run({ target, random: new Prng(seed), scale }, tally);
   const outcome: Outcome = { outcomes: Object.fromEntries(tally.outcomes), failures: [...tally.failures] };
   process.send?.(outcome);
 }
 
 if (argv[1] === PROGRAM) {
   // If an attack throws, the unhandled rejection ends this process, which fails the run.
-  process.on("message", (order: Order) => void carryOut(order));
+  process.on("message", (request: AttackRequest) => void runAttack(request));
   // Exiting closes any connections that an attack left open.
   process.on("disconnect", () => process.exit());
 }

@@ -1,5 +1,5 @@
 /** A seeded PRNG (mulberry32), so that an attack that caused a failure can be repeated. */
-export class Dice {
+export class Prng {
   #state: number;
 
   constructor(seed: number) {

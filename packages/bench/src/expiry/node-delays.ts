@@ -5,7 +5,7 @@ import type { Cluster } from "../cluster/cluster.ts";
 const LAG = /^nodejs_eventloop_lag_max_seconds (\S+)$/m;
 
 /** Measures what delays the nodes: event-loop lag and waiting for a CPU. */
-export class Nodes {
+export class NodeDelays {
   readonly #cluster: Cluster;
   readonly #count: number;
   #waitedMs: number;
