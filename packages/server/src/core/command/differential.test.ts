@@ -9,6 +9,7 @@ import {
   fractions,
   KEYS,
   keys,
+  sequenceOf,
   strings,
 } from "./testing/random-commands.ts";
 import { inRedisWords, RedisOracle, redisVersion } from "./testing/redis.ts";
@@ -22,7 +23,7 @@ const version = redisVersion();
 if (version === undefined) console.warn("SKIPPED: commands compared with Redis'; no redis-server 7 on this machine");
 
 const CLOCKS_DIFFER_MS = 600_000;
-const SEQUENCES = 300;
+const SEQUENCES = Number(process.env["SEQUENCES"] ?? 200);
 
 const LARGE = "a".repeat(1500);
 const PICKED = `
@@ -88,7 +89,7 @@ describe.skipIf(version === undefined)("as Redis", () => {
     ["bitmaps", bitmaps, 30],
     ["bitfields", bitfields, 20],
   ] as const)("%s", async (_group, command, lengthMax) => {
-    const sequences = fc.array(command, { minLength: 1, maxLength: lengthMax });
+    const sequences = sequenceOf(command, lengthMax);
     await fc.assert(fc.asyncProperty(sequences, compare), { numRuns: SEQUENCES });
   });
 });

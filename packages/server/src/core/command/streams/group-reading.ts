@@ -9,6 +9,7 @@ import { BATCH_ENTRIES_MAX, Batch } from "./batch.ts";
 import { packDeleted, packEntry } from "./entry.ts";
 import { type Consumer, Group } from "./groups.ts";
 import { type EntryId, ID_MAX, nextId, parseId } from "./id.ts";
+import { lagRulesOf } from "./lag.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
 import { eachEntry, eachOf, lookForAll, Stream } from "./stream.ts";
 import { waitsForEntries } from "./waiting.ts";
@@ -34,8 +35,7 @@ interface Source {
 /** Notes that a group was given an entry, and how many it was given in all, if that can be told. */
 function advance({ stream, group }: Source, id: EntryId): void {
   if (compareBytes(id, group.lastId) <= 0) return;
-  if (group.read !== undefined && !stream.hasGapsFrom(id)) group.read += 1;
-  else if (stream.added > 0) group.read = stream.addedUpTo(id);
+  group.read = lagRulesOf(stream).entriesReadAfter(stream, group, id);
   group.lastId = id;
 }
 

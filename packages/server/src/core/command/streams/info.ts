@@ -11,6 +11,7 @@ import { entryReply } from "./entry.ts";
 import { noGroupOf } from "./group-commands.ts";
 import { type Consumer, Group } from "./groups.ts";
 import { ID_MAX, ID_ZERO, idReply } from "./id.ts";
+import { lagRulesOf } from "./lag.ts";
 import { Names } from "./pending.ts";
 import { eachEntry, Stream } from "./stream.ts";
 
@@ -35,12 +36,7 @@ const onStream =
 
 const known = (value: number | undefined): Reply => (value === undefined ? NIL : integer(value));
 
-/** How many entries the group has not been given yet; null: nobody can tell. */
-function lag(stream: Stream, { read, lastId }: Group): Reply {
-  if (stream.added === 0) return integer(0);
-  const given = read !== undefined && !stream.hasGapsFrom(lastId) ? read : stream.addedUpTo(lastId);
-  return known(given === undefined ? undefined : stream.added - given);
-}
+const lag = (stream: Stream, group: Group): Reply => known(lagRulesOf(stream).lag(stream, group));
 
 const groups: RunOnStream = (stream) => {
   const found = new Items();

@@ -1,10 +1,10 @@
-import { ByteReader, ByteWriter, compareBytes, EMPTY_BYTES, type Slot } from "../../base/index.ts";
+import { ByteReader, ByteWriter, EMPTY_BYTES, type Slot } from "../../base/index.ts";
 import { RowKind } from "../../store/index.ts";
 import { PageMissing, type Places, type Tree } from "../../tree/index.ts";
 import type { CommandContext } from "../types.ts";
 import { Changing } from "../values/changing.ts";
 import { findValue, mustFit, type Value, type ValueType, valueOf } from "../values/value.ts";
-import { type EntryId, ID_BYTES, ID_ZERO, isZero } from "./id.ts";
+import { type EntryId, ID_BYTES, ID_ZERO } from "./id.ts";
 
 /** Appends fill a page before the next one begins. */
 const ENTRY_LEAF_BYTES = 4000;
@@ -161,25 +161,6 @@ export class Stream {
     this.entries.insert(id, EMPTY_BYTES, fields);
     this.lastId = id;
     this.added += 1;
-  }
-
-  /** Whether an entry that was deleted, and not cut off with all before it, may have had this id or a higher one. */
-  hasGapsFrom(id: EntryId): boolean {
-    if (this.entries.count === 0 || isZero(this.deletedId)) return false;
-    return compareBytes(id, this.deletedId) <= 0 && compareBytes(this.firstId, this.deletedId) <= 0;
-  }
-
-  /** How many entries there ever were up to this id; undefined: nobody can tell. */
-  addedUpTo(id: EntryId): number | undefined {
-    if (this.added === 0) return 0;
-    const order = compareBytes(id, this.lastId);
-    if (order === 0 || (order < 0 && this.entries.count === 0)) return this.added;
-    if (order > 0) return undefined;
-    const { firstId } = this;
-    if (!isZero(this.deletedId) && compareBytes(this.deletedId, firstId) >= 0) return undefined;
-    const fromFirst = compareBytes(id, firstId);
-    if (fromFirst > 0) return undefined;
-    return this.added - this.entries.count + (fromFirst === 0 ? 1 : 0);
   }
 
   /** See `saveAll`: nothing may be missing behind it. */

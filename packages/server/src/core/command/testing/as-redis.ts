@@ -17,7 +17,7 @@ const UNORDERED: Readonly<Record<string, number>> = {
   hkeys: 1,
   hvals: 1,
   hrandfield: 1,
-  hscan: 1,
+  hscan: 2,
   spop: 1,
   smembers: 1,
   sinter: 1,
@@ -26,19 +26,20 @@ const UNORDERED: Readonly<Record<string, number>> = {
   srandmember: 1,
   sscan: 1,
   zrandmember: 1,
-  zscan: 1,
+  zscan: 2,
 };
 
 export function inAnyOrder([name]: Command, answer: string): string {
   const size = UNORDERED[name as string];
   if (size === undefined || !answer.startsWith("[")) return answer;
   const parts = answer.replace(/[[\]]/g, "").split(" ");
-  const items: string[] = [];
+  // The cursor comes before the items.
+  const items = name?.endsWith("scan") ? parts.splice(0, 1) : [];
   for (let at = 0; at < parts.length; at += size) items.push(parts.slice(at, at + size).join(" "));
   return items.sort().join(" ");
 }
 
-/** Both clocks differ by some milliseconds: how long something is idle, and when that was. Entries lie in other nodes. */
+/** What cannot be compared: times, because the two clocks differ, and the numbers of radix tree nodes, which sherd does not have. */
 const LEFT_OPEN: Readonly<Record<string, readonly (readonly [RegExp, string])[]>> = {
   xpending: [
     [/(["$]c\d"?) :?\d{7,} /g, "$1 long "],
@@ -46,24 +47,40 @@ const LEFT_OPEN: Readonly<Record<string, readonly (readonly [RegExp, string])[]>
   ],
   xinfo: [
     [/\b1\d{12}\b/g, "then"],
-    [/(["$](?:idle|radix-tree-keys|radix-tree-nodes)"?) :?\d+/g, "$1 some"],
-    // Redis has it since 7.2.
-    [/ ["$](?:active-time|inactive)"? :?[-\w]+/g, ""],
+    [/(["$](?:idle|inactive|radix-tree-keys|radix-tree-nodes)"?) :?\d+/g, "$1 some"],
+    // Valkey 9 is wrong about the lag of a trimmed stream. `streams/lag.test.ts` compares it after every command.
+    [/(["$]lag"?) (?::?-?\d+|\(nil\)|_)/g, "$1 some"],
   ],
 };
 
-/** A shown answer without that. */
-const withoutTimes = ([name = ""]: Command, answer: string): string =>
-  (LEFT_OPEN[name] ?? []).reduce((text, [what, word]) => text.replace(what, word), answer);
+/** Scores that Redis writes in another way than we do, with the same value: -0, with an exponent, or with 17 digits. */
+const OTHER_NOTATION = /(?<=["$,])-?(?:0|[\d.]+e[-+]\d+|[\d.]{17,})(?=["\] ]|$)/g;
 
-const comparable = (command: Command, answer: string): string => withoutTimes(command, inAnyOrder(command, answer));
+/** A shown answer without what may differ. */
+function masked([name = ""]: Command, answer: string): string {
+  if (/^b?z/.test(name)) return answer.replace(OTHER_NOTATION, (score) => String(Number(score)));
+  return (LEFT_OPEN[name] ?? []).reduce((text, [what, word]) => text.replace(what, word), answer);
+}
+
+const comparable = (command: Command, answer: string): string => inAnyOrder(command, masked(command, answer));
+
+/** Pipelines the commands, but not past XREAD BLOCK: Valkey 9.1 sometimes never runs what it has received while a client was blocked. */
+async function askAll<T>(commands: readonly Command[], ask: (command: Command) => Promise<T>): Promise<T[]> {
+  const answers: Promise<T>[] = [];
+  for (const command of commands) {
+    const answer = ask(command);
+    answers.push(answer);
+    if (command.includes("block")) await answer;
+  }
+  return Promise.all(answers);
+}
 
 /** The same commands to Redis and to ours: every answer and error text. No page is left that belongs to no value. */
 export async function compareValues(redis: RedisOracle, commands: readonly Command[]): Promise<void> {
   const rows = new Rows();
   rows.nowMs = Date.now();
   await redis.asker.ask(["flushall"]);
-  const answers = await Promise.all(commands.map((command) => redis.asker.ask(command)));
+  const answers = await askAll(commands, (command) => redis.asker.ask(command));
   for (const [i, command] of commands.entries()) {
     const answer = comparable(command, ours(rows, command));
     expect(answer, `${i}: ${JSON.stringify(command)}`).toBe(comparable(command, answers[i] as string));
@@ -77,13 +94,13 @@ export async function compareOnWire(redis: WireAsker, commands: readonly Command
   const rows = new Rows();
   rows.nowMs = Date.now();
   await redis.ask(["flushall"]);
-  const answers = await Promise.all(commands.map((command) => redis.ask(command)));
+  const answers = await askAll(commands, (command) => redis.ask(command));
   for (const [i, command] of commands.entries()) {
     const [name, ...args] = command;
     const reply = rows.run(name as string, ...args);
     if (reply === NOT_RESIDENT) throw new Error("all rows are in memory");
-    const theirs = withoutTimes(command, shownInOrder(command, answers[i] as WireReply));
-    const answer = withoutTimes(command, inRedisWords(shownInOrder(command, onWire(reply))));
+    const theirs = masked(command, shownInOrder(command, answers[i] as WireReply));
+    const answer = masked(command, inRedisWords(shownInOrder(command, onWire(reply))));
     expect(answer, `${i}: ${JSON.stringify(command)}`).toBe(theirs);
   }
 }

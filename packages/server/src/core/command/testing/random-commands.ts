@@ -32,6 +32,9 @@ export const call = (name: string, ...args: readonly Part[]): fc.Arbitrary<Comma
 export const many = (one: Part, maxLength = 3): fc.Arbitrary<string[]> =>
   fc.array(one, { maxLength }).map((given) => given.flat());
 export const words = (text: string): fc.Arbitrary<string> => fc.constantFrom(...text.split(" "));
+/** Without `size`, fast-check generates at most 12 items, whatever `maxLength` allows. */
+export const sequenceOf = <T>(one: fc.Arbitrary<T>, maxLength = 60): fc.Arbitrary<T[]> =>
+  fc.array(one, { minLength: 1, maxLength, size: "max" });
 
 export const strings: fc.Arbitrary<Command> = fc.oneof(
   call("set", key, value),

@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { type Command, call, KEYS, many, words } from "./random-commands.ts";
+import { type Command, call, KEYS, many, sequenceOf, words } from "./random-commands.ts";
 import { others } from "./random-values.ts";
 
 /** Random commands on streams. Clocks differ, so ids are given. */
@@ -26,8 +26,7 @@ const bound = fc.oneof(
   { weight: 2, arbitrary: id.map((one) => `(${one}`) },
   words("- + (- ( (+"),
 );
-/** XSETID to an id below a deleted entry's is an error since Redis 7.2: `streams.test.ts`. */
-const lastId = words(`${NEXT} x`);
+const lastId = fc.oneof(words(NEXT), id);
 const count = many(fc.tuple(words("count COUNT"), words("0 1 5 -1 100 x")), 1);
 const trimming = fc.oneof(
   inLine(words("maxlen"), many(words("="), 1), words("0 1 5 20 -1 x")),
@@ -69,6 +68,7 @@ const read = (...more: fc.Arbitrary<string | string[]>[]): fc.Arbitrary<Command>
 const grouped: fc.Arbitrary<Command> = fc.oneof(
   { weight: 8, arbitrary: addition },
   { weight: 3, arbitrary: call("xgroup", words("create"), key, group, words("0 $ 5 x"), many(words("mkstream"), 1)) },
+  { weight: 3, arbitrary: call("xgroup", words("create"), key, group, words("0 $"), words("mkstream")) },
   call("xgroup", words("create setid"), key, group, id, words("entriesread"), words("0 3 -1 -2 x")),
   call("xgroup", words("setid"), key, group, words("0 $ 3-0 - +")),
   call("xgroup", words("createconsumer delconsumer"), key, group, consumer),
@@ -123,28 +123,22 @@ const grouped: fc.Arbitrary<Command> = fc.oneof(
   others,
 );
 
-/** Since 7.2 Redis makes a consumer for whoever asks, before only when there was something for him. So they are there. */
-function withConsumers(command: Command): readonly Command[] {
-  const [name, what, at, of] = command;
-  if (name !== "xgroup" || at === undefined || of === undefined || !["create", "delconsumer"].includes(what as string))
-    return [command];
-  return [command, ...["c1", "c2", "c3"].map((one) => ["xgroup", "createconsumer", at, of, one])];
+/** Gives each NEXT a higher id than the one before it. */
+function withGrowingIds(commands: readonly Command[]): Command[] {
+  let last = 0;
+  return commands.map((command) =>
+    command.map((one) => {
+      if (one !== NEXT) return one;
+      last += 1;
+      return `${Math.floor(last / 3)}-${last % 3}`;
+    }),
+  );
 }
 
-/** Commands one behind the other, with ids that grow. */
 const inOrder = (command: fc.Arbitrary<Command>): fc.Arbitrary<readonly Command[]> =>
-  fc
-    .array(fc.oneof({ weight: 12, arbitrary: command.map(withConsumers) }, additions), { minLength: 1, maxLength: 60 })
-    .map((parts) => {
-      let last = 0;
-      return parts.flat().map((words) =>
-        words.map((one) => {
-          if (one !== NEXT) return one;
-          last += 1;
-          return `${Math.floor(last / 3)}-${last % 3}`;
-        }),
-      );
-    });
+  sequenceOf(fc.oneof({ weight: 12, arbitrary: command.map((one) => [one]) }, additions)).map((parts) =>
+    withGrowingIds(parts.flat()),
+  );
 
 /** One by one, with ids of log time. */
 export const anyOnStreams: fc.Arbitrary<Command> = fc
@@ -153,3 +147,54 @@ export const anyOnStreams: fc.Arbitrary<Command> = fc
 
 export const streams: fc.Arbitrary<readonly Command[]> = inOrder(plain);
 export const groupsOfConsumers: fc.Arbitrary<readonly Command[]> = inOrder(grouped);
+
+/** The one stream of `readingAndRemoving`, which has the one group `g`. */
+export const LAGGING_KEY = KEYS[0];
+const lagging = words(LAGGING_KEY);
+/** Most of these are the id of an entry. */
+const nearId = fc.tuple(fc.nat(5), fc.nat(2)).map(([ms, at]) => `${ms}-${at}`);
+const nearTrimming = fc.oneof(inLine(words("maxlen"), words("0 1 2 4")), inLine(words("minid"), nearId));
+const readOrRemove: fc.Arbitrary<Command> = fc.oneof(
+  { weight: 5, arbitrary: call("xadd", lagging, words(NEXT), words("f"), words("v")) },
+  {
+    weight: 5,
+    arbitrary: call(
+      "xreadgroup",
+      fc.constant(["group", "g", "c1", "count"]),
+      words("1 1 2 9"),
+      words("streams"),
+      lagging,
+      words(">"),
+    ),
+  },
+  { weight: 2, arbitrary: call("xdel", lagging, nearId, many(nearId)) },
+  call("xadd", lagging, nearTrimming, words(NEXT), words("f"), words("v")),
+  call("xtrim", lagging, nearTrimming),
+  call("xgroup", words("setid"), lagging, words("g"), fc.oneof(nearId, words("0 $"))),
+);
+/** These make the counters say what the client claims, true or not. */
+const setCounters: fc.Arbitrary<Command> = fc.oneof(
+  call("xgroup", words("setid"), lagging, words("g"), nearId, words("entriesread"), words("-1 0 3 50")),
+  call(
+    "xsetid",
+    lagging,
+    fc.oneof(words(NEXT), nearId),
+    many(inLine(words("entriesadded"), words("0 5 50")), 1),
+    many(inLine(words("maxdeletedid"), nearId), 1),
+  ),
+  call("xclaim", lagging, fc.constant(["g", "c1", "0"]), nearId, words("lastid"), nearId),
+);
+
+function onLaggingStream(step: fc.Arbitrary<Command>): fc.Arbitrary<readonly Command[]> {
+  const create = ["xgroup", "create", LAGGING_KEY, "g", "0", "mkstream"];
+  const add = ["xadd", LAGGING_KEY, NEXT, "f", "v"];
+  return fc
+    .tuple(fc.nat(9), sequenceOf(step, 25))
+    .map(([entries, steps]) => withGrowingIds([create, ...Array.from({ length: entries }, () => add), ...steps]));
+}
+
+/** A group reads a short stream while entries are removed before and after its position. */
+export const readingAndRemoving: fc.Arbitrary<readonly Command[]> = onLaggingStream(readOrRemove);
+export const settingCounters: fc.Arbitrary<readonly Command[]> = onLaggingStream(
+  fc.oneof({ weight: 5, arbitrary: readOrRemove }, setCounters),
+);

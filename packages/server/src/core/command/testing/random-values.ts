@@ -20,8 +20,8 @@ const value = fc.oneof(
 );
 /** Exact in every notation. */
 const quarter = fc.integer({ min: -40, max: 40 }).map((n) => String(n / 4));
-const scan = (name: string, ...more: string[]): fc.Arbitrary<Command> =>
-  call(name, key, words("0"), fc.constant(["count", "100000", ...more]));
+const scan = (name: string): fc.Arbitrary<Command> =>
+  call(name, key, fc.constant(["0", "count", "100000"]), many(fc.tuple(words("match"), words("* m? *1* *[2-4] x")), 1));
 
 /** One that fills pages. */
 const bulk = (name: string, one: fc.Arbitrary<readonly string[]>): fc.Arbitrary<Command> =>
@@ -46,7 +46,7 @@ const bound = fc.oneof(
   words("-inf +inf (inf x"),
 );
 const memberBound = fc.oneof(
-  fc.tuple(fc.constantFrom("[", "("), few).map((parts) => parts.join("")),
+  fc.tuple(fc.constantFrom("[", "("), member).map((parts) => parts.join("")),
   words("- + x [ ("),
 );
 const index = fc.integer({ min: -12, max: 12 }).map(String);
@@ -85,11 +85,11 @@ export const lists: fc.Arbitrary<Command> = fc.oneof(
   { weight: 2, arbitrary: call("ltrim", key, index, index) },
   call("lrem", key, fc.integer({ min: -3, max: 3 }).map(String), fc.oneof(few, value)),
   call("lset", key, index, value),
-  call("linsert", key, words("before AFTER"), few, value),
+  call("linsert", key, words("before AFTER"), fc.oneof(few, value), value),
   call(
     "lpos",
     key,
-    few,
+    fc.oneof(few, value),
     many(
       fc.oneof(
         fc.tuple(words("rank"), words("1 -1 2 0")),
@@ -127,7 +127,15 @@ export const sets: fc.Arbitrary<Command> = fc.oneof(
   others,
 );
 
-/** Members of one score, too, because ranges by bytes are of those. */
+const lexRanges: fc.Arbitrary<Command> = fc.oneof(
+  call("zrangebylex", key, memberBound, memberBound, limit),
+  call("zrevrangebylex", key, memberBound, memberBound, limit),
+  call("zrange", key, memberBound, memberBound, words("bylex"), many(words("rev"), 1), limit),
+  call("zrangestore", key, key, memberBound, memberBound, words("bylex"), many(words("rev"), 1), limit),
+  call("zlexcount", key, memberBound, memberBound),
+  call("zremrangebylex", key, memberBound, memberBound),
+);
+
 export const sortedSets: fc.Arbitrary<Command> = fc.oneof(
   {
     weight: 4,
@@ -158,9 +166,10 @@ export const sortedSets: fc.Arbitrary<Command> = fc.oneof(
   call("zrevrange", key, index, index, withScores),
   call("zrangebyscore", key, bound, bound, withScores, limit),
   call("zrevrangebyscore", key, bound, bound, limit),
-  call("zrangestore", key, key, index, index),
+  call("zrangestore", key, key, index, index, many(words("rev"), 1)),
   call("zrangestore", key, key, bound, bound, words("byscore"), limit),
   call("zcount", key, bound, bound),
+  call("zrangebylex", key, words("-"), words("+"), limit),
   call("zremrangebyrank", key, index, index),
   call("zremrangebyscore", key, bound, bound),
   plus(keyCount("zunion"), withScores),
@@ -172,20 +181,51 @@ export const sortedSets: fc.Arbitrary<Command> = fc.oneof(
   // A wrong type and a wrong option at once: Redis tells of the one, and we of the other.
   plus(keyCount("zintercard"), many(fc.tuple(words("limit"), words("0 2")), 1)),
   call("zunionstore", words("{k}d"), words("1"), key, words("weights"), finite),
+  call("zinterstore", words("{k}d"), words("2"), key, key, words("weights"), finite, finite),
+  call(
+    "zunion",
+    words("2"),
+    key,
+    key,
+    words("weights"),
+    finite,
+    finite,
+    many(fc.tuple(words("aggregate"), words("sum min max")), 1),
+    withScores,
+  ),
   call("zrange", words("{k}d"), words("0"), words("-1"), words("withscores")),
   others,
 );
 
-/** Ranges by bytes mean something only where all scores are equal. */
-export const sortedNames: fc.Arbitrary<Command> = fc.oneof(
-  call("zadd", key, words("0"), fc.oneof(few, lots), many(fc.tuple(words("0"), few))),
-  bulk("zadd", fc.tuple(words("0"), lots)),
-  call("zrangebylex", key, memberBound, memberBound, limit),
-  call("zrevrangebylex", key, memberBound, memberBound, limit),
-  call("zrange", key, memberBound, memberBound, words("bylex"), many(words("rev"), 1), limit),
-  call("zlexcount", key, memberBound, memberBound),
-  call("zremrangebylex", key, memberBound, memberBound),
-  call("zrem", key, few),
+/** Lexicographical ranges in sets whose members have the scores that `scoreOf` gives them. */
+function withLexRanges(scoreOf: (member: string) => number): fc.Arbitrary<Command> {
+  const scored = (name: string): string[] => [String(scoreOf(name)), name];
+  return fc.oneof(
+    call("zadd", key, member.map(scored), many(few.map(scored))),
+    bulk("zadd", lots.map(scored)),
+    { weight: 6, arbitrary: lexRanges },
+    call("zrem", key, few),
+    call("zscore", key, member),
+    call("zrange", key, words("0"), words("-1"), words("withscores")),
+  );
+}
+
+export const sortedNames: fc.Arbitrary<Command> = withLexRanges(() => 0);
+
+/** Scores differ, but never against the members' order. Only then does Redis' result not depend on its encoding and on chance. */
+export const sortedNamesWithScores: fc.Arbitrary<Command> = withLexRanges(
+  (name) => ["m0", "m5", "member-2", "member-30", "member-31", "member-5"].filter((step) => name >= step).length,
+);
+
+/** What Redis 7.0 does not have, or does differently: WITHSCORE, and the shortest text for a score. */
+export const sortedSetsSince72: fc.Arbitrary<Command> = fc.oneof(
+  call("zrank", key, member, words("withscore x")),
+  call("zrevrank", key, member, words("WITHSCORE")),
+  call("zadd", key, words("0.1 -0.3 1.1 3.14159 1e-3 9007199254740991 1700000000000.123"), member),
+  call("zincrby", key, words("0.1 0.7 -1.1"), few),
+  plus(keyCount("zunion"), words("withscores")),
+  // With a negative offset Redis returns nothing. Valkey 9 returns a member if the set is a skip list.
+  { weight: 6, arbitrary: sortedSets.filter((command) => !command.join(" ").includes("limit -1")) },
 );
 
 /** Long ago, or so late that no test comes to it. */
