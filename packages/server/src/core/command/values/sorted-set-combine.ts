@@ -1,4 +1,4 @@
-import type { Slot } from "../../base/index.ts";
+import { LEVEL_3, type Level, type Slot } from "../../base/index.ts";
 import { RowKind } from "../../store/index.ts";
 import { eachTogether, MemberList, missPage, NO_STORE, type Tree, TreeValue } from "../../tree/index.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
@@ -98,13 +98,29 @@ function combined(one: number, other: number, how: Aggregate): number {
 /** What is found is in the order of hashes; the values are the keys of the scores. */
 const found = (): MemberList => new MemberList(HASH_BYTES, 8, SCORE_KEY_BYTES);
 
-function unite(sources: readonly Source[], { weights, aggregate }: Combination): MemberList {
+interface WeightedSource {
+  readonly source: Source;
+  readonly weight: number;
+}
+
+const withWeights = (sources: readonly Source[], weights: readonly number[]): WeightedSource[] =>
+  sources.map((source, at) => ({ source, weight: weights[at] as number }));
+
+/** Redis adds scores in this order. The order decides how a sum is rounded, and what infinities of both signs give. */
+const smallestFirst = (one: WeightedSource, other: WeightedSource): number =>
+  one.source.tree.count - other.source.tree.count;
+
+function unite(sources: readonly Source[], { weights, aggregate }: Combination, level: Level): MemberList {
   const members = found();
-  const trees = sources.map(({ tree }) => tree);
+  const order = withWeights(sources, weights);
+  // Level 2 is frozen: it adds scores in the order of the keys.
+  if (level >= LEVEL_3) order.sort(smallestFirst);
+  const trees = order.map(({ source }) => source.tree);
   eachTogether(trees, (having) => {
     let sum: number | undefined;
     for (const at of having) {
-      const score = weighted((sources[at] as Source).score(), weights[at] as number);
+      const { source, weight } = order[at] as WeightedSource;
+      const score = weighted(source.score(), weight);
       sum = sum === undefined ? score : combined(sum, score, aggregate);
     }
     const { key, tail } = trees[having[0] as number] as Tree;
@@ -116,9 +132,7 @@ function unite(sources: readonly Source[], { weights, aggregate }: Combination):
 /** `limit`: so many are enough; 0: all. */
 function intersect(sources: readonly Source[], { weights, aggregate }: Combination, limit = 0): MemberList {
   const members = found();
-  const order = sources.map((source, at) => ({ source, weight: weights[at] as number }));
-  order.sort((one, other) => one.source.tree.count - other.source.tree.count);
-  const [first, ...others] = order as [(typeof order)[number], ...typeof order];
+  const [first, ...others] = withWeights(sources, weights).sort(smallestFirst) as [WeightedSource, ...WeightedSource[]];
   const { tree } = first.source;
   for (let isThere = tree.seekAt(0); isThere; isThere = tree.next()) {
     if (!others.every(({ source }) => source.tree.follow(tree))) continue;
@@ -141,7 +155,7 @@ function subtract([first, ...others]: readonly Source[]): MemberList {
 
 function combine(context: CommandContext, slot: Slot, operation: Operation, given: Combination): MemberList {
   const sources = sourcesOf(context, slot, given.keys);
-  if (operation === "union") return unite(sources, given);
+  if (operation === "union") return unite(sources, given, context.level);
   return operation === "inter" ? intersect(sources, given) : subtract(sources);
 }
 

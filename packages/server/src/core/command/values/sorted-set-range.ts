@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, type Slot } from "../../base/index.ts";
+import { EMPTY_BYTES, type Level, type Slot } from "../../base/index.ts";
 import { MemberList, type Places } from "../../tree/index.ts";
 import { err } from "../errors.ts";
 import { integer } from "../replies.ts";
@@ -8,6 +8,7 @@ import { parseInteger } from "./members.ts";
 import { packer } from "./packer.ts";
 import { type MemberBound, parseMemberBound, parseScoreBound, SCORE_KEY_BYTES, type ScoreBound } from "./score.ts";
 import { sorted } from "./sorted-changing.ts";
+import { type LexRange, needsScan, scanLexRange } from "./sorted-lex.ts";
 import { eachFrom, indexOfMember, indexOfScore, keyBehind } from "./sorted-places.ts";
 import { SortedSet } from "./sorted-set.ts";
 import { storeSet } from "./sorted-set-store.ts";
@@ -101,10 +102,11 @@ function rangeOf(
 }
 
 /** Calls `give` at each member of a range, in its order. */
-function eachInRange(tree: Places, range: Range, give: () => void): void {
+function eachInRange(tree: Places, range: Range, level: Level, give: () => void): void {
   const { bounds, isReverse, offset, limit } = range;
   if (offset < 0) return;
   if (bounds.by === "score") return eachBetween(tree, range, bounds.from, bounds.to, give);
+  if (bounds.by === "member" && needsScan(tree, bounds, level)) return eachScanned(tree, range, bounds, give);
   const { from, to } = intervalOf(tree, bounds, isReverse);
   const left = to - from - offset;
   const count = limit < 0 ? left : Math.min(limit, left);
@@ -127,6 +129,17 @@ function eachBetween(tree: Places, range: Range, low: ScoreBound, high: ScoreBou
   }
 }
 
+/** The same for a lexicographical range whose members are not adjacent. */
+function eachScanned(tree: Places, { isReverse, offset, limit }: Range, bounds: LexRange, give: () => void): void {
+  if (limit === 0) return;
+  let seen = 0;
+  scanLexRange(tree, bounds, isReverse, () => {
+    seen += 1;
+    if (seen > offset) give();
+    return limit < 0 || seen - offset < limit;
+  });
+}
+
 function goBack(tree: Places, members: number): boolean {
   const index = tree.rank() - members;
   return index >= 0 && tree.seekAt(index);
@@ -140,7 +153,7 @@ const ranged =
     let count = 0;
     packer.begin();
     if (sorted.find(context, slot, arg(args, 0))) {
-      eachInRange(sorted.tree, range, () => {
+      eachInRange(sorted.tree, range, context.level, () => {
         sorted.pack(withScores);
         count += 1;
       });
@@ -154,18 +167,45 @@ function storeRange(context: CommandContext, slot: Slot, args: Args): Reply {
   const range = rangeOf(args.slice(2), { ...FREE, withScores: false });
   const set = SortedSet.find(context, slot, arg(args, 1));
   const found = new MemberList(SCORE_KEY_BYTES);
-  if (set !== undefined) eachInRange(set.tree, range, () => found.add(set.tree.key, set.tree.tail));
+  if (set !== undefined) eachInRange(set.tree, range, context.level, () => found.add(set.tree.key, set.tree.tail));
   return storeSet(context, slot, arg(args, 0), (stored) => stored.fillByScore(found));
+}
+
+function countIn(tree: Places, bounds: Bounds, level: Level): number {
+  if (bounds.by === "member" && needsScan(tree, bounds, level)) {
+    let count = 0;
+    scanLexRange(tree, bounds, false, () => {
+      count += 1;
+      return true;
+    });
+    return count;
+  }
+  const { from, to } = intervalOf(tree, bounds, false);
+  return Math.max(0, to - from);
 }
 
 const counted =
   (by: By): ValueCommand["run"] =>
   (context, slot, args) => {
     const bounds = boundsOf(by, arg(args, 1), arg(args, 2));
-    if (!sorted.find(context, slot, arg(args, 0))) return ZERO;
-    const { from, to } = intervalOf(sorted.tree, bounds, false);
-    return integer(Math.max(0, to - from));
+    return sorted.find(context, slot, arg(args, 0)) ? integer(countIn(sorted.tree, bounds, context.level)) : ZERO;
   };
+
+/** Returns how many members it removed. */
+function removeIn(set: SortedSet, bounds: Bounds, level: Level): number {
+  const { tree } = set;
+  if (bounds.by === "member" && needsScan(tree, bounds, level)) {
+    const found = new MemberList(SCORE_KEY_BYTES);
+    scanLexRange(tree, bounds, false, () => {
+      found.add(tree.key, tree.tail);
+      return true;
+    });
+    set.removeAll(found);
+    return found.count;
+  }
+  const { from, to } = intervalOf(tree, bounds, false);
+  return set.removeRange(from, to);
+}
 
 const removed =
   (by: By): ValueCommand["run"] =>
@@ -173,8 +213,7 @@ const removed =
     const bounds = boundsOf(by, arg(args, 1), arg(args, 2));
     const set = SortedSet.find(context, slot, arg(args, 0));
     if (set === undefined) return ZERO;
-    const { from, to } = intervalOf(set.tree, bounds, false);
-    const count = set.removeRange(from, to);
+    const count = removeIn(set, bounds, context.level);
     if (count > 0) set.value.save();
     return integer(count);
   };
@@ -210,7 +249,7 @@ export const rangeCommands: readonly ValueCommand[] = [
   range("zrevrange", 356, "1.2.0", "Members by rank, from the highest score down.", { isReverse: true }),
   range("zrangebyscore", 357, "1.0.5", "Members from one score to another.", { by: "score" }),
   range("zrevrangebyscore", 358, "2.2.0", "The same from the highest score down.", { by: "score", isReverse: true }),
-  range("zrangebylex", 359, "2.8.9", "Of members of one score: those from one to another, by their bytes.", {
+  range("zrangebylex", 359, "2.8.9", "Members in a lexicographical range; O(N) if scores differ.", {
     by: "member",
     withScores: false,
   }),
@@ -236,8 +275,14 @@ export const rangeCommands: readonly ValueCommand[] = [
     },
   ),
   count("zcount", 362, "2.0.0", "How many members have scores from one to another.", "score"),
-  count("zlexcount", 363, "2.8.9", "Of members of one score: how many lie from one to another.", "member"),
+  count("zlexcount", 363, "2.8.9", "How many members are in a lexicographical range; O(N) if scores differ.", "member"),
   removal("zremrangebyrank", 364, "2.0.0", "Removes members from one place to another.", "rank"),
   removal("zremrangebyscore", 365, "1.2.0", "Removes members with scores from one to another.", "score"),
-  removal("zremrangebylex", 366, "2.8.9", "Of members of one score: removes those from one to another.", "member"),
+  removal(
+    "zremrangebylex",
+    366,
+    "2.8.9",
+    "Removes the members in a lexicographical range; O(N) if scores differ.",
+    "member",
+  ),
 ];

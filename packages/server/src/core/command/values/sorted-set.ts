@@ -101,6 +101,22 @@ export class SortedSet {
     return count;
   }
 
+  /** Removes members that are in the set. They are given in its order, with their scores as keys. */
+  removeAll(members: MemberList): void {
+    if (members.count === 0) return;
+    const { byMember } = this;
+    if (byMember !== undefined) {
+      const hashed = new MemberList(HASH_BYTES, members.count);
+      for (let at = 0; at < members.count; at += 1) {
+        const member = members.tailOf(at);
+        hashed.add(this.value.hash(member), member);
+      }
+      byMember.removeAll(hashed, hashed.sorted());
+    }
+    this.tree.removeAll(members, members.asGiven());
+    this.#balance();
+  }
+
   /** The tree by member comes and goes with the second page. */
   #balance(): void {
     if (this.tree.isLeaf) {
