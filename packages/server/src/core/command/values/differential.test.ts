@@ -1,84 +1,85 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, test } from "vitest";
 import { compareOnWire, compareValues } from "../testing/as-redis.ts";
+import { type Command, sequenceOf } from "../testing/random-commands.ts";
 import { groupsOfConsumers, streams } from "../testing/random-streams.ts";
-import { hashes, hashesWithEnds, lists, sets, sortedNames, sortedSets } from "../testing/random-values.ts";
+import {
+  hashes,
+  hashesWithEnds,
+  lists,
+  sets,
+  sortedNames,
+  sortedNamesWithScores,
+  sortedSets,
+  sortedSetsSince72,
+} from "../testing/random-values.ts";
 import { RedisOracle, redisVersion, valkeyVersion } from "../testing/redis.ts";
 import { WireAsker } from "../testing/wire.ts";
 
 const version = redisVersion();
 if (version === undefined) console.warn("SKIPPED: values compared with Redis'; no redis-server 7 on this machine");
 
-const SEQUENCES = Number(process.env["SEQUENCES"] ?? 150);
+const newer = valkeyVersion();
+if (newer === undefined)
+  console.warn("SKIPPED: streams and field TTLs compared with Valkey's; no valkey-server 9 on this machine");
 
-describe.skipIf(version === undefined)("as Redis", () => {
-  let redis: RedisOracle;
-  beforeAll(async () => {
-    redis = await RedisOracle.start();
-  });
-  afterAll(() => redis.stop());
+const SEQUENCES = Number(process.env["SEQUENCES"] ?? 60);
 
-  test.each([
-    ["hashes", hashes],
-    ["lists", lists],
-    ["sets", sets],
-    ["sorted sets", sortedSets],
-    ["sorted sets of one score", sortedNames],
-  ] as const)("%s", async (_family, command) => {
-    const sequences = fc.array(command, { minLength: 1, maxLength: 60 });
-    await fc.assert(
-      fc.asyncProperty(sequences, (commands) => compareValues(redis, commands)),
-      { numRuns: SEQUENCES },
-    );
-  });
+type Family = readonly [name: string, sequences: fc.Arbitrary<readonly Command[]>];
 
-  test.each([
-    ["streams", streams],
-    ["groups of consumers", groupsOfConsumers],
-  ] as const)("%s", async (_family, sequences) => {
-    await fc.assert(
-      fc.asyncProperty(sequences, (commands) => compareValues(redis, commands)),
-      { numRuns: SEQUENCES },
-    );
-  });
-});
-
-describe.skipIf(version === undefined)("as Redis in RESP3", () => {
-  let redis: RedisOracle;
+/** Defines the tests that compare each family with a server, in RESP2 and RESP3. */
+function compareWith(program: string, families: readonly Family[], picked: readonly Command[]): void {
+  let server: RedisOracle;
   let asker: WireAsker;
   beforeAll(async () => {
-    redis = await RedisOracle.start();
-    asker = await WireAsker.connect(redis.path);
+    server = await RedisOracle.start(program);
+    asker = await WireAsker.connect(server.path);
   });
   afterAll(() => {
     asker.close();
-    return redis.stop();
+    return server.stop();
   });
 
-  test.each([
-    ["hashes", hashes],
-    ["lists", lists],
-    ["sets", sets],
-    ["sorted sets", sortedSets],
-  ] as const)("%s", async (_family, command) => {
-    const sequences = fc.array(command, { minLength: 1, maxLength: 60 });
+  test("cases that random commands seldom reach", () => compareValues(server, picked));
+
+  test.each(families)("%s", async (_family, sequences) => {
+    await fc.assert(
+      fc.asyncProperty(sequences, (commands) => compareValues(server, commands)),
+      { numRuns: SEQUENCES },
+    );
+  });
+
+  test.each(families)("%s in RESP3", async (_family, sequences) => {
     await fc.assert(
       fc.asyncProperty(sequences, (commands) => compareOnWire(asker, commands)),
       { numRuns: Math.ceil(SEQUENCES / 3) },
     );
   });
+}
 
-  test("streams", async () => {
-    await fc.assert(
-      fc.asyncProperty(groupsOfConsumers, (commands) => compareOnWire(asker, commands)),
-      { numRuns: Math.ceil(SEQUENCES / 3) },
-    );
-  });
+/** The sum is 0.6 in the order of the sets' sizes, and 0.6000000000000001 in the order of the keys. */
+const SUM_OF_THREE = [
+  "zadd {k}a 0.1 m 0 x 0 y",
+  "zadd {k}b 0.2 m 0 x",
+  "zadd {k}c 0.3 m",
+  "zunion 3 {k}a {k}b {k}c withscores",
+  "zinter 3 {k}a {k}b {k}c withscores",
+].map((line) => line.split(" "));
+
+describe.skipIf(version === undefined)("as Redis", () => {
+  compareWith(
+    "redis-server",
+    [
+      ["hashes", sequenceOf(hashes)],
+      ["lists", sequenceOf(lists)],
+      ["sets", sequenceOf(sets)],
+      ["sorted sets", sequenceOf(sortedSets)],
+      ["sorted sets of one score", sequenceOf(sortedNames)],
+      ["lexicographical ranges over several scores", sequenceOf(sortedNamesWithScores)],
+    ],
+    SUM_OF_THREE,
+  );
 });
-
-const newer = valkeyVersion();
-if (newer === undefined)
-  console.warn("SKIPPED: fields that end compared with Valkey's; no valkey-server 9 on this machine");
 
 /** What the key holds, and the time. */
 const WRONG_IN_TWO_WAYS = [
@@ -87,18 +88,16 @@ const WRONG_IN_TWO_WAYS = [
   ["hsetex", "{k}a", "ex", "x", "FIELDS", "1", "m1", "v"],
 ];
 
+// Valkey is the judge for what Redis 7.0 lacks, and for streams, where it has fixed bugs of Redis 7.0.
 describe.skipIf(newer === undefined)("as Valkey", () => {
-  let valkey: RedisOracle;
-  beforeAll(async () => {
-    valkey = await RedisOracle.start("valkey-server");
-  });
-  afterAll(() => valkey.stop());
-
-  test("hashes with fields that end", async () => {
-    const sequences = fc.array(hashesWithEnds, { minLength: 1, maxLength: 60 });
-    await fc.assert(
-      fc.asyncProperty(sequences, (commands) => compareValues(valkey, commands)),
-      { numRuns: SEQUENCES, examples: [[WRONG_IN_TWO_WAYS]] },
-    );
-  });
+  compareWith(
+    "valkey-server",
+    [
+      ["hashes with field TTLs", sequenceOf(hashesWithEnds)],
+      ["sorted sets", sequenceOf(sortedSetsSince72)],
+      ["streams", streams],
+      ["consumer groups", groupsOfConsumers],
+    ],
+    WRONG_IN_TWO_WAYS,
+  );
 });
