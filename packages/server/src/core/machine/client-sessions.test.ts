@@ -127,3 +127,17 @@ test("replies beyond the limit of all are not kept, and who keeps many is refuse
   expect(sessions.admit(ID + 1, BASE + 1, BASE + 1)).toBeUndefined();
   expect(run(sessions, 4, 4)[1]).toBe(true);
 });
+
+test("no row is left of the last session, whenever the replica flushed", () => {
+  const rows = new Map<string, Uint8Array>();
+  const sessions = new ClientSessions(0);
+  const flush = (): string[] => {
+    copyOf(sessions, rows, 0);
+    sessions.removeUnusedClock((name) => rows.delete(name));
+    return [...rows.keys()];
+  };
+  sessions.open(ID, BASE);
+  expect(flush()).toEqual([`client-session:${ID}`, "client-sessions"]);
+  sessions.close(ID, BASE);
+  expect(flush()).toEqual([]);
+});

@@ -218,6 +218,11 @@ export class ClientSessions {
     if (this.#sessions.size > 0) put(CLOCK, this.#clock.encode());
   }
 
+  /** Without sessions the clock's row is never read. It would keep the time of this replica's last flush, which differs between replicas. */
+  removeUnusedClock(remove: (name: string) => void): void {
+    if (this.#sessions.size === 0) remove(CLOCK);
+  }
+
   /** A few short replies are always kept: whoever lets many wait must not stop the others. */
   #isFull({ replyBytes }: ClientSession): boolean {
     if (replyBytes >= SESSION_REPLY_BYTES_MAX) return true;

@@ -5,6 +5,7 @@ import {
   type GroupId,
   hashSlotOf,
   type Index,
+  LEVEL_3,
   LEVEL_FIRST,
   LEVEL_NEWEST,
   type Level,
@@ -467,6 +468,7 @@ export class ShardMachine implements StateMachine {
     const remove = (name: string): void => space.deleteSystem(name);
     this.#sessions.writeChanges(put, remove);
     this.#clientSessions.writeChanges(put, remove);
+    if (this.level >= LEVEL_3) this.#clientSessions.removeUnusedClock(remove);
     this.#texts.writeChanges(put, remove);
     this.#context.values.writeChanges(put);
   }
