@@ -8,6 +8,7 @@
 #include "leveldb/cache.h"
 #include "leveldb/filter_policy.h"
 #include "module.h"
+#include "reclaim.h"
 
 #define EXPORT(name) __attribute__((export_name(name)))
 using namespace leveldb;
@@ -92,6 +93,14 @@ EXPORT("scheduled") int Scheduled() { return IsScheduled(); }
 // Fails if this or earlier background work could not be done, which ends all writes.
 EXPORT("background") int Background() {
   RunScheduled();
+  return CodeOf(db->BackgroundError());
+}
+
+// One step of giving back disk space. out: the Reclaimer::Step. Fails like background().
+EXPORT("reclaim") int Reclaim(double free_bytes) {
+  const Reclaimer::Step step = Reclaimer(db, static_cast<uint64_t>(free_bytes)).Run();
+  out.clear();
+  Add(step);
   return CodeOf(db->BackgroundError());
 }
 

@@ -57,6 +57,7 @@ export class LevelStorage implements Storage {
       database: this.#options,
       spoil: host.spoilDatabase,
       random,
+      freeBytes: () => this.#disk.freeBytes,
       later: (event) =>
         this.#disk.request(random.between(...engineMs), () => {
           if (this.#host === host) event();

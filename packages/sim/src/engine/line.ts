@@ -10,6 +10,8 @@ export interface SimLineOptions {
   readonly database: DatabaseOptions;
   readonly spoil?: ((database: Database) => void) | undefined;
   readonly random: Random;
+  /** Of the disk. */
+  readonly freeBytes: () => number;
   /** Calls it when some time has passed, unless the process has ended. */
   readonly later: (event: () => void) => void;
   readonly onAnswer: (answer: Answer) => void;
@@ -29,6 +31,8 @@ const LET_IN = [0.5, 0.1, 0.02] as const;
 const ALONE = 0.9;
 /** LevelDB begins a table when it has 64 KiB of rows. Runs of seconds write less. */
 const SETTLE = 0.1;
+/** How often a turn goes on to reclaim space. A real node waits for a pause in writes, which runs of seconds do not have. */
+const RECLAIM = 0.1;
 /** How tables are merged changes after so many turns, as with the room on a real disk. */
 const MERGING_TURNS = 200;
 const ROOMY = { tables: 4, tablesMax: 12, firstLevelBytes: 512 * 1024 };
@@ -100,10 +104,20 @@ export class SimLine implements Line {
       if (random.chance(0.3)) this.#serveAll();
       this.#options.count("background work");
       this.#during("background work", () => this.#service.work());
-    }
+    } else if (this.#service.canReclaim && random.chance(RECLAIM)) this.#reclaim();
     this.#serveAll();
     if (this.#service.closing) return this.#service.close();
     if (this.#service.hasWork) this.#wake();
+  }
+
+  /** Goes on until a table has been rewritten, so that the requests which have arrived can meet that. */
+  #reclaim(): void {
+    this.#during("reclamation", () => {
+      while (this.#service.canReclaim) {
+        if (this.#service.reclaim(this.#options.freeBytes() / 2) !== "rewritten") continue;
+        return this.#options.count("a table was rewritten without its garbage");
+      }
+    });
   }
 
   #serveAll(): void {

@@ -23,6 +23,7 @@ interface Exports {
   close(): void;
   scheduled(): number;
   background(): number;
+  reclaim(freeBytes: number): number;
   writeWouldWait(rotate: number): number;
   write(batch: number, bytes: number, asTable: number): number;
   setMerging(tables: number, tablesMax: number, firstLevelBytes: number): void;
@@ -54,6 +55,10 @@ export interface DatabaseOptions {
   /** Memory besides the cache and memtables: for batches, and the indexes and filters of open tables. Grows if need be. */
   readonly otherBytes: number;
 }
+
+/** What a step of reclamation did, by the numbers of `Reclaimer::Step` in `packages/leveldb/src/reclaim.h`. */
+const RECLAIM_STEPS = ["idle", "sampled", "rewritten", "needsFlush"] as const;
+export type ReclaimStep = (typeof RECLAIM_STEPS)[number];
 
 const OK = 0;
 const DAMAGED = 1;
@@ -119,6 +124,15 @@ export class Database {
   /** Does a piece of background work: writes a table, or merges some. When it fails once, no write succeeds any more. */
   work(): void {
     this.#check(this.#exports.background());
+  }
+
+  /**
+   * Samples one table, and rewrites it if enough of it is garbage and the rest fits into `freeBytes`. This is background work:
+   * it lets others in, and fails like `work`.
+   */
+  reclaim(freeBytes: number): ReclaimStep {
+    this.#check(this.#exports.reclaim(freeBytes));
+    return RECLAIM_STEPS[this.#out()[0] as number] as ReclaimStep;
   }
 
   /** Would the next write, or `rotate`, need background work to be done first? */

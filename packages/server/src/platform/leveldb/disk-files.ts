@@ -7,6 +7,7 @@ import {
   readdirSync,
   readSync,
   renameSync,
+  statfsSync,
   statSync,
   writeSync,
 } from "node:fs";
@@ -59,5 +60,17 @@ function syncDirectory(path: string): void {
     fsyncSync(directory);
   } finally {
     closeSync(directory);
+  }
+}
+
+/** On the disk of this directory; 0 if the system cannot tell. */
+export function freeBytesIn(path: string): number {
+  try {
+    const { bavail, bsize } = statfsSync(path);
+    return bavail * bsize;
+  } catch (error) {
+    // The next write tells what is wrong with the directory, and names the file.
+    if ((error as NodeJS.ErrnoException).syscall === "statfs") return 0;
+    throw error;
   }
 }

@@ -6,7 +6,9 @@ import type { SherdError } from "../../core/base/index.ts";
 import type { Engine, RangeResult } from "../../core/env/index.ts";
 import { conformance, type EngineUnderTest, write } from "../../core/store/testing/conformance.ts";
 import { World } from "../../core/store/testing/world.ts";
+import { freeBytesIn } from "./disk-files.ts";
 import { openLevelEngine } from "./index.ts";
+import { mergingFor } from "./merging.ts";
 
 const { env } = new World();
 
@@ -35,6 +37,16 @@ async function openIn(path: string): Promise<EngineUnderTest> {
     },
     end,
   };
+}
+
+const tablesIn = async (path: string): Promise<string[]> =>
+  (await readdir(path)).filter((name) => name.endsWith(".ldb"));
+
+async function writeOverlappingTables(engine: Engine, count: number): Promise<void> {
+  for (let n = 0; n < count; n += 1) {
+    await write(engine, { a: `${n}`, b: `${n}` });
+    await new Promise<void>((resolve) => engine.settle(resolve));
+  }
 }
 
 const refusal = (path: string): Promise<SherdError> =>
@@ -69,7 +81,7 @@ describe("the leveldb engine", () => {
     // Opening again moves the log into a table.
     const again = await openIn(path);
     await again.end();
-    const tables = (await readdir(path)).filter((name) => name.endsWith(".ldb"));
+    const tables = await tablesIn(path);
     expect(tables).toHaveLength(1);
     // The end of a table names its kind.
     const table = join(path, tables[0] as string);
@@ -85,13 +97,50 @@ describe("the leveldb engine", () => {
     expect(damage).toBeDefined();
   });
 
-  test("after opening, merges rest until writes need them", async () => {
+  test.each([
+    ["are paused after opening", Number.POSITIVE_INFINITY, true],
+    ["run once the pause is over", 0, false],
+  ])("compactions that no write waits for %s", async (_, restMs, isPaused) => {
     const path = await temporaryDirectory();
-    const engine = await openLevelEngine(env, { path, writeBufferBytes: 64 << 10, restMs: Number.POSITIVE_INFINITY });
+    const engine = await openLevelEngine(env, { path, restMs, reclaimAfterMs: Number.POSITIVE_INFINITY });
     onTestFinished(() => close(engine));
-    // Each fills a table that overlaps with the one before, and LevelDB takes no more writes while twenty are not merged.
-    for (let n = 0; n < 40; n += 1) await write(engine, { a: `${n}`, b: "x".repeat(64 << 10), c: `${n}` });
-    await new Promise<void>((resolve) => engine.settle(resolve));
+    // The first two tables go to deeper levels. With the last one a compaction is due.
+    const tables = 2 + mergingFor(freeBytesIn(path)).tables;
+    await writeOverlappingTables(engine, tables);
+    // Having answered a read, the thread does the work that is due before it takes the next request.
+    await new Promise((resolve) => engine.getMany([Uint8Array.of(0)], resolve));
+    await close(engine);
+    expect(await tablesIn(path)).toHaveLength(isPaused ? tables : 2);
+  });
+
+  test("a paused compaction runs when a write waits for it", async () => {
+    const path = await temporaryDirectory();
+    const engine = await openLevelEngine(env, { path, restMs: Number.POSITIVE_INFINITY });
+    onTestFinished(() => close(engine));
+    const { tablesMax } = mergingFor(freeBytesIn(path));
+    await writeOverlappingTables(engine, 2 + tablesMax + 1);
+    await close(engine);
+    expect(await tablesIn(path)).toHaveLength(3);
+  });
+
+  test.each(["at once", "after a restart"])("the space of deleted rows comes back by itself %s", async (when) => {
+    const path = await temporaryDirectory();
+    const open = async (reclaimAfterMs: number): Promise<Engine> => {
+      const engine = await openLevelEngine(env, { path, restMs: 0, reclaimAfterMs });
+      onTestFinished(() => close(engine));
+      return engine;
+    };
+    let engine = await open(when === "at once" ? 20 : Number.POSITIVE_INFINITY);
+    const sizeBytes = (): Promise<number> => new Promise((resolve) => engine.sizeBytes(resolve));
+    const keys = Array.from({ length: 1_000 }, (_, n) => `k${n}`);
+    await write(engine, Object.fromEntries(keys.map((key) => [key, "x".repeat(10_000)])));
+    expect(await sizeBytes()).toBeGreaterThan(10_000_000);
+    await write(engine, Object.fromEntries(keys.map((key) => [key, undefined])));
+    if (when === "after a restart") {
+      await close(engine);
+      engine = await open(20);
+    }
+    await expect.poll(sizeBytes, { timeout: 20_000 }).toBeLessThan(10_000);
   });
 
   test("a large batch is in a table when it is answered, and in no log; it is newer than what came before it", async () => {

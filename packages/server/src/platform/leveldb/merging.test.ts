@@ -6,7 +6,6 @@ import { Rows } from "./testing/rows.ts";
 
 test("tables that waited for more are merged once room is scarce, without a further write", () => {
   const files = new MemoryFiles();
-  const tables = (): number => [...files.contents.keys()].filter((name) => name.endsWith(".ldb")).length;
   const rows = new Rows(files);
   rows.database.setMerging(SELDOM);
   for (let n = 1; n <= 9; n += 1) {
@@ -14,10 +13,10 @@ test("tables that waited for more are merged once room is scarce, without a furt
     rows.settle();
   }
   // The first two went to deeper levels at once.
-  expect(tables()).toBe(9);
+  expect(files.tables.length).toBe(9);
   rows.database.setMerging(SOON);
   rows.work();
-  expect(tables()).toBe(2);
+  expect(files.tables.length).toBe(2);
   expect(rows.get("a").values).toEqual([new TextEncoder().encode("9")]);
 });
 
@@ -43,7 +42,7 @@ test("few tables are merged when they are as large as the first level", () => {
   const tables = Array.from({ length: 6 }, () => {
     rows.write({ a: new Uint8Array(300_000) });
     rows.settle();
-    return [...files.contents.keys()].filter((name) => name.endsWith(".ldb")).length;
+    return files.tables.length;
   });
   // The first two went to deeper levels at once.
   expect(tables).toEqual([1, 2, 3, 4, 5, 2]);
@@ -64,7 +63,6 @@ test("each row is found in a table that has several filters, beside tables that 
 
 test("as many tables as may wait are merged, each with values of the largest size", { timeout: 60_000 }, () => {
   const files = new MemoryFiles();
-  const tables = (): number => [...files.contents.keys()].filter((name) => name.endsWith(".ldb")).length;
   const rows = new Rows(files);
   rows.database.setMerging({ tables: 100, tablesMax: 100, firstLevelBytes: 2 ** 30 });
   const value = new Uint8Array(VALUE_BYTES_MAX);
@@ -74,9 +72,9 @@ test("as many tables as may wait are merged, each with values of the largest siz
     rows.write({ a: value.fill(n) });
     rows.settle();
   }
-  expect(tables()).toBe(last);
+  expect(files.tables.length).toBe(last);
   rows.database.setMerging(SELDOM);
   rows.work();
-  expect(tables()).toBe(2);
+  expect(files.tables.length).toBe(2);
   expect(rows.get("a").values[0]?.at(-1)).toBe(last);
 });

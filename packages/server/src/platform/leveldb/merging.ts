@@ -1,5 +1,3 @@
-import { statfsSync } from "node:fs";
-
 const MIB = 1 << 20;
 
 /** When tables are merged. A merge takes all new tables, and writes them and all of the first level again before it removes any. */
@@ -22,14 +20,5 @@ export const SOON: Merging = { tables: 2, tablesMax: 3, firstLevelBytes: 10 * MI
 /** More than the largest merge of SELDOM writes: 32 of the largest flushes, and the first level. */
 const ROOMY_BYTES = 4096 * MIB;
 
-/** By what is free on the disk of this directory. */
-export function mergingIn(path: string): Merging {
-  try {
-    const { bavail, bsize } = statfsSync(path);
-    return bavail * bsize >= ROOMY_BYTES ? SELDOM : SOON;
-  } catch (error) {
-    // What is wrong with the directory the next write tells, with the file that it is about.
-    if ((error as NodeJS.ErrnoException).syscall === "statfs") return SOON;
-    throw error;
-  }
-}
+/** By what is free on the disk. */
+export const mergingFor = (freeBytes: number): Merging => (freeBytes >= ROOMY_BYTES ? SELDOM : SOON);

@@ -20,6 +20,8 @@ export interface LevelEngineOptions {
   readonly writeBufferBytes?: number;
   /** So long after opening, only the background work that a write or `settle` waits for is done. Default REST_MS. */
   readonly restMs?: number;
+  /** The space of deleted rows is given back once no batch has come for so long. Default RECLAIM_AFTER_MS. */
+  readonly reclaimAfterMs?: number;
 }
 
 /**
@@ -27,6 +29,9 @@ export interface LevelEngineOptions {
  * serves.
  */
 const REST_MS = 10_000;
+
+/** While batches keep coming, compactions remove garbage anyway, and a rewritten table would soon be written again. */
+const RECLAIM_AFTER_MS = 5_000;
 
 const MIB = 1 << 20;
 
@@ -77,6 +82,7 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
     port: port2,
     words,
     restMs: given.restMs ?? REST_MS,
+    reclaimAfterMs: given.reclaimAfterMs ?? RECLAIM_AFTER_MS,
   };
   const thread = startThread(new URL("thread.js", import.meta.url), {
     workerData,

@@ -1,5 +1,5 @@
 import { SherdError } from "../../core/base/index.ts";
-import type { Database, DatabaseOptions } from "./database.ts";
+import type { Database, DatabaseOptions, ReclaimStep } from "./database.ts";
 import type { Answer, Request } from "./messages.ts";
 
 /** Which requests wait for others. Reads never do. */
@@ -9,7 +9,7 @@ type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
 /**
  * Does what is asked of a database, in the order in which it was asked: reads at once, writes when the database has room,
  * background work in between. It has no thread: who owns it calls `serve` whenever something has arrived (also from inside
- * of the database's own calls, see `Database`), and `work` when it has time.
+ * of the database's own calls, see `Database`), `work` when it has time, and `reclaim` when writes have paused.
  */
 export class Service {
   readonly #database: Database;
@@ -27,6 +27,8 @@ export class Service {
   #writing = false;
   #settled = 0;
   #damagesTold = false;
+  /** False from when reclamation has found nothing to do until something happens that may change that. */
+  #mayHaveGarbage = true;
 
   constructor(database: Database, { ownTableBytesMin }: DatabaseOptions, answer: (answer: Answer) => void) {
     this.#database = database;
@@ -86,8 +88,35 @@ export class Service {
 
   /** Does a piece of background work. Its failure is answered with id 0: nobody asked for it. */
   work(): void {
+    this.#mayHaveGarbage = true;
     this.#attempt(0, () => this.#database.work());
     this.#tell();
+  }
+
+  /** There may be disk space to give back, and nothing more urgent to do. */
+  get canReclaim(): boolean {
+    return this.#mayHaveGarbage && !this.hasWork && !this.isWorkAwaited;
+  }
+
+  /** Does one step towards giving disk space back, which writes `freeBytes` at most. Its failure is answered like that of `work`. */
+  reclaim(freeBytes: number): ReclaimStep {
+    let step: ReclaimStep = "idle";
+    this.#mayHaveGarbage = false;
+    this.#attempt(0, () => {
+      step = this.#database.reclaim(freeBytes);
+      if (step === "needsFlush") this.#flushForReclaim();
+      if (step !== "idle") this.#mayHaveGarbage = true;
+    });
+    this.#tell();
+    return step;
+  }
+
+  #flushForReclaim(): void {
+    // A write that came in during the step may have begun a flush.
+    if (this.#database.mustWait(true)) return;
+    this.#writing = true;
+    this.#database.rotate();
+    this.#writing = false;
   }
 
   close(): void {
@@ -124,9 +153,11 @@ export class Service {
       case "release":
         database.release(this.#snapshots.get(request.snapshot) as number);
         this.#snapshots.delete(request.snapshot);
+        this.#mayHaveGarbage = true;
         return;
       case "goOn":
         this.#damagesTold = false;
+        this.#mayHaveGarbage = true;
         database.goOn();
     }
   }
@@ -139,6 +170,7 @@ export class Service {
 
   #write(request: Write): void {
     const { id } = request;
+    this.#mayHaveGarbage = true;
     if (request.kind === "write") {
       const asTable = this.#makesTable(request);
       const log = this.#database.currentLog;

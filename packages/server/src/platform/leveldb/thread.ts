@@ -4,9 +4,9 @@ import { type MessagePort, receiveMessageOnPort, workerData } from "node:worker_
 import { DISK_CHECK_MS, SherdError } from "../../core/base/index.ts";
 import { Aside } from "./aside.ts";
 import { Database, type DatabaseOptions } from "./database.ts";
-import { diskFiles } from "./disk-files.ts";
+import { diskFiles, freeBytesIn } from "./disk-files.ts";
 import type { Files } from "./files.ts";
-import { mergingIn } from "./merging.ts";
+import { mergingFor } from "./merging.ts";
 import type { Answer, Request } from "./messages.ts";
 import { Service } from "./service.ts";
 import { Sleeper, type Words } from "./wake.ts";
@@ -18,9 +18,10 @@ export interface ThreadData {
   readonly words: Words;
   /** See `LevelEngineOptions`. */
   readonly restMs: number;
+  readonly reclaimAfterMs: number;
 }
 
-const { module, options, port, words, restMs } = workerData as ThreadData;
+const { module, options, port, words, restMs, reclaimAfterMs } = workerData as ThreadData;
 const sleeper = new Sleeper(words);
 const aside = new Aside(sleeper);
 
@@ -28,13 +29,19 @@ const aside = new Aside(sleeper);
 const WORK_MS_MAX = 1;
 /** Until then nobody is let in. */
 let busyUntilMs = 0;
+/** Reclamation needs so much free disk, for the manifest: a write that fails ends the node. */
+const RECLAIM_FREE_BYTES_MIN = 1 << 20;
+/** Reclamation waits until then. Each batch puts it off. */
+let reclaimAtMs = 0;
 let service: Service | undefined;
 
 function serve(): void {
   sleeper.look();
   if (service === undefined) return;
   for (let got = receiveMessageOnPort(port); got !== undefined; got = receiveMessageOnPort(port)) {
-    service.take(got.message as Request);
+    const request = got.message as Request;
+    if (request.kind === "write") reclaimAtMs = performance.now() + reclaimAfterMs;
+    service.take(request);
   }
   service.serve();
 }
@@ -72,15 +79,24 @@ function run(running: Service): void {
   let lookAtMs = 0;
   while (true) {
     if (performance.now() >= lookAtMs) {
-      database.setMerging(mergingIn(options.path));
+      database.setMerging(mergingFor(freeBytesIn(options.path)));
       lookAtMs = performance.now() + DISK_CHECK_MS;
     }
     serve();
     if (running.closing) return running.close();
-    const leftMs = restedAtMs - performance.now();
-    if (running.hasWork && (leftMs <= 0 || running.isWorkAwaited)) running.work();
-    else if (!sleeper.hasNews) sleeper.sleep(running.hasWork ? leftMs : undefined);
+    const { hasWork, canReclaim } = running;
+    const leftMs = (hasWork ? restedAtMs : Math.max(restedAtMs, reclaimAtMs)) - performance.now();
+    if (hasWork && (leftMs <= 0 || running.isWorkAwaited)) running.work();
+    else if (canReclaim && leftMs <= 0) reclaim(running);
+    else if (!sleeper.hasNews) sleeper.sleep(hasWork || canReclaim ? leftMs : undefined);
   }
+}
+
+/** A step takes half of the free disk at most: the node's log and other programs go on writing. */
+function reclaim(running: Service): void {
+  const freeBytes = freeBytesIn(options.path);
+  if (freeBytes >= RECLAIM_FREE_BYTES_MIN) running.reclaim(freeBytes / 2);
+  else reclaimAtMs = performance.now() + Math.max(reclaimAfterMs, DISK_CHECK_MS);
 }
 
 const disk = diskFiles(aside);

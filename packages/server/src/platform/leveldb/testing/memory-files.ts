@@ -5,6 +5,17 @@ export class MemoryFiles implements Files {
   readonly contents: Map<string, Uint8Array> = new Map();
   readonly #open: Map<number, { readonly path: string; written: number }> = new Map();
   #last = 0;
+  readBytes = 0;
+  writtenBytes = 0;
+
+  /** Paths, oldest first. */
+  get tables(): string[] {
+    return [...this.contents.keys()].filter((path) => path.endsWith(".ldb")).sort();
+  }
+
+  get tableBytes(): number {
+    return this.tables.reduce((sum, path) => sum + this.size(path), 0);
+  }
 
   open(path: string, write: boolean): number {
     if (write) this.contents.set(path, new Uint8Array(0));
@@ -18,6 +29,7 @@ export class MemoryFiles implements Files {
     const { path } = this.#file(file);
     const part = this.#content(path).subarray(offset, offset + bytes);
     to.set(part, at);
+    this.readBytes += part.length;
     return part.length;
   }
 
@@ -30,6 +42,7 @@ export class MemoryFiles implements Files {
     if (target !== room) target.set(content);
     target.set(from.subarray(at, at + bytes), open.written);
     open.written += bytes;
+    this.writtenBytes += bytes;
     this.contents.set(open.path, target.subarray(0, open.written));
   }
 

@@ -1,31 +1,37 @@
 import { LevelBatch } from "../batch.ts";
-import { Database, type DatabaseOptions } from "../database.ts";
+import { Database, type DatabaseOptions, type ReclaimStep } from "../database.ts";
 import { decodeValues, encodeKeys } from "../engine.ts";
 import type { Files } from "../files.ts";
 import { DATABASE_DEFAULTS, levelModule } from "../open.ts";
 
 export const PATH = "/db";
 
-/** A database that runs in this thread, and nothing else meanwhile. */
+const nothing = (): void => undefined;
+
+/** A database that runs in this thread. */
 export class Rows {
   readonly database: Database;
   /** What its logs had lost. */
   readonly lost: string;
 
-  constructor(files: Files, options: Partial<DatabaseOptions> = {}) {
-    const nobody = (): void => undefined;
-    this.database = new Database(levelModule(), files, nobody, nobody);
+  /** `breathe` is called wherever background work lets others in. */
+  constructor(files: Files, options: Partial<DatabaseOptions> = {}, breathe: () => void = nothing) {
+    this.database = new Database(levelModule(), files, breathe, nothing);
     this.lost = this.database.open({ ...DATABASE_DEFAULTS, path: PATH, ...options });
   }
 
-  write(rows: Readonly<Record<string, string | Uint8Array>>): void {
+  /** null deletes. */
+  write(rows: Readonly<Record<string, string | Uint8Array | null>>): void {
     while (this.database.mustWait(false)) this.database.work();
     const pieces: Uint8Array[] = [];
     const batch = new LevelBatch({
       add: (piece) => pieces.push(piece.slice()),
       write: (last, count) => this.database.write([...pieces, last], count),
     });
-    for (const [key, value] of Object.entries(rows)) batch.put(Buffer.from(key), Buffer.from(value));
+    for (const [key, value] of Object.entries(rows)) {
+      if (value === null) batch.delete(Buffer.from(key));
+      else batch.put(Buffer.from(key), Buffer.from(value));
+    }
     batch.write(() => undefined);
   }
 
@@ -38,6 +44,18 @@ export class Rows {
 
   work(): void {
     while (this.database.hasWork) this.database.work();
+  }
+
+  /** Reclaims until nothing is due. Returns the steps that it took. */
+  reclaim(freeBytes: number = 2 ** 40): ReclaimStep[] {
+    const steps: ReclaimStep[] = [];
+    for (;;) {
+      this.work();
+      const step = this.database.reclaim(freeBytes);
+      if (step === "idle") return steps;
+      if (step === "needsFlush") this.settle();
+      steps.push(step);
+    }
   }
 
   /** null: cannot be read. */

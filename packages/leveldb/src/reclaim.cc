@@ -1,0 +1,269 @@
+#include "reclaim.h"
+
+#include <algorithm>
+#include <memory>
+#include <vector>
+
+#include "damage.h"
+#include "db/filename.h"
+#include "db/memtable.h"
+#include "db/table_cache.h"
+#include "db/version_set.h"
+#include "leveldb/table_builder.h"
+#include "sample.h"
+#include "util/mutexlock.h"
+
+namespace leveldb {
+namespace {
+
+// A table is rewritten from this share of garbage on, so about three bytes at most are written for each one that is freed.
+constexpr double kGarbageShareMin = 0.25;
+// At that share, the estimate has a standard deviation of 5 % of the table or less.
+constexpr int kSamples = 64;
+// A table that could not be read is tried again after so many written entries.
+constexpr uint64_t kWritesAfterCorruption = 100000;
+
+std::unique_ptr<Iterator> OpenTable(TableCache* cache, const FileMetaData& file, Table** table = nullptr) {
+  ReadOptions options;
+  options.verify_checksums = true;
+  options.fill_cache = false;
+  return std::unique_ptr<Iterator>(cache->NewIterator(options, file.number, file.file_size, table));
+}
+
+// Tables in key order that do not overlap. It is asked for keys in ascending order, and so reads no block twice.
+class SortedRun {
+ public:
+  SortedRun(TableCache* cache, std::vector<FileMetaData*> files) : cache_(cache), files_(std::move(files)) {}
+
+  // Sets `status` if a table cannot be read. The result means nothing then.
+  bool Has(const LookupKey& lookup, Status* status) {
+    const Slice key = lookup.user_key();
+    for (; at_ < files_.size() && files_[at_]->largest.user_key().compare(key) < 0; ++at_) entries_.reset();
+    if (at_ == files_.size() || key.compare(files_[at_]->smallest.user_key()) < 0) return false;
+    if (entries_ == nullptr) entries_ = OpenTable(cache_, *files_[at_], &table_);
+    if (IsBefore(key)) {
+      if (table_ != nullptr && table_->RulesOut(lookup.internal_key())) return false;
+      // Where all keys were deleted, the next entry is the one.
+      if (entries_->Valid()) entries_->Next();
+      if (IsBefore(key)) entries_->Seek(lookup.internal_key());
+      if (status->ok()) *status = entries_->status();
+    }
+    return entries_->Valid() && ExtractUserKey(entries_->key()) == key;
+  }
+
+ private:
+  bool IsBefore(const Slice& key) const { return !entries_->Valid() || ExtractUserKey(entries_->key()).compare(key) < 0; }
+
+  TableCache* cache_;
+  std::vector<FileMetaData*> files_;
+  size_t at_ = 0;
+  std::unique_ptr<Iterator> entries_;
+  Table* table_ = nullptr;
+};
+
+}  // namespace
+
+// The tables that may hold newer versions of a table's keys, or those that may hold older ones.
+class Reclaimer::Overlapping {
+ public:
+  void Add(SortedRun run) { runs_.push_back(std::move(run)); }
+
+  bool Has(const LookupKey& key, Status* status) {
+    return std::any_of(runs_.begin(), runs_.end(), [&](SortedRun& run) { return run.Has(key, status); });
+  }
+
+ private:
+  std::vector<SortedRun> runs_;
+};
+
+Reclaimer::Step Reclaimer::Run() {
+  MutexLock lock(&db_->mutex_);
+  // An open snapshot may need old versions. One that is opened during the step sees the newest in all tables, which stay.
+  const bool may_run = db_->bg_error_.ok() && db_->unreadable_.empty() && db_->snapshots_.empty();
+  version_ = db_->versions_->current();
+  sequence_ = db_->versions_->LastSequence();
+  if (!may_run || !PickTable()) return kIdle;
+  version_->Ref();
+  const Step step = Handle();
+  version_->Unref();
+  // The input, or an output that was abandoned.
+  if (has_rewritten_) db_->RemoveObsoleteFiles();
+  db_->MaybeScheduleCompaction();
+  return step;
+}
+
+// Oldest first: tombstones become garbage when the tables below them have been rewritten.
+bool Reclaimer::PickTable() {
+  for (level_ = config::kNumLevels - 1; level_ >= 0; --level_) {
+    for (FileMetaData* file : version_->files_[level_]) {
+      if (file->sample_at <= sequence_ && (table_ == nullptr || file->number < table_->number)) table_ = file;
+    }
+    if (table_ != nullptr) return true;
+  }
+  return false;
+}
+
+Reclaimer::Step Reclaimer::Handle() {
+  // Collects what this step cannot read, and skips what compactions have been told to skip.
+  Damages damages(&db_->given_up_);
+  Estimate estimate;
+  Status status = EstimateGarbage(&estimate);
+  const double garbage = estimate.garbage + estimate.hidden_by_memtable;
+  if (status.ok() && garbage < kGarbageShareMin) {
+    // Each written entry hides one of this table at most.
+    const double missing_bytes = (kGarbageShareMin - garbage) * table_->file_size;
+    Postpone(missing_bytes / estimate.largest_entry_bytes, garbage + estimate.needed_tombstones >= kGarbageShareMin);
+    return kSampled;
+  }
+  if (status.ok()) {
+    const bool needs_flush = estimate.hidden_by_memtable > 0;
+    if (needs_flush && db_->mem_->ApproximateMemoryUsage() <= free_bytes_) return kNeedsFlush;
+    bool fits = estimate.garbage >= kGarbageShareMin && (1 - estimate.garbage) * table_->file_size <= free_bytes_;
+    if (fits) status = Rewrite(&fits);
+    if (status.ok() && fits) return kRewritten;
+    if (status.ok()) Postpone(1, true);
+  }
+  if (status.IsCorruption()) Postpone(kWritesAfterCorruption, false);
+  else if (!status.ok()) db_->RecordBackgroundError(status);
+  return kSampled;
+}
+
+void Reclaimer::Postpone(uint64_t writes, bool blocked) {
+  table_->sample_at = sequence_ + std::max<uint64_t>(writes, 1);
+  table_->blocked = blocked;
+}
+
+Reclaimer::Overlapping Reclaimer::FindOverlapping(bool newer) const {
+  Overlapping overlapping;
+  for (int level = newer ? 0 : level_; level <= (newer ? level_ : config::kNumLevels - 1); ++level) {
+    std::vector<FileMetaData*> run;
+    for (FileMetaData* file : version_->files_[level]) {
+      if (file == table_ || file->largest.user_key().compare(table_->smallest.user_key()) < 0 ||
+          file->smallest.user_key().compare(table_->largest.user_key()) > 0) {
+        continue;
+      }
+      if (level == level_) {
+        // Beyond level 0, the versions of one key may span neighbouring tables, newest first.
+        const bool is_newer =
+            level == 0 ? file->number > table_->number : db_->internal_comparator_.Compare(file->smallest, table_->smallest) < 0;
+        if (is_newer != newer) continue;
+      }
+      if (level == 0) overlapping.Add(SortedRun(db_->table_cache_, {file}));
+      else run.push_back(file);
+    }
+    if (!run.empty()) overlapping.Add(SortedRun(db_->table_cache_, std::move(run)));
+  }
+  return overlapping;
+}
+
+Status Reclaimer::EstimateGarbage(Estimate* estimate) {
+  MemTable* const memtable = db_->mem_;
+  memtable->Ref();
+  db_->mutex_.Unlock();
+  std::vector<Sample> samples;
+  Table* table = nullptr;
+  const std::unique_ptr<Iterator> keeps_open = OpenTable(db_->table_cache_, *table_, &table);
+  Status status = table == nullptr ? keeps_open->status() : SampleTable(*table, kSamples, table_->number, &samples);
+  Overlapping newer = FindOverlapping(true), older = FindOverlapping(false);
+  std::string value;
+  for (const Sample& sample : samples) {
+    const LookupKey key(sample.user_key, kMaxSequenceNumber);
+    Status deleted;
+    double* share = nullptr;
+    if (sample.superseded || newer.Has(key, &status)) share = &estimate->garbage;
+    else if (sample.tombstone) share = older.Has(key, &status) ? &estimate->needed_tombstones : &estimate->garbage;
+    else if (memtable->Get(key, &value, &deleted)) share = &estimate->hidden_by_memtable;
+    if (share != nullptr) *share += 1.0 / kSamples;
+    estimate->largest_entry_bytes = std::max(estimate->largest_entry_bytes, sample.bytes);
+  }
+  db_->mutex_.Lock();
+  memtable->Unref();
+  return status;
+}
+
+// In level 0 the higher number wins a read. The output may have one above all tables of today, because it shares no key with
+// those that were newer than its input. It takes its number first, so that tables which are flushed meanwhile stay newer.
+Status Reclaimer::Rewrite(bool* fits) {
+  has_rewritten_ = true;
+  FileMetaData output;
+  output.number = db_->versions_->NewFileNumber();
+  db_->pending_outputs_.insert(output.number);
+  db_->mutex_.Unlock();
+  Status status = CopyLiveEntries(&output, fits);
+  db_->mutex_.Lock();
+  if (status.ok()) status = db_->bg_error_;
+  if (status.ok() && *fits) {
+    VersionEdit edit;
+    edit.RemoveFile(level_, table_->number);
+    if (output.file_size > 0) edit.AddFile(level_, output.number, output.file_size, output.smallest, output.largest);
+    status = db_->versions_->LogAndApply(&edit, &db_->mutex_);
+    // Before the output loses its protection: the manifest may name it although the write failed.
+    if (!status.ok()) db_->RecordBackgroundError(status);
+    for (const std::vector<FileMetaData*>& files : version_->files_) {
+      for (FileMetaData* file : files) {
+        if (file->blocked) file->sample_at = 0;
+      }
+    }
+  }
+  db_->pending_outputs_.erase(output.number);
+  return status;
+}
+
+// Leaves `output->file_size` at 0 if no entry is live.
+Status Reclaimer::CopyLiveEntries(FileMetaData* output, bool* fits) {
+  Overlapping newer = FindOverlapping(true), older = FindOverlapping(false);
+  const std::unique_ptr<Iterator> entries = OpenTable(db_->table_cache_, *table_);
+  std::unique_ptr<WritableFile> file;
+  std::unique_ptr<TableBuilder> builder;
+  std::string previous;
+  bool is_first = true;
+  Status status;
+  for (entries->SeekToFirst(); entries->Valid() && entries->status().ok(); entries->Next()) {
+    FlushIfWaiting();
+    ParsedInternalKey entry;
+    if (!ParseInternalKey(entries->key(), &entry)) status = Status::Corruption("a table holds a malformed key");
+    if (!status.ok()) break;
+    if (!is_first && entry.user_key == Slice(previous)) continue;
+    is_first = false;
+    previous.assign(entry.user_key.data(), entry.user_key.size());
+    const LookupKey key(entry.user_key, kMaxSequenceNumber);
+    if (newer.Has(key, &status) || (entry.type == kTypeDeletion && !older.Has(key, &status))) continue;
+    *fits = (builder == nullptr ? 0 : builder->FileSize()) + entries->key().size() + entries->value().size() <= free_bytes_;
+    if (!status.ok() || !*fits) break;
+    if (builder == nullptr) {
+      WritableFile* created = nullptr;
+      status = db_->env_->NewWritableFile(TableFileName(db_->dbname_, output->number), &created);
+      if (!status.ok()) break;
+      file.reset(created);
+      builder.reset(new TableBuilder(db_->options_, created));
+      output->smallest.DecodeFrom(entries->key());
+    }
+    output->largest.DecodeFrom(entries->key());
+    builder->Add(entries->key(), entries->value());
+    status = builder->status();
+  }
+  if (status.ok()) status = entries->status();
+  if (builder == nullptr) return status;
+  if (!status.ok() || !*fits) {
+    builder->Abandon();
+    return status;
+  }
+  status = builder->Finish();
+  output->file_size = builder->FileSize();
+  if (status.ok()) status = file->Sync();
+  if (status.ok()) status = file->Close();
+  if (!status.ok()) return status;
+  // As after a compaction: a new table that cannot be opened is a failed write.
+  Damages of_output;
+  status = OpenTable(db_->table_cache_, *output)->status();
+  return status.IsCorruption() ? Status::IOError("a new table cannot be read", status.ToString()) : status;
+}
+
+// A write that came in meanwhile may wait for its memtable to become a table.
+void Reclaimer::FlushIfWaiting() {
+  if (!db_->has_imm_.load(std::memory_order_relaxed)) return;
+  MutexLock lock(&db_->mutex_);
+  if (db_->imm_ != nullptr && db_->bg_error_.ok()) db_->CompactMemTable();
+}
+
+}  // namespace leveldb

@@ -1,0 +1,60 @@
+// Gives back the disk space of deleted and overwritten entries, one table at a time.
+//
+// LevelDB compacts when a level has grown, so deleting frees nothing until more is written. Reclaimer estimates from samples
+// how much of a table is garbage: entries with a newer version, and tombstones with no older version left. It rewrites a table
+// with enough garbage within its level. The estimate needs no record of past deletions, so a restart loses nothing.
+#pragma once
+#include <cstdint>
+
+#include "db/db_impl.h"
+#include "db/version_edit.h"
+
+namespace leveldb {
+
+class Reclaimer {
+ public:
+  enum Step {
+    kIdle = 0,        // Nothing is due before the next write, compaction or release of a snapshot.
+    kSampled = 1,     // A table was sampled and stays.
+    kRewritten = 2,   // A table was rewritten or removed.
+    kNeedsFlush = 3,  // The memtable hides a table's entries. It must become a table first, because its log may be lost.
+  };
+
+  // `free_bytes`: what the step may write to the disk.
+  Reclaimer(DBImpl* db, uint64_t free_bytes) : db_(db), free_bytes_(free_bytes) {}
+
+  // Handles one table, and lets reads, writes and flushes in meanwhile. A failure of the disk becomes the database's
+  // background error. A corrupt table is left alone, for reads and compactions to report.
+  // REQUIRES: the caller is not inside another call of the database.
+  Step Run();
+
+ private:
+  class Overlapping;
+
+  // Shares of a table's bytes.
+  struct Estimate {
+    double garbage = 0;
+    double hidden_by_memtable = 0;
+    double needed_tombstones = 0;
+    uint64_t largest_entry_bytes = 1;
+  };
+
+  bool PickTable();
+  Step Handle();
+  Overlapping FindOverlapping(bool newer) const;
+  Status EstimateGarbage(Estimate* estimate);
+  Status Rewrite(bool* fits);
+  Status CopyLiveEntries(FileMetaData* output, bool* fits);
+  void FlushIfWaiting();
+  void Postpone(uint64_t writes, bool blocked);
+
+  DBImpl* const db_;
+  const uint64_t free_bytes_;
+  Version* version_ = nullptr;
+  SequenceNumber sequence_ = 0;  // The last one when the step began.
+  FileMetaData* table_ = nullptr;
+  int level_ = 0;
+  bool has_rewritten_ = false;  // Also in vain.
+};
+
+}  // namespace leveldb
