@@ -219,6 +219,8 @@ function drawSizes(random: Random, compacting: boolean): Sizes {
       frameBytesMax: small ? 56 * KIB : 256 * KIB,
       retainedBytesMax: small ? 64 * KIB : 2048 * KIB,
       carryBytesMax: small ? 24 * KIB : 128 * KIB,
+      // With 0 the log counts as quiet in any tick that finds no write in flight.
+      quietMs: random.stream("quiet log").pick([0, 300, 30_000]),
     },
     store: {
       cacheBytesMax: random.chance(0.5) ? 4 * KIB : 1024 * KIB,

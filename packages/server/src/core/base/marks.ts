@@ -27,6 +27,7 @@ export const MARKS = [
   "log: segment file used again",
   "log: slow write",
   "log: torn final frame cut",
+  "log: unused segment file deleted",
   "log: write hangs",
   "machine: command refused by its limits",
   "machine: others have their turn within a transaction",

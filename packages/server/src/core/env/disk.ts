@@ -2,7 +2,7 @@
  * Files of one node's data directory. Paths are relative to it, with `/`; "" is the directory itself.
  *
  * Synchronous calls are for start-up and for small files of rare change; while a node serves, the log uses the
- * asynchronous ones only. A failed write or sync is given to `Env.fatal`; a failed read at start-up is thrown as
+ * asynchronous ones only, except to delete unused files when it is quiet. A failed write or sync is given to `Env.fatal`; a failed read at start-up is thrown as
  * `SHERD_DISK_READ_FAILED`.
  */
 export interface Disk {

@@ -12,6 +12,7 @@
  *   from the front without anything being rewritten, except for groups that have written nothing since: those are
  *   carried.
  * - A frame says which segments are not needed once it is durable. A segment's file is used again only after that.
+ * - A quiet log shrinks to two segments, unless a replica still wants older entries.
  * - Nothing above `release`'s `durable` is ever dropped.
  *
  * It does not: interpret entries, know roles or commit anything, keep entries in memory once they are written, or retry

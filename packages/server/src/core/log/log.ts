@@ -58,6 +58,10 @@ const LOG_PINNED_BYTES_MAX = 1024 * MIB;
 const LOG_KEPT_BYTES_MAX = 1024 * MIB;
 /** Idle time after which a seal frame marks the end of what was written. */
 const LOG_SEAL_IDLE_MS = 1_000;
+/** The log is quiet, and gives back the disk space that it does not need, when it has taken longer than this ... */
+const LOG_QUIET_MS = 30_000;
+/** ... to fill this share of a segment. A busier log would soon have to make the deleted files again. */
+const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
 /**
  * Live entries of a group that a carry record may copy: all that can be uncommitted, because a flush cannot shrink that.
  * A group with more is flushed first. Less than a frame.
@@ -101,6 +105,11 @@ class NodeLog implements Log {
   #writingMs = 0;
   #slowReported = false;
   #idleMs = 0;
+  readonly #quietMs: number;
+  readonly #quietBytes: number;
+  /** Unless `writtenBytes` passes `#quietUpToBytes` first, the log is quiet from then on. */
+  #quietAtMs: number;
+  #quietUpToBytes: number;
   #onClosed: (() => void) | undefined;
   #closed = false;
   #stats = { writes: 0, writtenBytes: 0, entries: 0, segments: 0 };
@@ -151,6 +160,10 @@ class NodeLog implements Log {
       carryBytesMax: options.carryBytesMax ?? LOG_CARRY_BYTES_MAX,
     });
     this.#lastTickMs = env.monotonicMs();
+    this.#quietMs = options.quietMs ?? LOG_QUIET_MS;
+    this.#quietBytes = segmentBytes * LOG_QUIET_SEGMENT_SHARE;
+    this.#quietAtMs = this.#lastTickMs + this.#quietMs;
+    this.#quietUpToBytes = this.#quietBytes;
     // The first write: a disk that refuses writes is noticed before the node speaks to anyone, and what recovery took
     // for the final frame no longer is.
     this.#frames.seal(ready);
@@ -385,9 +398,24 @@ class NodeLog implements Log {
     this.#watchWrite(Math.min(nowMs - Math.max(lastTickMs, this.#writingSinceMs), TICK_MS_COUNTED_MAX));
     this.#reader.tick();
     this.#retention.tick(nowMs);
+    this.#shrinkIfQuiet(nowMs);
     this.#idleMs = this.busy ? 0 : this.#idleMs + passedMs;
     if (this.#idleMs >= LOG_SEAL_IDLE_MS && !this.#sealed) this.#seal();
     this.flush();
+  }
+
+  /** Shrinks the log to the segment in use and the one prepared after it, a step each tick. */
+  #shrinkIfQuiet(nowMs: number): void {
+    const { writtenBytes } = this.#stats;
+    if (writtenBytes > this.#quietUpToBytes) {
+      this.#quietUpToBytes = writtenBytes + this.#quietBytes;
+      this.#quietAtMs = nowMs + this.#quietMs;
+    }
+    if (nowMs < this.#quietAtMs || this.busy || this.#onClosed !== undefined) return;
+    this.#retention.freeOldSegments(nowMs);
+    // Segments are released by a frame that says so, and no other frame may come.
+    if (this.#segments.firstLive < this.#frames.firstLive) this.#seal();
+    else if (!this.#reader.busy && !this.#segments.busy) this.#segments.removeUnusedFile();
   }
 
   #watchWrite(passedMs: number): void {

@@ -50,6 +50,7 @@ export class EntryReader {
   #durableOffset = 0;
   #waiting: Waiting[] = [];
   #empty: ((entries: Entry[]) => void)[] = [];
+  #readsInFlight = 0;
 
   /** `isCurrent`: the state still stands for its group, which may have been removed and added again. */
   constructor(env: Env, disk: Disk, segments: Segments, isCurrent: (state: GroupState) => boolean) {
@@ -57,6 +58,11 @@ export class EntryReader {
     this.#disk = disk;
     this.#segments = segments;
     this.#isCurrent = isCurrent;
+  }
+
+  /** A file is being read, perhaps of a segment that has been released since. */
+  get busy(): boolean {
+    return this.#readsInFlight > 0;
   }
 
   /** All that is written up to here can be read; starts the reads that waited for it. */
@@ -161,7 +167,9 @@ export class EntryReader {
       return;
     }
     const segment = this.#segment(span.sequence);
+    this.#readsInFlight += 1;
     segment.file.read(span.offset, span.bytes, (bytes) => {
+      this.#readsInFlight -= 1;
       // What was dropped, replaced or removed meanwhile may lie in a segment that already has another use.
       if (!this.#unmoved(reading.state, span)) {
         mark("log: read of entries that moved");

@@ -15,7 +15,7 @@ import type { Place } from "./frames.ts";
 import { GroupState } from "./group.ts";
 import { type FreeFile, segmentFileNumber } from "./segments.ts";
 
-/** Unused segment files kept at a start; more are deleted then, because deleting while serving costs 20 ms each. */
+/** Unused segment files kept at a start; more are deleted then. While the node serves, only a quiet log deletes any. */
 const LOG_FREE_SEGMENTS_MAX = 4;
 
 type FoundSegment = SegmentHeader & { readonly path: string };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { type GroupId, groupId, index } from "../base/index.ts";
-import type { Log, LogHandler } from "./index.ts";
+import type { Log, LogHandler, LogOptions } from "./index.ts";
 import { entries, G1, G2, G3, hardState, held, NOOP, SMALL, texts, World } from "./testing/world.ts";
 
 /** Appends to a group until the log has begun so many segments; the store flushes behind it, if told so. */
@@ -279,4 +279,59 @@ test("a group whose entries are dropped while it is being carried keeps its posi
   const after = world.open();
   expect(after.recovered.get(G1)?.truncated.term).toBe(3);
   expect(held(after, G1).at(-1)).toBe("40@3 3/40");
+});
+
+const QUIET: LogOptions = { ...SMALL, quietMs: 1_000 };
+/** Twice `quietMs`. */
+const QUIET_TICKS = 40;
+
+test("a quiet log has its groups flushed and shrinks to two files, from which it recovers", () => {
+  const world = new World();
+  const log: Log = world.open(QUIET, {
+    onPressure: (groups) => {
+      for (const group of groups) log.release(group, log.last(group), index(log.last(group) + 1));
+    },
+  });
+  world.append(log, G2, entries(1, 3, 1, 200), hardState(1, 1, 3));
+  log.release(G2, index(3), index(4));
+  fill(world, log, G1, 4, false);
+  world.tick(log, 10);
+  expect(world.disk.paths().length).toBeGreaterThanOrEqual(4);
+  world.tick(log, QUIET_TICKS);
+  expect(world.disk.paths()).toHaveLength(2);
+  const { writes } = log.stats;
+  world.tick(log, 100 * QUIET_TICKS);
+  expect(log.stats.writes).toBe(writes);
+  world.disk.crash();
+  const again = world.open(QUIET);
+  expect([again.last(G1), again.last(G2)]).toEqual([log.last(G1), 3]);
+  expect(again.recovered.get(G2)?.hardState).toEqual(hardState(1, 1, 3));
+  fill(world, again, G1, 4, true);
+});
+
+test("a quiet log keeps the entries that a replica wants, and asks for no flush in vain", () => {
+  const world = new World();
+  const asked: GroupId[] = [];
+  const log = world.open(QUIET, { onPressure: (groups) => asked.push(...groups) });
+  fill(world, log, G1, 4, false);
+  log.release(G1, index(log.last(G1) - 1), index(3));
+  world.tick(log, QUIET_TICKS);
+  expect(held(log, G1)).toEqual(texts(entries(1, log.last(G1), 1)));
+  expect(asked).toEqual([]);
+  log.release(G1, log.last(G1), index(log.last(G1) + 1));
+  world.tick(log, QUIET_TICKS);
+  expect(world.disk.paths()).toHaveLength(2);
+});
+
+test("a log that is being written to keeps its unused files", () => {
+  const world = new World();
+  const log = world.open(QUIET);
+  fill(world, log, G1, 5, false);
+  for (let tick = 0; tick < QUIET_TICKS; tick += 1) {
+    const next = log.last(G1) + 1;
+    world.append(log, G1, entries(next, next, 1, 20), hardState(1, 1, next));
+    log.release(G1, log.last(G1), index(next + 1));
+    world.tick(log, 1);
+  }
+  expect(world.disk.paths().length).toBeGreaterThanOrEqual(5);
 });

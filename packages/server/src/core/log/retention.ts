@@ -7,8 +7,10 @@ import type { EntryReader } from "./reader.ts";
 import type { Segments } from "./segments.ts";
 import type { LogHandler } from "./types.ts";
 
-/** The owner of a group that holds back old segments is asked again after so long. */
+/** The owner of a group that holds back old segments is asked again after so long, ... */
 const LOG_PRESSURE_REPEAT_MS = 1_000;
+/** ... or after so long, if the log is within its limit: each flush costs the engine a table. */
+const LOG_QUIET_PRESSURE_REPEAT_MS = 30_000;
 
 /** Writes an image record: the group's entries are `entries` and nothing before them. */
 export type WriteImage = (state: GroupState, keepAfter: number, entries: readonly Entry[]) => void;
@@ -48,6 +50,7 @@ export class Retention {
   readonly #carryBytesMax: number;
   readonly #asked = new Map<GroupId, Asked>();
   #carrying = false;
+  #askWhileQuietAtMs = 0;
   carries = 0;
   /** A snapshot in vain costs less than a disk without room: that would end the node with all of its groups. */
   roomIsScarce = false;
@@ -105,6 +108,25 @@ export class Retention {
     this.#shrinkTo(this.#retainedBytesMax, pinnedByNone);
     this.#shrinkTo(this.#pinnedLimit, flushed);
     if (this.retainedBytes > this.#retainedBytesMax) this.#relieve(nowMs);
+  }
+
+  /**
+   * For a quiet log, which would otherwise keep its old segments until it has grown to its limit. Groups that hold the oldest
+   * one back are flushed and then carried. No entry that a replica or a snapshot wants is given up.
+   */
+  freeOldSegments(nowMs: number): void {
+    const oldest = this.#frames.firstLive;
+    if (oldest === this.#frames.sequence) return;
+    const droppable = (state: GroupState): number => Math.max(state.truncatedIndex, wantedByNone(state));
+    const holders = [...this.#groups.values()].filter((state) => state.firstNeeded(wantedByNone(state)) <= oldest);
+    // A flush would be in vain as long as others want flushed entries of that segment.
+    if (holders.some((state) => droppable(state) < Math.min(state.durable, state.last))) return;
+    const unflushed = holders.filter((state) => state.last > state.durable);
+    if (unflushed.length > 0 && nowMs >= this.#askWhileQuietAtMs) {
+      this.#askWhileQuietAtMs = nowMs + LOG_QUIET_PRESSURE_REPEAT_MS;
+      this.#handler.onPressure(unflushed.map(({ id }) => id));
+    }
+    for (const state of holders) if (droppable(state) >= state.last) this.#write(state, state.last, []);
   }
 
   /** The first segment that any group needs when each gives up its entries up to `drop`. */

@@ -25,8 +25,8 @@ export function segmentFileNumber(name: string): number | undefined {
 }
 
 /**
- * The segments in use and the files that wait for a use. Files are made and zero-filled ahead of time and never renamed
- * or deleted while the node serves: a file's header says which segment it is.
+ * The segments in use and the files that wait for a use. Files are made and zero-filled ahead of time and never renamed:
+ * a file's header says which segment it is.
  */
 export class Segments {
   readonly #env: Env;
@@ -35,6 +35,8 @@ export class Segments {
   readonly #bytes: number;
   readonly #live = new Map<number, Segment>();
   readonly #free: FreeFile[];
+  /** Released files of another size than today's segments. */
+  readonly #unusable: FreeFile[] = [];
   readonly #files = new Map<string, DiskFile>();
   readonly #onPrepared: () => void;
   #nextFile: number;
@@ -121,8 +123,23 @@ export class Segments {
       const segment = this.#live.get(this.#firstLive);
       assert(segment !== undefined, "segments are released once each, in order");
       this.#live.delete(segment.sequence);
-      if (segment.bytes === this.#bytes) this.#free.push({ path: segment.path, bytes: segment.bytes });
+      (segment.bytes === this.#bytes ? this.#free : this.#unusable).push({ path: segment.path, bytes: segment.bytes });
     }
+  }
+
+  /** The first segment that has not been released. */
+  get firstLive(): number {
+    return this.#firstLive;
+  }
+
+  /** Deletes one file that no segment uses, if there is one. It blocks the node for some 20 ms. No read may be in flight. */
+  removeUnusedFile(): void {
+    const unused = this.#unusable.pop() ?? this.#free.pop();
+    if (unused === undefined) return;
+    mark("log: unused segment file deleted");
+    this.#files.get(unused.path)?.close();
+    this.#files.delete(unused.path);
+    this.#disk.removeFile(unused.path);
   }
 
   close(): void {

@@ -35,6 +35,8 @@ export interface LogOptions {
   readonly pinnedBytesMax?: number;
   readonly keptBytesMax?: number;
   readonly carryBytesMax?: number;
+  /** After so long with next to no writes, the log gives back the disk space that it does not need. */
+  readonly quietMs?: number;
 }
 
 /** Counted since the start. */
