@@ -130,7 +130,7 @@ export const FLUSH_BYTES: number = 32 * MIB;
 export const FLUSH_APPLIED_MS = 2_000;
 /** ... or when the oldest change is so old: what changes often is written once in this time. */
 export const FLUSH_AGE_MS = 60_000;
-/** ... or this, if keys have ended meanwhile: whoever removes them finds them by what a flush has written. */
+/** ... or this, if keys have expired or a database was cleared meanwhile: their rows are deleted only after a flush. */
 export const FLUSH_ENDED_AGE_MS = 5_000;
 /** Of a node inside another program, which needs its memory for itself, and the least that any has unless told otherwise. */
 export const ROW_CACHE_BYTES_DEFAULT: number = 64 * MIB;
@@ -143,7 +143,7 @@ export const HEAD_VALUE_BYTES_MAX: number = 4 * KIB;
  * needed first is read (see `Fetches`): at most COMMAND_VALUES_BYTES_MAX for a command, ENTRY_WEIGHT_MAX for an entry.
  */
 export const FETCHED_BYTES_MAX: number = 256 * MIB;
-/** Below this much free disk, beside what a merge of tables needs, a node refuses writes that add data; deletes still pass. */
+/** Below this much free disk, beside what a compaction needs, a node refuses writes that add data; deletes still pass. */
 export const DISK_RESERVE_BYTES: number = 128 * MIB;
 
 /** How often the free space is looked at. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { index, KEY_PAGE_KEYS_MAX, latin1, latin1Bytes, slot } from "../base/index.ts";
+import { FLUSH_ENDED_AGE_MS, index, KEY_PAGE_KEYS_MAX, latin1, latin1Bytes, slot } from "../base/index.ts";
 import {
   CLEAR_BATCH_LONG_MS,
   CLEAR_BATCH_SHORT_MS,
@@ -52,6 +52,13 @@ test("what is cleared is gone at once, in the same entry, and what comes after s
   expect(latin1(space.system("sessions") as Uint8Array)).toBe("kept");
   flush(world);
   expect(read(world, space, "k0", "k1")).toEqual([null, "new"]);
+});
+
+test("cleared rows leave the engine within seconds, without waiting for a flush that is due by age", () => {
+  const { world, space } = filled();
+  clear(space, 2);
+  world.elapse(2 * FLUSH_ENDED_AGE_MS);
+  expect(numbersWithRows(world)).toEqual([]);
 });
 
 test("a crash before the flush finds all rows, one behind it none, and the old ones are cleared in the background", () => {

@@ -404,7 +404,7 @@ class NodeStore implements Store {
     this.#changedSinceMs ??= now;
     const ageMs = now - this.#changedSinceMs;
     const isDue = ageMs >= this.#flushAgeMs || this.#appliedMs >= FLUSH_APPLIED_MS;
-    if (!isDue && !(ageMs >= FLUSH_ENDED_AGE_MS && this.#hasEnded)) return;
+    if (!isDue && !(ageMs >= FLUSH_ENDED_AGE_MS && (this.#hasEnded || this.#wasCleared))) return;
     this.#changedSinceMs = undefined;
     this.#requestFlush();
   }
@@ -413,6 +413,11 @@ class NodeStore implements Store {
   get #hasEnded(): boolean {
     const wallMs = this.#env.wallMs();
     return this.#spaces.some(({ firstEndMs }) => firstEndMs <= wallMs);
+  }
+
+  /** The rows of a cleared space are deleted only after the flush that records its new number. */
+  get #wasCleared(): boolean {
+    return this.#all.some(({ id, durableId }) => id !== durableId);
   }
 
   close(done: () => void): void {
