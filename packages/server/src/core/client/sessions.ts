@@ -18,7 +18,7 @@ export function originOf(
 ): CommandOrigin | ErrorReply {
   const [id, number, below] = [numberOf(session), numberOf(sequence), numberOf(ackedBelow)];
   if (id === undefined || number === undefined || below === undefined) return NO_NUMBER;
-  return { session: id, sequence: number, ackedBelow: below };
+  return { session: id, sequence: number, ackedBelow: below, isFromClient: true };
 }
 
 /** What the shard runs for SHERD.OPEN and SHERD.CLOSE. */

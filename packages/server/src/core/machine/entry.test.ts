@@ -33,7 +33,8 @@ const command = fc.record({
     fc.record({
       session: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
       sequence: fc.nat(),
-      ackedBelow: fc.nat(),
+      ackedBelow: fc.maxSafeNat(),
+      isFromClient: fc.boolean(),
     }),
     { nil: undefined },
   ),
@@ -55,6 +56,7 @@ test("what was encoded is decoded, in order", () => {
           session: one.origin?.session ?? 0,
           sequence: one.origin?.sequence ?? 0,
           ackedBelow: one.origin?.ackedBelow ?? 0,
+          isFromClient: one.origin?.isFromClient ?? false,
           args: one.args.map((arg) => [...arg]),
         })),
       );

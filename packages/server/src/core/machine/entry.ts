@@ -4,6 +4,8 @@ import {
   DATABASES,
   databaseOf,
   inDatabase,
+  LEVEL_3,
+  type Level,
   SherdError,
   ShortInput,
   type Slot,
@@ -95,6 +97,36 @@ export interface CommandOrigin {
   readonly sequence: number;
   /** The sender has all replies below this one: they need not be kept. */
   readonly ackedBelow: number;
+  /**
+   * The session was named by a client. Clients can name any id, so such a command must never run in the session that a node
+   * uses for forwarding. Only level 3 can encode this mark: see `originAt`.
+   */
+  readonly isFromClient?: boolean;
+}
+
+/** The origin as it can be sent to a node or logged in a group that understands `level`. */
+export function originAt(level: Level, origin: CommandOrigin | undefined): CommandOrigin | undefined {
+  return level < LEVEL_3 && origin?.isFromClient === true ? { ...origin, isFromClient: false } : origin;
+}
+
+/** The highest bit of the field "acknowledged below". */
+const FROM_CLIENT = 0x8000_0000;
+
+/** Writes the fields that follow a session id other than NO_SESSION. */
+export function encodeSequence(out: ByteWriter, { sequence, ackedBelow, isFromClient }: CommandOrigin): void {
+  out.u64(sequence);
+  out.u64(ackedBelow);
+  if (isFromClient === true) out.patchU32(out.length - 4, Math.floor(ackedBelow / 2 ** 32) + FROM_CLIENT);
+}
+
+/** Reads what `encodeSequence` wrote into `origin`. Throws ShortInput for a number that no node writes. */
+export function decodeSequence(input: ByteReader, origin: Omit<CommandView, "opcode" | "slot" | "args">): void {
+  origin.sequence = input.u64();
+  const low = input.u32();
+  const high = input.u32();
+  origin.isFromClient = high >= FROM_CLIENT;
+  origin.ackedBelow = (high % FROM_CLIENT) * 2 ** 32 + low;
+  if (!Number.isSafeInteger(origin.ackedBelow)) throw new ShortInput("The acknowledged sequence number is too large.");
 }
 
 export function encodeCommandArgs(out: ByteWriter, args: readonly Uint8Array[]): void {
@@ -137,10 +169,7 @@ export class EntryEncoder {
       out.u64(NO_SESSION);
     } else {
       out.u64(origin.session);
-      if (origin.session !== NO_SESSION) {
-        out.u64(origin.sequence);
-        out.u64(origin.ackedBelow);
-      }
+      if (origin.session !== NO_SESSION) encodeSequence(out, origin);
     }
     encodeCommandArgs(out, args);
     encodeDatabase(out, slot);
@@ -177,6 +206,7 @@ export interface CommandView {
   session: number;
   sequence: number;
   ackedBelow: number;
+  isFromClient: boolean;
   args: Uint8Array[];
 }
 
@@ -196,6 +226,7 @@ export class EntryDecoder {
     session: NO_SESSION,
     sequence: 0,
     ackedBelow: 0,
+    isFromClient: false,
     args: [],
   };
 
@@ -273,10 +304,8 @@ export class EntryDecoder {
     if (command.session === NO_SESSION) {
       command.sequence = 0;
       command.ackedBelow = 0;
-    } else {
-      command.sequence = input.u64();
-      command.ackedBelow = input.u64();
-    }
+      command.isFromClient = false;
+    } else decodeSequence(input, command);
     command.args = decodeCommandArgs(input);
     command.slot = decodeDatabase(input, field);
   }

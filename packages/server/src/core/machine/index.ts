@@ -34,12 +34,15 @@ export {
   type CommandView,
   decodeCommandArgs,
   decodeDatabase,
+  decodeSequence,
   EntryDecoder,
   EntryEncoder,
   encodeCommandArgs,
   encodeDatabase,
+  encodeSequence,
   NO_SESSION,
   Opcode,
+  originAt,
   slotField,
 } from "./entry.ts";
 export {

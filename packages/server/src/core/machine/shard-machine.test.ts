@@ -26,6 +26,8 @@ class World {
   readonly keyspace: KeyspaceCounts = new KeyspaceCounts();
   readonly machine: ShardMachine;
   logTimeMs = 0;
+  /** Marks commands as SHERD.ONCE does. */
+  isFromClient = false;
   #index = 0;
 
   constructor() {
@@ -54,7 +56,8 @@ class World {
   /** One command as an entry of its own. */
   apply(opcode: number, sequence: number | undefined, session: number, ...args: (string | Uint8Array)[]): Reply {
     const encoder = new EntryEncoder();
-    const origin = sequence === undefined ? undefined : { session, sequence, ackedBelow: 1 };
+    const origin =
+      sequence === undefined ? undefined : { session, sequence, ackedBelow: 1, isFromClient: this.isFromClient };
     encoder.add(
       opcode,
       SLOT,
@@ -89,6 +92,19 @@ test("a refusal takes its command's sequence: the command never runs after it, a
   expect(world.apply(SET.opcode, 1, session, "k", "refused")).toEqual(REFUSED);
   expect(world.rows.size).toBe(0);
   expect(world.apply(SET.opcode, 2, session, "k", "v")).toEqual({ type: "simple", text: "OK" });
+});
+
+test("a client that names a node's session neither runs in it nor sees its replies", () => {
+  const world = new World();
+  const session = world.openSession();
+  world.apply(SET.opcode, 1, session, "a", "1");
+  world.isFromClient = true;
+  for (const sequence of [1, 2]) {
+    expect(world.apply(SET.opcode, sequence, session, "b", "client")).toMatchObject({ kind: "SESSIONUNKNOWN" });
+  }
+  world.isFromClient = false;
+  world.apply(SET.opcode, 2, session, "a", "2");
+  expect([...world.rows].map(([key, row]) => [key, latin1(row.payload)])).toEqual([["a", "2"]]);
 });
 
 test("a refusal of a retry whose command took effect answers as the command did", () => {

@@ -268,7 +268,8 @@ export class ShardMachine implements StateMachine {
 
   #command(command: CommandView, entry: Entry): Reply | typeof NOT_RESIDENT {
     if (command.session === NO_SESSION) return this.#run(command, entry);
-    if (this.#clientSessions.has(command.session)) return this.#inClientSession(command, entry);
+    // Below level 3 an entry does not say who named the session.
+    if (command.isFromClient || this.#clientSessions.has(command.session)) return this.#inClientSession(command, entry);
     const known = this.#sessions.admit(command.session, command.sequence, command.ackedBelow, this.#context.nowMs);
     if (known !== undefined) return known;
     const reply = this.#run(command, entry);

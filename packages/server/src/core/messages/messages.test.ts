@@ -65,20 +65,20 @@ test("an answer of a kind that is not known is no answer", () => {
   expect(() => received(message, decodeAnswer)).toThrow(RangeError);
 });
 
-test.each([undefined, { session: 2 ** 40, sequence: 3, ackedBelow: 2 }])(
-  "a forwarded command arrives as it was sent, and its arguments are copies (session %o)",
-  (origin) => {
-    const forward: Forward = {
-      id: 2 ** 33,
-      group: groupId(3),
-      opcode: 0x1234,
-      slot: slot(16383),
-      origin,
-      args: [utf8Bytes("k"), new Uint8Array(0), new Uint8Array([0, 255])],
-    };
-    expect(received(encodeForward(forward), decodeForward)).toEqual(forward);
-  },
-);
+test.each([
+  undefined,
+  ...[false, true].map((isFromClient) => ({ session: 2 ** 40, sequence: 3, ackedBelow: 2 ** 50, isFromClient })),
+])("a forwarded command arrives as it was sent, and its arguments are copies (session %o)", (origin) => {
+  const forward: Forward = {
+    id: 2 ** 33,
+    group: groupId(3),
+    opcode: 0x1234,
+    slot: slot(16383),
+    origin,
+    args: [utf8Bytes("k"), new Uint8Array(0), new Uint8Array([0, 255])],
+  };
+  expect(received(encodeForward(forward), decodeForward)).toEqual(forward);
+});
 
 test("a forwarded read says whose it is, in 32 bits", () => {
   const read: Forward = { id: 1, group: groupId(3), opcode: 1, slot: slot(2), origin: undefined, client: 7, args: [] };

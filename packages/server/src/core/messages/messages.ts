@@ -28,9 +28,11 @@ import {
   decodeCommandArgs,
   decodeDatabase,
   decodeReply,
+  decodeSequence,
   encodeCommandArgs,
   encodeDatabase,
   encodeReply,
+  encodeSequence,
   NO_SESSION,
   slotField,
 } from "../machine/index.ts";
@@ -218,10 +220,7 @@ export function encodeForward(forward: Forward): Uint8Array {
   const origin = forward.origin;
   out.u64(origin === undefined ? NO_SESSION : origin.session);
   if (origin === undefined) out.u32(forward.client === undefined ? NO_CLIENT : forward.client % CLIENTS_MAX);
-  else {
-    out.u64(origin.sequence);
-    out.u64(origin.ackedBelow);
-  }
+  else encodeSequence(out, origin);
   encodeCommandArgs(out, forward.args);
   encodeDatabase(out, forward.slot);
   return written(out);
@@ -244,7 +243,8 @@ export function decodeForward(input: ByteReader): Forward {
     const args = copiesOf(input);
     return { id, group, opcode, slot: decodeDatabase(input, field), origin: undefined, client, args };
   }
-  const origin = { session, sequence: input.u64(), ackedBelow: input.u64() };
+  const origin = { session, sequence: 0, ackedBelow: 0, isFromClient: false };
+  decodeSequence(input, origin);
   const args = copiesOf(input);
   return { id, group, opcode, slot: decodeDatabase(input, field), origin, args };
 }

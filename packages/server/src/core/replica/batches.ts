@@ -1,7 +1,7 @@
-import { ENTRY_WEIGHT_MAX, type Index, type Term } from "../base/index.ts";
+import { ENTRY_WEIGHT_MAX, type Index, type Level, type Term } from "../base/index.ts";
 import { growthOf, type Reply } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
-import { EntryDecoder, EntryEncoder, type ReplySink } from "../machine/index.ts";
+import { EntryDecoder, EntryEncoder, originAt, type ReplySink } from "../machine/index.ts";
 import type { Request, Rerouted } from "./types.ts";
 
 const KIB = 1024;
@@ -135,11 +135,11 @@ export class BatchBuilder {
     return this.#gathered + this.#encoder.bytes + this.#growth;
   }
 
-  add(request: Request, args: readonly Uint8Array[], clocks: Clocks): void {
+  add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
     const weight = this.#weigh(request, args);
     if (this.#weight + weight > this.#weightMax && this.#requests.length > 0) this.#seal(logTimeOf(clocks));
     this.#weight += weight;
-    this.#encoder.add(request.spec.opcode, request.slot, request.origin, args);
+    this.#encoder.add(request.spec.opcode, request.slot, originAt(level, request.origin), args);
     if (this.#requests.length === 0) this.#bornMs = clocks.monotonicMs();
     this.#requests.push(request);
     this.#growth += growthOf(request.spec, args);

@@ -199,7 +199,7 @@ class Leader {
   gather(...writes: readonly Write[]): void {
     for (const { spec, args, slot: at } of writes) {
       const request: Request = { spec, args, slot: at, redirect: false, stale: false, complete: () => undefined };
-      this.proposals.add(request, args, { monotonicMs: () => this.#nowMs, wallMs: () => this.#nowMs });
+      this.proposals.add(request, args, { monotonicMs: () => this.#nowMs, wallMs: () => this.#nowMs }, 1);
     }
   }
 

@@ -1,4 +1,4 @@
-import { assert, INFLIGHT_WEIGHT_MAX, type Index, mark, type Term } from "../base/index.ts";
+import { assert, INFLIGHT_WEIGHT_MAX, type Index, type Level, mark, type Term } from "../base/index.ts";
 import { INDETERMINATE, type Reply, weightOf } from "../command/index.ts";
 import type { Entry } from "../raft/index.ts";
 import { type Batch, BatchBuilder, type Clocks } from "./batches.ts";
@@ -39,8 +39,9 @@ export class Proposals {
     this.#builder = new BatchBuilder(({ spec, slot }, args) => weightOf(spec, slot, args, lengths), entryWeightMax);
   }
 
-  add(request: Request, args: readonly Uint8Array[], clocks: Clocks): void {
-    this.#builder.add(request, args, clocks);
+  /** `level` is the group's format level, which limits what the entry may contain. */
+  add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
+    this.#builder.add(request, args, clocks, level);
   }
 
   // --- what waits to be proposed

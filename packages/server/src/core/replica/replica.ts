@@ -160,7 +160,7 @@ export class Replica implements SpaceOwner {
   // --- requests
 
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
-    this.#proposals.add(request, args, this.#site.env);
+    this.#proposals.add(request, args, this.#site.env, this.#machine.level);
     this.#site.wake(this);
   }
 

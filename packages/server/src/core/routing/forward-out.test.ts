@@ -73,6 +73,7 @@ beforeEach(() => {
   let number = 0;
   const site = {
     env: { monotonicMs: () => now, requestPass: () => {} },
+    upgrade: { obstacleTo: () => undefined, levelOf: () => 3 },
     numbers: { next: () => ++number },
     hints: { reachableLeader: () => leader, fitness: new Fitness(new ClockWatch()) },
   };

@@ -1,11 +1,12 @@
-import { type GroupId, type NodeId, REQUEST_MS_MAX } from "../base/index.ts";
+import { type GroupId, LEVEL_FIRST, type NodeId, REQUEST_MS_MAX } from "../base/index.ts";
 import { errorReply, INDETERMINATE, type Reply } from "../command/index.ts";
+import { originAt } from "../machine/index.ts";
 import type { Answer, Forward } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 import type { RoutingSite } from "./site.ts";
 
-export type ForwardSite = Pick<RoutingSite, "env" | "numbers" | "hints">;
+export type ForwardSite = Pick<RoutingSite, "env" | "numbers" | "hints" | "upgrade">;
 /** Gives a command to a node, which may be this one. */
 export type Deliver = (to: NodeId, forward: Forward) => void;
 /** Takes requests that certainly had no effect, to find another way for them. */
@@ -78,7 +79,8 @@ export class ForwardReads {
     this.#byId.set(id, read);
     const { group, target, args } = read;
     const { client, slot, spec } = read.request;
-    const { origin } = read.request;
+    const origin =
+      read.request.origin && originAt(this.#site.upgrade.levelOf(target) ?? LEVEL_FIRST, read.request.origin);
     const of = typeof client === "number" ? client : undefined;
     this.#deliver(target, { id, group, opcode: spec.opcode, slot, origin, client: of, args });
   }

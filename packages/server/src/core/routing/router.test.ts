@@ -87,6 +87,7 @@ beforeEach(() => {
   const hints = { reachableLeader: () => (replica?.leads === true ? SELF : remote), fitness };
   obstacle = "c is old";
   const upgrade = {
+    levelOf: () => LEVEL_NEWEST,
     obstacleTo() {
       return obstacle;
     },

@@ -230,6 +230,8 @@ export class Router {
       return true;
     }
     if (this.#out.full) return false;
+    // How a client's session is encoded depends on the leader's version.
+    if (request.origin !== undefined && this.#site.upgrade.levelOf(node) === undefined) return false;
     // The group of the cluster map has no sessions: what it takes is harmless when it is repeated.
     // Nor does it matter how often a client's write is sent that has a session of its own.
     const once = group === META_GROUP || request.origin !== undefined;

@@ -14,8 +14,12 @@ export interface RoutingSite {
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "fitness">;
-  /** Why the newest level will not be in force soon, and what is to be done; undefined: it will. */
-  readonly upgrade: { obstacleTo(level: Level): string | undefined };
+  readonly upgrade: {
+    /** Why the level will not come into force without the operator. Returns undefined if it will. */
+    obstacleTo(level: Level): string | undefined;
+    /** A level that the node is known to understand. Returns undefined until the node has said which version it runs. */
+    levelOf(node: NodeId): Level | undefined;
+  };
   /** Each is given once. */
   readonly numbers: { next(): number };
 }

@@ -67,6 +67,14 @@ export class Upgrade {
     return level;
   }
 
+  /** A level that the node is known to understand. Returns undefined until the node has said which version it runs. */
+  levelOf(node: NodeId): Level | undefined {
+    if (this.#said.has(node)) return this.#said.get(node)?.newest ?? LEVEL_FIRST;
+    const { newest, marks } = this.#directory;
+    // Nodes below `least` are refused when they connect.
+    return marks.least >= newest ? newest : undefined;
+  }
+
   heard(from: NodeId, levels: NodeLevels | undefined): void {
     this.#said.set(from, levels);
     if (levels !== undefined) this.#directory.raise(levels.least, levels.without);

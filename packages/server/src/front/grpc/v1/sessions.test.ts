@@ -71,13 +71,13 @@ test("a write goes to its shard under its number there, and again under the same
   world.replies.push(errorReply("INDETERMINATE", "the leader was lost"), errorReply("CLUSTERDOWN", "no leader"));
   const once = { session, number: 5, done_below: 3 };
   expect(await world.client.call("Increment", { key: SECOND, by: 2, once })).toEqual({ value: "2" });
-  const origin = { session: 102, sequence: base + 5, ackedBelow: base + 3 };
+  const origin = { session: 102, sequence: base + 5, ackedBelow: base + 3, isFromClient: true };
   expect(world.writes.map((write) => write.origin)).toEqual([origin, origin, origin]);
 
   const operations = [{ put: { key: FIRST, once: { ...once, number: 6 } } }, { get: { key: FIRST } }];
   await world.client.call("Batch", { operations });
   expect(world.writes.slice(3).map((write) => write.origin)).toEqual([
-    { session: 101, sequence: base + 6, ackedBelow: base + 3 },
+    { session: 101, sequence: base + 6, ackedBelow: base + 3, isFromClient: true },
     undefined,
   ]);
 

@@ -46,7 +46,7 @@ export function originOf(once: Once | null): Command["originIn"] {
       const text = `shard ${shard} could not be reached when the session was opened; nothing was done, open another`;
       return errorReply(SESSION_ERROR.unknown, text);
     }
-    return { session, sequence: token.base + number, ackedBelow: token.base + below };
+    return { session, sequence: token.base + number, ackedBelow: token.base + below, isFromClient: true };
   };
 }
 
