@@ -47,6 +47,7 @@ class FakeNode {
       lives: () => true,
       values: undefined as never,
       slotIn: (_database, slot) => slot,
+      lastSwapOf: () => 0,
       latin1: toLatin1,
       keysOf: () => [],
       keyCount: () => rows.size,

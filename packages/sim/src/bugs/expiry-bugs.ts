@@ -40,6 +40,7 @@ function judgedBy(wallMs: () => number, run: NonNullable<CommandSpec["run"]>): N
       values: context.values,
       usesOf: (key) => context.usesOf(key),
       slotIn: (database, slot) => context.slotIn(database, slot),
+      lastSwapOf: (slot) => context.lastSwapOf(slot),
       latin1: (bytes) => context.latin1(bytes),
       keysOf: (slot) => context.keysOf(slot),
       keyCount: (slot) => context.keyCount(slot),

@@ -55,6 +55,7 @@ export const transactionHalfDone: Sabotage = {
       values: context.values,
       usesOf: (key) => context.usesOf(key),
       slotIn: (database, slot) => context.slotIn(database, slot),
+      lastSwapOf: (slot) => context.lastSwapOf(slot),
       latin1: (bytes) => context.latin1(bytes),
       keysOf: (slot) => context.keysOf(slot),
       keyCount: (slot) => context.keyCount(slot),

@@ -48,6 +48,14 @@ export const cutForgotten: Sabotage = family("list", (values, wallMs) => ({
   cut: (...cut) => (Math.floor(wallMs()) % 2 === 0 ? values.cut(...cut) : undefined),
 }));
 
+/** COPY, MOVE and RENAME give a value the id that was given out last, on every replica alike. */
+export const copyReusesId: Sabotage = family("generic", (values) => ({
+  newValue: () => Math.max(1, values.newValue() - 1),
+}));
+
+/** No replica frees the pages that LTRIM cuts off. */
+export const pagesLeaked: Sabotage = family("list", () => ({ cut: () => undefined }));
+
 /** Values get their ids from the process. */
 export const idsOfProcess: Sabotage = family("sorted-set", (_, wallMs) => {
   let last = Math.floor(wallMs());

@@ -2,6 +2,7 @@ import type { Bug } from "./bug.ts";
 import { fieldEndingsLost } from "./keyspace-bugs.ts";
 import { changedInFlush, versionKept } from "./store-bugs.ts";
 import {
+  copyReusesId,
   cutForgotten,
   deliveryForgotten,
   entriesByLocalClock,
@@ -10,11 +11,28 @@ import {
   idsOfProcess,
   lastIdForgotten,
   pageForgotten,
+  pagesLeaked,
 } from "./value-bugs.ts";
 import { FIELDS_THAT_END, HASHES, LISTS, SETS, SORTED_SETS, STREAMS } from "./words.ts";
 
 /** Those about values with members. */
 export const valueBugs: readonly Bug[] = [
+  {
+    name: "copy-reuses-id",
+    what: "the copy of a collection gets the id of another value, so that the two may share pages",
+    make: () => copyReusesId,
+    profile: "crashes",
+    words: LISTS,
+    foundBySeed: 1n,
+  },
+  {
+    name: "pages-leaked",
+    what: "no replica frees the pages that are cut off a list",
+    make: () => pagesLeaked,
+    profile: "crashes",
+    words: LISTS,
+    foundBySeed: 1n,
+  },
   {
     name: "hashes-of-process",
     what: "each process hashes the fields of hashes by a key of its own",

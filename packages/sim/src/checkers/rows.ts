@@ -1,6 +1,7 @@
 import { databaseOf, type GroupId, inDatabase, latin1Bytes, SLOT_COUNT, type Slot } from "sherd/core/base";
 import { PLACES, type Place, type RowChange } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
+import { StoredPages } from "./pages.ts";
 import type { Flush } from "./session-table.ts";
 
 interface Version {
@@ -10,6 +11,7 @@ interface Version {
 
 /** docs/formats/store.md: classes of rows, and the fate of a space that serves. */
 const PRIMARY = 0x01;
+const PAGE = 0x02;
 const SYSTEM = 0x40;
 const APPLIED = 0x41;
 const ENDING = 0x42;
@@ -54,6 +56,7 @@ interface FoundSpace {
   /** The same of the next members that end of keys' values. */
   readonly memberEndings: Set<string>;
   withEnds: number;
+  readonly pages: StoredPages;
 }
 
 interface FoundRow {
@@ -128,6 +131,7 @@ export class AppliedRows {
       const where = `${node}: group ${group}, applied ${applied}${done === 0 ? "" : ` and ${done} commands`}`;
       const end = (applied + 1) * PLACES + done;
       checkDerived(where, space);
+      space.pages.check(where);
       for (const [name, versions] of this.#versions.get(group) ?? []) {
         const flushed = this.#flushedBefore(end, group, name);
         const last = versions.findLast(({ place }) => place < end);
@@ -209,6 +213,7 @@ function readSpaces(image: ReadonlyMap<string, Uint8Array>): Map<number, FoundSp
       expiring: 0,
       memberEndings: new Set(),
       withEnds: 0,
+      pages: new StoredPages(),
     };
     spaces.set(id, space);
     return space;
@@ -217,7 +222,7 @@ function readSpaces(image: ReadonlyMap<string, Uint8Array>): Map<number, FoundSp
   for (const [name, value] of image) {
     const key = latin1Bytes(name);
     const keyView = new DataView(key.buffer, key.byteOffset);
-    const view = new DataView(value.buffer, value.byteOffset);
+    const view = new DataView(value.buffer, value.byteOffset, value.length);
     const { space, database } = homes.get(keyView.getUint32(0)) ?? { space: keyView.getUint32(0), database: 0 };
     switch (key[PREFIX_BYTES - 1]) {
       case PRIMARY: {
@@ -230,16 +235,16 @@ function readSpaces(image: ReadonlyMap<string, Uint8Array>): Map<number, FoundSp
         const key_ = `${slot} ${name.slice(PREFIX_BYTES)}`;
         const nextEndMs = nextEndOf(value[0] as number, payload);
         spaceAt(space).rows.set(key_, { slot, version, payload, isIndexed, expires, expiresAtMs, nextEndMs });
+        if (value[0] !== STRING) spaceAt(space).pages.addHeadRow(slot, key_, payload);
+        break;
+      }
+      case PAGE: {
+        const slot = inDatabase(database, (keyView.getUint16(4) - SLOT_COUNT) as Slot);
+        spaceAt(space).pages.addPageRow(slot, key.subarray(PREFIX_BYTES), value.subarray(HEADER_BYTES, -CRC_BYTES));
         break;
       }
       case SYSTEM:
-        if (name.slice(PREFIX_BYTES) === POSITION) {
-          if (value[0] === WITHIN_ENTRY) spaceAt(space).done = view.getUint16(value.length - CRC_BYTES - 2, true);
-        } else if (name.startsWith(EXPIRING, PREFIX_BYTES))
-          spaceAt(space).expiring += Number(view.getBigUint64(0, true));
-        else if (name.startsWith(WITH_ENDS, PREFIX_BYTES))
-          spaceAt(space).withEnds += Number(view.getBigUint64(0, true));
-        else readCounts(name.slice(PREFIX_BYTES), view, spaceAt(space).counts);
+        readSystemRow(name.slice(PREFIX_BYTES), view, spaceAt(space));
         break;
       case ENDING:
       case MEMBER_ENDING: {
@@ -261,6 +266,17 @@ function readSpaces(image: ReadonlyMap<string, Uint8Array>): Map<number, FoundSp
     }
   }
   return spaces;
+}
+
+function readSystemRow(name: string, value: DataView, space: FoundSpace): void {
+  const number = (): number => Number(value.getBigUint64(0, true));
+  if (name === POSITION) {
+    if (value.getUint8(0) === WITHIN_ENTRY) space.done = value.getUint16(value.byteLength - CRC_BYTES - 2, true);
+  } else if (name === "values") space.pages.nextId = number();
+  else if (name === "exclusive-ids") space.pages.firstExclusiveId = number();
+  else if (name.startsWith(EXPIRING)) space.expiring += number();
+  else if (name.startsWith(WITH_ENDS)) space.withEnds += number();
+  else readCounts(name, value, space.counts);
 }
 
 /** The spaces of other databases than 0: their rows belong to the replica whose space is that of database 0. */

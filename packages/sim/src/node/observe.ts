@@ -89,6 +89,7 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
 function watchValues(values: ValueRows, rows: string[]): ValueRows {
   return {
     page: (...place) => values.page(...place),
+    unmeteredPage: (...place) => values.unmeteredPage(...place),
     putPage(slot, value, page, bytes) {
       rows.push(`page ${slot} ${value} ${page} ${bytes === null ? "deleted" : crc32(bytes)}`);
       values.putPage(slot, value, page, bytes);
@@ -170,6 +171,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     values: watchValues(context.values, rows),
     usesOf: (key) => context.usesOf(key),
     slotIn: (database, slot) => context.slotIn(database, slot),
+    lastSwapOf: (slot) => context.lastSwapOf(slot),
     latin1: (bytes) => context.latin1(bytes),
     keysOf: (slot) => context.keysOf(slot),
     keyCount: (slot) => context.keyCount(slot),

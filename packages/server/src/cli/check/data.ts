@@ -7,6 +7,7 @@ import { lockDirectory } from "../../platform/disk/index.ts";
 import { platformEnv } from "../../platform/env.ts";
 import { openLevelEngine } from "../../platform/leveldb/index.ts";
 import { describeBytes } from "../target/types.ts";
+import { checkValueIds } from "./shared-ids.ts";
 import { StoredValues, type ValueProblem } from "./stored-values.ts";
 
 /** More are counted, and not told one by one. */
@@ -42,11 +43,16 @@ export async function checkData(directory: string): Promise<boolean> {
 
 async function look(rows: StoredRows): Promise<boolean> {
   let problems = 0;
-  const values = new StoredValues(rows, (problem) => {
-    problems += 1;
-    if (problems <= TOLD_MAX) process.stdout.write(`${said(problem)}\n`);
-  });
+  let notes = 0;
+  const tell = (problem: ValueProblem): void => {
+    const isNote = problem.isHarmless === true;
+    if (isNote) notes += 1;
+    else problems += 1;
+    if ((isNote ? notes : problems) <= TOLD_MAX) process.stdout.write(`${isNote ? "note: " : ""}${said(problem)}\n`);
+  };
+  const values = new StoredValues(rows, tell);
   await values.run();
+  await checkValueIds(rows, tell);
   const { keys, values: large, pages } = values.checked;
   const looked = `${keys.toLocaleString("en")} keys, ${large.toLocaleString("en")} of them with ${pages.toLocaleString("en")} pages`;
   process.stdout.write(

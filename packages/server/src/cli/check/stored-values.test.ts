@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
-import { latin1 } from "../../core/base/index.ts";
+import { LEVEL_2, latin1 } from "../../core/base/index.ts";
 import type { Engine } from "../../core/env/index.ts";
 import { Entries, Replica } from "../../core/machine/testing/replica.ts";
 import { StoredRows } from "../../core/store/index.ts";
 import { keyClass, RowClass } from "../../core/store/layout.ts";
 import type { World } from "../../core/store/testing/world.ts";
-import { StoredValues, type ValuesChecked } from "./stored-values.ts";
+import { checkValueIds } from "./shared-ids.ts";
+import { StoredValues, type ValueProblem, type ValuesChecked } from "./stored-values.ts";
 
 /** An engine that answers by itself, as a real one does. */
 const answering = (world: World): Engine =>
@@ -23,10 +24,11 @@ const answering = (world: World): Engine =>
 async function check({ world }: Replica): Promise<{ problems: string[]; checked: ValuesChecked }> {
   const problems: string[] = [];
   const rows = new StoredRows(world.env, answering(world));
-  const values = new StoredValues(rows, ({ key, what }) =>
-    problems.push(`${key === undefined ? "-" : latin1(key)}: ${what}`),
-  );
+  const tell = ({ key, what, isHarmless }: ValueProblem): number =>
+    problems.push(`${isHarmless === true ? "note: " : ""}${key === undefined ? "-" : latin1(key)}: ${what}`);
+  const values = new StoredValues(rows, tell);
   await values.run();
+  await checkValueIds(rows, tell);
   return { problems, checked: values.checked };
 }
 
@@ -115,4 +117,30 @@ test("a page that stands in the place of another is told: its members are not in
   expect(problems).toEqual([
     expect.stringMatching(/^\{k\}hash: (members of its page|page) \d+ (are not in order|says)/),
   ]);
+});
+
+test("value ids that level 2 gave out twice are reported, with the harm that they have done", async () => {
+  const log = new Entries().raise(LEVEL_2);
+  const replica = new Replica(1 << 30);
+  const after = async (...lines: string[]): Promise<string[]> => {
+    log.add(...lines);
+    replica.apply(log);
+    replica.flush();
+    return (await check(replica)).problems;
+  };
+  const push = (key: string): string => `rpush ${key} ${numbered(100, () => key.repeat(100))}`;
+  expect(await after(push("a"), "ltrim a 0 0", "copy a b", "copy a d")).toEqual([
+    expect.stringMatching(/^b: it has the same value id \(2\) as key .?d.? .*upgrade --finish/),
+    expect.stringMatching(/^d: it has the same value id/),
+  ]);
+  expect(await after("del d")).toEqual([expect.stringMatching(/^b: its value id 2 was not recorded as used/)]);
+  expect(await after(push("c"), "copy a e", "move e 1", push("f"), push("b"))).toEqual(
+    expect.arrayContaining([
+      expect.stringMatching(/^b: it shares pages with key .?c/),
+      expect.stringMatching(/^c: it shares pages with key .?b/),
+      expect.stringMatching(/^f: it has the same value id \(3\) as key .?e.? in database 1/),
+    ]),
+  );
+  log.raise();
+  expect(await after("del b c")).toContainEqual(expect.stringMatching(/^note: f: it has the same value id .*harmless/));
 });

@@ -24,6 +24,8 @@ export interface ValueProblem {
   /** Undefined: it belongs to no key. */
   readonly key: Uint8Array | undefined;
   readonly what: string;
+  /** It is reported, but does not make the check fail. */
+  readonly isHarmless?: boolean;
 }
 
 export interface ValuesChecked {
@@ -36,7 +38,7 @@ export interface ValuesChecked {
 /** What is wrong with a value ends the look at it. */
 class Broken extends Error {}
 
-const nameOf = (id: number, page: number): string => {
+export const pageName = (id: number, page: number): string => {
   const bytes = Buffer.alloc(10);
   bytes.writeUIntBE(id, 0, 6);
   bytes.writeUInt32BE(page, 6);
@@ -184,11 +186,12 @@ class SpaceCheck {
     if (id === 0) return;
     this.#checked.values += 1;
     if (Number.isFinite(walk.pages)) this.#checked.pages += walk.pages;
-    values.set(id, walk.pages);
+    // Level 2 may have given the id to several values.
+    values.set(id, (values.get(id) ?? 0) + walk.pages);
   }
 
   #read(slot: Slot, id: number, pages: readonly number[]): Promise<readonly (Uint8Array | undefined)[]> {
-    const names = pages.map((page) => nameOf(id, page));
+    const names = pages.map((page) => pageName(id, page));
     return new Promise((resolve) => this.#rows.pages(this.#space.space, slot, names, resolve));
   }
 

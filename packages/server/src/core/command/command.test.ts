@@ -71,6 +71,7 @@ class Rows implements CommandContext {
   readonly version = 7;
   readonly level = LEVEL_NEWEST;
   slotIn: CommandContext["slotIn"] = (_database, at) => at;
+  readonly lastSwapOf = (): number => 0;
   readonly latin1 = latin1;
   readonly workLeft = 0;
   readonly scripts = testScripts().scripts;

@@ -6,7 +6,7 @@ import { integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
 import { MULTI_SHARD, SUM } from "./tips.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, OK, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
-import { copied } from "./values/copied.ts";
+import { copied, renamed } from "./values/copied.ts";
 import { word } from "./words.ts";
 
 const TWO_KEYS = { first: 1, last: 2, step: 1 } as const;
@@ -71,7 +71,7 @@ function rename(
   if (!bytesEqual(from, to)) {
     const [before, after] = [slotFor(slot, from), slotFor(slot, to)];
     // The pages of a value lie in the slot of its key.
-    const moved = before === after ? row : copied(context, before, row, after);
+    const moved = before === after ? renamed(context, before, row) : copied(context, before, row, after);
     if (moved === undefined) return NOT_RESIDENT;
     context.change([
       { slot, key: to, row: newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload) },

@@ -1,21 +1,29 @@
-import type { Slot } from "../base/index.ts";
-import type { CutPage, PageEdit } from "../tree/index.ts";
-import type { CommandContext, ValueRows } from "./types.ts";
+import { LEVEL_3, type Slot } from "../base/index.ts";
+import { RowKind } from "../store/index.ts";
+import { type CutPage, identifyingIdOf, idOf, type PageEdit } from "../tree/index.ts";
+import { slotFor } from "./slots.ts";
+import type { CommandContext, RowChange, ValueRows } from "./types.ts";
 
 interface ChangedValue {
   readonly slot: Slot;
-  /** Null: deleted. */
+  /** A page that is null has been deleted. */
   readonly pages: Map<number, Uint8Array | null>;
   readonly cut: CutPage[];
+  /** Another changed value with the same id, in another slot. */
+  readonly next: ChangedValue | undefined;
+  isCommitted: boolean;
 }
 
-/** Pages of values with changes that are not yet made. */
+/** Buffers the page writes of a transaction or a script until it commits. */
 export class OverlayValues implements ValueRows {
   readonly #under: Pick<CommandContext, "values">;
+  /** Level 2 takes values with the same id for one value, even in different slots. */
+  readonly #isBySlot: boolean;
   readonly #changed: Map<number, ChangedValue> = new Map();
 
-  constructor(under: Pick<CommandContext, "values">) {
+  constructor(under: Pick<CommandContext, "values" | "level">) {
     this.#under = under;
+    this.#isBySlot = under.level >= LEVEL_3;
   }
 
   get seeds(): readonly [number, number] {
@@ -23,27 +31,38 @@ export class OverlayValues implements ValueRows {
   }
 
   page(slot: Slot, value: number, page: number): Uint8Array | undefined {
-    return this.#changed.get(value)?.pages.get(page) ?? this.#under.values.page(slot, value, page);
+    return this.#find(slot, value)?.pages.get(page) ?? this.#under.values.page(slot, value, page);
+  }
+
+  unmeteredPage(slot: Slot, value: number, page: number): Uint8Array | null | undefined {
+    const changed = this.#find(slot, value)?.pages.get(page);
+    return changed === undefined ? this.#under.values.unmeteredPage(slot, value, page) : changed;
   }
 
   putPage(slot: Slot, value: number, page: number, bytes: Uint8Array | null): void {
-    this.#of(slot, value).pages.set(page, bytes);
+    this.#findOrAdd(slot, value).pages.set(page, bytes);
   }
 
   editPage(slot: Slot, value: number, edit: PageEdit): void {
-    // It is not looked for again: what the command may take may be used up.
-    const page = this.#changed.get(value)?.pages.get(edit.number) ?? edit.page;
+    // The page is not read again, because the command may have reached its limits.
+    const page = this.#find(slot, value)?.pages.get(edit.number) ?? edit.page;
     this.putPage(slot, value, edit.number, edit.madeOf(page));
   }
 
   cut(slot: Slot, value: number, pages: readonly CutPage[]): void {
-    this.#of(slot, value).cut.push(...pages);
+    this.#findOrAdd(slot, value).cut.push(...pages);
   }
 
-  #of(slot: Slot, value: number): ChangedValue {
+  #find(slot: Slot, value: number): ChangedValue | undefined {
     let changed = this.#changed.get(value);
+    while (changed !== undefined && this.#isBySlot && changed.slot !== slot) changed = changed.next;
+    return changed;
+  }
+
+  #findOrAdd(slot: Slot, value: number): ChangedValue {
+    let changed = this.#find(slot, value);
     if (changed === undefined) {
-      changed = { slot, pages: new Map(), cut: [] };
+      changed = { slot, pages: new Map(), cut: [], next: this.#changed.get(value), isCommitted: false };
       this.#changed.set(value, changed);
     }
     return changed;
@@ -57,15 +76,21 @@ export class OverlayValues implements ValueRows {
     return this.#under.values.random();
   }
 
-  /** Of these values; nobody has the others. */
-  commit(values: readonly number[]): void {
+  /**
+   * Writes the pages of the values that these rows hold. Any other changed value has been deleted: its new pages exist only here,
+   * and its stored pages are freed with the stored head row.
+   */
+  commit(changes: readonly RowChange[]): void {
+    if (this.#changed.size === 0) return;
     const { values: under } = this.#under;
-    for (const value of new Set(values)) {
-      const changed = this.#changed.get(value);
-      if (changed === undefined) continue;
-      const { slot, pages, cut } = changed;
-      for (const [page, bytes] of pages) under.putPage(slot, value, page, bytes);
-      under.cut(slot, value, cut);
+    for (const { slot, key, row } of changes) {
+      if (row === null || row.kind === RowKind.string) continue;
+      const id = this.#isBySlot ? identifyingIdOf(row.payload) : idOf(row.payload);
+      const changed = this.#changed.has(id) ? this.#find(slotFor(slot, key), id) : undefined;
+      if (changed === undefined || changed.isCommitted) continue;
+      changed.isCommitted = true;
+      for (const [page, bytes] of changed.pages) under.putPage(changed.slot, id, page, bytes);
+      under.cut(changed.slot, id, changed.cut);
     }
   }
 }

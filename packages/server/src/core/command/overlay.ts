@@ -1,6 +1,5 @@
 import { assert, databaseOf, hashSlotOf, hasOwnBuffer, type Level, Pieces, type Slot } from "../base/index.ts";
-import { type FoundKey, newRow, type Row, type RowHead, RowKind } from "../store/index.ts";
-import { idOf } from "../tree/index.ts";
+import { type FoundKey, newRow, type Row, type RowHead } from "../store/index.ts";
 import { OverlayValues } from "./overlay-values.ts";
 import { slotFor } from "./slots.ts";
 import type { CommandContext, RowChange, Scripts, TransactionRows } from "./types.ts";
@@ -113,6 +112,10 @@ export class Overlay implements TransactionRows {
     return this.#under.slotIn(database, slot);
   }
 
+  lastSwapOf(slot: Slot): number {
+    return this.#under.lastSwapOf(slot);
+  }
+
   latin1(bytes: Uint8Array): string {
     return this.#under.latin1(bytes);
   }
@@ -167,9 +170,7 @@ export class Overlay implements TransactionRows {
 
   commit(): void {
     const changes = [...this.#changes.values()];
-    // Pages of values that no key has any more were never anywhere but here, or go with the row that names them.
-    const left = changes.flatMap(({ row }) => (row === null || row.kind === RowKind.string ? [] : [idOf(row.payload)]));
-    this.values.commit(left);
+    this.values.commit(changes);
     this.#under.change(changes);
   }
 }

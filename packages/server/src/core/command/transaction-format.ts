@@ -15,11 +15,14 @@ import type { CommandIn, CommandSpec, CommandsIn, TransactionCosts } from "./typ
  *
  *   u8 version · u32 count · count × (block key · u64 version of its row, 0: none)
  *              · u32 count · count × (u16 opcode · u32 count · count × block argument)
- *              · version 2: u8 database of each key, then of each command
+ *              · versions 2 and 3: u8 database of each key, then of each command
+ *              · version 3: u64 time at which a field of a watched hash expires
  */
 const VERSION = 1;
 /** Not all is in one database. */
 const VERSION_DATABASES = 2;
+/** A watched key changes by itself at a known time. Only a shard at level 3 tells WATCH such a time. */
+const VERSION_EXPIRY = 3;
 const BLOCK_HEADER_BYTES = 4;
 const COMMAND_HEADER_BYTES = 6;
 
@@ -33,6 +36,8 @@ export interface Watched {
 
 export interface Transaction {
   readonly watched: readonly Watched[];
+  /** The transaction is aborted from this log time on, because a field of a watched hash has expired. 0 means never. */
+  readonly watchedUntilMs: number;
   readonly commands: QueuedCommands;
 }
 
@@ -64,11 +69,12 @@ export class TransactionEncoder {
   }
 
   /** The argument of the command that runs them all. */
-  finish(watched: readonly Watched[]): Uint8Array {
+  finish(watched: readonly Watched[], watchedUntilMs = 0): Uint8Array {
     const databases = [...watched.map(({ database = 0 }) => database), ...this.#databases];
     const isMixed = databases.some((database) => database !== databases[0]);
     const out = new ByteWriter(64 + this.bytes);
-    out.u8(isMixed ? VERSION_DATABASES : VERSION);
+    const format = watchedUntilMs > 0 ? VERSION_EXPIRY : isMixed ? VERSION_DATABASES : VERSION;
+    out.u8(format);
     out.u32(watched.length);
     for (const { key, version } of watched) {
       out.block(key);
@@ -76,7 +82,8 @@ export class TransactionEncoder {
     }
     out.u32(this.count);
     out.bytes(this.#commands.view());
-    if (isMixed) for (const database of databases) out.u8(database);
+    if (format >= VERSION_DATABASES) for (const database of databases) out.u8(database);
+    if (format === VERSION_EXPIRY) out.u64(watchedUntilMs);
     return out.copy();
   }
 }
@@ -89,7 +96,7 @@ export function decodeTransaction(
   const input = new ByteReader(bytes);
   try {
     const format = input.u8();
-    if (format !== VERSION && format !== VERSION_DATABASES) return undefined;
+    if (format < VERSION || format > VERSION_EXPIRY) return undefined;
     const watched: Watched[] = [];
     for (let left = input.u32(); left > 0; left -= 1) watched.push({ key: input.block(), version: input.u64() });
     const count = input.u32();
@@ -100,12 +107,14 @@ export function decodeTransaction(
       for (let more = input.u32(); more > 0; more -= 1) input.skip(input.u32());
     }
     const databases = format === VERSION ? undefined : input.take(watched.length + count);
+    const watchedUntilMs = format === VERSION_EXPIRY ? input.u64() : 0;
     if (input.remaining > 0 || databases?.some((database) => database >= DATABASES) === true) return undefined;
     return {
       watched:
         databases === undefined
           ? watched
           : watched.map((key, place) => ({ ...key, database: databases[place] as number })),
+      watchedUntilMs,
       commands: new QueuedCommands(bytes, at, count, databases?.subarray(watched.length), commandOf),
     };
   } catch (error) {

@@ -6,8 +6,9 @@ import { runAtFirst } from "./level-1/transaction.ts";
 import { Overlay } from "./overlay.ts";
 import { replyBytes } from "./replies.ts";
 import { CostsTogether } from "./transaction-costs.ts";
-import { decodeTransaction, type Transaction, type Watched } from "./transaction-format.ts";
+import { decodeTransaction, type Transaction } from "./transaction-format.ts";
 import { type CommandContext, type CommandSpec, NIL_ARRAY, NO_KEYS, NOT_RESIDENT, type Reply } from "./types.ts";
+import { isUnchanged, watch } from "./watch.ts";
 
 /**
  * MULTI and EXEC on a shard: what the connection queued is one command, so it is one step of one entry, nothing comes
@@ -83,7 +84,7 @@ export function transactionCommands(commandOf: CommandOf): TransactionCommands {
       since: "",
       family: "internal",
       summary: "",
-      run: versions,
+      run: watch,
     },
   };
 }
@@ -110,28 +111,17 @@ function check(transaction: Transaction | undefined, writes: boolean): Reply | u
   return isEmpty ? MALFORMED : undefined;
 }
 
-function versions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
-  const items: Reply[] = [];
-  let complete = true;
-  for (const arg of args) {
-    const row = context.head(slot, arg);
-    if (row === undefined) complete = false;
-    items.push({ type: "integer", value: row?.version ?? 0 });
-  }
-  return complete ? { type: "array", items } : NOT_RESIDENT;
-}
-
 /**
  * One command's error is its reply; the others have their effect, as in Redis. When a row is missing it goes on, without any effect:
  * so all that is missing is read together.
  */
-function run(context: CommandContext, slot: Slot, { watched, commands }: Transaction): Reply | typeof NOT_RESIDENT {
+function run(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof NOT_RESIDENT {
   const { parts } = context;
   let progress = parts?.progress;
   if (progress === undefined) {
-    const found = isUnchanged(context, slot, watched);
+    const found = isUnchanged(context, slot, transaction);
     if (found === false) return NIL_ARRAY;
-    const left = commands[Symbol.iterator]();
+    const left = transaction.commands[Symbol.iterator]();
     progress = { rows: new Overlay(context), items: [], bytes: 0, isComplete: found === true, next: undefined, left };
   }
   const { rows, items, left } = progress;
@@ -155,15 +145,4 @@ function run(context: CommandContext, slot: Slot, { watched, commands }: Transac
   if (!progress.isComplete || parts?.mayChange(rows.changes) === false) return NOT_RESIDENT;
   rows.commit();
   return { type: "array", items };
-}
-
-/** Whether all that is watched has the version that it had. Undefined: that is not known, because rows are not in memory. */
-function isUnchanged(context: CommandContext, slot: Slot, watched: readonly Watched[]): boolean | undefined {
-  let isKnown = true;
-  for (const { key, version, database } of watched) {
-    const row = context.head(database === undefined ? slot : context.slotIn(database, slot), key);
-    if (row === undefined) isKnown = false;
-    else if ((row?.version ?? 0) !== version) return false;
-  }
-  return isKnown ? true : undefined;
 }

@@ -64,6 +64,8 @@ export interface RowChange {
 export interface ValueRows {
   /** Undefined: it is not in memory, answer NOT_RESIDENT. */
   page(slot: Slot, value: number, page: number): Uint8Array | undefined;
+  /** Like `page`, but the read is not charged to the command's limits, and a page that does not exist is returned as null. */
+  unmeteredPage(slot: Slot, value: number, page: number): Uint8Array | null | undefined;
   /** Null: there is none any more. As `CommandContext.put`: only when nothing can be missing any more. */
   putPage(slot: Slot, value: number, page: number, bytes: Uint8Array | null): void;
   /** The same for a small change of a page. */
@@ -136,6 +138,8 @@ export interface CommandContext {
   latin1(bytes: Uint8Array): string;
   /** The slot that a command was given, in the database that clients know by this number. */
   slotIn(database: number, slot: Slot): Slot;
+  /** The log position of the last SWAPDB that moved the slot's database, comparable with row versions. It is 0 below level 3. */
+  lastSwapOf(slot: Slot): number;
   /**
    * It is about to look at so many bytes, or to do what takes as long, beyond finding its rows. False: that is too much just now, answer
    * NOT_RESIDENT.

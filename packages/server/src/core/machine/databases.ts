@@ -1,4 +1,13 @@
-import { DATABASES, databaseOf, inDatabase, type Slot } from "../base/index.ts";
+import {
+  ByteReader,
+  ByteWriter,
+  DATABASES,
+  databaseOf,
+  inDatabase,
+  LEVEL_3,
+  type Level,
+  type Slot,
+} from "../base/index.ts";
 
 const ROW = "databases";
 
@@ -14,10 +23,14 @@ export class Databases {
   #swapped = false;
   /** What `AppliedState.place` was when that was last done. */
   swappedAt = 0;
+  /** By the store's number: the place of the last SWAPDB that moved the database at level 3, or 0. WATCH depends on it, so it is stored. */
+  readonly #lastSwaps: number[] = new Array<number>(DATABASES).fill(0);
 
   load(row: Uint8Array | undefined): void {
     if (row === undefined) return;
-    this.#numbers.set(row);
+    const input = new ByteReader(row);
+    this.#numbers.set(input.take(DATABASES));
+    for (let number = 0; input.remaining > 0; number += 1) this.#lastSwaps[number] = input.u64();
     this.#swapped = true;
   }
 
@@ -36,7 +49,15 @@ export class Databases {
     return this.#swapped ? this.slotIn(databaseOf(slot), slot) : slot;
   }
 
-  swap(one: number, other: number, place: number): void {
+  /** `number` is the store's number of the database. */
+  lastSwapOf(number: number): number {
+    return this.#lastSwaps[number] as number;
+  }
+
+  swap(one: number, other: number, place: number, level: Level): void {
+    if (level >= LEVEL_3 && one !== other) {
+      for (const database of [one, other]) this.#lastSwaps[this.numberOf(database)] = place;
+    }
     const numbers = this.#numbers;
     [numbers[one], numbers[other]] = [this.numberOf(other), this.numberOf(one)];
     this.#swapped = true;
@@ -47,7 +68,10 @@ export class Databases {
   writeChanges(put: (name: string, bytes: Uint8Array) => void): void {
     if (!this.#dirty) return;
     this.#dirty = false;
-    put(ROW, this.#numbers.slice());
+    const out = new ByteWriter(DATABASES);
+    out.bytes(this.#numbers);
+    if (this.#lastSwaps.some((place) => place > 0)) for (const place of this.#lastSwaps) out.u64(place);
+    put(ROW, out.copy());
   }
 
   static readonly row: string = ROW;

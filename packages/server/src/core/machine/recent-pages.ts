@@ -1,11 +1,12 @@
-/** A change of one member reads no more pages, even of a sorted set, which has two trees. */
+/** A change of one element reads at most this many pages, even in a sorted set, which has two trees. */
 const PAGES = 8;
 
 /**
- * The pages of values that a command has read last. It comes back to them: to look for another member, and to change what it has found. So they
- * are not looked for again. Places are those of the store (`Space.place`), and mean nothing once the command is over.
+ * A small cache of the pages that the running command has read last. A command returns to them to find another element and to
+ * change what it has found. Places are addresses in the row cache (`Space.place`) and are valid only during the command.
  */
 export class RecentPages {
+  readonly #slots: number[] = new Array<number>(PAGES).fill(0);
   readonly #values: number[] = new Array<number>(PAGES).fill(0);
   readonly #numbers: number[] = new Array<number>(PAGES).fill(0);
   readonly #places: number[] = new Array<number>(PAGES).fill(0);
@@ -18,8 +19,9 @@ export class RecentPages {
     this.#next = 0;
   }
 
-  add(value: number, number: number, place: number, bytes: Uint8Array): void {
+  add(slot: number, value: number, number: number, place: number, bytes: Uint8Array): void {
     const at = this.#next;
+    this.#slots[at] = slot;
     this.#values[at] = value;
     this.#numbers[at] = number;
     this.#places[at] = place;
@@ -28,21 +30,22 @@ export class RecentPages {
     if (this.#count < PAGES) this.#count += 1;
   }
 
-  #find(value: number, number: number): number {
-    for (let at = 0; at < this.#count; at += 1)
-      if (this.#numbers[at] === number && this.#values[at] === value) return at;
+  #find(slot: number, value: number, number: number): number {
+    for (let at = 0; at < this.#count; at += 1) {
+      if (this.#numbers[at] === number && this.#values[at] === value && this.#slots[at] === slot) return at;
+    }
     return -1;
   }
 
-  /** Undefined: it was not read lately, or was changed since. */
-  read(value: number, number: number): Uint8Array | undefined {
-    const at = this.#find(value, number);
+  /** Returns undefined if the page was not read recently or has been changed since. */
+  read(slot: number, value: number, number: number): Uint8Array | undefined {
+    const at = this.#find(slot, value, number);
     return at < 0 ? undefined : this.#bytes[at];
   }
 
-  /** For who changes the page now; 0: it was not read lately. */
-  placeToChange(value: number, number: number): number {
-    const at = this.#find(value, number);
+  /** The place of a page that the caller is about to change, or 0 if the page was not read recently. */
+  placeToChange(slot: number, value: number, number: number): number {
+    const at = this.#find(slot, value, number);
     if (at < 0) return 0;
     this.#bytes[at] = undefined;
     return this.#places[at] as number;

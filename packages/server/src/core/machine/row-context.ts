@@ -5,6 +5,7 @@ import {
   COMMAND_WORK_BYTES_MAX,
   databaseOf,
   HEAD_VALUE_BYTES_MAX,
+  LEVEL_3,
   LEVEL_FIRST,
   type Level,
   mark,
@@ -25,7 +26,7 @@ import {
   type RowNeed,
   type Space,
 } from "../store/index.ts";
-import { idOf, nextEndOf, valuePages } from "../tree/index.ts";
+import { identifyingIdOf, idOf, nextEndOf, valuePages } from "../tree/index.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { KeyWatch } from "./key-watch.ts";
@@ -72,6 +73,8 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   level: Level = LEVEL_FIRST;
   /** A row was met that has ended by `nowMs`, but not by log time. */
   undecided = false;
+  /** The command has met a value that names a page that does not exist. */
+  hasLostPage = false;
   /** Looked for since `judgeBy`. */
   found = 0;
   missed = 0;
@@ -104,8 +107,8 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   #lastSlot: Slot = 0 as Slot;
   #last: Row | null | undefined = undefined;
   #lastPlace = 0;
-  /** Values that the rows have that are changed together. */
-  #stays: ReadonlySet<number> | undefined;
+  /** During `change`: the values that the new rows hold, as `#nameOf` names them. Their pages must not be freed. */
+  #stays: ReadonlySet<string | undefined> | undefined;
 
   constructor(env: Env, space: Space, counts: KeyCounts, databases: Databases, scripts: Scripts) {
     this.#databases = databases;
@@ -120,6 +123,10 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     return this.#databases.slotIn(database, slot);
   }
 
+  lastSwapOf(slot: Slot): number {
+    return this.#databases.lastSwapOf(databaseOf(slot));
+  }
+
   judgeBy(logTimeMs: number, nowMs: number): void {
     this.#logTimeMs = logTimeMs;
     this.nowMs = nowMs;
@@ -129,6 +136,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   /** A command begins, or begins again. */
   begin({ rowsMax, valuesBytesMax, workBytesMax }: CommandLimits): void {
     this.undecided = false;
+    this.hasLostPage = false;
     this.found = 0;
     this.missed = 0;
     this.rowsLeft = rowsMax;
@@ -182,6 +190,12 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
 
   missPage(need: RowNeed): void {
     this.missing.push(need);
+  }
+
+  /** The command ends in the same way as at a limit. */
+  failOnLostPage(): void {
+    this.hasLostPage = true;
+    this.valuesLeft = -1;
   }
 
   /** Nobody looks at the value of what has ended. */
@@ -298,7 +312,9 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     const id = isPlain ? 0 : idOf(row.payload);
     const nextEndMs = isPlain ? 0 : nextEndOf(row.payload);
     // Of a row without an end it is known that its value has neither pages nor members that end.
-    const beforeMs = endedMs > 0 ? this.#giveUpValue(slot, key, id, before) : 0;
+    const beforeMs = endedMs > 0 ? this.#giveUpValue(slot, key, id === 0 ? undefined : row.payload, before) : 0;
+    // The copy of a value that has no pages at present has an id, too. Level 2 gives that id out again.
+    if (id !== 0 && this.level >= LEVEL_3) this.values.consumeId(id);
     if (beforeMs !== nextEndMs) this.#memberEnds(slot, key, beforeMs, nextEndMs);
     const mustBeSeen = row.expiresAtMs === 0 && (id !== 0 || nextEndMs !== 0);
     this.#space.put(slot, key, mustBeSeen ? withEnd(row, NEVER_MS) : row);
@@ -322,14 +338,31 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     this.#space.put(slot, key, newRow(row.kind, row.expiresAtMs, this.version, payload.subarray(0, edit.after)));
   }
 
-  /** The value that the key has is given up, unless it is the one of this id. Answers when its next member would have ended. */
-  #giveUpValue(slot: Slot, key: Uint8Array, next: number, before?: Row | null): number {
+  /**
+   * Frees the pages of the key's present value, unless the value lives on in the head row `next` or under another key.
+   * Returns the time at which its next hash field would have expired.
+   */
+  #giveUpValue(slot: Slot, key: Uint8Array, next: Uint8Array | undefined, before?: Row | null): number {
     if ((before?.kind ?? this.#space.kindOf(slot, key)) === RowKind.string) return 0;
     const payload = (before ?? this.#space.get(slot, key, false))?.payload;
     assert(payload !== undefined, "who replaces or deletes a row with an end has seen that its pages are known");
     const id = idOf(payload);
-    if (id !== 0 && id !== next && this.#stays?.has(id) !== true) this.values.cut(slot, id, valuePages(payload));
+    if (id !== 0 && !this.#livesOn(slot, payload, next)) this.values.cut(slot, id, valuePages(payload));
     return nextEndOf(payload);
+  }
+
+  #livesOn(slot: Slot, payload: Uint8Array, next: Uint8Array | undefined): boolean {
+    const hasSameId = next !== undefined && idOf(next) === idOf(payload);
+    if (hasSameId && (this.level < LEVEL_3 || identifyingIdOf(next) === identifyingIdOf(payload))) return true;
+    const name = this.#stays && this.#nameOf(slot, payload);
+    return name !== undefined && this.#stays?.has(name) === true;
+  }
+
+  /** Names a value that has an id. Returns undefined for a value that gets a new id when it moves to another key (`renamed`). */
+  #nameOf(slot: Slot, payload: Uint8Array): string | undefined {
+    if (this.level < LEVEL_3) return String(idOf(payload));
+    const id = identifyingIdOf(payload);
+    return id === 0 ? undefined : `${slot} ${id}`;
   }
 
   #memberEnds(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
@@ -369,7 +402,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     const endedMs = this.#space.endOf(slot, key);
     assert(endedMs !== undefined, "it is known when a row ends that a command deletes");
     if (endedMs === NO_ROW) return false;
-    const beforeMs = endedMs > 0 ? this.#giveUpValue(slot, key, 0) : 0;
+    const beforeMs = endedMs > 0 ? this.#giveUpValue(slot, key, undefined) : 0;
     if (beforeMs !== 0) this.#memberEnds(slot, key, beforeMs, 0);
     this.#counts.change(slot, -1);
     this.#countExpiring(slot, endedMs, 0);
@@ -382,8 +415,10 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   }
 
   change(changes: readonly RowChange[]): void {
-    const stay = new Set<number>();
-    for (const { row } of changes) if (row !== null) stay.add(valueIdOf(row));
+    const stay = new Set<string | undefined>();
+    for (const { slot, key, row } of changes) {
+      if (row !== null && valueIdOf(row) !== 0) stay.add(this.#nameOf(slotFor(slot, key), row.payload));
+    }
     this.#stays = stay;
     for (const { slot, key, row } of changes) {
       if (row === null) this.delete(slot, key);

@@ -17,6 +17,7 @@ import {
 } from "../base/index.ts";
 import {
   type CommandSpec,
+  err,
   errorReply,
   lookForEndedFields,
   NOT_RESIDENT,
@@ -25,6 +26,7 @@ import {
   removeEndedFields,
   slotFor,
   TOO_MUCH_WORK,
+  transactions,
   VALUES_TOO_LARGE,
 } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
@@ -49,6 +51,9 @@ import { Sessions } from "./sessions.ts";
 import type { DatabaseKeys, Read, ReplySink, ShardLimits, StateMachine } from "./types.ts";
 
 const NOTHING: readonly RowNeed[] = [];
+const LOST_PAGE = err(
+  "a key of this command has lost data, because release 0.2.0 let it share pages with another key; nothing was done. Delete the key or restore it from a backup. `sherd check --data` lists such keys.",
+);
 
 export class ShardMachine implements StateMachine {
   readonly applied: AppliedState;
@@ -232,6 +237,7 @@ export class ShardMachine implements StateMachine {
     state.logTimeMs = now;
     state.advance(entry.index, entry.term);
     this.#level.endOfEntry();
+    if (context.level < LEVEL_3 && this.#level.current >= LEVEL_3) context.values.beginExclusiveIds();
     return undefined;
   }
 
@@ -326,7 +332,7 @@ export class ShardMachine implements StateMachine {
         return this.#flush(command.slot);
       case Opcode.swap: {
         const [one, other] = command.args[0] as Uint8Array;
-        this.#databases.swap(one as number, other as number, this.applied.place);
+        this.#databases.swap(one as number, other as number, this.applied.place, this.#context.level);
         this.#context.watch?.allWritten();
         return OK;
       }
@@ -401,6 +407,7 @@ export class ShardMachine implements StateMachine {
   #refusalMaybe(): Reply | typeof NOT_RESIDENT {
     const context = this.#context;
     if (context.missing.length > 0 || context.keysWanted !== undefined) return NOT_RESIDENT;
+    if (context.hasLostPage) return LOST_PAGE;
     mark("machine: command refused by its limits");
     if (context.valuesLeft < 0) return VALUES_TOO_LARGE;
     assert(!context.walk(0), "a command whose rows are in memory ends, or meets a limit");
@@ -425,7 +432,8 @@ export class ShardMachine implements StateMachine {
     const context = this.#context;
     context.judgeBy(logTimeMs, Math.max(logTimeMs, clockMs));
     // What a read answers is in no log: it goes by the rules of today, whatever the shard's level.
-    context.level = LEVEL_NEWEST;
+    // The reply to WATCH is the exception: it returns in an entry.
+    context.level = spec === transactions.watch ? this.level : LEVEL_NEWEST;
     context.seed = seed;
     context.begin(this.#limits);
     context.values.isReplyOwn = spec.isReplyOwn === true;

@@ -4,6 +4,8 @@ import {
   ByteWriter,
   databaseOf,
   inDatabase,
+  LEVEL_3,
+  type Level,
   putWord,
   type Slot,
   slot as toSlot,
@@ -15,6 +17,8 @@ import { RecentPages } from "./recent-pages.ts";
 
 /** System row with what stands here. */
 const ROW = "values";
+/** The system row with the first value id that was given out at level 3. */
+const EXCLUSIVE_IDS_ROW = "exclusive-ids";
 /** Of an item of the queue of cut pages: its number. That of a page has 10 bytes. */
 const ITEM_NAME_BYTES = 8;
 /** One command that clears reads so many pages, ... */
@@ -35,6 +39,9 @@ export interface PageBudget {
   /** A page is looked at. False: it is too much. */
   takePage(name: Uint8Array, bytes: number): boolean;
   missPage(need: RowNeed): void;
+  /** A value names a page that does not exist. The command must end without effect. */
+  failOnLostPage(): void;
+  readonly level: Level;
   readonly latin1: (bytes: Uint8Array) => string;
   /** Of the command. */
   readonly seed: number;
@@ -59,10 +66,15 @@ export class ShardValues implements ValueRows {
   #seeds: readonly [number, number] = [0, 0];
   #draws = 0;
   #isDirty = false;
+  /** Level 2 may have given a lower id to two values, and one may have overwritten or deleted the other's pages. */
+  #firstExclusiveId: number = Number.POSITIVE_INFINITY;
+  #isFirstExclusiveIdDirty = false;
 
   constructor(space: Space, budget: PageBudget) {
     this.#space = space;
     this.#budget = budget;
+    const exclusive = space.system(EXCLUSIVE_IDS_ROW);
+    if (exclusive !== undefined) this.#firstExclusiveId = new ByteReader(exclusive).u64();
     const row = space.system(ROW);
     if (row === undefined) return;
     const input = new ByteReader(row);
@@ -79,6 +91,19 @@ export class ShardValues implements ValueRows {
   setSeeds(bytes: Uint8Array): void {
     const input = new ByteReader(bytes);
     this.#seeds = [input.u32(), input.u32()];
+    this.#isDirty = true;
+  }
+
+  /** The shard has reached level 3. */
+  beginExclusiveIds(): void {
+    this.#firstExclusiveId = this.#nextValue;
+    this.#isFirstExclusiveIdDirty = true;
+  }
+
+  /** Records that a page or a head row with this id is stored, so that `newValue` never returns the id again. */
+  consumeId(value: number): void {
+    if (value < this.#nextValue) return;
+    this.#nextValue = value + 1;
     this.#isDirty = true;
   }
 
@@ -120,35 +145,53 @@ export class ShardValues implements ValueRows {
 
   page(slot: Slot, value: number, page: number): Uint8Array | undefined {
     const name = this.#pageName(value, page);
-    const recent = this.#recent.read(value, page);
-    // It counts each time: what a command takes does not hang on what is remembered here.
+    const recent = this.#recent.read(this.#cacheSlot(slot), value, page);
+    // Every read is charged, so that the cost of a command does not depend on this cache.
     if (recent !== undefined) return this.#budget.takePage(name, recent.length) ? recent : undefined;
     const bytes = this.#read(slot, name);
-    if (bytes !== undefined) this.#recent.add(value, page, this.#space.place, bytes);
+    if (bytes === null) {
+      this.#assertMayBeLost(value);
+      this.#budget.failOnLostPage();
+      return undefined;
+    }
+    if (bytes !== undefined) this.#recent.add(this.#cacheSlot(slot), value, page, this.#space.place, bytes);
     return bytes;
   }
 
-  #read(slot: Slot, name: Uint8Array): Uint8Array | undefined {
-    const bytes = this.#space.page(slot, name, !this.isReplyOwn);
-    if (bytes === undefined) {
-      this.#budget.missPage({ slot, key: this.#budget.latin1(name), isPage: true });
-      return undefined;
-    }
-    assert(bytes !== null, "there is each page that a value or another page names");
-    return this.#budget.takePage(name, bytes.length) ? bytes : undefined;
+  unmeteredPage(slot: Slot, value: number, page: number): Uint8Array | null | undefined {
+    return this.#find(slot, this.#pageName(value, page), true);
+  }
+
+  /** Level 2 takes values with the same id for one value, even in different slots. */
+  #cacheSlot(slot: Slot): number {
+    return this.#budget.level >= LEVEL_3 ? slot : 0;
+  }
+
+  /** A page that is lost in any other way is lost on this replica alone, which must not go on with a different result. */
+  #assertMayBeLost(value: number): void {
+    assert(value < this.#firstExclusiveId, "every page exists that a value or another page names");
+  }
+
+  #read(slot: Slot, name: Uint8Array): Uint8Array | null | undefined {
+    const bytes = this.#find(slot, name, !this.isReplyOwn);
+    return !bytes || this.#budget.takePage(name, bytes.length) ? bytes : undefined;
+  }
+
+  #find(slot: Slot, name: Uint8Array, isShown: boolean): Uint8Array | null | undefined {
+    const bytes = this.#space.page(slot, name, isShown);
+    if (bytes === undefined) this.#budget.missPage({ slot, key: this.#budget.latin1(name), isPage: true });
+    return bytes;
   }
 
   putPage(slot: Slot, value: number, page: number, bytes: Uint8Array | null): void {
     this.#recent.forget();
     this.#space.putPage(slot, this.#pageName(value, page), bytes);
-    if (value < this.#nextValue) return;
-    this.#nextValue = value + 1;
-    this.#isDirty = true;
+    this.consumeId(value);
   }
 
   editPage(slot: Slot, value: number, edit: PageEdit): void {
     const name = this.#pageName(value, edit.number);
-    const place = this.#recent.placeToChange(value, edit.number);
+    const place = this.#recent.placeToChange(this.#cacheSlot(slot), value, edit.number);
     const room = this.#space.roomIn(slot, name, edit.after, undefined, place);
     if (room !== undefined) return edit.makeIn(room);
     const page = this.#space.page(slot, name, false);
@@ -183,6 +226,7 @@ export class ShardValues implements ValueRows {
     const work: ClearingWork = { reads: 0, pages: 0, isMissing: false };
     for (let number = first; number < next && !isEnough(work); number += 1) {
       const item = this.#read(at, itemName(number));
+      assert(item !== null, "the queue of cut pages has no gaps");
       work.reads += 1;
       if (item === undefined) work.isMissing = true;
       else done.push(this.#clearing(decodeCut(item), work));
@@ -210,6 +254,7 @@ export class ShardValues implements ValueRows {
       work.reads += 1;
       const bytes = this.#read(slot, this.#pageName(value, page));
       if (bytes === undefined) work.isMissing = true;
+      else if (bytes === null) this.#assertMayBeLost(value);
       else left.push(...pagesBelow(bytes, hasRests));
     }
     return { cut: { slot, value, pages: left }, gone };
@@ -225,6 +270,12 @@ export class ShardValues implements ValueRows {
   }
 
   writeChanges(put: (name: string, bytes: Uint8Array) => void): void {
+    if (this.#isFirstExclusiveIdDirty) {
+      this.#isFirstExclusiveIdDirty = false;
+      const id = new ByteWriter(8);
+      id.u64(this.#firstExclusiveId);
+      put(EXCLUSIVE_IDS_ROW, id.copy());
+    }
     if (!this.#isDirty) return;
     this.#isDirty = false;
     const out = new ByteWriter(64);

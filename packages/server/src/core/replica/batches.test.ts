@@ -7,10 +7,15 @@ function add(builder: BatchBuilder, line: string): void {
   const [name, ...words] = line.split(" ");
   const args = words.map(latin1Bytes);
   const spec = commandByName(latin1Bytes(name as string)) as CommandSpec;
-  builder.add({ spec, args, slot: slot(0), redirect: false, stale: false, complete: () => undefined }, args, {
-    monotonicMs: () => 1,
-    wallMs: () => 1,
-  });
+  builder.add(
+    { spec, args, slot: slot(0), redirect: false, stale: false, complete: () => undefined },
+    args,
+    {
+      monotonicMs: () => 1,
+      wallMs: () => 1,
+    },
+    3,
+  );
 }
 
 test("small commands share an entry", () => {

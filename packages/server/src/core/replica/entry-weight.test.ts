@@ -106,6 +106,7 @@ class Counting implements CommandContext {
   delete: CommandContext["delete"] = (at, key) => this.#under.delete(at, key);
   lives: CommandContext["lives"] = (endsAtMs) => this.#under.lives(endsAtMs);
   slotIn: CommandContext["slotIn"] = (database, at) => this.#under.slotIn(database, at);
+  lastSwapOf: CommandContext["lastSwapOf"] = (at) => this.#under.lastSwapOf(at);
   latin1: CommandContext["latin1"] = (bytes) => this.#under.latin1(bytes);
   keysOf: CommandContext["keysOf"] = (at) => this.#under.keysOf(at);
   keyCount: CommandContext["keyCount"] = (at) => this.#under.keyCount(at);

@@ -1,6 +1,7 @@
 import {
   type GroupId,
   LEADERLESS_HOLD_MS,
+  LEVEL_3,
   LEVEL_NEWEST,
   META_GROUP,
   mark,
@@ -207,7 +208,7 @@ export class Router {
   }
 
   #submit(replica: Replica, request: Request, args: readonly Uint8Array[], bornMs: number): boolean {
-    if (!replica.accepts) return false;
+    if (!replica.accepts || mayNotKnowLevel(replica, request)) return false;
     let refusal = refusalOf(replica, request, this.#site);
     if (refusal === undefined && isTooNew(replica, request, args)) {
       const obstacle = this.#site.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
@@ -247,6 +248,10 @@ const lostReply = ({ stopped, damage }: Replica): ErrorReply =>
 /** The entry could not be read by all that may have a replica of the shard. What is only read stands in no entry. */
 const isTooNew = ({ machine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
   machine.level < LEVEL_NEWEST && spec.flags.includes("write") && levelOf(spec, slot, args) > machine.level;
+
+/** How a client's session is logged depends on the level, and a new leader may not have applied the entry that raised it. */
+const mayNotKnowLevel = ({ machine, term }: Replica, { origin }: Request): boolean =>
+  machine.level < LEVEL_3 && origin?.isFromClient === true && machine.applied.term !== term;
 
 const tooNew = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
 

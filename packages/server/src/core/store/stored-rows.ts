@@ -52,6 +52,16 @@ export class StoredRows {
     );
   }
 
+  /** A system row of the replica whose database 0 is this space. It is undefined if it is missing or corrupt. */
+  system(space: SpaceId, name: string, done: (row: Uint8Array | undefined) => void): void {
+    const key = rowKey(space, SYSTEM_SLOT, RowClass.system, name);
+    this.#engine.getMany(
+      [key],
+      ([value]) => done(value ? this.#codec.readPlain(key, value) : undefined),
+      ENGINE_READ_BYTES,
+    );
+  }
+
   /** Keys, or pages, in the order of slots and names. */
   part(space: SpaceId, what: "keys" | "pages", from: Uint8Array | undefined, done: (part: StoredPart) => void): void {
     const isKeys = what === "keys";

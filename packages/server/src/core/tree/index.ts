@@ -20,5 +20,16 @@ export type { Places, Shape } from "./places.ts";
 export { type StoredPages, StoredTree, StoredValue } from "./stored-value.ts";
 export { eachTogether } from "./together.ts";
 export { Tree } from "./tree.ts";
-export { idOf, nextEndOf, type Root, rootsOf, type Saved, TreeValue, valuePages, withId } from "./tree-value.ts";
+export {
+  idOf,
+  nextEndOf,
+  type Root,
+  rootNumber,
+  rootsOf,
+  type Saved,
+  TreeValue,
+  valuePages,
+  withId,
+} from "./tree-value.ts";
+export { FIRST_EXCLUSIVE_PAGE, hasLegacyId, hasRootPage, identifyingIdOf, markIdExclusive } from "./value-id.ts";
 export { type CutPage, missPage, NO_STORE, PageMissing, type PageStore, pagesBelow } from "./value-pages.ts";

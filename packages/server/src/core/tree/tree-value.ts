@@ -17,6 +17,8 @@ import { type CutPage, type PageStore, pagesBelow, ValuePages } from "./value-pa
 export const HAS_PAGES = 1;
 const HAS_RESTS = 2;
 export const HAS_ENDS = 4;
+/** No other value of the slot has pages under this id. `TreeValue.save` does not write this flag: see `value-id.ts`. */
+export const HAS_EXCLUSIVE_ID = 8;
 /** Of a value's id and the number of its next page. */
 export const ID_BYTES = 12;
 /** Pages behind those of all roots. */
@@ -185,9 +187,10 @@ export function nextEndOf(payload: Uint8Array): number {
 
 /** The head row of another value that is made of the same pages. */
 export function withId(payload: Uint8Array, id: number): Uint8Array {
+  // The payload may be a view of `out`, so it is copied first.
+  const copy = payload.slice();
   out.reset();
   out.u64(id);
-  const copy = payload.slice();
   copy.set(out.view(), 1);
   return copy;
 }

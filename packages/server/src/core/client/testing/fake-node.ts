@@ -139,6 +139,7 @@ export class FakeNode implements NodeApi {
       lives: () => true,
       values: new MapValues(),
       slotIn: inDatabase,
+      lastSwapOf: () => 0,
       keysOf: (slot) => keysInMap(rows, slot),
       keyCount: (slot) => keysInMap(rows, slot).length,
       lengthOf: (slot, key) => rows.get(nameOf(slot, key))?.payload.length ?? 0,

@@ -236,7 +236,7 @@ export class Transactions implements HeldTransaction {
     const multi = this.#multi;
     if (multi === undefined) return err("EXEC without MULTI");
     if (this.#watches.awaited) return undefined;
-    const { versions, places } = this.#watches;
+    const { versions, untilMs, places } = this.#watches;
     const givenUp = this.#givenUp;
     const gate = this.isCostlyHere ? this.#shared.node.gate : undefined;
     this.end();
@@ -248,7 +248,7 @@ export class Transactions implements HeldTransaction {
     for (const place of places) multi.place(place);
     if (multi.crossing !== undefined) return multi.crossing;
     if (multi.at === undefined) return merge(multi.queue, []);
-    const argument = multi.encoder.finish(versions);
+    const argument = multi.encoder.finish(versions, untilMs);
     if (argument.length > TRANSACTION_BYTES_MAX) return TOO_LARGE;
     const { user, spec: shardSpec, at, queue } = multi;
     // Else its thousands of commands would be looked through once more.

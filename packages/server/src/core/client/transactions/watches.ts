@@ -23,6 +23,8 @@ const WATCH = commandByName(utf8Bytes("watch")) as CommandSpec;
 export class WatchRequest extends OpenRequest {
   /** The keys with their versions; undefined until the shard has answered. */
   watched: readonly Watched[] | undefined;
+  /** When a field of one of the keys expires. It is infinite if none does. */
+  untilMs: number = Number.POSITIVE_INFINITY;
   /** What the keys take of the memory that all clients share for input. */
   readonly bytes: number;
   readonly #watches: Watches;
@@ -56,10 +58,13 @@ export class WatchRequest extends OpenRequest {
       this.#watches.forget(this);
       return super.complete(reply);
     }
-    this.watched = reply.items.map((version, at) => {
-      assert(version.type === "integer", "a row's version is a number");
-      return { key: this.args[at] as Uint8Array, version: Number(version.value), database: databaseOf(this.slot) };
+    const numbers = reply.items.map((item) => {
+      assert(item.type === "integer", "versions and times are integers");
+      return Number(item.value);
     });
+    const database = databaseOf(this.slot);
+    this.watched = this.args.map((key, at) => ({ key, version: numbers[at] as number, database }));
+    this.untilMs = numbers[this.args.length] ?? Number.POSITIVE_INFINITY;
     super.complete(OK);
   }
 }
@@ -97,6 +102,12 @@ export class Watches {
 
   get versions(): Watched[] {
     return this.#requests.flatMap(({ watched }) => watched ?? []);
+  }
+
+  /** When the first field of a watched hash expires, or 0 if none does. */
+  get untilMs(): number {
+    const firstMs = Math.min(...this.#requests.map(({ untilMs }) => untilMs));
+    return Number.isFinite(firstMs) ? firstMs : 0;
   }
 
   /** Of the first key of each WATCH. */

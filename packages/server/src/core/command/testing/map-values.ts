@@ -19,6 +19,10 @@ export class MapValues implements ValueRows {
     return bytes;
   }
 
+  unmeteredPage(slot: Slot, value: number, page: number): Uint8Array | null | undefined {
+    return this.pages.has(`${value}:${page}`) ? this.page(slot, value, page) : null;
+  }
+
   putPage(_slot: Slot, value: number, page: number, bytes: Uint8Array | null): void {
     if (bytes === null) this.pages.delete(`${value}:${page}`);
     else this.pages.set(`${value}:${page}`, bytes.slice());

@@ -101,6 +101,10 @@ export class Rows implements CommandContext {
     return inDatabase(database, at);
   }
 
+  lastSwapOf(): number {
+    return 0;
+  }
+
   delete(at: Slot, key: Uint8Array): boolean {
     const found = this.head(at, key) !== null;
     this.change([{ slot: at, key, row: null }]);

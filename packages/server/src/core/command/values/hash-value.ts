@@ -1,4 +1,4 @@
-import { latin1Bytes, type Slot } from "../../base/index.ts";
+import { EMPTY_BYTES, latin1Bytes, type Slot } from "../../base/index.ts";
 import type { Row } from "../../store/index.ts";
 import type { Tree } from "../../tree/index.ts";
 import { parseShortInteger } from "../integer-text.ts";
@@ -209,6 +209,16 @@ export class Hash extends Value {
     });
     this.#ends().removeRange(0, fields.length);
     this.#endsChanged = true;
+  }
+
+  /** The earliest expiry time among the fields that have not expired yet, or 0 if none of them has a TTL. */
+  get nextLiveExpiryMs(): number {
+    const ends = this.#ends();
+    ends.seek(endKey(this.context.nowMs + 1), EMPTY_BYTES);
+    const expired = ends.rank();
+    // A read that relies on its leader's clock has to wait until log time has passed the last expiry, too.
+    if (expired > 0 && ends.seekAt(expired - 1)) this.context.lives(endIn(ends.key, 0));
+    return ends.seekAt(expired) ? endIn(ends.key, 0) : 0;
   }
 
   /** All fields have ended. */

@@ -1,11 +1,22 @@
-import { REPLY_BYTES_MAX, type Slot, VALUE_BYTES_MAX } from "../../base/index.ts";
+import { LEVEL_3, REPLY_BYTES_MAX, type Slot, VALUE_BYTES_MAX } from "../../base/index.ts";
 import { newRow, type Row, type RowKind } from "../../store/index.ts";
-import { hashMember, missPage, PageMissing, type Saved, type Shape, type Tree, TreeValue } from "../../tree/index.ts";
+import {
+  FIRST_EXCLUSIVE_PAGE,
+  hashMember,
+  hasLegacyId,
+  missPage,
+  PageMissing,
+  type Saved,
+  type Shape,
+  type Tree,
+  TreeValue,
+} from "../../tree/index.ts";
 import { err } from "../errors.ts";
 import { replyBytes } from "../replies.ts";
 import { slotFor } from "../slots.ts";
 import { WRONG_TYPE } from "../string-row.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, type Reply } from "../types.ts";
+import { withExclusiveId } from "./exclusive-id.ts";
 
 export type Answer = Reply | typeof NOT_RESIDENT;
 type Run = NonNullable<CommandSpec["run"]>;
@@ -84,6 +95,9 @@ export class Value {
     this.row = row;
     this.stored = new TreeValue(type.shapes, row === null ? undefined : row.payload, context.values, slot);
     this.tree = this.stored.tree(0);
+    if (row !== null && context.level >= LEVEL_3 && hasLegacyId(row.payload)) {
+      this.stored.pages.next = Math.max(this.stored.pages.next, FIRST_EXCLUSIVE_PAGE);
+    }
   }
 
   /** By which members are ordered; valid until the next one is asked for. */
@@ -112,7 +126,7 @@ export class Value {
   save(expiresAtMs?: number): void {
     const saved = savedOf(this);
     mayWrite(this, writtenBytes(saved));
-    keep(this, saved, expiresAtMs);
+    keep(this, checkedForLevel(this, saved), expiresAtMs);
   }
 }
 
@@ -143,7 +157,21 @@ export function saveAll(values: readonly Value[], expiresAtMs?: number): void {
   let bytes = 0;
   for (const one of saved) bytes += writtenBytes(one);
   mayWrite(values[0], bytes);
-  for (const [at, value] of values.entries()) keep(value, saved[at], expiresAtMs);
+  const ready = values.map((value, at) => checkedForLevel(value, saved[at]));
+  for (const [at, value] of values.entries()) keep(value, ready[at], expiresAtMs);
+}
+
+/** Page numbers have 32 bits and are never used again. */
+const PAGE_NUMBER_MAX = 2 ** 32 - 1;
+const NO_PAGE_NUMBERS = err(
+  "the key has used up its 2^32 page numbers and cannot grow; read its elements and write them to a new key",
+);
+
+/** From level 3 on, a value is saved only if it cannot overwrite pages of its own or of another value. */
+function checkedForLevel(value: Value, saved: Saved | undefined): Saved | undefined {
+  if (saved === undefined || value.context.level < LEVEL_3) return saved;
+  if (value.stored.pages.next > PAGE_NUMBER_MAX) throw new Refusal(NO_PAGE_NUMBERS);
+  return withExclusiveId(value, saved);
 }
 
 /** Undefined: the value is empty, and goes. */

@@ -31,9 +31,9 @@ export class Entries {
   readonly all: Entry[] = [];
   logTimeMs = 1_000;
 
-  /** Those behind it are of the newest level. */
-  raise(): this {
-    this.#add((encoder) => encoder.add(Opcode.level, SLOT, undefined, [encodeLevel(LEVEL_NEWEST)]));
+  /** Later entries are applied at this level. */
+  raise(level: number = LEVEL_NEWEST): this {
+    this.#add((encoder) => encoder.add(Opcode.level, SLOT, undefined, [encodeLevel(level)]));
     return this;
   }
 
@@ -76,17 +76,19 @@ function parse(line: string): [opcode: number, args: Uint8Array[]] {
   return [shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, given).opcode, given];
 }
 
-/** `key@version` before the first command: watched. `1 get key`: in database 1. */
+/** `key@version` or `key@version@until` before the first command: watched. `1 get key`: in database 1. */
 function exec(lines: readonly string[]): [opcode: number, args: Uint8Array[]] {
   const encoder = new TransactionEncoder();
-  const watched = lines.filter((line) => line.includes("@")).map((line) => line.split("@") as [string, string]);
+  const watched = lines
+    .filter((line) => line.includes("@"))
+    .map((line) => line.split("@") as [string, string, string?]);
   for (const line of lines) {
     if (line.includes("@")) continue;
     const [, database = 0, command = ""] = /^(?:(\d+) )?(.*)$/s.exec(line) ?? [];
     encoder.add(...parse(command), Number(database));
   }
   const versions = watched.map(([key, version]) => ({ key: latin1Bytes(key), version: Number(version) }));
-  return [transactions.grow.opcode, [encoder.finish(versions)]];
+  return [transactions.grow.opcode, [encoder.finish(versions, Number(watched[0]?.[2] ?? 0))]];
 }
 
 /** One replica's state; it may have nothing in memory, pause behind each command, and lose its power there. */
@@ -206,16 +208,13 @@ export class Replica {
 
   read(line: string): string {
     const [opcode, args] = parse(line);
+    return this.#read(commandByOpcode(opcode) as CommandSpec, args);
+  }
+
+  #read(spec: CommandSpec, args: readonly Uint8Array[]): string {
     const pins: Pins[] = [];
     for (;;) {
-      const reply = this.machine.read(
-        commandByOpcode(opcode) as CommandSpec,
-        SLOT,
-        args,
-        0,
-        Number.POSITIVE_INFINITY,
-        1,
-      );
+      const reply = this.machine.read(spec, SLOT, args, 0, Number.POSITIVE_INFINITY, 1);
       if (typeof reply !== "symbol") {
         for (const each of pins) each.release();
         return this.#give(reply);
@@ -234,6 +233,14 @@ export class Replica {
       const { rows } = this.world.get<RangeResult>((done) => this.world.engine.range(all, done));
       return sum + rows.filter(([key]) => keyClass(key) === rowClass).length;
     }, 0);
+  }
+
+  /** The reply of the shard to WATCH: the key's version, and possibly the time at which a field of it expires. */
+  watch(key: string): number[] {
+    return this.#read(transactions.watch, [latin1Bytes(key)])
+      .slice(1, -1)
+      .split(" ")
+      .map(Number);
   }
 
   versionOf(key: string): number {

@@ -1,0 +1,125 @@
+import { ByteReader, LEVEL_3, LEVEL_FIRST, type Slot } from "../../core/base/index.ts";
+import { RowKind, type StoredPart, type StoredRows, type StoredSpace } from "../../core/store/index.ts";
+import { hasLegacyId, idOf, pagesBelow, valuePages } from "../../core/tree/index.ts";
+import { describeBytes } from "../target/types.ts";
+import { pageName, type ValueProblem } from "./stored-values.ts";
+
+interface Holder {
+  readonly space: StoredSpace;
+  readonly slot: Slot;
+  readonly key: Uint8Array;
+  readonly payload: Uint8Array;
+}
+
+/** A set of value ids. Ids are given out in order, so one bit for each is enough. */
+class IdSet {
+  readonly #blocks: Map<number, Uint8Array> = new Map();
+
+  /** Returns false if the id was there already. */
+  add(id: number): boolean {
+    const number = Math.floor(id / 8192);
+    const block = this.#blocks.get(number) ?? new Uint8Array(1024);
+    this.#blocks.set(number, block);
+    const [at, bit] = [(id % 8192) >> 3, 1 << (id % 8)];
+    const before = block[at] as number;
+    block[at] = before | bit;
+    return (before & bit) === 0;
+  }
+}
+
+const FINISH = "Run `sherd cluster upgrade --finish` before it is written again";
+
+/**
+ * Finds the values to which level 2 has given the same id, or an id that it will give out again (`core/tree/value-id.ts`).
+ * Values that already share a page have lost data. The others are in danger below level 3 and harmless from then on.
+ */
+export async function checkValueIds(rows: StoredRows, tell: (problem: ValueProblem) => void): Promise<void> {
+  const spaces = await new Promise<readonly StoredSpace[]>((resolve) => rows.spaces(resolve));
+  for (const first of spaces.filter(({ database }) => database === 0)) {
+    const system = (name: string): Promise<Uint8Array | undefined> =>
+      new Promise((resolve) => rows.system(first.space, name, resolve));
+    const [levelRow, valuesRow] = [await system("level"), await system("values")];
+    const isHarmless = (levelRow === undefined ? LEVEL_FIRST : new ByteReader(levelRow).u16()) >= LEVEL_3;
+    const nextId = valuesRow === undefined ? 1 : new ByteReader(valuesRow).u64();
+    const databases = spaces.filter(({ group }) => group === first.group);
+    for (const [id, holders] of await suspects(rows, databases, nextId)) {
+      const overlapping = await withCommonPages(rows, id, holders);
+      for (const holder of holders) {
+        const { space, slot, key } = holder;
+        const other = overlapping.get(holder);
+        if (other !== undefined) {
+          const what = `it shares pages with key ${describeBytes(other.key)}, so both may hold wrong data. Delete both and restore them`;
+          tell({ space, slot, key, what });
+          continue;
+        }
+        const partner = holders[holders[0] === holder ? 1 : 0];
+        const cause =
+          partner === undefined
+            ? `its value id ${id} was not recorded as used`
+            : `it has the same value id (${id}) as key ${describeBytes(partner.key)} in database ${partner.space.database}`;
+        const effect = isHarmless ? "This is harmless at the shard's format level" : `It is intact so far. ${FINISH}`;
+        tell({ space, slot, key, what: `${cause}. ${effect}`, isHarmless });
+      }
+    }
+  }
+}
+
+/** The keys of one shard whose id occurs twice or is not below `nextId`, by id. The second scan runs only if there are any. */
+async function suspects(
+  rows: StoredRows,
+  databases: readonly StoredSpace[],
+  nextId: number,
+): Promise<Map<number, Holder[]>> {
+  const found = new Map<number, Holder[]>();
+  const seen = new IdSet();
+  for await (const { payload } of holdersIn(rows, databases)) {
+    const id = idOf(payload);
+    if (!seen.add(id) || (id >= nextId && hasLegacyId(payload))) found.set(id, []);
+  }
+  if (found.size === 0) return found;
+  for await (const holder of holdersIn(rows, databases)) {
+    // The row is a view of a whole batch of rows.
+    found.get(idOf(holder.payload))?.push({ ...holder, key: holder.key.slice(), payload: holder.payload.slice() });
+  }
+  return found;
+}
+
+/** Rows that cannot be read are skipped here, because `StoredValues` reports them. */
+async function* holdersIn(rows: StoredRows, databases: readonly StoredSpace[]): AsyncGenerator<Holder> {
+  for (const space of databases) {
+    let from: Uint8Array | undefined;
+    do {
+      const part = await new Promise<StoredPart>((resolve) => rows.part(space.space, "keys", from, resolve));
+      for (const { slot, name, row } of part.rows) {
+        if (row !== undefined && row.kind !== RowKind.string && idOf(row.payload) !== 0) {
+          yield { space, slot, key: name, payload: row.payload };
+        }
+      }
+      from = part.next;
+    } while (from !== undefined);
+  }
+}
+
+/** Maps each holder that reaches a page of another one to that other one. */
+async function withCommonPages(rows: StoredRows, id: number, holders: readonly Holder[]): Promise<Map<Holder, Holder>> {
+  const owners = new Map<string, Holder>();
+  const overlapping = new Map<Holder, Holder>();
+  for (const holder of holders) {
+    const { space, slot, payload } = holder;
+    const unread = valuePages(payload);
+    for (let next = unread.pop(); next !== undefined; next = unread.pop()) {
+      const name = `${space.database} ${slot} ${next.page}`;
+      const owner = owners.get(name);
+      if (owner !== undefined && owner !== holder) overlapping.set(holder, owner).set(owner, holder);
+      if (owner !== undefined) continue;
+      owners.set(name, holder);
+      if (!next.hasMore) continue;
+      const names = [pageName(id, next.page)];
+      const [bytes] = await new Promise<readonly (Uint8Array | undefined)[]>((resolve) =>
+        rows.pages(space.space, slot, names, resolve),
+      );
+      if (bytes !== undefined) unread.push(...pagesBelow(bytes, next.hasRests));
+    }
+  }
+  return overlapping;
+}

@@ -1,0 +1,72 @@
+import { ByteReader } from "sherd/core/base";
+import { type CutPage, idOf, pagesBelow, valuePages } from "sherd/core/tree";
+import { Violation } from "../world/index.ts";
+
+/** The name of an item of the garbage collection queue has 8 bytes. That of a page has 10. */
+const ITEM_NAME_BYTES = 8;
+/** A flag of the head row (docs/formats/values.md). */
+const HAS_EXCLUSIVE_ID = 8;
+
+/** The rows of one replica that have to do with pages, as an engine holds them. */
+export class StoredPages {
+  /** By slot, value id and page number. */
+  readonly #pages: Map<string, Uint8Array> = new Map();
+  readonly #owners: { readonly name: string; readonly slot: number; readonly id: number; readonly roots: CutPage[] }[] =
+    [];
+  readonly #keysById: Map<number, string[]> = new Map();
+  /** From the system row `values`. */
+  nextId = 1;
+  /** From the system row `exclusive-ids`. Level 2 is known to give lower ids out twice, so they are not checked. */
+  firstExclusiveId: number = Number.POSITIVE_INFINITY;
+
+  addHeadRow(slot: number, key: string, payload: Uint8Array): void {
+    const id = idOf(payload);
+    if (id === 0) return;
+    this.#owners.push({ name: `key ${key}`, slot, id, roots: valuePages(payload) });
+    const hasExclusiveId = ((payload[0] as number) & HAS_EXCLUSIVE_ID) !== 0;
+    if (hasExclusiveId) this.#keysById.set(id, [...(this.#keysById.get(id) ?? []), key]);
+  }
+
+  addPageRow(slot: number, name: Uint8Array, payload: Uint8Array): void {
+    if (name.length === ITEM_NAME_BYTES) return this.#addGarbage(new ByteReader(payload));
+    const view = new DataView(name.buffer, name.byteOffset);
+    this.#pages.set(`${slot} ${view.getUint16(0) * 2 ** 32 + view.getUint32(2)} ${view.getUint32(6)}`, payload);
+  }
+
+  #addGarbage(item: ByteReader): void {
+    const [slot, id] = [item.u32(), item.u64()];
+    const roots: CutPage[] = [];
+    while (item.remaining > 0) {
+      const [page, flags] = [item.u32(), item.u8()];
+      roots.push({ page, hasMore: (flags & 1) !== 0, hasRests: (flags & 2) !== 0 });
+    }
+    this.#owners.push({ name: "the garbage collection queue", slot, id, roots });
+  }
+
+  /** Every page is reachable exactly once, from a key or from the garbage collection queue, and no id can be given out twice. */
+  check(where: string): void {
+    const broken = (detail: string): Violation =>
+      new Violation("every page belongs to exactly one value", `${where}: ${detail}`);
+    for (const [id, keys] of this.#keysById) {
+      if (keys.length > 1) throw broken(`the keys ${keys.join(" and ")} have the value id ${id}`);
+      if (id >= this.nextId) throw broken(`key ${keys[0]} has the value id ${id}, which will be given out again`);
+    }
+    const reached = new Map<string, string>();
+    for (const { name, slot, id, roots } of this.#owners) {
+      if (id < this.firstExclusiveId) continue;
+      const unread = [...roots];
+      for (let next = unread.pop(); next !== undefined; next = unread.pop()) {
+        const page = `${slot} ${id} ${next.page}`;
+        const bytes = this.#pages.get(page);
+        if (bytes === undefined) throw broken(`${name} names the page ${page}, which does not exist`);
+        if (reached.has(page)) throw broken(`the page ${page} belongs to ${reached.get(page)} and to ${name}`);
+        reached.set(page, name);
+        if (next.hasMore) unread.push(...pagesBelow(bytes, next.hasRests));
+      }
+    }
+    for (const page of this.#pages.keys()) {
+      const id = Number(page.split(" ")[1]);
+      if (id >= this.firstExclusiveId && !reached.has(page)) throw broken(`the page ${page} belongs to no value`);
+    }
+  }
+}
