@@ -5,6 +5,7 @@ import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
 import { partsKept, turnsTaken } from "./gate-bugs.ts";
 import { endingsLost, endingsMiscounted, scanSkips } from "./keyspace-bugs.ts";
+import { level3Bugs } from "./level-3-bugs.ts";
 import { levelOfNode, marksUnsaved } from "./level-bugs.ts";
 import { rowBetweenPages, sessionsKept } from "./limit-bugs.ts";
 import {
@@ -346,6 +347,7 @@ export const bugs: readonly Bug[] = [
     foundBySeed: 2n,
   },
   ...valueBugs,
+  ...level3Bugs,
   {
     name: "transaction-half-done",
     what: "half of a transaction is done",

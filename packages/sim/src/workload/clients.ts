@@ -2,6 +2,7 @@ import type { Machine } from "../node/index.ts";
 import type { Random, World } from "../world/index.ts";
 import { Client } from "./client.ts";
 import { Improviser } from "./improviser.ts";
+import { SessionIntruder, SilentChangeWatcher } from "./level-3-users.ts";
 import type { Recorder } from "./recorder.ts";
 import { Repeater } from "./repeater.ts";
 import { StaleReader } from "./stale-reader.ts";
@@ -23,7 +24,16 @@ export interface Load {
   readonly words?: readonly string[] | undefined;
 }
 
-type SimClient = Client | Improviser | Repeater | StaleReader | StreamUser | Surveyor | WholeUser;
+type SimClient =
+  | SessionIntruder
+  | SilentChangeWatcher
+  | Client
+  | Improviser
+  | Repeater
+  | StaleReader
+  | StreamUser
+  | Surveyor
+  | WholeUser;
 
 /** Each kind of data by its own random numbers, so that one more changes nothing about the others. */
 const drawWeight = (random: Random): number => (random.chance(0.6) ? random.fraction() : 0);
@@ -35,6 +45,9 @@ const hasStream = (random: Random, words: Load["words"]): boolean =>
 /** Some runs have clients that read several keys at one moment; of those with words of their own, those that get them. */
 const hasWhole = (random: Random, words: Load["words"]): boolean =>
   words === undefined ? random.chance(0.3) : words.includes("get");
+
+/** A run that names one of these commands gets a client for it. They cannot be sent with random arguments. */
+const OWN_CLIENTS: readonly string[] = ["sherd.once", "watch"];
 
 /** The clients of one run, of habits drawn from its seed. */
 export function makeClients(world: World, machines: readonly Machine[], recorder: Recorder, load: Load): SimClient[] {
@@ -74,7 +87,9 @@ export function makeClients(world: World, machines: readonly Machine[], recorder
   }
   if (surveys) clients.push(new Surveyor("k1", world, machines, recorder, flushes));
   const improvisers = random.chance(0.6) || load.words !== undefined ? 1 + random.below(2) : 0;
-  const vocabulary = vocabularyOf(load.words ?? drawWords(random.stream("words")));
+  const vocabulary = vocabularyOf(
+    load.words?.filter((word) => !OWN_CLIENTS.includes(word)) ?? drawWords(random.stream("words")),
+  );
   for (let at = 1; at <= improvisers; at += 1) {
     clients.push(new Improviser(`i${at}`, world, machines, recorder, vocabulary));
   }
@@ -86,6 +101,12 @@ export function makeClients(world: World, machines: readonly Machine[], recorder
   if (hasWhole(random.stream("whole"), load.words)) {
     for (const [at, habit] of (["writes", "writes", "reads", "reads"] as const).entries())
       clients.push(new WholeUser(`w${at + 1}`, habit, world, machines, recorder));
+  }
+  if (load.words?.includes("sherd.once") ?? random.stream("intruder").chance(0.3)) {
+    clients.push(new SessionIntruder("n1", world, machines, recorder));
+  }
+  if (load.words?.includes("watch") ?? random.stream("silent changes").chance(0.3)) {
+    clients.push(new SilentChangeWatcher("v1", world, machines, recorder));
   }
   for (let at = 1; at <= load.repeaters; at += 1) {
     clients.push(new Repeater(`r${at}`, world, machines, recorder, drawMixture()));

@@ -1,0 +1,111 @@
+import { keySlot } from "@sherd/client/protocol";
+import { LEVEL_3, latin1, latin1Bytes, slot } from "sherd/core/base";
+import type { Reply } from "sherd/core/command";
+import { Sessions } from "sherd/core/machine";
+import type { Machine } from "../node/index.ts";
+import { Violation, type World } from "../world/index.ts";
+import { Caller } from "./caller.ts";
+import type { Recorder } from "./recorder.ts";
+
+type Commands = readonly (readonly [string, ...string[]])[];
+
+/** A client that checks a promise which holds from level 3 on. It only pings until the shard of its key has that level. */
+abstract class Level3User extends Caller {
+  protected readonly key: string;
+  readonly #machines: readonly Machine[];
+  #isJudged = false;
+
+  constructor(kind: string, name: string, world: World, machines: readonly Machine[], recorder: Recorder) {
+    super(kind, name, [20, 300], world, machines, recorder);
+    this.key = `${kind}-${name}`;
+    this.#machines = machines;
+  }
+
+  /** `sessionIds` are those of the sessions in which nodes forward writes to the shard. */
+  protected abstract commands(sessionIds: readonly string[]): Commands;
+  protected abstract check(reply: Reply, isLast: boolean): void;
+
+  protected choose(): Commands {
+    const keysSlot = slot(keySlot(latin1Bytes(this.key)));
+    for (const { node, store } of this.#machines) {
+      const group = node?.shardOf(keysSlot);
+      const replica = group === undefined ? undefined : node?.replicaOf(group);
+      if (replica?.leads !== true || replica.machine.level < LEVEL_3) continue;
+      const rows = store?.spaces.find((space) => space.group === group)?.systemNames(Sessions.rowPrefix) ?? [];
+      this.#isJudged = true;
+      return this.commands(rows.map((name) => name.slice(Sessions.rowPrefix.length)));
+    }
+    this.#isJudged = false;
+    return [["ping"]];
+  }
+
+  protected judge(reply: Reply, isLast: boolean): void {
+    if (this.#isJudged) this.check(reply, isLast);
+  }
+}
+
+/** Sends SHERD.ONCE with the id of a node's session. It must be told that there is no such session. */
+export class SessionIntruder extends Level3User {
+  constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder) {
+    super("intruder", name, world, machines, recorder);
+  }
+
+  protected commands(sessionIds: readonly string[]): Commands {
+    const id = sessionIds.length === 0 ? "1" : this.random.pick(sessionIds);
+    return [["sherd.once", id, String(1 + this.random.below(200)), "1", "set", this.key, "1"]];
+  }
+
+  protected check(reply: Reply): void {
+    if (reply.type === "error" && (reply.kind === "SESSIONUNKNOWN" || !reply.kind.startsWith("SESSION"))) return;
+    const answer = reply.type === "error" ? reply.kind : reply.type;
+    throw new Violation("a client cannot use a node's session", `${this.name} was answered with ${answer}`);
+  }
+}
+
+/** Other clients use the databases 0 to 3. */
+const DATABASES = ["8", "9"] as const;
+const WRITE_BOTH = `redis.call('del', KEYS[1]) redis.call('hset', KEYS[1], 'f', ARGV[1], 'g', 1)
+redis.call('hpexpire', KEYS[1], ARGV[2], 'fields', 1, 'f')
+redis.call('select', ${DATABASES[1]}) redis.call('del', KEYS[1]) redis.call('hset', KEYS[1], 'f', 'other')`;
+
+/**
+ * Watches a hash that then changes without a write: by SWAPDB, or because a field expires. If two reads between WATCH and EXEC
+ * differ, EXEC must abort.
+ */
+export class SilentChangeWatcher extends Level3User {
+  #rounds = 0;
+  #replies: Reply[] = [];
+
+  constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder) {
+    super("watcher", name, world, machines, recorder);
+  }
+
+  protected commands(): Commands {
+    const { key, random } = this;
+    this.#replies = [];
+    this.#rounds += 1;
+    const swaps = random.chance(0.5);
+    const ttlMs = swaps ? 1_000_000 : 1 + random.below(40);
+    return [
+      ["select", DATABASES[0]],
+      ["eval", WRITE_BOTH, "1", key, `round-${this.#rounds}`, String(ttlMs)],
+      ["watch", key],
+      ["hget", key, "f"],
+      swaps ? ["swapdb", ...DATABASES] : ["set", `{${key}}time`, "1"],
+      ["hget", key, "f"],
+      ["multi"],
+      ["set", `{${key}}done`, "1"],
+      ["exec"],
+    ];
+  }
+
+  protected check(reply: Reply, isLast: boolean): void {
+    this.#replies.push(reply);
+    if (!isLast || reply.type !== "array" || this.#replies.some(({ type }) => type === "error")) return;
+    const [before, after] = [this.#replies[3], this.#replies[5]].map((read) =>
+      read?.type === "bulk" ? latin1(read.bytes) : "nil",
+    );
+    if (before === after) return;
+    throw new Violation("EXEC aborts if a watched key has changed", `${this.name} read ${before}, then ${after}`);
+  }
+}
