@@ -1,4 +1,4 @@
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execPath } from "node:process";
@@ -8,6 +8,7 @@ import { NO_REGISTRY, run } from "./foreign.ts";
 import { freePorts } from "./ports.ts";
 
 const PROGRAM = fileURLToPath(new URL("../e2e/programs/installed.mjs", import.meta.url));
+const README = fileURLToPath(new URL("../../README.md", import.meta.url));
 /** From the repository, npm installs what the build needs first. */
 const INSTALL_MS = 900_000;
 export const TIMEOUT: { readonly timeout: number } = { timeout: INSTALL_MS + 120_000 };
@@ -16,6 +17,13 @@ export function newDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), "sherd-install-"));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   return directory;
+}
+
+/** The README's program that uses sherd's own client. */
+function readmeProgram(): string {
+  const program = /^import \{ connect \} .*?(?=^END$)/ms.exec(readFileSync(README, "utf8"))?.[0];
+  if (program === undefined) throw new Error("The README has no program that imports connect.");
+  return program;
 }
 
 /** Installs `source` in a directory of its own and runs a program there; returns why that cannot be done here, if so. */
@@ -27,7 +35,8 @@ export async function installAndUse(source: string, ...flags: string[]): Promise
   if (installed.code !== 0 && NO_REGISTRY.test(installed.output)) return "not run: npm reaches no registry here";
   expect(installed, installed.output).toMatchObject({ code: 0 });
   copyFileSync(PROGRAM, join(cwd, "installed.mjs"));
+  writeFileSync(join(cwd, "readme.mjs"), readmeProgram());
   const used = await run(execPath, ["installed.mjs", ...(await freePorts(5)).map(String)], { cwd });
-  expect(used).toEqual({ code: 0, output: "OK\nhello\n" });
+  expect(used).toEqual({ code: 0, output: "OK\nhello\nvisits: 1\n" });
   return undefined;
 }

@@ -1,7 +1,9 @@
 // Run where sherd is installed: node installed.mjs PORT PORT PORT PORT PORT. A node in this program, used by the client
 // and by the command, each of which finds its files in the installed package.
 import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { argv } from "node:process";
+import { pathToFileURL } from "node:url";
 import { startNode } from "sherd";
 import { RespConnection } from "sherd/client";
 
@@ -14,5 +16,9 @@ console.log(await client.call(["SET", "greeting", "hello"]));
 client.close();
 const asked = ["get", "greeting", "--protocol", "grpc", "--port", `${grpcPort}`];
 console.log(execFileSync("node_modules/.bin/sherd", asked, { encoding: "utf8" }));
+
+// The README's program, with this node's port in place of the default one.
+writeFileSync("readme.mjs", readFileSync("readme.mjs", "utf8").replace(":7379", `:${clusterPort}`));
+await import(pathToFileURL("readme.mjs").href);
 
 await node.close();

@@ -99,8 +99,11 @@ async function removeKeys(store: OwnKeys, prefix: string): Promise<void> {
 
 function describeDifference(difference: Difference, store: OwnKeys, address: TargetAddress, plan: CheckPlan): string {
   const { operation, action, key, expected, got } = difference;
-  const detail = `Operation ${operation} of ${plan.iterations * 2} was answered wrongly.`;
-  return `${new SherdError("SHERD_CHECK_FAILED", detail).message}
+  const which = `Operation ${operation} of ${plan.iterations * 2}`;
+  const error = difference.unavailable
+    ? new SherdError("SHERD_OPERATION_FAILED", `${which} found the store unavailable; \`sherd status\` shows why.`)
+    : new SherdError("SHERD_CHECK_FAILED", `${which} was answered wrongly.`);
+  return `${error.message}
   operation  ${action}
   key        ${store.nameOf(key)}
   expected   ${expected}

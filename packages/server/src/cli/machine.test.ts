@@ -17,10 +17,12 @@ const file = checkClusterFile(
   "the test's cluster",
 );
 
+type State = NodeState | "removed" | undefined;
+
 /** A daemon that has one node of `demo`, and does at once what it is asked. Undefined: it answers nothing. */
-async function daemon(name: string, state: NodeState | undefined): Promise<{ address: string; asked: string[] }> {
+async function daemon(name: string, state: State): Promise<{ address: string; asked: string[] }> {
   const asked: string[] = [];
-  let now = state;
+  let now = state === "removed" ? "refused" : state;
   const server = createServer((request, response) => {
     if (now === undefined) return void request.socket.destroy();
     const call = (request.url ?? "").slice(1);
@@ -28,7 +30,14 @@ async function daemon(name: string, state: NodeState | undefined): Promise<{ add
     if (call === "start") now = "ready";
     if (call === "stop" || call === "kill") now = "stopped";
     const { name: _, ...addresses } = file.nodes.find((one) => one.name === name) as ClusterFileNode;
-    const node = { name, addresses, state: now, begun: true, failures: 0 };
+    const node = {
+      name,
+      addresses,
+      state: now,
+      begun: true,
+      failures: 0,
+      ...(state === "removed" && { removed: true as const }),
+    };
     const report: MachineReport = { id: name, version: "1", clusters: [{ location: "demo", file, nodes: [node] }] };
     request.resume().once("end", () => response.end(JSON.stringify(call === "list" ? report : node)));
   });
@@ -38,7 +47,7 @@ async function daemon(name: string, state: NodeState | undefined): Promise<{ add
 }
 
 /** Three machines in these states, and how they are asked. */
-async function machines(...states: (NodeState | undefined)[]) {
+async function machines(...states: State[]) {
   const daemons = await Promise.all(states.map((state, at) => daemon(`n${at + 1}`, state)));
   const addresses = daemons.map(({ address }) => address).join(",");
   return {
@@ -85,6 +94,13 @@ test("restarting goes node by node, and not while another one is away", async ()
   const broken = await machines("ready", "ready", "ended");
   expect((await broken.run("restart", "demo/n1")).err).toContain("demo/n3 on");
   expect(broken.asked()).toEqual([[], [], []]);
+});
+
+test("a node that was removed from the cluster is listed so, and does not hold up a restart", async () => {
+  const { run, asked } = await machines("ready", "ready", "removed");
+  expect((await run("list")).out).toMatch(/^demo\/n3 +removed /m);
+  expect(await run("restart", "demo")).toMatchObject({ code: 0 });
+  expect(asked()).toEqual([["stop", "start"], ["stop", "start"], []]);
 });
 
 test("data is not removed while a part of the cluster runs", async () => {

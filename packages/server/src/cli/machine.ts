@@ -5,7 +5,7 @@ import { settingNames } from "../daemon/settings/index.ts";
 import { runSubcommand } from "./exit.ts";
 import type { DaemonOptions } from "./machine/daemon.ts";
 import { registerVerbs } from "./machine/verbs.ts";
-import { parsePort } from "./options.ts";
+import { integerIn } from "./options.ts";
 import { addSettingFlags, type SettingFlags, settingsOf } from "./settings.ts";
 
 interface MachineCommandOptions extends Omit<SettingFlags, "host">, Omit<DaemonOptions, "storage"> {
@@ -20,7 +20,7 @@ export function register(program: Command): void {
     .enablePositionalOptions()
     .option("--storage <path>", "where the nodes' data is, or will be: a folder for each cluster (required)")
     .option("--host <host>", "where to listen; on all addresses: 0.0.0.0", "127.0.0.1")
-    .option("--port <number>", "where to listen", parsePort, MACHINE_PORT)
+    .option("--port <number>", "where to listen; 0 picks a free port", integerIn(0, 65_535), MACHINE_PORT)
     .option("--stop-nodes", "stop the nodes when a signal ends the daemon (default: they go on without it)");
   addSettingFlags(machine, settingNames("machine"), "machine").action((options: MachineCommandOptions) =>
     runSubcommand(async () => {

@@ -1,7 +1,7 @@
 import { RespError } from "@sherd/client";
 import { type Command, InvalidArgumentError } from "commander";
-import { LEVEL_NEWEST } from "../core/base/index.ts";
-import type { NodeSummary } from "../daemon/status-summary.ts";
+import { LEVEL_2, META_GROUP } from "../core/base/index.ts";
+import { type ClusterStatus, type NodeSummary, needsUpgradeTo } from "../daemon/status-summary.ts";
 import { credentialsOf } from "./credentials.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
@@ -88,26 +88,46 @@ function finishFirst([word, node]: readonly string[]): string {
   return `the cluster was begun by an older version, and its upgrade has to be finished first: \`sherd cluster upgrade --finish${without}\``;
 }
 
-/** Tells any node that answers. */
+/** Sends the command to the leader of the cluster map if there is one: another node may be cut off from it. */
 async function tell(
   options: StatusOptions,
   words: readonly string[],
   done: (reply: string) => string,
 ): Promise<ExitCode> {
-  const { nodes, groups } = await clusterStatus(options);
-  const node = nodes.find(({ levels }) => levels !== undefined && levels.newest >= LEVEL_NEWEST);
+  const status = await clusterStatus(options);
+  const able = status.nodes.filter(({ levels }) => levels !== undefined && levels.newest >= LEVEL_2);
+  const node = able.find(({ name }) => name === mapLeader(status)) ?? able[0];
   const reply =
     node === undefined
       ? { refusal: "no node that answers runs this version of sherd" }
       : await tellNode(node, options, words);
   if ("refusal" in reply) {
-    // A new cluster is there in its first seconds, and the command waits for it.
-    const isUpgraded = groups.every(({ level }) => level === LEVEL_NEWEST);
-    process.stderr.write(`Nothing was changed: ${isUpgraded ? reply.refusal : finishFirst(words)}.\n`);
+    process.stderr.write(`${describeRefusal(reply.refusal, status, words)}.\n`);
     return EXIT.no;
   }
   process.stdout.write(`${done(reply.text)}\n`);
   return EXIT.ok;
+}
+
+const mapLeader = ({ groups }: ClusterStatus): string | undefined =>
+  groups.find(({ group }) => group === META_GROUP)?.leader;
+
+/** `status` is from just before the command was sent. */
+function describeRefusal(refusal: string, status: ClusterStatus, words: readonly string[]): string {
+  if (refusal.startsWith("INDETERMINATE ")) {
+    return `The change may or may not take effect: ${noQuorum(status)}. It is safe to run the command again`;
+  }
+  if (refusal.startsWith("CLUSTERDOWN ")) return `Nothing was changed: ${noQuorum(status)}`;
+  return `Nothing was changed: ${needsUpgradeTo(LEVEL_2, status) ? finishFirst(words) : refusal}`;
+}
+
+function noQuorum({ nodes }: ClusterStatus): string {
+  const silent = nodes.filter(({ state }) => state === "unreachable").map(({ name }) => name);
+  const advice =
+    silent.length === 0
+      ? "Check the network between the nodes; `sherd status` shows more"
+      : `Start the nodes that do not answer and still have their data (${silent.join(", ")})`;
+  return `the cluster map has no quorum, and members change only with a majority of its replicas. ${advice}`;
 }
 
 /** A subcommand of CLUSTER, at one node. */

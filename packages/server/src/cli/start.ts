@@ -28,10 +28,10 @@ async function start(resolved: Resolved): Promise<ExitCode> {
   const { openLocalCluster, checkPortsFree, checkSharedSettings, Launcher, onStopSignals } = await import(
     "../daemon/index.ts"
   );
-  const { nodes, shards, replicas, host } = resolved.values;
+  const { nodes, shards, replicas, host, listen } = resolved.values;
   const data = resolved.values.data as string;
   const { clients } = tlsSettings(resolved.values);
-  const cluster = await openLocalCluster({ data, nodes, shards, replicas, host, ports: resolved.values });
+  const cluster = await openLocalCluster({ data, nodes, shards, replicas, host, listen, ports: resolved.values });
   try {
     const newOn = cluster.created ? cluster.file.nodes[0]?.host : undefined;
     await checkSharedSettings(resolved.values, { newOn, warn: print });

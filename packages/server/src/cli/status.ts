@@ -1,6 +1,11 @@
 import type { Command } from "commander";
 import { LEVEL_NEWEST } from "../core/base/index.ts";
-import type { ClusterStatus, GroupSummary, ReplicaSummary } from "../daemon/status-summary.ts";
+import {
+  type ClusterStatus,
+  type GroupSummary,
+  needsUpgradeTo,
+  type ReplicaSummary,
+} from "../daemon/status-summary.ts";
 import { addCredentialOptions, basicAuthorization, type CredentialOptions, credentialsOf } from "./credentials.ts";
 import { EXIT, runSubcommand } from "./exit.ts";
 import { parsePort } from "./options.ts";
@@ -45,10 +50,15 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
   return tellingTlsMismatch({ host, port: httpPort, tls }, () => askCluster(host, httpPort, { tls, authorization }));
 }
 
+const UPGRADE_WARNING = [
+  `WARNING: The upgrade to format level ${LEVEL_NEWEST} is not finished, and fixes of bugs that lose data take effect only when it is.`,
+  "Start this version on every node, then run `sherd cluster upgrade --finish`. `sherd cluster upgrade` shows what is missing.",
+].join("\n");
+
 export function formatStatus(status: ClusterStatus): string {
   const nodes = status.nodes.map((node) => [
     node.name,
-    node.state,
+    node.leaving === undefined ? node.state : `${node.state}, ${node.leaving}`,
     `${node.leads}`,
     `${node.replicas}`,
     node.addresses.host,
@@ -83,6 +93,8 @@ export function formatStatus(status: ClusterStatus): string {
     ...table([["SHARD", "SLOTS", "LEADER", "TERM", "REPLICAS (entries behind)"], ...groups]),
     "",
     verdict,
+    ...(status.rebalancing ? ["Replicas are still being moved. `sherd wait --ready` waits until that is done."] : []),
+    ...(needsUpgradeTo(LEVEL_NEWEST, status) ? ["", UPGRADE_WARNING] : []),
     "",
   ].join("\n");
 }

@@ -19,7 +19,7 @@ const TIMEOUT_S_MAX = 86_400;
 export function register(program: Command): void {
   addStatusOptions(program.command("wait"))
     .description("wait until every shard has a leader; exit code 1 when that takes too long")
-    .option("--ready", "and until every node is ready: then the next one may be restarted")
+    .option("--ready", "and until every node is ready and no replica moves: then the next node may be restarted")
     .option("--timeout <seconds>", "wait at most so long", integerIn(1, TIMEOUT_S_MAX), TIMEOUT_S)
     .action((options: WaitOptions) => runSubcommand(() => wait(options)));
 }
@@ -66,6 +66,9 @@ async function whatIsMissing(options: WaitOptions): Promise<Missing[]> {
     return unready.flatMap(({ name: who, problems }) =>
       problems.filter((problem) => problem.unready).map(({ text }) => ({ who, why: text })),
     );
+  }
+  if (options.ready === true && status.ok && status.rebalancing) {
+    return [{ who: "the rebalancing", why: "replicas are still being moved between nodes" }];
   }
   return status.groups
     .filter(({ leader }) => leader === undefined)

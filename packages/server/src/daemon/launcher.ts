@@ -1,9 +1,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { ClusterFile } from "./cluster-file.ts";
+import { wasRemoved } from "./identity.ts";
 import { STOP_MS_MAX, WATCH_MS } from "./limits.ts";
 import type { LauncherMessage, NodeMessage } from "./node-process.ts";
-import { type Order, Supervision, type SupervisionLimits } from "./supervision.ts";
+import { EXIT_REFUSED, type Order, Supervision, type SupervisionLimits } from "./supervision.ts";
 import { within } from "./within.ts";
 
 export interface LauncherOptions {
@@ -173,7 +175,8 @@ class SupervisedNode {
 
   #exited(code: number | null, signal: NodeJS.Signals | null): void {
     this.#process = undefined;
-    this.#follow(this.supervision.exited(performance.now(), code, signal));
+    const removed = code === EXIT_REFUSED && wasRemoved(join(this.#options.data, this.name));
+    this.#follow(removed ? this.supervision.removed() : this.supervision.exited(performance.now(), code, signal));
     this.#watcher.changed();
   }
 

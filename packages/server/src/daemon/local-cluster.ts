@@ -18,6 +18,7 @@ import {
 import { usingDirectory } from "./data-directory.ts";
 import { BESIDE, ensureDirectory, writeFileDurably } from "./durable-file.ts";
 import { LOCK_DIRECTORY, wasRemoved } from "./identity.ts";
+import { ANY_PORT, withFreePorts } from "./ports.ts";
 
 export const LOCAL_NODES_DEFAULT = 3;
 export const SHARDS_DEFAULT = 5;
@@ -32,7 +33,9 @@ export interface LocalClusterOptions {
   readonly shards?: number | undefined;
   readonly replicas?: number | undefined;
   readonly host?: string | undefined;
-  /** Of the first node; node i adds i. */
+  /** Where the nodes listen, if not on `host`. */
+  readonly listen?: string | undefined;
+  /** Of the first node; node i adds i. With 0, each node gets a free port. */
   readonly ports: Partial<Record<PortName, number>>;
 }
 
@@ -60,7 +63,9 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
     const lock = await lockDirectory(options.data);
     try {
       const found = existsSync(path) ? readClusterFile(path) : undefined;
-      const file = found === undefined ? newCluster(options) : sameCluster(found, options, path);
+      const asked = found === undefined ? newCluster(options) : sameCluster(found, options, path);
+      const nodes = await withFreePorts(asked.nodes, options.listen);
+      const file = checkClusterFile({ ...asked, nodes }, found === undefined ? "The cluster" : path);
       const save = (): Promise<void> =>
         usingDirectory(options.data, () => writeFileDurably(path, formatClusterFile(file)));
       const running = { ...file, nodes: runningOf(file, options.data) };
@@ -83,7 +88,7 @@ function checkForeign(data: string): void {
 
 function newCluster(options: LocalClusterOptions): ClusterFile {
   const count = options.nodes ?? LOCAL_NODES_DEFAULT;
-  const file = {
+  return {
     cluster: randomBytes(20).toString("hex"),
     shards: options.shards ?? SHARDS_DEFAULT,
     // Who asks for more replicas than nodes is told; who only asks for fewer nodes gets what they can hold.
@@ -94,7 +99,6 @@ function newCluster(options: LocalClusterOptions): ClusterFile {
       ...portsFrom({ ...DEFAULT_PORTS, ...options.ports }, at),
     })),
   };
-  return checkClusterFile(file, "The cluster");
 }
 
 function sameCluster(found: ClusterFile, options: LocalClusterOptions, path: string): ClusterFile {
@@ -123,7 +127,7 @@ function sameCluster(found: ClusterFile, options: LocalClusterOptions, path: str
     ...portsFrom(options.ports, at),
   }));
   for (let more = wanted - running; more > 0; more -= 1) nodes.push(newNode(nodes));
-  return checkClusterFile({ ...found, nodes }, path);
+  return { ...found, nodes };
 }
 
 /** One more node of a cluster that is there. Its directory must not be that of one that was removed. */
@@ -142,7 +146,7 @@ export function portsFrom<Ports extends Partial<Record<PortName, number>>>(ports
   const moved: Partial<Record<PortName, number>> = {};
   for (const which of PORT_NAMES) {
     const base = ports[which];
-    if (base !== undefined) moved[which] = base + at;
+    if (base !== undefined) moved[which] = base === ANY_PORT ? base : base + at;
   }
   return moved as Ports;
 }

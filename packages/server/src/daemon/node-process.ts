@@ -21,7 +21,7 @@ import { dataPaths } from "./identity.ts";
 import { CLOSE_MS_MAX, HAND_OVER_MS_MAX, HEARTBEAT_MS } from "./limits.ts";
 import type { GivenSettings, Newcomer, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { type LogFormat, type LogLevel, type NodeLog, openNodeLog, say } from "./node-log.ts";
-import { socketText } from "./ports.ts";
+import { socketText, withFreePorts } from "./ports.ts";
 import { onStopSignals } from "./stop-signals.ts";
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_REFUSED } from "./supervision.ts";
 import { type UserSettings, usersOfSettings } from "./users.ts";
@@ -120,7 +120,8 @@ async function run(
   const { clusterFile } = options;
   const file = clusterFile === undefined ? undefined : readClusterFile(clusterFile);
   const planned = file === undefined ? addressesToJoin(options) : nodeOfFile(file, options.name, clusterFile as string);
-  const addresses = { ...addressesOf(planned), ...options.addresses };
+  const asked = { ...addressesOf(planned), ...options.addresses };
+  const [addresses] = (await withFreePorts([asked], options.listenHost)) as [NodeAddresses];
   const directory = await openDataDirectory(join(options.data, options.name), file, options.name);
   const log = openLog({
     directory: dataPaths(directory.path).logs,
@@ -269,7 +270,8 @@ class NodeLifecycle {
   /** The process must not take one more step: whatever is broken could acknowledge what is not safe. */
   readonly fatal = (error: unknown): never => {
     const diskHangs = error instanceof SherdError && error.code === "SHERD_DISK_HANGS";
-    this.#log.lastWords("stopped by an error", error, diskHangs);
+    const removed = error instanceof SherdError && error.code === "SHERD_NODE_REMOVED";
+    this.#log.lastWords(removed ? "has left the cluster" : "stopped by an error", error, diskHangs);
     this.#host.failed?.(error);
     // It began while nobody was there who knew better; the next start finds them, and waits for an operator.
     const emptied = error instanceof SherdError && error.code === "SHERD_DATA_EMPTIED";

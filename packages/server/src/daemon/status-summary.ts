@@ -3,6 +3,7 @@ import { LEVEL_FIRST, META_GROUP } from "../core/base/index.ts";
 import type { ClusterMap, NodeAddresses, NodeLevels, ReplicaInfo, SlotRange } from "../core/cluster/index.ts";
 import type { GroupStatus, NodeStatus, Problem } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
+import { hasPendingMoves } from "./pending-moves.ts";
 
 /** What `sherd status` shows. */
 export interface ClusterStatus {
@@ -10,6 +11,8 @@ export interface ClusterStatus {
   readonly ok: boolean;
   readonly clusterId: string;
   readonly mapVersion: number;
+  /** Replicas are still being added, moved or removed after a change of members. */
+  readonly rebalancing: boolean;
   readonly nodes: readonly NodeSummary[];
   /** The meta group and the shards. */
   readonly groups: readonly GroupSummary[];
@@ -20,6 +23,8 @@ export interface NodeSummary {
   readonly name: string;
   readonly addresses: NodeAddresses;
   readonly state: "ready" | "not ready" | "unreachable";
+  /** Set while the node is to host no replicas. `draining` becomes `drained` when it has none left. */
+  readonly leaving: "draining" | "drained" | "removing" | "replacing" | undefined;
   /** What the node says is not as it should be, or why it did not answer. */
   readonly problems: readonly NodeProblem[];
   readonly replicas: number;
@@ -34,7 +39,7 @@ export interface GroupSummary {
   /** Name of the node that leads it. */
   readonly leader: string | undefined;
   readonly term: number | undefined;
-  /** Of the formats in force, as its leader says. */
+  /** The format level in force: the leader's, or else the highest of its replicas. Undefined: no replica answers. */
   readonly level: Level | undefined;
   readonly replicas: readonly ReplicaSummary[];
 }
@@ -86,7 +91,7 @@ export function summarize(
       slots,
       leader: leader === undefined ? undefined : nameOf(leader.node),
       term: leader?.status.term,
-      level: leader && (leader.status.level ?? LEVEL_FIRST),
+      level: highestLevel(leader === undefined ? replicas.map(({ node }) => replicaAt(node, group)) : [leader.status]),
       replicas: replicas.map(({ node }) => {
         const status = replicaAt(node, group);
         const known = leader !== undefined && status !== undefined;
@@ -102,19 +107,43 @@ export function summarize(
   ];
   const nodes = [...map.nodes.values()].map((info): NodeSummary => {
     const answer = answers.get(info.id);
+    const replicas = groups.reduce((sum, group) => sum + group.replicas.filter((r) => r.node === info.name).length, 0);
     return {
       id: info.id,
       name: info.name,
       addresses: info.addresses,
       state: answer === undefined ? "unreachable" : answer.ready ? "ready" : "not ready",
-      replicas: groups.reduce((sum, group) => sum + group.replicas.filter((r) => r.node === info.name).length, 0),
+      leaving: leavingOf(map, info.id, replicas),
+      replicas,
       leads: leads.get(info.id) ?? 0,
       levels: answer?.levels,
       problems: answer === undefined ? [unreachable(silent.get(info.id))] : problemsOf(answer, answers),
     };
   });
   const ok = groups.every((group) => group.leader !== undefined);
-  return { ok, clusterId: map.clusterId, mapVersion: map.version, nodes, groups };
+  const rebalancing = hasPendingMoves(map, (node) => answers.has(node));
+  return { ok, clusterId: map.clusterId, mapVersion: map.version, rebalancing, nodes, groups };
+}
+
+/**
+ * Whether a group stays below `level` until an operator finishes the upgrade. A new cluster starts below it too, but its
+ * directories are marked from the start, so it raises the level by itself once all of its nodes run.
+ */
+export function needsUpgradeTo(level: Level, { ok, nodes, groups }: ClusterStatus): boolean {
+  if (!groups.some((group) => group.level !== undefined && group.level < level)) return false;
+  return nodes.some(({ state, levels }) => (state === "unreachable" ? ok : (levels?.marked ?? LEVEL_FIRST) < level));
+}
+
+function highestLevel(replicas: readonly (GroupSays | undefined)[]): Level | undefined {
+  const levels = replicas.flatMap((replica) => (replica === undefined ? [] : [replica.level ?? LEVEL_FIRST]));
+  return levels.length === 0 ? undefined : Math.max(...levels);
+}
+
+function leavingOf({ membership }: ClusterMap, node: NodeId, replicas: number): NodeSummary["leaving"] {
+  const why = membership?.leaving.find((one) => one.node === node)?.why;
+  if (why === undefined) return undefined;
+  if (why === "drained") return replicas === 0 ? "drained" : "draining";
+  return why === "removed" ? "removing" : "replacing";
 }
 
 const unreachable = (why: string | undefined): NodeProblem => ({

@@ -112,6 +112,20 @@ test("asks every node of the map that the first one has", async () => {
   expect(status.nodes.map((node) => node.state)).toEqual(["ready", "ready", "ready"]);
 });
 
+test("the newest map counts, whichever node is asked first", async () => {
+  let map: ClusterMap | undefined;
+  const answer = (at: number) => () => {
+    const plan = map as ClusterMap;
+    const ids = [...plan.nodes.keys()];
+    const newer = { version: 7, membership: { copies: 3, leaving: [{ node: ids[0], why: "removed" }] } };
+    return { ...statusOf(plan, ids[at] as NodeId), map: { ...clusterMapToJson(plan), ...(at === 2 && newer) } };
+  };
+  const ports = [await serve(answer(0)), await serve(answer(1)), await serve(answer(2))];
+  map = bootstrapPlan(fileWith(ports));
+  const { mapVersion, nodes } = await askCluster("127.0.0.1", ports[0] as number);
+  expect([mapVersion, nodes[0]?.leaving]).toEqual([7, "removing"]);
+});
+
 test("a node that has not heard of the cluster's new id belongs to it all the same; one that only has the address does not", async () => {
   const [renamed, foreign] = ["a", "b"].map((digit) => clusterId(digit.repeat(40))) as [ClusterId, ClusterId];
   let map: ClusterMap | undefined;

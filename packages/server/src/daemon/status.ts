@@ -1,7 +1,7 @@
 import type { SecureContextOptions } from "node:tls";
 import { z } from "zod";
-import { type NodeId, SherdError } from "../core/base/index.ts";
-import type { ClusterMap } from "../core/cluster/index.ts";
+import { type NodeId, nodeId, SherdError } from "../core/base/index.ts";
+import { type ClusterMap, type Membership, membershipOf } from "../core/cluster/index.ts";
 import { askHttp } from "./http-request.ts";
 import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "./limits.ts";
 import { clusterMapSchema } from "./plan-json.ts";
@@ -12,6 +12,25 @@ import { type ClusterStatus, type NodeSays, summarize } from "./status-summary.t
 export type NodeAnswer = NodeSays & { readonly map: ClusterMap; readonly firstClusterId?: string | undefined };
 
 const integer = z.int().min(0);
+/** The part of the membership that `/status` shows. It is absent until members change, and in the answers of 0.2.0 and older. */
+const membershipSchema = z.object({
+  map: z.object({
+    membership: z
+      .object({
+        copies: integer,
+        leaving: z.array(
+          z.looseObject({
+            node: z
+              .string()
+              .regex(/^[0-9a-f]{40}$/)
+              .transform(nodeId),
+            why: z.string(),
+          }),
+        ),
+      })
+      .optional(),
+  }),
+});
 /** Checked only as far as it is used: a newer node may say more. */
 const answerSchema = z.looseObject({
   id: z.string(),
@@ -41,25 +60,39 @@ export interface AskOptions {
   readonly authorization?: string | undefined;
 }
 
-/** Asks the node at `host:httpPort` for the map, then every node of the map. */
+/**
+ * Asks the node at `host:httpPort` for the map, then every node of the map. The newest map among the answers counts, because
+ * the first node may not have heard of a change that another node has acknowledged.
+ */
 export async function askCluster(host: string, httpPort: number, options: AskOptions = {}): Promise<ClusterStatus> {
   const first = await askNode(host, httpPort, options);
   if (first instanceof Error) {
     const code = first instanceof NotAdmitted ? "SHERD_NOT_ADMITTED" : "SHERD_UNREACHABLE";
     throw new SherdError(code, `${socketText(host, httpPort)}: ${first.message}.`, { cause: first });
   }
-  const answers = new Map<NodeId, NodeSays>([[first.id, first]]);
+  const answers = new Map<NodeId, NodeAnswer>([[first.id, first]]);
   const silent = new Map<NodeId, string>();
-  const others = [...first.map.nodes.values()].filter((info) => info.id !== first.id);
-  await Promise.all(
-    others.map(async (info) => {
-      const answer = await askNode(info.addresses.host, info.addresses.httpPort, options);
-      if (answer instanceof Error) silent.set(info.id, answer.message);
-      else if (answer.id === info.id && isSameCluster(answer, first)) answers.set(info.id, answer);
-      else silent.set(info.id, `another node answers at ${socketText(info.addresses.host, info.addresses.httpPort)}`);
-    }),
-  );
-  return summarize(first.map, answers, silent);
+  const askAll = async ({ nodes }: ClusterMap): Promise<void> => {
+    const others = [...nodes.values()].filter(({ id }) => !answers.has(id) && !silent.has(id));
+    await Promise.all(
+      others.map(async ({ id, addresses }) => {
+        const answer = await askNode(addresses.host, addresses.httpPort, options);
+        if (answer instanceof Error) silent.set(id, answer.message);
+        else if (answer.id === id && isSameCluster(answer, first)) answers.set(id, answer);
+        else silent.set(id, `another node answers at ${socketText(addresses.host, addresses.httpPort)}`);
+      }),
+    );
+  };
+  await askAll(first.map);
+  const newest = [...answers.values()].map(({ map }) => map).reduce(newerOf);
+  await askAll(newest);
+  return summarize(newest, answers, silent);
+}
+
+/** Of two maps of one version, that of an older release lacks the membership. */
+function newerOf(one: ClusterMap, other: ClusterMap): ClusterMap {
+  if (one.version !== other.version) return one.version > other.version ? one : other;
+  return one.membership === undefined && other.membership !== undefined ? other : one;
 }
 
 /** A node that is cut off may not have heard that the first change of members gave the cluster another id. */
@@ -70,10 +103,14 @@ const beganAs = ({ firstClusterId, map }: NodeAnswer): string => firstClusterId 
 
 async function askNode(host: string, port: number, options: AskOptions): Promise<NodeAnswer | Error> {
   try {
-    const parsed = answerSchema.safeParse(JSON.parse(await get(host, port, options)));
-    return parsed.success ? (parsed.data as unknown as NodeAnswer) : new Error("the answer is not a node's status");
+    const json: unknown = JSON.parse(await get(host, port, options));
+    const answer = answerSchema.parse(json) as unknown as NodeAnswer;
+    const shown = membershipSchema.parse(json).map.membership as Pick<Membership, "copies" | "leaving"> | undefined;
+    if (shown === undefined) return answer;
+    return { ...answer, map: { ...answer.map, membership: { ...membershipOf(answer.map), ...shown } } };
   } catch (error) {
-    return error instanceof SyntaxError ? new Error("the answer is not a node's status") : (error as Error);
+    const isMalformed = error instanceof SyntaxError || error instanceof z.ZodError;
+    return isMalformed ? new Error("the answer is not a node's status") : (error as Error);
   }
 }
 

@@ -19,7 +19,7 @@ export type NodeState =
   /** An operator has to say something before it serves; its process runs. */
   | "waiting"
   | "serving"
-  /** It refused to start. Starting it again would change nothing; a person must. */
+  /** It refused to start, or was removed from its cluster. Starting it again would change nothing. */
   | "refused"
   /** Told to stop, or not running any more. */
   | "stopped";
@@ -98,6 +98,13 @@ export class Supervision {
     this.#killed = true;
     const seconds = Math.round((max * WATCH_MS) / 1000);
     return [{ kind: "say", text: `${this.#name} has not moved for ${seconds} s; killing it` }, { kind: "kill" }];
+  }
+
+  /** The process has ended because the node was removed from its cluster. */
+  removed(): Order[] {
+    if (this.#state === "stopped") return [];
+    this.#state = "refused";
+    return [{ kind: "say", text: `${this.#name} was removed from the cluster and stays stopped` }];
   }
 
   /** Neither code nor signal: it was not a child of this process, so nobody was told. */

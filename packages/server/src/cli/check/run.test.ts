@@ -67,7 +67,14 @@ test.each(wrongStores)("a store that %s fails", async (_, fault) => {
 test("the difference says what was asked, expected and answered", async () => {
   const { difference, target } = await check((_, nth) => (nth === 3 ? MISSING : undefined));
   const key = target.operations[2]?.key;
-  expect(difference).toEqual({ operation: 3, action: "put", key, expected: "stored", got: "missing" });
+  expect(difference).toEqual({
+    operation: 3,
+    action: "put",
+    key,
+    expected: "stored",
+    got: "missing",
+    unavailable: false,
+  });
 });
 
 test("an error is never excused, however it is worded", async () => {

@@ -1,5 +1,6 @@
 import { SeededRandom } from "../random.ts";
 import { type Answer, answerOf, describeAnswer, type KeyValueTarget } from "../target/index.ts";
+import { isUnavailable } from "../target/types.ts";
 import { Dictionary } from "./dictionary.ts";
 
 /** Keys and values as in the original system's own check. */
@@ -25,6 +26,8 @@ export interface Difference {
   readonly key: string;
   readonly expected: string;
   readonly got: string;
+  /** The store could not serve the operation, as opposed to answering it wrongly. */
+  readonly unavailable: boolean;
 }
 
 type Step =
@@ -49,7 +52,8 @@ export async function runCheck(
     const expected = expectation(step, dictionary);
     if (!agrees(answer, expected)) {
       const { action, key } = step;
-      return { operation, action, key, expected: describeAnswer(expected), got: describeAnswer(answer) };
+      const unavailable = isUnavailable(answer);
+      return { operation, action, key, expected: describeAnswer(expected), got: describeAnswer(answer), unavailable };
     }
     if (step.action === "put") dictionary.put(step.key, step.value);
     else if (step.action === "delete") dictionary.delete(step.key);

@@ -33,7 +33,9 @@ export function registerVerbs(machine: Command): void {
       .action((what: string[], options: Options) =>
         run(async (ask) => act(ask, await findNodes(ask, options.machines, what), options), options),
       );
-  onNodes("start", "start nodes, keep them running, and wait until they serve", start);
+  onNodes("start", "start nodes, keep them running, and wait until they serve", (ask, nodes) =>
+    start(ask, startable(nodes)),
+  );
   onNodes("stop", "stop nodes, and leave them stopped", (ask, nodes) => end(ask, nodes, "stop"));
   onNodes("kill", "end nodes at once, also hanging ones, and leave them stopped", (ask, nodes) =>
     end(ask, nodes, "kill"),
@@ -94,18 +96,27 @@ async function list(ask: Ask, machines: readonly MachineAddress[], json: boolean
 function asTable(nodes: readonly FoundNode[]): string[] {
   const sorted = [...nodes].sort((a, b) => (labelOf(a) < labelOf(b) ? -1 : 1));
   const rows = sorted.map((found) => {
-    const { state, pid, addresses } = found.report;
+    const { pid, addresses, removed } = found.report;
+    const state = removed === true ? "removed" : found.report.state;
     const { host, respPort, clusterPort, grpcPort, httpPort } = addresses;
     const ports = [respPort, clusterPort, grpcPort, httpPort].map(String);
     return [labelOf(found), state, machineText(found.machine), `${pid ?? "-"}`, host, ...ports];
   });
-  const troubled = sorted.filter(({ report: { state, failures, problem } }) =>
+  const troubled = members(sorted).filter(({ report: { state, failures, problem } }) =>
     state === "ready" || state === "stopped" ? failures > 1 : problem !== undefined,
   );
   return [
     ...table([["NODE", "STATE", "MACHINE", "PID", "HOST", "RESP", "CLUSTER", "GRPC", "HTTP"], ...rows]),
     ...troubled.map(describe),
   ];
+}
+
+const members = (nodes: readonly FoundNode[]): FoundNode[] => nodes.filter(({ report }) => report.removed !== true);
+
+/** Skips removed nodes, unless only those were named: then the start fails and says why. */
+function startable(nodes: readonly FoundNode[]): readonly FoundNode[] {
+  const left = members(nodes);
+  return left.length > 0 ? left : nodes;
 }
 
 async function start(ask: Ask, nodes: readonly FoundNode[]): Promise<ExitCode> {
@@ -124,8 +135,8 @@ async function end(ask: Ask, nodes: readonly FoundNode[], how: "stop" | "kill"):
 
 /** One at a time, and none while another one is away: of three replicas two always serve. */
 async function restart(ask: Ask, nodes: readonly FoundNode[], { machines }: MachineOptions): Promise<ExitCode> {
-  for (const found of nodes) {
-    const cluster = await findNodes(ask, machines, [found.location]);
+  for (const found of startable(nodes)) {
+    const cluster = members(await findNodes(ask, machines, [found.location]));
     const away = cluster.find((other) => other.report.state !== "ready" && labelOf(other) !== labelOf(found));
     if (away !== undefined) {
       const detail = `${labelOf(found)} is not restarted while another node is away: ${describe(away)}`;

@@ -19,6 +19,13 @@ export interface KeyValueTarget {
   readonly route: string;
 }
 
+/** Errors of RESP and statuses of gRPC that say that the shard has no quorum or did not answer in time. */
+const UNAVAILABLE: readonly string[] = ["CLUSTERDOWN", "TRYAGAIN", "INDETERMINATE", "UNAVAILABLE", "DEADLINE_EXCEEDED"];
+
+/** Whether the operation failed because the store could not be reached or could not serve. */
+export const isUnavailable = (answer: Answer): boolean =>
+  answer.type === "failed" && (UNAVAILABLE.includes(answer.kind) || answer.kind.startsWith("SHERD_CLIENT_"));
+
 export const STORED: Answer = { type: "stored" };
 export const MISSING: Answer = { type: "missing" };
 export const DELETED: Answer = { type: "deleted", existed: true };

@@ -84,7 +84,8 @@ export const errorCatalogue = {
   SHERD_NOT_ADMITTED:
     "The store wants to know who asks. Set SHERD_USER and SHERD_PASSWORD (or give --user and --password) as ACL SETUSER has them.",
   SHERD_CHECK_FAILED: "An answer of the store differs from the dictionary. Please report it, with the seed.",
-  SHERD_OPERATION_FAILED: "The store did not do it. The message carries the store's own words.",
+  SHERD_OPERATION_FAILED:
+    "The message has the reason. After a timeout or INDETERMINATE, a write may have taken effect; after other errors it has not.",
   SHERD_EXPORT_FILE: "The file could not be read or written. The message says why.",
   SHERD_EXPORT_LINE:
     "The file is not an export, or was changed. Nothing of a file was imported; of standard input, what stood before the line (docs/run/data.md).",

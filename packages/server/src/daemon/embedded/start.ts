@@ -2,18 +2,30 @@ import type { Worker } from "node:worker_threads";
 import { type ErrorCode, errorCatalogue, SherdError } from "../../core/base/index.ts";
 import type { NodeStatus } from "../../core/node/index.ts";
 import { startThread } from "../../platform/thread.ts";
-import { type ClusterFile, nodeOfFile, readClusterFile } from "../cluster-file.ts";
+import {
+  type ClusterFile,
+  type ClusterFileNode,
+  nodeOfFile,
+  PORT_NAMES,
+  type PortName,
+  readClusterFile,
+} from "../cluster-file.ts";
 import { THREAD_END_MS_MAX } from "../limits.ts";
 import { type LocalCluster, openLocalCluster } from "../local-cluster.ts";
 import { nodeOptions } from "../node-options.ts";
+import { ANY_PORT, withFreePorts } from "../ports.ts";
 import { checkSettings, type SettingValues } from "../settings/index.ts";
 import { EXIT_FAILED } from "../supervision.ts";
 import { within } from "../within.ts";
 import type { Failure, FromWorker, ToWorker, WorkerData } from "./messages.ts";
 
+/** Between the picking of a free port and the node's listening, another process may take it. Then others are picked. */
+const FREE_PORTS_ATTEMPTS_MAX = 4;
+
 /**
  * The settings of `sherd node` (docs/run/configuration.md), by the names that they have in a file. The environment and files
  * are not looked at. `data` is needed; without `cluster`, the node is a cluster of its own, made at its first start.
+ * A port of 0 picks a free one. Without `cluster`, `respPort: 0` also picks the ports that are not given.
  */
 export interface EmbeddedOptions extends SettingValues {
   /** Of the cluster that is made, when there is no `cluster`. */
@@ -62,22 +74,54 @@ export async function startNode(options: EmbeddedOptions): Promise<EmbeddedNode>
   if (settings.data === undefined) {
     throw new SherdError("SHERD_CONFIG_INVALID", "data is not set: the directory in which the node keeps everything.");
   }
-  if (settings.cluster !== undefined) {
-    if (settings.name === undefined) {
-      throw new SherdError("SHERD_CONFIG_INVALID", "name is not set: which node of the cluster file this is.");
+  const picksPorts = PORT_NAMES.some((which) => settings[which] === ANY_PORT);
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      if (settings.cluster === undefined) return await startAlone(settings, settings.data, onFatal);
+      return await startInCluster(settings, settings.cluster, onFatal);
+    } catch (error) {
+      const isTaken = error instanceof SherdError && error.code === "SHERD_ADDRESS_IN_USE";
+      if (!picksPorts || !isTaken || attempt === FREE_PORTS_ATTEMPTS_MAX) throw error;
     }
-    return ThreadNode.start({ ...settings, name: settings.name }, readClusterFile(settings.cluster), onFatal);
   }
+}
+
+async function startInCluster(
+  settings: SettingValues,
+  path: string,
+  onFatal: EmbeddedOptions["onFatal"],
+): Promise<EmbeddedNode> {
+  const { name } = settings;
+  if (name === undefined) {
+    throw new SherdError("SHERD_CONFIG_INVALID", "name is not set: which node of the cluster file this is.");
+  }
+  const file = readClusterFile(path);
+  const inFile = nodeOfFile(file, name, path);
+  const asked = { host: settings.host ?? inFile.host, ...portsOf((which) => settings[which] ?? inFile[which]) };
+  const [addresses] = await withFreePorts([asked], settings.listen);
+  return ThreadNode.start({ ...settings, ...addresses, name }, file, onFatal);
+}
+
+async function startAlone(
+  settings: SettingValues,
+  data: string,
+  onFatal: EmbeddedOptions["onFatal"],
+): Promise<EmbeddedNode> {
   // Whatever the settings forbid together is found before anything is opened; from then on the node holds the lock.
   nodeOptions(settings, true);
-  const alone = await openAlone(settings, settings.data);
-  const named = { ...settings, cluster: alone.path, name: alone.file.nodes[0]?.name ?? "" };
+  const alone = await openAlone(settings, data);
+  const node = alone.file.nodes[0] as ClusterFileNode;
+  const named = { ...settings, ...portsOf((which) => node[which]), cluster: alone.path, name: node.name };
   return ThreadNode.start(named, alone.file, onFatal, alone);
 }
 
+const portsOf = (port: (which: PortName) => number): Record<PortName, number> =>
+  Object.fromEntries(PORT_NAMES.map((which) => [which, port(which)])) as Record<PortName, number>;
+
 async function openAlone(settings: SettingValues, data: string): Promise<LocalCluster> {
-  const { host, shards } = settings;
-  const cluster = await openLocalCluster({ data, nodes: 1, shards, host, ports: settings });
+  const { host, listen, shards } = settings;
+  const ports = settings.respPort === ANY_PORT ? portsOf((which) => settings[which] ?? ANY_PORT) : settings;
+  const cluster = await openLocalCluster({ data, nodes: 1, shards, host, listen, ports });
   try {
     await cluster.save();
   } catch (error) {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { addressesOf, type ClusterFileNode } from "../cluster-file.ts";
 import type { RunFile } from "../data-directory.ts";
-import { hasBegun } from "../identity.ts";
+import { hasBegun, wasRemoved } from "../identity.ts";
 import { STOP_MS_MAX } from "../limits.ts";
 import { EXIT_REFUSED, endText, Supervision, type SupervisionLimits } from "../supervision.ts";
 import { HostedProcess, type ProcessOptions } from "./hosted-process.ts";
@@ -123,6 +123,7 @@ export class HostedNode {
       state: this.#stateWith(run),
       pid: this.#process.pid,
       begun: hasBegun(directory),
+      ...(!this.running && wasRemoved(directory) && { removed: true }),
       failures: this.#supervision.failures(performance.now()),
       problem: run?.waitsFor ?? this.#problem,
     };
@@ -169,9 +170,13 @@ export class HostedNode {
   #ended(code: number | null, signal: NodeJS.Signals | null): void {
     if (!this.#wanted) return;
     const said = readTail(this.#options.output, LAST_WORDS_BYTES_MAX).trim();
-    this.#problem = `${endText(code, signal)}${said === "" ? "" : `: ${said}`}`;
-    if (code === EXIT_REFUSED) this.#options.say(`${this.#options.label} ${this.#problem}`);
-    for (const order of this.#supervision.exited(performance.now(), code, signal)) {
+    const removed = code === EXIT_REFUSED && wasRemoved(this.#options.directory);
+    this.#problem = removed
+      ? "it was removed from the cluster; `sherd machine remove --delete-data` deletes its directory"
+      : `${endText(code, signal)}${said === "" ? "" : `: ${said}`}`;
+    if (code === EXIT_REFUSED && !removed) this.#options.say(`${this.#options.label} ${this.#problem}`);
+    const orders = removed ? this.#supervision.removed() : this.#supervision.exited(performance.now(), code, signal);
+    for (const order of orders) {
       if (order.kind === "say") this.#options.say(order.text);
       else if (order.kind === "start") this.#startAfter(order.afterMs);
     }

@@ -158,6 +158,13 @@ test("what is wished outlives the daemon: a stopped node stays stopped, one that
   expect(await report()).toMatchObject({ state: "stopped" });
 });
 
+test("a node that was removed from its cluster is reported as removed, not as a failure", async () => {
+  behave("removed");
+  await machine.start(n1);
+  expect(await becomes("refused")).toMatchObject({ removed: true });
+  expect(said.at(-1)).toBe("demo/n1 was removed from the cluster and stays stopped");
+});
+
 test("one that refuses is left alone, one that keeps dying is tried again; both say why", async () => {
   behave("refuse");
   await machine.start(n1);

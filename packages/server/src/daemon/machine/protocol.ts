@@ -49,6 +49,8 @@ export interface NodeReport {
   readonly pid?: number | undefined;
   /** It has met the others of its cluster, and may hold data. */
   readonly begun: boolean;
+  /** It was removed from its cluster and does not run. */
+  readonly removed?: true;
   /** Times in a row that it ended before it had served for a while. */
   readonly failures: number;
   /** What it waits for; or how it ended last, if by itself, and what it said. */

@@ -92,7 +92,7 @@ test("what is wrong in a file is named with its line and column, all of it at on
   expect(refusal("name: a\ncachMib: 3\nlogLevel: loud\n  \nhttpPort: 70000\nmaxInflight:\nseeds: [a]\n")).toEqual([
     'sherd.yaml:2:1: there is no setting "cachMib"; did you mean cacheMib?',
     'sherd.yaml:3:11: logLevel: one of debug, info, warn, error is wanted, not "loud"',
-    "sherd.yaml:5:11: httpPort: a whole number from 1 to 65535 is wanted, not 70000",
+    "sherd.yaml:5:11: httpPort: a whole number from 0 to 65535 is wanted, not 70000",
     "sherd.yaml:6:13: maxInflight: a whole number from 1 to 65536 is wanted, not null",
     'sherd.yaml:7:8: seeds: addresses such as 10.0.0.2:7100 are wanted, not ["a"]',
   ]);

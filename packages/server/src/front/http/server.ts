@@ -112,7 +112,7 @@ function answerMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"
 
 /** The node's state and its copy of the cluster map. */
 function statusOf(node: NodeApi): Record<string, unknown> {
-  const { clusterId, version, nodes, metaReplicas, shards } = node.map;
+  const { clusterId, version, nodes, metaReplicas, shards, membership } = node.map;
   return {
     ...node.status(),
     keys: node.figures.keyCounts.keys,
@@ -123,6 +123,8 @@ function statusOf(node: NodeApi): Record<string, unknown> {
       nodes: [...nodes.values()],
       metaReplicas,
       shards: shards.map((shard) => ({ ...shard, leader: node.leaderOf(shard.group) })),
+      // Not the rest of it: the join tokens are secrets, and the lists of former members are long.
+      membership: membership && { copies: membership.copies, leaving: membership.leaving },
     },
   };
 }

@@ -5,7 +5,7 @@ import { lockDirectory } from "../../../platform/disk/lock.ts";
 
 /**
  * Stands in for `sherd node` under the machine daemon. What it does stands in the file `behaviour` beside the data directories, so
- * that a test can change its mind between two starts: `serve`, `refuse`, `crash`, or `deaf`, which serves and does not stop.
+ * that a test can change its mind between two starts: `serve`, `refuse`, `crash`, `removed`, or `deaf`, which serves and does not stop.
  */
 const text = { type: "string" } as const;
 const flag = { type: "boolean" } as const;
@@ -25,6 +25,10 @@ if (behaviour === "refuse") {
 if (behaviour === "crash") process.exit(1);
 
 mkdirSync(join(directory, "logs"), { recursive: true });
+if (behaviour === "removed") {
+  writeFileSync(join(directory, "removed"), "");
+  process.exit(3);
+}
 writeFileSync(join(directory, "logs", "node.log"), "the fake log\n");
 if (behaviour !== "deaf") process.on("SIGTERM", () => process.exit(0));
 else process.on("SIGTERM", () => {});

@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { LEVEL_NEWEST, type Level } from "../core/base/index.ts";
+import { bootstrapPlan } from "../daemon/plan.ts";
+import { summarize } from "../daemon/status-summary.ts";
+import { fileWith, statusOf } from "../daemon/testing/status-answers.ts";
+import { formatStatus } from "./status.ts";
+
+const OLDER = LEVEL_NEWEST - 1;
+
+/** The status of groups at `level`, on nodes whose directories are `marked` so. Undefined: the node does not answer. */
+function statusText(level: Level, marked: readonly (Level | undefined)[]): string {
+  const map = bootstrapPlan(fileWith(marked.map((_, at) => at + 1)));
+  const answers = [...map.nodes.keys()].flatMap((node, at) => {
+    const mark = marked[at];
+    if (mark === undefined) return [];
+    const status = statusOf(map, node, (group) => ({ ...group, level }));
+    return [[node, { ...status, levels: { ...status.levels, marked: mark } }] as const];
+  });
+  return formatStatus(summarize(map, new Map(answers)));
+}
+
+const NEW = LEVEL_NEWEST;
+
+test.each([
+  ["all nodes have old directories", [OLDER, OLDER, OLDER]],
+  ["one node has an old directory", [NEW, NEW, OLDER]],
+  ["there is no quorum", [OLDER, undefined, undefined]],
+  ["the cluster runs, and the level waits for a node that is away", [NEW, NEW, NEW, NEW, undefined]],
+])("status urges the operator to finish the upgrade when %s", (_, marked) => {
+  expect(statusText(OLDER, marked)).toMatch(/^WARNING: .*bugs that lose data.*\n.*`sherd cluster upgrade --finish`/m);
+});
+
+test.each([
+  ["a new cluster is about to raise its level", OLDER, [NEW, NEW, NEW]],
+  ["the nodes of a new cluster are still starting", OLDER, [NEW, undefined, undefined]],
+  ["an upgraded cluster has no quorum", NEW, [NEW, undefined, undefined]],
+])("status does not warn when %s", (_, level, marked) => {
+  expect(statusText(level, marked)).not.toContain("WARNING");
+});

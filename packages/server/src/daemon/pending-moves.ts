@@ -1,0 +1,19 @@
+import { type GroupId, type NodeId, type ReplicaId, term } from "../core/base/index.ts";
+import { type ClusterMap, type GroupReport, nextSteps, placementsOf } from "../core/cluster/index.ts";
+
+/**
+ * Whether the cluster has yet to add, move or remove a replica, or to forget a removed node.
+ *
+ * The controller makes one move at a time, and between two moves every node is ready. So this asks the controller itself what
+ * it would do next if every replica of the map were a voter that has caught up.
+ */
+export function hasPendingMoves(map: ClusterMap, isUp: (node: NodeId) => boolean): boolean {
+  const reports = new Map<GroupId, GroupReport>();
+  for (const { group, replicas } of placementsOf(map)) {
+    const voters = replicas.map(({ replica }) => replica);
+    const members = { leader: voters[0] as ReplicaId, voters, learners: [], active: voters, caughtUp: voters };
+    reports.set(group, { group, term: term(1), changes: 0, joint: false, ...members });
+  }
+  const steps = nextSteps(map, { reports, damaged: new Set(), isUp, awayMs: () => 0 });
+  return steps.map !== undefined || steps.groups.length > 0;
+}
