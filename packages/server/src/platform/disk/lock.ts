@@ -1,18 +1,10 @@
 import { randomBytes, randomInt } from "node:crypto";
-import {
-  closeSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readlinkSync,
-  realpathSync,
-  renameSync,
-  unlinkSync,
-} from "node:fs";
+import { closeSync, mkdirSync, openSync, readdirSync, readlinkSync, realpathSync, unlinkSync } from "node:fs";
 import { connect, createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { SherdError } from "../../core/base/index.ts";
 import { isMissing, type SystemError } from "./errors.ts";
+import { type LockPlace, type LockSockets, platformSockets } from "./lock-sockets.ts";
 
 const LOCK_DIRECTORY = "lock";
 const SOCKET_NAME = /^(\d+)-[0-9a-f]{16}\.sock$/;
@@ -38,16 +30,17 @@ export interface DirectoryLock {
  * Why sockets: the kernel closes them when the last thread of a process is gone, so a killed process one of whose
  * threads still writes to the log holds its lock until that write has ended. A file with a process id says nothing
  * across containers that share a volume; a socket in the directory answers there too. Node has no `flock`.
+ * `lock-sockets.ts` has what differs between platforms.
  * It does not work across machines: several machines must not share a directory over a network file system.
  *
  * @throws SherdError SHERD_DATA_IN_USE
  */
-export async function lockDirectory(root: string): Promise<DirectoryLock> {
+export async function lockDirectory(root: string, sockets: LockSockets = platformSockets): Promise<DirectoryLock> {
   const directory = join(root, LOCK_DIRECTORY);
   mkdirSync(directory, { recursive: true });
   for (let attempt = 1; ; attempt += 1) {
     const beganMs = performance.now();
-    const announced = await announce(directory);
+    const announced = await announce(directory, sockets);
     const other = await announced.livingOther();
     if (other === undefined) return announced;
     await announced.release();
@@ -59,8 +52,8 @@ export async function lockDirectory(root: string): Promise<DirectoryLock> {
 }
 
 /** Process id of the one that holds the directory's lock. */
-export const lockHolder = (root: string): Promise<number | undefined> =>
-  findHolder(root, async (address, pid) => ((await isListenedOn(address)) ? pid : undefined));
+export const lockHolder = (root: string, sockets: LockSockets = platformSockets): Promise<number | undefined> =>
+  findHolder(root, sockets, async (address, pid) => ((await isListenedOn(address)) ? pid : undefined));
 
 export interface LockHolder {
   /** As its own container counts: `usesDirectory` says whether that is this one. */
@@ -71,7 +64,7 @@ export interface LockHolder {
 
 /** The same, and whether it took a connection within the time: one that is stopped or hangs does not. */
 export const askLockHolder = (root: string, withinMs: number): Promise<LockHolder | undefined> =>
-  findHolder(root, async (address, pid) => {
+  findHolder(root, platformSockets, async (address, pid) => {
     const answer = await ask(address, withinMs);
     return answer === "refused" ? undefined : { pid, responds: answer === "taken" };
   });
@@ -105,83 +98,85 @@ function linkOf(path: string): string | undefined {
 /** Asks at each process' socket until one is a holder's. */
 async function findHolder<T>(
   root: string,
+  sockets: LockSockets,
   holderAt: (address: string, pid: number) => Promise<T | undefined>,
 ): Promise<T | undefined> {
   const directory = join(root, LOCK_DIRECTORY);
-  let descriptor: number;
+  let names: string[];
+  let place: LockPlace;
   try {
-    descriptor = openSync(directory, "r");
+    names = readdirSync(directory);
+    place = openPlace(directory, sockets);
   } catch (error) {
     if (isMissing(error)) return undefined;
     throw error;
   }
   try {
-    for (const name of readdirSync(directory)) {
+    for (const name of names) {
       const pid = SOCKET_NAME.exec(name)?.[1];
       if (pid === undefined) continue;
-      const holder = await holderAt(socketAddress(directory, descriptor, name), Number(pid));
+      const holder = await sockets.withAddress(place, name, (address) => holderAt(address, Number(pid)));
       if (holder !== undefined) return holder;
     }
     return undefined;
   } finally {
-    closeSync(descriptor);
+    closePlace(place);
   }
+}
+
+function openPlace(directory: string, { needsDescriptor }: LockSockets): LockPlace {
+  return { directory, descriptor: needsDescriptor ? openSync(directory, "r") : undefined };
+}
+
+function closePlace({ descriptor }: LockPlace): void {
+  if (descriptor !== undefined) closeSync(descriptor);
 }
 
 /** A socket of this process that listens in the directory. */
 class Announced implements DirectoryLock {
-  readonly #directory: string;
+  readonly #place: LockPlace;
+  readonly #sockets: LockSockets;
   readonly #name: string = `${process.pid}-${randomBytes(8).toString("hex")}.sock`;
-  readonly #descriptor: number;
   readonly #server: Server;
 
-  constructor(directory: string) {
-    this.#directory = directory;
-    this.#descriptor = openSync(directory, "r");
+  constructor(directory: string, sockets: LockSockets) {
+    this.#place = openPlace(directory, sockets);
+    this.#sockets = sockets;
     // Whoever connects wants to know that this process lives, nothing else.
     this.#server = createServer((socket) => socket.destroy());
     this.#server.unref();
   }
 
-  /** The name appears when the socket already listens: a name that refuses connections is dead for good. */
-  async listen(): Promise<void> {
-    const unseen = `${this.#name}.new`;
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once("error", reject);
-      this.#server.listen(this.#address(unseen), resolve);
-    });
-    renameSync(join(this.#directory, unseen), join(this.#directory, this.#name));
+  listen(): Promise<void> {
+    const listen = (address: string): Promise<void> =>
+      new Promise((resolve, reject) => {
+        this.#server.once("error", reject);
+        this.#server.listen(address, resolve);
+      });
+    return this.#sockets.announce(this.#place, this.#name, listen);
   }
 
   /** The process id of another living process; the names of dead ones are deleted. */
   async livingOther(): Promise<string | undefined> {
-    for (const name of readdirSync(this.#directory)) {
+    const { directory } = this.#place;
+    for (const name of readdirSync(directory)) {
       const pid = SOCKET_NAME.exec(name)?.[1];
       if (pid === undefined || name === this.#name) continue;
-      if (await isListenedOn(this.#address(name))) return pid;
-      unlinkIfThere(join(this.#directory, name));
+      if (await this.#sockets.withAddress(this.#place, name, isListenedOn)) return pid;
+      unlinkIfThere(join(directory, name));
     }
     return undefined;
   }
 
   async release(): Promise<void> {
-    unlinkIfThere(join(this.#directory, this.#name));
+    unlinkIfThere(join(this.#place.directory, this.#name));
     if (this.#server.listening) await new Promise((resolve) => this.#server.close(resolve));
-    closeSync(this.#descriptor);
-  }
-
-  #address(name: string): string {
-    return socketAddress(this.#directory, this.#descriptor, name);
+    closePlace(this.#place);
   }
 }
 
-/** Addresses of sockets have at most about 100 bytes; paths of data directories may have more. */
-function socketAddress(directory: string, descriptor: number, name: string): string {
-  return process.platform === "linux" ? `/proc/self/fd/${descriptor}/${name}` : join(directory, name);
-}
-
-async function announce(directory: string): Promise<Announced> {
-  const announced = new Announced(directory);
+async function announce(directory: string, sockets: LockSockets): Promise<Announced> {
+  const announced = new Announced(directory, sockets);
   try {
     await announced.listen();
     return announced;

@@ -1,0 +1,80 @@
+import { mkdtempSync, renameSync, rmdirSync, symlinkSync, unlinkSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+
+/** The directory of a lock, opened. */
+export interface LockPlace {
+  readonly directory: string;
+  /** Undefined where the platform does not need it. */
+  readonly descriptor: number | undefined;
+}
+
+/** How a platform names the socket that belongs to an entry of the lock's directory. */
+export interface LockSockets {
+  /** The directory has to stay open for as long as the sockets are used. */
+  readonly needsDescriptor: boolean;
+  /** Calls `use` with the socket address of the entry `name`. The address is valid until `use` resolves. */
+  withAddress<T>(place: LockPlace, name: string, use: (address: string) => Promise<T>): Promise<T>;
+  /** Calls `listen`, and then creates the entry `name`. In this order, an entry whose socket refuses connections is dead for good. */
+  announce(place: LockPlace, name: string, listen: (address: string) => Promise<void>): Promise<void>;
+}
+
+/** Unix sockets, which are files of the directory. */
+function socketFiles(needsDescriptor: boolean, withAddress: LockSockets["withAddress"]): LockSockets {
+  return {
+    needsDescriptor,
+    withAddress,
+    async announce(place, name, listen) {
+      const unseen = `${name}.new`;
+      await withAddress(place, unseen, listen);
+      renameSync(join(place.directory, unseen), join(place.directory, name));
+    },
+  };
+}
+
+/** Linux: a path through the directory's descriptor is short whatever the directory is called. */
+export const socketsByDescriptor: LockSockets = socketFiles(true, ({ descriptor }, name, use) =>
+  use(`/proc/self/fd/${descriptor}/${name}`),
+);
+
+/**
+ * Other Unix systems. libuv truncates or rejects an address of more than `addressBytesMax`, so a longer path is reached through a
+ * short symbolic link, which exists only during the call.
+ */
+export const socketsByLink = (addressBytesMax: number): LockSockets =>
+  socketFiles(false, async ({ directory }, name, use) => {
+    const path = join(directory, name);
+    if (Buffer.byteLength(path) <= addressBytesMax) return use(path);
+    // Not TMPDIR, which may be long itself. Only this user can change the new directory.
+    const parent = mkdtempSync("/tmp/sherd-");
+    const link = join(parent, "l");
+    try {
+      symlinkSync(resolve(directory), link);
+      try {
+        return await use(join(link, name));
+      } finally {
+        unlinkSync(link);
+      }
+    } finally {
+      rmdirSync(parent);
+    }
+  });
+
+/** Windows: named pipes, which are outside the file system and vanish with their process. The entry is an empty file. */
+export const namedPipes = (prefix: string): LockSockets => ({
+  needsDescriptor: false,
+  withAddress: (_, name, use) => use(prefix + name),
+  async announce({ directory }, name, listen) {
+    await listen(prefix + name);
+    writeFileSync(join(directory, name), "");
+  },
+});
+
+/** `sun_path` has 104 bytes on macOS and the BSDs, and the last one is the terminator. */
+export const BSD_ADDRESS_BYTES_MAX = 103;
+
+function socketsOf(platform: NodeJS.Platform): LockSockets {
+  if (platform === "linux") return socketsByDescriptor;
+  return platform === "win32" ? namedPipes("\\\\.\\pipe\\sherd-") : socketsByLink(BSD_ADDRESS_BYTES_MAX);
+}
+
+export const platformSockets: LockSockets = socketsOf(process.platform);
