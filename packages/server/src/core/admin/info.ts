@@ -252,7 +252,6 @@ const sections: readonly Section[] = [
     fields({ node, facts }, ofThisNode) {
       const nowMs = facts.wallMs();
       const ttlMs = Math.max(0, Math.round((node.figures.averageEndMs ?? nowMs) - nowMs));
-      // How many keys end is known only of the shards that this node leads.
       return node.figures.keysByDatabase(!ofThisNode).flatMap(({ keys, expiring }, database): Field[] => {
         const average = expiring === 0 ? 0 : ttlMs;
         return keys === 0 ? [] : [[`db${database}`, `keys=${keys},expires=${expiring},avg_ttl=${average}`]];

@@ -1,4 +1,5 @@
 import type { User } from "../access/index.ts";
+import { LEVEL_NEWEST } from "../base/index.ts";
 import {
   admit,
   arityFits,
@@ -246,7 +247,7 @@ export class CommandIntake {
     }
     if (spec === undefined) return this.#reject(spec, args, unknownOrRefused(parser.arg(at), args));
     if (spec.opcode === 0) return this.#local(spec, args, origin);
-    const admitted = admit(spec, args, this.#reach);
+    const admitted = admit(spec, args, this.#reach, LEVEL_NEWEST);
     if (typeof admitted !== "number") {
       // A session is one shard's, and so is what it makes happen once.
       const isDivided = this.#reach !== undefined && origin === undefined && isCrossing(admitted) && isDivisible(spec);
@@ -320,6 +321,10 @@ export class CommandIntake {
     this.#order.began(request);
     this.#shared.openRequests += 1;
     this.#replies.place(request);
+    if (request.mayRunScripts) {
+      request.traced = this.#shared.monitors.size > 0;
+      this.#replies.holdMessagesBehind(request);
+    }
     this.#node.execute(request);
     return true;
   }

@@ -39,11 +39,12 @@ export class Connection extends Client implements Turn {
     this.#intake = new CommandIntake(this, shared, answers);
   }
 
-  /** Sends a channel's message: beside the replies in RESP3, in their order in RESP2. */
+  /** Sends a channel's message, but never before the reply of the command that published it. */
   override push(message: PushedMessage): void {
     if (this.closed || this.#finishing) return;
+    if (this.#running) return this.replies.pushOwn(message);
     if (!this.replies.push(message)) return;
-    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE && !this.#running) this.#flush();
+    if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
     this.#list();
     this.#shared.node.requestPass();
   }
@@ -154,6 +155,8 @@ export class Connection extends Client implements Turn {
     this.#shared.openRequests -= 1;
     if (!this.closed && this.replies.dropped(request)) return this.#list();
     this.#shared.timer.answered(request);
+    if (request.traced)
+      this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.facts.wallMs());
     this.#intake.answered(request);
     if (this.closed) return;
     if (!this.replies.settled(request)) {
@@ -196,6 +199,7 @@ export class Connection extends Client implements Turn {
     let more = true;
     for (let taken = 1; more && !this.#finishing && this.#intake.mayTake; taken += 1) {
       more = this.#intake.next();
+      this.replies.endCommand();
       if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
       if (taken % COMMANDS_PER_CLOCK_LOOK === 0 && this.#shared.turn.isOver) {
         this.#list();

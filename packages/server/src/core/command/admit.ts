@@ -1,4 +1,14 @@
-import { type GroupId, hashSlotOf, inAnySlots, KEY_BYTES_MAX, type Slot, slot as toSlot } from "../base/index.ts";
+import {
+  type GroupId,
+  hashSlotOf,
+  inAnySlots,
+  KEY_BYTES_MAX,
+  LEVEL_2,
+  LEVEL_3,
+  type Level,
+  type Slot,
+  slot as toSlot,
+} from "../base/index.ts";
 import { crossShard, crossSlot, keyTooLong, wrongArity } from "./errors.ts";
 import { slotOfKey } from "./slots.ts";
 import type { CommandSpec, KeyPositions, Reply } from "./types.ts";
@@ -74,14 +84,25 @@ function slotOfAll(args: readonly Uint8Array[], positions: KeyPositions, shardOf
   return isSpread ? inAnySlots(slot) : slot;
 }
 
+/** Why no state could make these arguments valid, by the rules of this level. */
+export function checkArguments(spec: CommandSpec, args: readonly Uint8Array[], level: Level): Reply | undefined {
+  return ((level >= LEVEL_3 ? spec.checkFromLevel3 : undefined) ?? spec.check)?.(args);
+}
+
 /**
  * What every front asks before it gives a command with keys to the node: number of arguments, the command's own check,
  * key lengths, one slot or shard. The first key's slot, or the error to answer with: nothing has happened then.
+ * Fronts pass the newest `level`. The default accepts all that a node of an older release may have admitted and forwarded.
  */
-export function admit(spec: CommandSpec, args: readonly Uint8Array[], shardOf?: ShardOf): Slot | Reply {
+export function admit(
+  spec: CommandSpec,
+  args: readonly Uint8Array[],
+  shardOf?: ShardOf,
+  level: Level = LEVEL_2,
+): Slot | Reply {
   if (!arityFits(spec, args.length)) return wrongArity(spec.name);
   if (spec.check !== undefined) {
-    const refusal = spec.check(args);
+    const refusal = checkArguments(spec, args, level);
     if (refusal !== undefined) return refusal;
   }
   return spec.keysIn === undefined

@@ -32,6 +32,7 @@ export function alike(spec: CommandSpec): CommandSpec {
     subcommands: spec.subcommands,
     waits: spec.waits,
     check: spec.check,
+    checkFromLevel3: spec.checkFromLevel3,
     run: spec.run,
     isReplyOwn: spec.isReplyOwn,
     isOnMembers: spec.isOnMembers,

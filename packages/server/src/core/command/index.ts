@@ -15,6 +15,7 @@ export {
   apart,
   arityFits,
   channelsOf,
+  checkArguments,
   type KeyPlace,
   keysOf,
   lastKey,
@@ -48,6 +49,7 @@ export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./integer-text.ts";
 export { levelOf } from "./level.ts";
 export { exceedsValues, needsSeveralValues, VALUES_TOO_LARGE, valuePositions, valuesOf } from "./level-1/values.ts";
 export { TOO_MUCH_WORK, workOf } from "./level-1/work.ts";
+export { monitorLine, ScriptCalls, scriptCallsOf, withScriptCalls } from "./monitor-lines.ts";
 export { movedReply } from "./moved-reply.ts";
 export { Overlay } from "./overlay.ts";
 export { Packed } from "./packed.ts";
@@ -65,6 +67,7 @@ export {
   shardCommandOf,
   transactions,
 } from "./table.ts";
+export { parseTimeoutMs } from "./timeouts.ts";
 export { CostsTogether, costsIn, growthOf, workAtMost } from "./transaction-costs.ts";
 export { TransactionEncoder, type Watched } from "./transaction-format.ts";
 export * from "./types.ts";

@@ -366,6 +366,8 @@ export interface CommandSpec {
    * must mean the same for ever, so a form that a later version will give a meaning is refused here until then.
    */
   readonly check?: (args: readonly Uint8Array[]) => Reply | undefined;
+  /** Replaces `check` from level 3 on, and refuses more. Scripts in older entries must see the answers of `check`. */
+  readonly checkFromLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
   /**
    * `args` without the name; views that are valid during the call only (what is kept is copied).
    * All keys are in `slot`: the caller has checked.

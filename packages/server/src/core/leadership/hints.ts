@@ -1,4 +1,5 @@
 import {
+  DATABASES,
   type GroupId,
   type Index,
   LEVEL_FIRST,
@@ -10,7 +11,7 @@ import {
 import { type ClusterMap, type CurrentMap, hostsOf, nodeOf } from "../cluster/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import type { Log } from "../log/index.ts";
-import { encodeHints, type GroupHint, type Hints } from "../messages/index.ts";
+import { type DatabaseHint, encodeHints, type GroupHint, type Hints } from "../messages/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { Upgrade } from "../upgrade/index.ts";
@@ -28,6 +29,19 @@ export interface LeaderHint {
   readonly term: Term;
   /** Keys of the group, when the hint was given. */
   readonly keys: number;
+  /** The same by database. Only set for a group without a serving replica here, and only if its leader tells. */
+  readonly databases?: readonly DatabaseHint[] | undefined;
+}
+
+/** The databases in which a replica has keys. */
+export function databasesOf({ machine }: Pick<Replica, "machine">): DatabaseHint[] {
+  const databases: DatabaseHint[] = [];
+  if (machine.keys === 0) return databases;
+  for (let database = 0; database < DATABASES; database += 1) {
+    const { keys, expiring } = machine.database(database);
+    if (keys > 0) databases.push({ database, keys, expiring });
+  }
+  return databases;
 }
 
 /** What this node knows by itself, and what it reaches others by. */
@@ -143,7 +157,8 @@ export class LeaderHints {
       replica.heldByAll = this.#heldByAll(replica);
       replica.release();
       const { group, term, id, heldByAll } = replica;
-      groups.push({ group, term, leader: id, heldByAll, keys: replica.machine.keys, last: log.last(group) });
+      const { keys } = replica.machine;
+      groups.push({ group, term, leader: id, heldByAll, keys, last: log.last(group), databases: databasesOf(replica) });
     }
     const map = this.#at.map.current;
     const draining = this.fitness.yields;
@@ -191,7 +206,7 @@ export class LeaderHints {
     }
     const knownTerm: Term | undefined = this.#leaders.get(hint.group)?.term;
     if (knownTerm !== undefined && knownTerm > hint.term) return;
-    this.#leaders.set(hint.group, { node: from, term: hint.term, keys: hint.keys });
+    this.#leaders.set(hint.group, { node: from, term: hint.term, keys: hint.keys, databases: hint.databases });
     this.#leaderFound(hint.group);
   }
 }

@@ -9,5 +9,5 @@
  */
 export type { CatchUp } from "./catch-up.ts";
 export type { ClockWatch } from "./clock-watch.ts";
-export { type LeaderHint, LeaderHints } from "./hints.ts";
+export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";
 export { Leadership } from "./leadership.ts";

@@ -6,6 +6,7 @@ import {
   commandByOpcode,
   NOT_RESIDENT,
   type Reply,
+  scriptCallsOf,
   TransactionEncoder,
   transactions,
 } from "../command/index.ts";
@@ -27,24 +28,29 @@ class Replica {
   readonly system: Map<string, Uint8Array>;
   readonly rows: Map<string, Row> = new Map();
   readonly effects: Effect[] = [];
+  /** Keys whose rows are not in memory. */
+  readonly onDisk: Set<string> = new Set();
+  isTracing = false;
   machine: ShardMachine;
 
-  constructor() {
+  constructor(level = 2) {
     this.system = initialSystemRows([replicaId(1)]);
-    this.system.set("level", new Uint8Array([2, 0]));
+    this.system.set("level", new Uint8Array([level, 0]));
     this.machine = this.open();
   }
 
   open(): ShardMachine {
     const { system, rows } = this;
+    const get = (_slot: number, key: Uint8Array) =>
+      this.onDisk.has(latin1(key)) ? undefined : (rows.get(latin1(key)) ?? null);
     const space = {
       group: 1,
       system: (name: string) => system.get(name),
       systemNames: (prefix: string) => [...system.keys()].filter((name) => name.startsWith(prefix)),
       putSystem: (name: string, bytes: Uint8Array) => void system.set(name, bytes),
       deleteSystem: (name: string) => void system.delete(name),
-      get: (_slot: number, key: Uint8Array) => rows.get(latin1(key)) ?? null,
-      head: (_slot: number, key: Uint8Array) => rows.get(latin1(key)) ?? null,
+      get,
+      head: get,
       endOf: (_slot: number, key: Uint8Array) => rows.get(latin1(key))?.expiresAtMs ?? NO_ROW,
       put: (_slot: number, key: Uint8Array, row: Row) => void rows.set(latin1(key), row),
       delete: (_slot: number, key: Uint8Array) => void rows.delete(latin1(key)),
@@ -53,6 +59,7 @@ class Replica {
       engine: testEngine,
       shardOf: () => groupId(1),
       onEffect: (effect: Effect) => void this.effects.push(effect),
+      isTracing: () => this.isTracing,
     };
     const env = { latin1 } as unknown as Env;
     return new ShardMachine(env, space as unknown as Space, commandByOpcode, undefined, { lookBytes: 0 }, site);
@@ -101,6 +108,41 @@ test("what a script of a read publishes happens when its answer is given, howeve
   expect(effects).toEqual([]);
   machine.countRead();
   expect(effects.map(({ type }) => type)).toEqual(["log"]);
+});
+
+test("the reply of a traced script carries each command once, although the script ran again for a missing row", () => {
+  const replica = new Replica();
+  const replies: Reply[] = [];
+  const sink = { reply: (_position: number, reply: Reply) => void replies.push(reply) };
+  const evalOf = (text: string): Entry => replica.entryOf(specOf("eval"), [text, "0"].map(latin1Bytes));
+  replica.machine.apply(evalOf("redis.call('ping')"), sink);
+  replica.isTracing = true;
+  replica.onDisk.add("k");
+  const entry = evalOf("redis.call('ping') return redis.call('get', 'k')");
+  expect(replica.machine.apply(entry, sink)).toHaveLength(1);
+  replica.onDisk.clear();
+  replica.machine.apply(entry, sink);
+  replica.machine.apply(evalOf("for n = 1, 1000 do redis.call('echo', string.rep('x', 4000)) end"), sink);
+  const [untraced, repeated, long] = replies.map(scriptCallsOf);
+  expect(untraced).toBeUndefined();
+  expect(repeated?.lines).toEqual(['[0 lua] "ping"', '[0 lua] "get" "k"']);
+  expect([long?.lines.length, long?.omitted]).toEqual([262, 738]);
+});
+
+test.each([
+  [2, "'blmpop', '1e30', 1, 'k', 'left'", "no error"],
+  [3, "'blmpop', '1e30', 1, 'k', 'left'", "timeout is out of range"],
+  [2, "'bzmpop', 'inf', 1, 'k', 'min'", "timeout is not a float"],
+  [3, "'bzmpop', 'inf', 1, 'k', 'min'", "timeout is out of range"],
+  [2, "'xread', 'block', '9223372036854775807', 'streams', 'k', 0", "not allowed with BLOCK"],
+  [3, "'xread', 'block', '9223372036854775807', 'streams', 'k', 0", "timeout is out of range"],
+])("at level %i a script that calls %s sees: %s", (level, call, seen) => {
+  const replica = new Replica(level);
+  const args = [`local reply = redis.pcall(${call}) return reply and reply.err or 'no error'`, "0"];
+  const replies: Reply[] = [];
+  const entry = replica.entryOf(specOf("eval"), args.map(latin1Bytes));
+  replica.machine.apply(entry, { reply: (_position, reply) => replies.push(reply) });
+  expect(shown(replies[0] as Reply)).toContain(seen);
 });
 
 /** The argument of an EXEC. */

@@ -12,7 +12,7 @@ import {
   term,
   utf8Bytes,
 } from "../base/index.ts";
-import type { Reply } from "../command/index.ts";
+import { type Reply, ScriptCalls, scriptCallsOf } from "../command/index.ts";
 import {
   type Answer,
   decodeAnswer,
@@ -102,11 +102,32 @@ test("hints have the bytes that they always had; a sender that tells no clock, o
   const leveled: Hints = { ...whole, abstains: [], levels };
   await expect(asHex(encodeHints(leveled))).toMatchFileSnapshot("golden/hints-with-levels.hex");
   expect(received(encodeHints(leveled), decodeHints)).toEqual(leveled);
+  const databases = [{ database: 3, keys: 5, expiring: 2 }];
+  const counted: Hints = { ...leveled, groups: two.map((hint, at) => ({ ...hint, databases: databases.slice(at) })) };
+  await expect(asHex(encodeHints(counted))).toMatchFileSnapshot("golden/hints-with-databases.hex");
+  expect(received(encodeHints(counted), decodeHints)).toEqual(counted);
+  expect(encodeHints(counted).subarray(0, encodeHints(leveled).length)).toEqual(encodeHints(leveled));
   // An earlier version reads its part and passes over what follows.
   const asBefore = encodeHints({ ...hints, groups: two.map((hint) => ({ ...hint, last: undefined })) });
   expect(encodeHints(whole).subarray(0, asBefore.length)).toEqual(asBefore);
   const silent: Hints = { ...hints, wallMs: undefined };
   expect(received(encodeHints(silent), decodeHints)).toEqual(silent);
+});
+
+test("tracing adds only bytes at the end of a forwarded command and of its answer", async () => {
+  const plain: Forward = { id: 1, group: groupId(2), opcode: 3, slot: slot(4), origin: undefined, args: [] };
+  const traced = { ...plain, traced: true };
+  expect([...encodeForward(traced)]).toEqual([...encodeForward(plain), 1]);
+  expect(received(encodeForward(traced), decodeForward)).toEqual(traced);
+  const scriptCalls = new ScriptCalls();
+  scriptCalls.called(2, [utf8Bytes("ping")]);
+  scriptCalls.omitted = 5;
+  const answer = encodeAnswer({ id: 1, reply: bulk("v"), scriptCalls });
+  await expect(asHex(answer)).toMatchFileSnapshot("golden/answer-with-script-calls.hex");
+  expect(scriptCallsOf(received(answer, decodeAnswer).reply as Reply)).toEqual({
+    lines: ['[2 lua] "ping"'],
+    omitted: 5,
+  });
 });
 
 test("a published message has the bytes that it always had", async () => {

@@ -2,6 +2,7 @@ import {
   ByteReader,
   ByteWriter,
   CHANNEL_BYTES_MAX,
+  DATABASES,
   type GroupId,
   groupId,
   type Index,
@@ -22,7 +23,7 @@ import {
   VALUE_BYTES_MAX,
 } from "../base/index.ts";
 import { type ClusterMap, decodeMap, type GroupReport, type GroupStep, type NodeLevels } from "../cluster/index.ts";
-import { type Reply, replyBytes } from "../command/index.ts";
+import { type Reply, replyBytes, ScriptCalls, withScriptCalls } from "../command/index.ts";
 import {
   type CommandOrigin,
   decodeCommandArgs,
@@ -72,6 +73,8 @@ export interface Forward {
   /** Of a read: its client, as the sender numbers them. */
   readonly client?: number | undefined;
   readonly args: readonly Uint8Array[];
+  /** The answer should carry the commands that scripts call, for MONITOR. */
+  readonly traced?: boolean | undefined;
 }
 
 /** `reply` undefined: given back, this attempt had no effect. */
@@ -82,6 +85,8 @@ export interface Answer {
   readonly late?: boolean;
   /** With no reply: the read has one of about so many bytes, which the leader cannot hold for the link now. */
   readonly tooLargeBytes?: number;
+  /** For a traced command. After decoding they are attached to the reply instead. */
+  readonly scriptCalls?: ScriptCalls;
 }
 
 const NO_CLIENT = 0;
@@ -94,6 +99,14 @@ const ANSWER_OVERHEAD_BYTES = 32;
 /** How an answer goes on. On the wire: never reuse one. */
 const AnswerKind = { givenBack: 0, reply: 1, lateReply: 2, tooLarge: 3 } as const;
 
+/** The keys that a shard has in one database. */
+export interface DatabaseHint {
+  readonly database: number;
+  readonly keys: number;
+  /** Of them, those with a TTL. */
+  readonly expiring: number;
+}
+
 /** What a leader tells everybody about a group. */
 export interface GroupHint {
   readonly group: GroupId;
@@ -103,6 +116,8 @@ export interface GroupHint {
   readonly keys: number;
   /** Where the leader's log ends; undefined from a node that does not tell. */
   readonly last: Index | undefined;
+  /** The databases that have keys. Undefined from a node that does not tell. */
+  readonly databases?: readonly DatabaseHint[];
 }
 
 export interface Hints {
@@ -207,6 +222,9 @@ function writerFor(bytes: number): ByteWriter {
 
 const written = (out: ByteWriter): Uint8Array => (out === short ? smallCopy(out.view()) : out.view());
 
+/** A bit in the flags that may end a forwarded command. */
+const FORWARD_TRACED = 1;
+
 /** All fields but the arguments. */
 const FORWARD_OVERHEAD_BYTES = 48;
 
@@ -223,6 +241,8 @@ export function encodeForward(forward: Forward): Uint8Array {
   else encodeSequence(out, origin);
   encodeCommandArgs(out, forward.args);
   encodeDatabase(out, forward.slot);
+  // Older versions do not read this far.
+  if (forward.traced === true) out.u8(FORWARD_TRACED);
   return written(out);
 }
 
@@ -232,6 +252,11 @@ const copiesOf = (input: ByteReader): Uint8Array[] => decodeCommandArgs(input).m
 
 /** Arguments outlive the frame. */
 export function decodeForward(input: ByteReader): Forward {
+  const forward = decodeForwardedCommand(input);
+  return input.remaining > 0 && (input.u8() & FORWARD_TRACED) !== 0 ? { ...forward, traced: true } : forward;
+}
+
+function decodeForwardedCommand(input: ByteReader): Forward {
   const id = input.u64();
   const group = groupId(input.u32());
   const opcode = input.u16();
@@ -261,6 +286,7 @@ export function encodeAnswer(answer: Answer): Uint8Array {
   else {
     out.u8(answer.late === true ? AnswerKind.lateReply : AnswerKind.reply);
     encodeReply(out, reply);
+    if (answer.scriptCalls !== undefined) encodeScriptCalls(out, answer.scriptCalls);
   }
   return written(out);
 }
@@ -272,8 +298,22 @@ export function decodeAnswer(input: ByteReader): Answer {
   if (kind === AnswerKind.givenBack) return { id, reply: undefined };
   if (kind === AnswerKind.tooLarge) return { id, reply: undefined, tooLargeBytes: input.u32() };
   if (kind > AnswerKind.tooLarge) throw new RangeError(`answer of kind ${kind}`);
-  const reply = decodeReply(new ByteReader(copyOf(input.take(input.remaining))));
+  const rest = new ByteReader(copyOf(input.take(input.remaining)));
+  const reply = withScriptCalls(decodeReply(rest), rest.remaining === 0 ? undefined : decodeScriptCalls(rest));
   return { id, reply, late: kind === AnswerKind.lateReply };
+}
+
+function encodeScriptCalls(out: ByteWriter, { lines, omitted }: ScriptCalls): void {
+  out.u32(omitted);
+  out.u32(lines.length);
+  for (const line of lines) out.block(utf8Bytes(line));
+}
+
+function decodeScriptCalls(input: ByteReader): ScriptCalls {
+  const calls = new ScriptCalls();
+  calls.omitted = input.u32();
+  for (let left = input.u32(); left > 0; left -= 1) calls.add(utf8(input.block()));
+  return calls;
 }
 
 export function encodeHints(hints: Hints): Uint8Array {
@@ -297,8 +337,27 @@ export function encodeHints(hints: Hints): Uint8Array {
   if (abstains.length === 0 && levels === undefined) return out.view();
   out.u32(abstains.length);
   for (const group of abstains) out.u32(group);
-  if (levels !== undefined) encodeLevels(out, levels);
+  if (levels === undefined) return out.view();
+  encodeLevels(out, levels);
+  for (const { databases } of hints.groups) if (databases !== undefined) encodeDatabaseHints(out, databases);
   return out.view();
+}
+
+function encodeDatabaseHints(out: ByteWriter, databases: readonly DatabaseHint[]): void {
+  out.u8(databases.length);
+  for (const { database, keys, expiring } of databases) {
+    out.u8(database);
+    out.u64(keys);
+    out.u64(expiring);
+  }
+}
+
+function decodeDatabaseHints(input: ByteReader): DatabaseHint[] {
+  return Array.from({ length: input.u8() }, () => {
+    const database = input.u8();
+    if (database >= DATABASES) throw new RangeError(`database ${database}`);
+    return { database, keys: input.u64(), expiring: input.u64() };
+  });
 }
 
 function encodeLevels(out: ByteWriter, { newest, marked, least, inForce, without }: NodeLevels): void {
@@ -320,7 +379,7 @@ function decodeLevels(input: ByteReader): NodeLevels {
 export function decodeHints(input: ByteReader): Hints {
   const mapVersion = input.u64();
   const draining = input.u8() === 1;
-  const groups: (Omit<GroupHint, "last"> & { last: GroupHint["last"] })[] = [];
+  const groups: { -readonly [Field in keyof GroupHint]: GroupHint[Field] }[] = [];
   for (let left = input.u32(); left > 0; left -= 1) {
     groups.push({
       group: groupId(input.u32()),
@@ -337,6 +396,7 @@ export function decodeHints(input: ByteReader): Hints {
   const abstains: GroupId[] = [];
   for (let left = input.u32(); left > 0; left -= 1) abstains.push(groupId(input.u32()));
   const levels = input.remaining === 0 ? undefined : decodeLevels(input);
+  if (input.remaining > 0) for (const hint of groups) hint.databases = decodeDatabaseHints(input);
   return { mapVersion, draining, groups, wallMs, abstains, ...(levels && { levels }) };
 }
 

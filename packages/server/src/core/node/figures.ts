@@ -8,9 +8,10 @@ import {
 } from "../base/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
 import type { CommandSpec } from "../command/index.ts";
-import type { LeaderHint } from "../leadership/index.ts";
+import { databasesOf, type LeaderHint } from "../leadership/index.ts";
 import type { Log } from "../log/index.ts";
 import { KeyspaceCounts } from "../machine/index.ts";
+import type { DatabaseHint } from "../messages/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { Replica, Request } from "../replica/index.ts";
 import type { Store } from "../store/index.ts";
@@ -61,21 +62,20 @@ export class Figures implements NodeFigures {
     const all = Array.from({ length: DATABASES }, () => ({ keys: 0, expiring: 0 }));
     for (const { group } of this.#site.map.shards) {
       const replica = this.#site.replicaOf(group);
-      const leads = replica?.leads === true;
-      if (!leads && !everywhere) continue;
-      let left = leads ? replica.machine.keys : (this.#site.leaderOf(group)?.keys ?? 0);
-      for (let number = DATABASES - 1; number > 0; number -= 1) {
-        const { keys = 0, expiring = 0 } = replica?.machine.database(number) ?? {};
-        const database = all[number] as (typeof all)[number];
-        database.keys += Math.min(left, keys);
-        if (leads) database.expiring += expiring;
-        left -= Math.min(left, keys);
+      if (replica?.leads !== true && !everywhere) continue;
+      for (const { database, keys, expiring } of replica?.serves === true ? databasesOf(replica) : this.#heard(group)) {
+        const sum = all[database] as (typeof all)[number];
+        sum.keys += keys;
+        sum.expiring += expiring;
       }
-      const first = all[0] as (typeof all)[number];
-      first.keys += left;
-      if (leads) first.expiring += replica.machine.database(0).expiring;
     }
     return all;
+  }
+
+  /** A leader of release 0.2.0 or older tells only its number of keys. They count in database 0, without TTLs. */
+  #heard(group: GroupId): readonly DatabaseHint[] {
+    const hint = this.#site.leaderOf(group);
+    return hint?.databases ?? [{ database: 0, keys: hint?.keys ?? 0, expiring: 0 }];
   }
 
   get averageEndMs(): number | undefined {

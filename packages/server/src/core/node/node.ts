@@ -435,6 +435,7 @@ export class Node implements NodeApi, NodeSite, LogHandler {
       engine: this.#options.scripts,
       shardOf: (slot: Slot) => this.#map.shardOf(slot),
       onEffect: this.#onScriptEffect,
+      isTracing: () => this.#requests.isTracing,
     };
     return makeMachine(this, space, this.#commandOf, (map) => this.#onMetaMap(map), this.#options.shardLimits, scripts);
   }

@@ -89,8 +89,7 @@ export interface NodeFigures {
   /** Keys of the shards that this node leads, and how many of them end. */
   readonly keyCounts: { readonly keys: number; readonly expiring: number };
   /**
-   * The same by database, of those shards or, with `everywhere`, of all: their keys as of some tenths of a second ago. Of shards that
-   * have no replica here nobody knows the databases; their keys count in 0.
+   * The same by database, of those shards or, with `everywhere`, of all: their keys as of some tenths of a second ago.
    */
   keysByDatabase(everywhere: boolean): readonly { readonly keys: number; readonly expiring: number }[];
   /** An estimate of when they end on average; undefined if none does. */

@@ -105,8 +105,7 @@ test("a client of RESP3 gets pushes, and may send anything", () => {
     [">", "subscribe", "b", 2],
   ]);
   expect(it.ask("PING")).toBe("PONG");
-  // Its own message comes first, as in Redis.
-  expect(all(it, "PUBLISH", "a", "hi")).toEqual([[">", "message", "a", "hi"], 1]);
+  expect(all(it, "PUBLISH", "a", "hi")).toEqual([1, [">", "message", "a", "hi"]]);
   expect(all(it, "UNSUBSCRIBE")).toEqual([
     [">", "unsubscribe", "a", 1],
     [">", "unsubscribe", "b", 0],
@@ -310,7 +309,7 @@ describe("shard channels", () => {
     begin(TWO_NODES);
     const it = client(3);
     expect(all(it, "SSUBSCRIBE", led(true), led(false))).toHaveLength(2);
-    expect(all(it, "SPUBLISH", led(false), "x")).toEqual([[">", "smessage", led(false), "x"], 1]);
+    expect(all(it, "SPUBLISH", led(false), "x")).toEqual([1, [">", "smessage", led(false), "x"]]);
   });
 });
 

@@ -22,6 +22,8 @@ export interface Request {
   readonly client?: number | string | undefined;
   /** Of what another node forwarded, or its client numbered: the session that makes its retries harmless. */
   readonly origin?: CommandOrigin | undefined;
+  /** A MONITOR on the client's node wants the commands that its scripts call: see `withScriptCalls`. */
+  readonly traced?: boolean;
   /** Exactly once; may happen inside the call that hands the request over. */
   complete(reply: Reply): void;
   /**

@@ -11,7 +11,16 @@ import {
   utf8Bytes,
 } from "../base/index.ts";
 import { decodeAnnouncement, decodeMembersChange, decodeUsersChange } from "../cluster/index.ts";
-import { admit, type CommandSpec, type ErrorReply, err, keysOf, type Reply, type ShardOf } from "../command/index.ts";
+import {
+  admit,
+  type CommandSpec,
+  type ErrorReply,
+  err,
+  keysOf,
+  type Reply,
+  type ShardOf,
+  scriptCallsOf,
+} from "../command/index.ts";
 import type { Env } from "../env/index.ts";
 import {
   ANNOUNCE,
@@ -112,6 +121,7 @@ export class ForwardedRequest implements Request {
   readonly #client: number | undefined;
   readonly #from: NodeId;
   readonly #answer: AnswerTo;
+  readonly #traced: boolean;
   #late = false;
 
   constructor(admitted: CommandSpec | ErrorReply, forward: Forward, from: NodeId, answer: AnswerTo) {
@@ -126,12 +136,19 @@ export class ForwardedRequest implements Request {
     this.#id = forward.id;
     this.#client = forward.client;
     this.#from = from;
+    this.#traced = forward.traced === true;
     this.#answer = answer;
   }
 
   complete(reply: Reply): void {
+    const answer = { id: this.#id, reply, late: this.#late };
+    const scriptCalls = this.#traced ? scriptCallsOf(reply) : undefined;
     // What runs in a session does so once: told that there is no room, its sender would take it for not having run.
-    this.#answer(this.#from, { id: this.#id, reply, late: this.#late }, this.origin === undefined);
+    this.#answer(
+      this.#from,
+      scriptCalls === undefined ? answer : { ...answer, scriptCalls },
+      this.origin === undefined,
+    );
   }
 
   get client(): string | undefined {

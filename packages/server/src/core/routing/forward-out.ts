@@ -237,8 +237,8 @@ export class ForwardOut {
     stream.activeMs = write.sentMs;
     const origin: CommandOrigin = { session: stream.session, sequence: write.sequence, ackedBelow };
     const { opcode } = write.request.spec;
-    const { slot } = write.request;
-    this.#deliver(target, { id, group: stream.group, opcode, slot, origin, args: write.args });
+    const { slot, traced } = write.request;
+    this.#deliver(target, { id, group: stream.group, opcode, slot, origin, args: write.args, traced });
   }
 
   #ackedBelow(stream: Stream): number {

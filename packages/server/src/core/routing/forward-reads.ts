@@ -78,11 +78,11 @@ export class ForwardReads {
     read.sentMs = this.#site.env.monotonicMs();
     this.#byId.set(id, read);
     const { group, target, args } = read;
-    const { client, slot, spec } = read.request;
+    const { client, slot, spec, traced } = read.request;
     const origin =
       read.request.origin && originAt(this.#site.upgrade.levelOf(target) ?? LEVEL_FIRST, read.request.origin);
     const of = typeof client === "number" ? client : undefined;
-    this.#deliver(target, { id, group, opcode: spec.opcode, slot, origin, client: of, args });
+    this.#deliver(target, { id, group, opcode: spec.opcode, slot, origin, client: of, args, traced });
   }
 
   /** False: no answer to a read that is waited for. */

@@ -1,4 +1,4 @@
-import type { Complaints, GroupId, NodeId } from "../base/index.ts";
+import { type Complaints, type GroupId, LEADERLESS_HOLD_MS, type NodeId, REQUEST_MS_MAX } from "../base/index.ts";
 import type { CommandSpec } from "../command/index.ts";
 import { type Answer, encodeForward, type Forward } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
@@ -22,6 +22,8 @@ export class Requests {
   readonly #answers: AnswersOut;
   /** Answers of this node to itself: given in the next pass, never inside the call that asked. */
   #selfAnswers: Answer[] = [];
+  /** When the latest traced request will have been answered. Undefined once that time has passed. */
+  #tracingUntilMs: number | undefined;
 
   constructor(
     site: RoutingSite,
@@ -69,7 +71,17 @@ export class Requests {
     };
   }
 
+  /** A request that is open here may be traced (`Request.traced`), so scripts record the commands that they call. */
+  get isTracing(): boolean {
+    return this.#tracingUntilMs !== undefined;
+  }
+
+  #trace(): void {
+    this.#tracingUntilMs = this.#site.env.monotonicMs() + LEADERLESS_HOLD_MS + REQUEST_MS_MAX;
+  }
+
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
+    if (request.traced === true) this.#trace();
     this.#router.route(group, request, args);
   }
 
@@ -90,6 +102,7 @@ export class Requests {
   }
 
   onForward(from: NodeId, forward: Forward): void {
+    if (forward.traced === true) this.#trace();
     const request = this.#in.receive(from, forward);
     if (from === this.#site.self) this.#router.routeOwn(forward.group, request, forward.args);
     else this.#router.route(forward.group, request, forward.args);
@@ -120,6 +133,8 @@ export class Requests {
   }
 
   tick(): void {
+    const untilMs = this.#tracingUntilMs;
+    if (untilMs !== undefined && this.#site.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
     this.#router.tick();
     this.#out.tick();
   }

@@ -17,6 +17,7 @@ import {
   OK,
   quoted,
   type Reply,
+  type ScriptCalls,
   type ShardOf,
   shardCommandOf,
   ZERO,
@@ -62,6 +63,8 @@ export interface Run {
   /** Undefined: it may do everything. */
   readonly user: User | undefined;
   readonly instance: LuaInstance;
+  /** Collects the commands for MONITOR. Undefined if no client monitors. */
+  readonly trace: ScriptCalls | undefined;
 }
 
 /** The commands that a script calls, by the command table. One object for all runs. */
@@ -125,15 +128,22 @@ export class Calls implements LuaHost {
     if (found === undefined) return UNKNOWN;
     const spec = shardCommandOf(found, args);
     if (!arityFits(spec, args.length)) return WRONG_ARITY;
-    const { readOnly, user, shardOf, context } = this.#run;
+    const { readOnly, user, context, trace } = this.#run;
     if (spec.flags.includes("noscript") || (spec.level ?? 0) > context.level) return NOT_FROM_SCRIPT;
     const denied = user === undefined ? undefined : denialIn(user, spec, args);
     if (denied !== undefined) return denied;
     if (readOnly && (isWrite(spec) || isPublish(spec))) return NO_WRITES;
-    if (spec.opcode === 0) return this.#answerHere(spec, args);
-    const at = admit(spec, args, shardOf);
+    const reply =
+      spec.opcode === 0 ? this.#answerHere(spec, args) : this.#answerOnShard(spec, name as Uint8Array, args);
+    if (reply !== NOT_FROM_SCRIPT && reply !== NOT_LOCAL) trace?.called(databaseOf(this.#slot), given);
+    return reply;
+  }
+
+  #answerOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
+    const { shardOf, context } = this.#run;
+    const at = admit(spec, args, shardOf, context.level);
     if (typeof at !== "number") return at;
-    if (spec.family === "stream" && spec.blocks?.(args) !== undefined) return blockOption(name as Uint8Array);
+    if (spec.family === "stream" && spec.blocks?.(args) !== undefined) return blockOption(name);
     if (shardOf(at) !== shardOf(this.#slot)) return NOT_LOCAL;
     assert(spec.run !== undefined, "a command with an opcode runs on a shard");
     const reply = spec.run(context, inDatabase(databaseOf(this.#slot), at), args);

@@ -10,8 +10,10 @@ import {
   Overlay,
   type Reply,
   type ScriptCall,
+  ScriptCalls,
   type Scripts,
   type ShardOf,
+  withScriptCalls,
 } from "../command/index.ts";
 import { ABANDONED, Calls, type Effect } from "./calls.ts";
 import type { Compiled, ScriptEngine } from "./engine.ts";
@@ -38,6 +40,8 @@ export interface ScriptSite {
   readonly shardOf: ShardOf;
   /** Told what scripts do, besides changing rows, that were proposed here, or read. */
   readonly onEffect: (effect: Effect) => void;
+  /** Whether replies should carry the commands that their scripts called. This changes nothing that is stored or counted. */
+  readonly isTracing?: () => boolean;
 }
 
 /** A script that a command has run; the text, if it came with the command. */
@@ -55,7 +59,7 @@ export interface ScriptsDone {
 
 /** The scripts of one shard, for the command that is being applied or read. */
 export class ShardScripts implements Scripts {
-  readonly #site: Pick<ScriptSite, "engine" | "shardOf"> | undefined;
+  readonly #site: Omit<ScriptSite, "onEffect"> | undefined;
   readonly #texts: ScriptTexts;
   readonly #calls: Calls = new Calls();
   /** The command is a read, in no entry: it may know scripts that the state does not. */
@@ -69,12 +73,12 @@ export class ShardScripts implements Scripts {
   /** The last one whose rules were read. */
   #user: User | undefined;
 
-  constructor(site: Pick<ScriptSite, "engine" | "shardOf"> | undefined, texts: ScriptTexts) {
+  constructor(site: Omit<ScriptSite, "onEffect"> | undefined, texts: ScriptTexts) {
     this.#site = site;
     this.#texts = texts;
   }
 
-  #lua(): Pick<ScriptSite, "engine" | "shardOf"> {
+  #lua(): Omit<ScriptSite, "onEffect"> {
     assert(this.#site !== undefined, "a shard that is asked for scripts was opened with Lua");
     return this.#site;
   }
@@ -131,15 +135,22 @@ export class ShardScripts implements Scripts {
     const { declared, noWrites } = script.shebang;
     if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;
     const overlay = new Overlay(context);
-    const reply = this.#execute(script, overlay, slot, call);
+    const trace = this.#lua().isTracing?.() === true ? new ScriptCalls() : undefined;
+    const reply = this.#execute(script, overlay, slot, call, trace);
     if (reply === NOT_RESIDENT) return reply;
     const text = call.bySha ? undefined : call.script;
     if (!this.#reads) this.#used.push({ sha: script.sha, text });
     else if (text !== undefined) this.#remember(script.sha, text);
-    return reply;
+    return withScriptCalls(reply, trace);
   }
 
-  #execute(script: Compiled, overlay: Overlay, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
+  #execute(
+    script: Compiled,
+    overlay: Overlay,
+    slot: Slot,
+    call: ScriptCall,
+    trace: ScriptCalls | undefined,
+  ): Reply | typeof NOT_RESIDENT {
     const calls = this.#calls;
     const { instance, instructionsMax, stopped } = this.#engine();
     const readOnly = call.readOnly || script.shebang.noWrites;
@@ -153,6 +164,7 @@ export class ShardScripts implements Scripts {
         reads: this.#reads,
         user: this.#userOf(call.rules),
         instance,
+        trace,
       },
       budget,
     );

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { rightsOf, type User } from "../../core/access/index.ts";
-import type { GroupId, Slot } from "../../core/base/index.ts";
+import { type GroupId, LEVEL_NEWEST, type Slot } from "../../core/base/index.ts";
 import {
   type Answer,
   type Answers,
@@ -55,7 +55,7 @@ export class Works {
     if (refusal !== undefined) return refusal;
     if (!arityFits(spec, args.length)) return wrongArity(spec.name);
     if (spec.opcode === 0) return this.#ofSeveral(command);
-    const slot = admit(spec, args, (any) => this.#node.shardOf(any));
+    const slot = admit(spec, args, (any) => this.#node.shardOf(any), LEVEL_NEWEST);
     if (typeof slot === "number") return this.#ofOne(command, slot, client, user);
     return isCrossing(slot) && isDivisible(spec) ? this.#ofSeveral(command) : slot;
   }

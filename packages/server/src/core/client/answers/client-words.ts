@@ -4,8 +4,6 @@ import { type ErrorReply, err } from "../../command/index.ts";
 /** What a connection says about itself (name, library). */
 const CLIENT_NAME_BYTES_MAX = 256;
 
-export const TIMEOUT_NEGATIVE: ErrorReply = err("timeout is negative");
-export const TIMEOUT_NOT_AN_INTEGER: ErrorReply = err("timeout is not an integer or out of range");
 export const NAME_CHARACTERS: ErrorReply = err("Client names cannot contain spaces, newlines or special characters.");
 
 /** Redis' rule: printable ASCII without space, so that CLIENT LIST stays one line a client, one word a field. */

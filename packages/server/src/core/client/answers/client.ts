@@ -11,6 +11,7 @@ import {
   OK,
   ONE,
   parseInt64,
+  parseTimeoutMs,
   type Reply,
   SYNTAX_ERROR,
   verbatim,
@@ -20,7 +21,7 @@ import {
 } from "../../command/index.ts";
 import { type Client, PauseMode, type Shared } from "../state/index.ts";
 import { clientsChosenBy, clientTypeNamed, clientTypeOf } from "./client-choice.ts";
-import { NAME_CHARACTERS, nameFrom, TIMEOUT_NEGATIVE, TIMEOUT_NOT_AN_INTEGER } from "./client-words.ts";
+import { NAME_CHARACTERS, nameFrom } from "./client-words.ts";
 
 /** CLIENT PAUSE; an operator who forgets it finds the node working again after a month at most. */
 export const CLIENT_PAUSE_MS_MAX: number = 31 * 24 * 60 * 60 * 1000;
@@ -142,10 +143,8 @@ function pause([time, mode, ...rest]: readonly Uint8Array[], shared: Shared): Re
   if (rest.length > 0) return wrongForm("CLIENT", "pause");
   const kind = mode === undefined ? "all" : word(mode);
   if (kind !== "all" && kind !== "write") return err("CLIENT PAUSE mode must be WRITE or ALL");
-  const text = latin1(time as Uint8Array);
-  if (/^-\d{1,18}$/.test(text)) return TIMEOUT_NEGATIVE;
-  if (!/^\d{1,18}$/.test(text)) return TIMEOUT_NOT_AN_INTEGER;
-  const forMs = Number(text);
+  const forMs = parseTimeoutMs(time as Uint8Array);
+  if (typeof forMs !== "number") return forMs;
   if (forMs > CLIENT_PAUSE_MS_MAX) return err(`timeout is out of range: at most ${CLIENT_PAUSE_MS_MAX} ms`);
   shared.pause.begin(kind === "all" ? PauseMode.all : PauseMode.writes, shared.nowMs + forMs);
   return OK;

@@ -1,20 +1,24 @@
 import { latin1 } from "../../base/index.ts";
-import { array, err, integer, Later, NOT_AN_INTEGER, type Reply } from "../../command/index.ts";
+import {
+  array,
+  err,
+  integer,
+  Later,
+  NOT_AN_INTEGER,
+  parseInt64,
+  parseTimeoutMs,
+  type Reply,
+} from "../../command/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import type { Client, ReplicaWait, Shared, WaitDone, Wanted } from "../state/index.ts";
-import { TIMEOUT_NEGATIVE, TIMEOUT_NOT_AN_INTEGER } from "./client-words.ts";
 
 /** WAIT with a time-out of 0 (for ever, in Redis), or a longer one. */
 export const WAIT_MS_MAX = 60_000;
 
-const INTEGER = /^-?\d{1,15}$/;
-
 /** Milliseconds to wait, or what is wrong. 0 is "for ever" in Redis: nothing waits that long here. */
 function timeOf(arg: Uint8Array): number | Reply {
-  const text = latin1(arg);
-  if (!INTEGER.test(text)) return TIMEOUT_NOT_AN_INTEGER;
-  const ms = Number(text);
-  if (ms < 0) return TIMEOUT_NEGATIVE;
+  const ms = parseTimeoutMs(arg);
+  if (typeof ms !== "number") return ms;
   return ms === 0 ? WAIT_MS_MAX : Math.min(ms, WAIT_MS_MAX);
 }
 
@@ -51,8 +55,8 @@ function waitFor(
 
 export function wait(args: readonly Uint8Array[], client: Client, shared: Shared): Reply | Later {
   const [replicas, time] = args as [Uint8Array, Uint8Array];
-  const wanted = latin1(replicas);
-  if (!INTEGER.test(wanted)) return NOT_AN_INTEGER;
+  const wanted = parseInt64(replicas);
+  if (wanted === undefined) return NOT_AN_INTEGER;
   const forMs = timeOf(time);
   if (typeof forMs !== "number") return forMs;
   return waitFor(client, shared, { replicas: Number(wanted), leaders: false }, forMs, integer);
@@ -62,8 +66,8 @@ export function wait(args: readonly Uint8Array[], client: Client, shared: Shared
 export function waitaof(args: readonly Uint8Array[], client: Client, shared: Shared): Reply | Later {
   const [local, replicas, time] = args as [Uint8Array, Uint8Array, Uint8Array];
   if (!/^[01]$/.test(latin1(local))) return err("value is out of range, must be between 0 and 1");
-  const wanted = latin1(replicas);
-  if (!INTEGER.test(wanted) || Number(wanted) < 0) return err("value is out of range, must be positive");
+  const wanted = parseInt64(replicas);
+  if (wanted === undefined || wanted < 0n) return err("value is out of range, must be positive");
   const forMs = timeOf(time);
   if (typeof forMs !== "number") return forMs;
   const both: Wanted = { replicas: Number(wanted), leaders: latin1(local) === "1" };

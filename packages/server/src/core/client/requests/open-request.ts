@@ -54,6 +54,8 @@ export class OpenRequest extends ReplyPlace implements Request, TimedRequest {
   overtaken = false;
   /** Size of a reply that was too much to hold: the request waits to be executed again. Undefined: it does not. */
   droppedBytes: number | undefined;
+  /** See `Request.traced`. */
+  traced = false;
   readonly owner: RequestOwner;
 
   constructor(
@@ -84,6 +86,11 @@ export class OpenRequest extends ReplyPlace implements Request, TimedRequest {
 
   get unwanted(): boolean {
     return this.owner.closed || this.overtaken;
+  }
+
+  /** It is a script or an EXEC, so it may call further commands, PUBLISH among them. */
+  get mayRunScripts(): boolean {
+    return this.spec.hidesKeys === true || this.spec.commandsIn !== undefined;
   }
 
   /** The command as its client sent it, which rules name. */

@@ -3,6 +3,7 @@ import { type Reply, replyBytes } from "../../command/index.ts";
 import type { PushedMessage } from "../../pubsub/index.ts";
 import { ReplyWriter } from "../../resp/index.ts";
 import type { ClientSocket } from "./client-socket.ts";
+import { LateReply } from "./late-reply.ts";
 import { OpenRequest, ReplyPlace } from "./open-request.ts";
 import type { ShardOrder } from "./shard-order.ts";
 
@@ -34,6 +35,10 @@ export class ReplyQueue {
   #pendingBytes = 0;
   /** CLIENT REPLY: so many of the next replies are not sent. */
   #silent = 0;
+  /** Messages wait until this place is written: the latest command that may publish, or the latest message that waits. */
+  #messagesBehind: ReplyPlace | undefined;
+  /** Messages that the running command has published to its own client. */
+  readonly #ownMessages: Reply[] = [];
   readonly #socket: ClientSocket;
   readonly #send: (bytes: Uint8Array) => boolean;
   readonly #order: ShardOrder;
@@ -70,15 +75,42 @@ export class ReplyQueue {
     else this.#wait(reply);
   }
 
-  /** A channel's message: beside the replies in RESP3, in their order in RESP2. False: it waits. */
+  /** The command in this place may publish. Its client gets the reply before the message, as in Valkey. */
+  holdMessagesBehind(place: ReplyPlace): void {
+    this.#messagesBehind = place;
+  }
+
+  /** Sends a channel's message. In RESP3 it overtakes the replies of commands that cannot have published it. False: it waits. */
   push(message: PushedMessage): boolean {
-    if (this.#first !== undefined && this.out.resp === 2) {
-      // EXEC with SUBSCRIBE in it is not answered yet: the client would take the message for what it waits for.
-      this.#wait(message.reply);
+    // In RESP2, EXEC with SUBSCRIBE in it may be open: the client would take the message for its reply.
+    if (this.#messagesBehind !== undefined || (this.#first !== undefined && this.out.resp === 2)) {
+      this.#holdMessage(message.reply);
       return false;
     }
     for (const bytes of message.bytes(this.out.resp)) this.out.encoded(bytes);
     return true;
+  }
+
+  /** Keeps a message that the client's running command has published, until `endCommand`. */
+  pushOwn({ reply }: PushedMessage): void {
+    this.waitingBytes += replyBytes(reply);
+    this.#ownMessages.push(reply);
+  }
+
+  /** The running command has its reply, or a place for it. Its messages follow. */
+  endCommand(): void {
+    if (this.#ownMessages.length === 0) return;
+    for (const reply of this.#ownMessages.splice(0)) {
+      this.waitingBytes -= replyBytes(reply);
+      // Nothing may wait behind a blocking command.
+      if (this.#first === undefined || this.#first instanceof LateReply) this.#write(reply);
+      else this.#holdMessage(reply);
+    }
+  }
+
+  #holdMessage(reply: Reply): void {
+    this.#wait(reply);
+    this.#messagesBehind = this.#last;
   }
 
   /** A request has its reply, which is not good or too much to hold: true when it is thrown away and asked for again. */
@@ -116,6 +148,7 @@ export class ReplyQueue {
       if (place !== request) this.waitingBytes -= replyBytes(place.reply);
       this.#write(place.reply);
       this.length -= 1;
+      if (place === this.#messagesBehind) this.#messagesBehind = undefined;
       const written: ReplyPlace = place;
       place = written.next;
       // One that has grown old would keep all behind it from the collector.
@@ -166,6 +199,7 @@ export class ReplyQueue {
   clear(): void {
     this.#first = undefined;
     this.#last = undefined;
+    this.#messagesBehind = undefined;
     this.length = 0;
   }
 

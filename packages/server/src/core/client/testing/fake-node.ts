@@ -159,9 +159,9 @@ export class FakeNode implements NodeApi {
       keysByDatabase: (everywhere) =>
         Array.from({ length: DATABASES }, (_, database) => {
           const names = [...this.rows.keys()].filter((name) => databaseIn(name) === database);
-          const led = names.filter((name) => this.#leads(name));
-          const expiring = led.filter((name) => (this.rows.get(name)?.expiresAtMs ?? 0) > 0).length;
-          return { keys: (everywhere ? names : led).length, expiring };
+          const counted = names.filter((name) => everywhere || this.#leads(name));
+          const expiring = counted.filter((name) => (this.rows.get(name)?.expiresAtMs ?? 0) > 0).length;
+          return { keys: counted.length, expiring };
         }),
       averageEndMs: rows.find((row) => row.expiresAtMs > 0)?.expiresAtMs,
       keyspace: this.keyspace,

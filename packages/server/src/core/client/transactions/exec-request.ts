@@ -1,6 +1,13 @@
 import type { User } from "../../access/index.ts";
 import type { GroupId, Slot } from "../../base/index.ts";
-import { type CommandSpec, errorReply, type Reply, transactions } from "../../command/index.ts";
+import {
+  type CommandSpec,
+  errorReply,
+  type Reply,
+  scriptCallsOf,
+  transactions,
+  withScriptCalls,
+} from "../../command/index.ts";
 import type { Gate, Turn } from "../../gate/index.ts";
 import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
 import { OpenRequest, type RequestOwner } from "../requests/index.ts";
@@ -57,7 +64,8 @@ export class ExecRequest extends OpenRequest implements Turn {
       this.#ofShard = reply;
       return;
     }
-    super.complete(merged(this.#queue, reply.items, this.#here));
+    const calls = this.traced ? scriptCallsOf(reply) : undefined;
+    super.complete(withScriptCalls(merged(this.#queue, reply.items, this.#here), calls));
   }
 
   /** Behind SHERD.ONCE the number may be one under which the shard has run another transaction: then it gives that one's replies. */

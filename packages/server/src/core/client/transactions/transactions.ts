@@ -1,9 +1,10 @@
 import { rightsOf } from "../../access/index.ts";
-import { assert, inDatabase, TRANSACTION_BYTES_MAX } from "../../base/index.ts";
+import { assert, inDatabase, LEVEL_NEWEST, TRANSACTION_BYTES_MAX } from "../../base/index.ts";
 import {
   admit,
   arityFits,
   type CommandSpec,
+  checkArguments,
   err,
   errorReply,
   findSubcommand,
@@ -197,7 +198,7 @@ export class Transactions implements HeldTransaction {
 
   #queueForShard(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
     // No state could make it valid, but in Redis that is found out by EXEC, and the other commands are run.
-    const refused = spec.check?.(args);
+    const refused = checkArguments(spec, args, LEVEL_NEWEST);
     if (refused !== undefined) return multi.addHere(args, () => this.#shared.refused(spec, refused));
     const admitted = admit(spec, args, this.#reach);
     if (typeof admitted !== "number") return admitted;

@@ -1,5 +1,5 @@
 import { err, SYNTAX_ERROR } from "../errors.ts";
-import { parseInt64 } from "../integer-text.ts";
+import { parseTimeoutMs, TIMEOUT_OUT_OF_RANGE } from "../timeouts.ts";
 import type { Reply } from "../types.ts";
 import { parseInteger } from "../values/members.ts";
 import { Refusal } from "../values/value.ts";
@@ -7,8 +7,6 @@ import { word } from "../words.ts";
 
 type Args = readonly Uint8Array[];
 
-const NOT_A_TIME = err("timeout is not an integer or out of range");
-const NEGATIVE_TIME = err("timeout is negative");
 const NO_GROUP_GIVEN = err("Missing GROUP option for XREADGROUP");
 
 const onlyOfGroups = (option: string): Reply =>
@@ -37,15 +35,15 @@ export interface ReadOptions {
 /** Longer ones are for ever: that is more than a year. */
 const BLOCK_MS_MAX = 2 ** 35;
 
-function parseBlock(text: Uint8Array): number {
-  const ms = parseInt64(text);
-  if (ms === undefined) throw new Refusal(NOT_A_TIME);
-  if (ms < 0n) throw new Refusal(NEGATIVE_TIME);
-  return ms > BLOCK_MS_MAX ? 0 : Number(ms);
+function parseBlock(text: Uint8Array, checksRange: boolean): number {
+  const ms = parseTimeoutMs(text);
+  if (ms === TIMEOUT_OUT_OF_RANGE && !checksRange) return 0;
+  if (typeof ms !== "number") throw new Refusal(ms);
+  return ms > BLOCK_MS_MAX ? 0 : ms;
 }
 
-/** Arguments of XREAD, or of XREADGROUP. */
-export function readOptions(args: Args, isOfGroup: boolean): ReadOptions {
+/** Arguments of XREAD, or of XREADGROUP. Without `checksRange` a timeout that is out of range means for ever, as at level 2. */
+export function readOptions(args: Args, isOfGroup: boolean, checksRange = false): ReadOptions {
   let blockMs: number | undefined;
   let count = 0;
   let group: ReadOptions["group"];
@@ -55,7 +53,7 @@ export function readOptions(args: Args, isOfGroup: boolean): ReadOptions {
     const more = args.length - 1 - at;
     if (option === "block" && more > 0) {
       at += 1;
-      blockMs = parseBlock(args[at] as Uint8Array);
+      blockMs = parseBlock(args[at] as Uint8Array, checksRange);
     } else if (option === "count" && more > 0) {
       at += 1;
       count = Math.max(0, parseInteger(args[at] as Uint8Array));

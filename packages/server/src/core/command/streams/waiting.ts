@@ -2,6 +2,7 @@ import { latin1, latin1Bytes } from "../../base/index.ts";
 import { RowKind } from "../../store/index.ts";
 import { array, integer } from "../replies.ts";
 import { type Blocking, type CommandSpec, NIL, type Reply, ZERO } from "../types.ts";
+import { checked } from "../values/value.ts";
 import { arg, type ValueCommand, valueCommands } from "../values/value-command.ts";
 import { Group } from "./groups.ts";
 import { type EntryId, ID_ZERO, idOf, idReply, nextId } from "./id.ts";
@@ -98,5 +99,6 @@ export const waitsForEntries = (isOfGroup: boolean): Partial<ValueCommand> => ({
   keysIn: (args) => readOptions(args, isOfGroup).keys,
   keyWord: { word: "STREAMS", from: isOfGroup ? 4 : 1 },
   parse: (args) => readOptions(args, isOfGroup),
+  checkFromLevel3: checked((args) => readOptions(args, isOfGroup, true)),
   blocks: (args) => waitOf(args, isOfGroup),
 });

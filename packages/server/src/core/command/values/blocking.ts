@@ -1,7 +1,7 @@
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { RowKind } from "../../store/index.ts";
-import { err } from "../errors.ts";
 import { array } from "../replies.ts";
+import { secondsOutOfRange, TIMEOUT_NEGATIVE, TIMEOUT_NOT_A_FLOAT, TIMEOUT_TEXT_BYTES_MAX } from "../timeouts.ts";
 import { type Blocking, type CommandSpec, NIL_ARRAY, type Reply } from "../types.ts";
 import {
   manyPop as manyElements,
@@ -18,18 +18,16 @@ import { arg, command, type ValueCommand, valueCommands } from "./value-command.
 
 type Args = readonly Uint8Array[];
 
-const NOT_A_TIME = err("timeout is not a float or out of range");
-const NEGATIVE = err("timeout is negative");
 const SECONDS = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
 /** Longer ones are for ever. */
 const SECONDS_MAX = 2 ** 32;
 
 /** Milliseconds; 0: for ever. */
 export function parseTimeout(text: Uint8Array): number {
-  const given = text.length > 64 ? "" : latin1(text);
+  const given = text.length > TIMEOUT_TEXT_BYTES_MAX ? "" : latin1(text);
   const seconds = SECONDS.test(given) ? Number(given) : Number.NaN;
-  if (!Number.isFinite(seconds)) throw new Refusal(NOT_A_TIME);
-  if (seconds < 0) throw new Refusal(NEGATIVE);
+  if (!Number.isFinite(seconds)) throw new Refusal(TIMEOUT_NOT_A_FLOAT);
+  if (seconds < 0) throw new Refusal(TIMEOUT_NEGATIVE);
   return seconds > SECONDS_MAX ? 0 : Math.ceil(seconds * 1_000);
 }
 
@@ -211,8 +209,19 @@ const sortedSetCommands: readonly ValueCommand[] = [
   ),
 ];
 
+/** From level 3 on a timeout must be in range. As in Valkey, it is the last argument to be checked. */
+function withTimeoutInRange(spec: CommandSpec): CommandSpec {
+  const checkFromLevel3 = (args: Args): Reply | undefined => {
+    const refusal = spec.check?.(args);
+    if (refusal !== undefined && refusal !== TIMEOUT_NOT_A_FLOAT) return refusal;
+    // Where the keys follow their number, the timeout comes first.
+    return secondsOutOfRange(spec.keysIn === undefined ? last(args) : arg(args, 0)) ?? refusal;
+  };
+  return { ...spec, checkFromLevel3 };
+}
+
 /** Of families "list" and "sorted-set": those that wait. What runs on a shard answers at once; the client's node waits (`keyspace/blocking`). */
 export const blockingCommands: readonly CommandSpec[] = [
   ...valueCommands("list", listCommands),
   ...valueCommands("sorted-set", sortedSetCommands),
-];
+].map(withTimeoutInRange);

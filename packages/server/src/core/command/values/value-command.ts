@@ -34,6 +34,7 @@ export interface ValueCommand {
   readonly keyCount?: number;
   readonly keyWord?: NonNullable<CommandSpec["keyWord"]>;
   readonly blocks?: NonNullable<CommandSpec["blocks"]>;
+  readonly checkFromLevel3?: NonNullable<CommandSpec["checkFromLevel3"]>;
   readonly tips?: readonly string[];
   /** As in `CommandSpec`. Not needed where `replies` have no bytes. */
   readonly isReplyOwn?: boolean;
