@@ -1,55 +1,112 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
-import { SherdProcess } from "../harness/node-process.ts";
+import { SherdProcess, sherd } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
 import { eventually } from "../harness/wait.ts";
 
 const DATA = fileURLToPath(new URL("data", import.meta.url));
 
-interface Key {
-  /** Its bytes, and those of the value, as Latin-1. */
-  readonly key: string;
-  readonly value: string;
-  /** As PEXPIRETIME tells it. */
-  readonly ends: number;
+/**
+ * `level-N.tar.gz` holds the data directory of a node that was killed, written by the release that docs/formats names for the level,
+ * and a JSON file with what the node answered before. Some rows are in SSTables and some only in the write-ahead log.
+ */
+class OldDirectory {
+  readonly path: string = mkdtempSync(join(tmpdir(), "sherd-formats-"));
+  #httpPort = 0;
+  #launcher: SherdProcess | undefined;
+
+  constructor(level: number) {
+    onTestFinished(async () => {
+      await this.stop();
+      rmSync(this.path, { recursive: true, force: true });
+    });
+    expect(spawnSync("tar", ["xzf", join(DATA, `level-${level}.tar.gz`), "-C", this.path]).status).toBe(0);
+  }
+
+  json<T>(name: string): T {
+    return JSON.parse(readFileSync(join(this.path, name), "utf8")) as T;
+  }
+
+  async start(): Promise<Redis> {
+    const ports = await freePorts(5);
+    const flags = ["--resp-port", "--cluster-port", "--grpc-port", "--peer-port", "--http-port"];
+    const addresses = flags.flatMap((flag, at) => [flag, `${ports[at]}`]);
+    const launcher = new SherdProcess(["start", "--data", join(this.path, "data"), ...addresses]);
+    this.#launcher = launcher;
+    this.#httpPort = ports[4] as number;
+    await eventually("the node to be ready", 60_000, () => {
+      if (!launcher.running) throw new Error(launcher.output);
+      return launcher.output.includes("Ready after") ? true : undefined;
+    });
+    const redis = new Redis({ host: "127.0.0.1", port: ports[0] as number, protocol: 2, retryStrategy: () => null });
+    onTestFinished(() => redis.disconnect());
+    return redis;
+  }
+
+  async stop(): Promise<void> {
+    await this.#launcher?.signal("SIGTERM");
+    this.#launcher = undefined;
+  }
+
+  async finishUpgrade(): Promise<void> {
+    const finished = await sherd("cluster", "upgrade", "--finish", "--http-port", `${this.#httpPort}`);
+    expect(finished).toMatchObject({ code: 0, output: expect.stringMatching(/Level 3 is in force/) });
+  }
+
+  check(): Promise<{ code: number | null; output: string }> {
+    return sherd("check", "--data", join(this.path, "data", "node-1"));
+  }
 }
 
-/**
- * `level-N.tar.gz`: the data directory of a node that was killed, written by the release that docs/formats names for this
- * level, and `keys.json`, what it answered before. Some rows lie in tables, some in the store's log, some in the node's.
- */
-const levels = readdirSync(DATA).filter((name) => name.endsWith(".tar.gz"));
+test("a data directory of level 1 opens whole, and stays so when the upgrade is finished", async () => {
+  const directory = new OldDirectory(1);
+  // Keys and values are bytes as Latin-1. `ends` is the reply to PEXPIRETIME.
+  const keys = directory.json<{ key: string; value: string; ends: number }[]>("keys.json");
+  const redis = await directory.start();
+  const expectWhole = async (): Promise<void> => {
+    const found = keys.map(async ({ key }) => {
+      const name = Buffer.from(key, "latin1");
+      const value = (await redis.getBuffer(name))?.toString("latin1") ?? "(none)";
+      return { key, value, ends: Number(await redis.call("PEXPIRETIME", name)) };
+    });
+    expect(await Promise.all(found)).toEqual(keys);
+    expect(await redis.dbsize()).toBe(keys.length);
+    expect(await redis.call("ACL", "LIST")).toContainEqual(expect.stringContaining("user reader on"));
+  };
+  await expectWhole();
+  await directory.finishUpgrade();
+  await expectWhole();
+});
 
-test.each(levels)("a data directory of %s opens whole", async (archive) => {
-  const directory = mkdtempSync(join(tmpdir(), "sherd-formats-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  expect(spawnSync("tar", ["xzf", join(DATA, archive), "-C", directory]).status).toBe(0);
-  const keys = JSON.parse(readFileSync(join(directory, "keys.json"), "utf8")) as Key[];
-
-  const ports = await freePorts(5);
-  const flags = ["--resp-port", "--cluster-port", "--grpc-port", "--peer-port", "--http-port"];
-  const places = flags.flatMap((flag, at) => [flag, `${ports[at]}`]);
-  const launcher = new SherdProcess(["start", "--data", join(directory, "data"), ...places]);
-  onTestFinished(() => launcher.signal("SIGTERM").then(() => undefined));
-  await eventually("the node to be ready", 60_000, () => {
-    if (!launcher.running) throw new Error(launcher.output);
-    return launcher.output.includes("Ready after") ? true : undefined;
+test("a data directory of level 2 opens whole, and its duplicate value id does no harm after the upgrade", async () => {
+  const directory = new OldDirectory(2);
+  const answers =
+    directory.json<{ database: number; command: [string, ...string[]]; reply: unknown }[]>("answers.json");
+  expect(await directory.check()).toMatchObject({
+    code: 1,
+    output: expect.stringMatching(/\{t\}b.* has the same value id .*\{t\}c.*upgrade --finish/),
   });
+  const redis = await directory.start();
+  const expectWhole = async (): Promise<void> => {
+    for (const { database, command, reply } of answers) {
+      await redis.select(database);
+      expect(await redis.call(...command), command.join(" ")).toEqual(reply);
+    }
+    expect(await redis.call("ACL", "LIST")).toContainEqual(expect.stringContaining("user reader on"));
+  };
+  await expectWhole();
+  await directory.finishUpgrade();
+  await expectWhole();
 
-  const redis = new Redis({ host: "127.0.0.1", port: ports[0] as number });
-  onTestFinished(() => redis.disconnect());
-  const found: Key[] = [];
-  for (const { key } of keys) {
-    const name = Buffer.from(key, "latin1");
-    const value = (await redis.getBuffer(name))?.toString("latin1") ?? "(none)";
-    found.push({ key, value, ends: Number(await redis.call("PEXPIRETIME", name)) });
-  }
-  expect(found).toEqual(keys);
-  expect(await redis.dbsize()).toBe(keys.length);
-  expect(await redis.call("ACL", "LIST")).toContainEqual(expect.stringContaining("user reader on"));
+  await redis.select(0);
+  const before = await redis.lrange("{t}c", 0, -1);
+  await redis.rpush("{t}b", ...Array.from({ length: 100 }, () => "b".repeat(100)));
+  expect(await redis.lrange("{t}c", 0, -1)).toEqual(before);
+  await directory.stop();
+  expect(await directory.check()).toMatchObject({ code: 0, output: expect.stringMatching(/^ok: /) });
 });

@@ -5,7 +5,7 @@ import { TestCluster } from "../harness/cluster.ts";
 import { Counters } from "../harness/counters.ts";
 import { Load } from "../harness/load.ts";
 import { sherd } from "../harness/node-process.ts";
-import { historyHasRelease, releasedSherd } from "../harness/released.ts";
+import { historyHasRelease, type Release, releasedSherd } from "../harness/released.ts";
 import { Rows } from "../harness/rows.ts";
 import { eventually } from "../harness/wait.ts";
 
@@ -29,8 +29,8 @@ class Upgrade {
     this.#old = old;
   }
 
-  static async begin(): Promise<Upgrade> {
-    const released = await releasedSherd();
+  static async begin(release: Release): Promise<Upgrade> {
+    const released = await releasedSherd(release);
     const old = new Set(["node-1", "node-2", "node-3"]);
     const cli = (name: string): string | undefined => (old.has(name) ? released : undefined);
     const cluster = await TestCluster.start({ shards: SHARDS.length, cli });
@@ -80,56 +80,65 @@ class Upgrade {
   }
 }
 
-test("a cluster of the first release is upgraded under load, goes back, loses a node, and is finished", async ({
-  skip,
-}) => {
-  if (!(await historyHasRelease())) skip("not run: this clone has no history");
-  const upgrade = await Upgrade.begin();
-  const { cluster } = upgrade;
+const RELEASES = [
+  { release: "0.1.0", tooOld: /start the version that the other nodes run on the same directory/ },
+  { release: "0.2.0", tooOld: /SHERD_LEVEL_TOO_LOW/ },
+] as const;
+/** The test takes three minutes on an idle machine. This limit is for a test that is stuck. */
+const LIMIT = { timeout: 1_200_000 };
 
-  await upgrade.restart("node-1", "new");
-  expect(await upgrade.ask("--finish")).toMatchObject({
-    code: 1,
-    output: expect.stringMatching(/node-2 runs an older version/),
-  });
-  await upgrade.restart("node-2", "new");
-  // The way back, from directories that the new version has written to.
-  await upgrade.restart("node-1", "old");
-  await upgrade.restart("node-2", "old", "SIGKILL");
-  await upgrade.restart("node-1", "new", "SIGKILL");
-  await upgrade.restart("node-2", "new");
-  await upgrade.restart("node-3", "new");
+test.for(RELEASES)(
+  "a cluster of $release is upgraded under load, goes back, loses a node, and is finished",
+  LIMIT,
+  async ({ release, tooOld }, { skip }) => {
+    if (!(await historyHasRelease())) skip("not run: this clone has no history");
+    const upgrade = await Upgrade.begin(release);
+    const { cluster } = upgrade;
 
-  await upgrade.counters.through("node-1");
-  await cluster.kill("node-3");
-  expect(await upgrade.ask("--finish")).toMatchObject({
-    code: 1,
-    output: expect.stringMatching(/node-3 cannot be reached/),
-  });
-  expect(await upgrade.ask("--finish", "--without", "node-3")).toMatchObject({
-    code: 0,
-    output: expect.stringMatching(/Level 3 is in force/),
-  });
-  await upgrade.serves();
+    await upgrade.restart("node-1", "new");
+    expect(await upgrade.ask("--finish")).toMatchObject({
+      code: 1,
+      output: expect.stringMatching(/node-2 runs an older version/),
+    });
+    await upgrade.restart("node-2", "new");
+    // The way back, from directories that the new version has written to.
+    await upgrade.restart("node-1", "old");
+    await upgrade.restart("node-2", "old", "SIGKILL");
+    await upgrade.restart("node-1", "new", "SIGKILL");
+    await upgrade.restart("node-2", "new");
+    await upgrade.restart("node-3", "new");
 
-  // Who comes back with the old version after all is told what to do, and harms nobody; with the new one it serves again.
-  upgrade.choose("node-3", "old");
-  expect((await cluster.begin("node-3").ended).code).toBe(3);
-  expect(cluster.output("node-3")).toMatch(/start the version that the other nodes run on the same directory/);
-  await upgrade.restart("node-3", "new");
+    await upgrade.counters.through("node-1");
+    await cluster.kill("node-3");
+    expect(await upgrade.ask("--finish")).toMatchObject({
+      code: 1,
+      output: expect.stringMatching(/node-3 cannot be reached/),
+    });
+    expect(await upgrade.ask("--finish", "--without", "node-3")).toMatchObject({
+      code: 0,
+      output: expect.stringMatching(/Level 3 is in force/),
+    });
+    await upgrade.serves();
 
-  // The old version refuses a directory, and leaves it as it is.
-  const identities = cluster.names.map((name) => join(cluster.dataOf(name), "identity.json"));
-  for (const identity of identities) expect(JSON.parse(readFileSync(identity, "utf8"))).toMatchObject({ format: 3 });
-  await upgrade.counters.through("node-2");
-  await cluster.terminate("node-1");
-  const before = readFileSync(identities[0] as string, "utf8");
-  upgrade.choose("node-1", "old");
-  expect((await cluster.begin("node-1").ended).code).toBe(3);
-  expect(cluster.output("node-1")).toMatch(/SHERD_DATA_FORMAT: .*identity.json says format 3/);
-  expect(readFileSync(identities[0] as string, "utf8")).toBe(before);
-  upgrade.choose("node-1", "new");
-  await cluster.start("node-1");
-  await upgrade.serves();
-  await upgrade.end();
-}, 1_200_000); // Three minutes at most on a machine of its own: the limit is for a test that is stuck.
+    // Who comes back with the old version after all is told what to do, and harms nobody; with the new one it serves again.
+    upgrade.choose("node-3", "old");
+    expect((await cluster.begin("node-3").ended).code).toBe(3);
+    expect(cluster.output("node-3")).toMatch(tooOld);
+    await upgrade.restart("node-3", "new");
+
+    // The old version refuses a directory, and leaves it as it is.
+    const identities = cluster.names.map((name) => join(cluster.dataOf(name), "identity.json"));
+    for (const identity of identities) expect(JSON.parse(readFileSync(identity, "utf8"))).toMatchObject({ format: 3 });
+    await upgrade.counters.through("node-2");
+    await cluster.terminate("node-1");
+    const before = readFileSync(identities[0] as string, "utf8");
+    upgrade.choose("node-1", "old");
+    expect((await cluster.begin("node-1").ended).code).toBe(3);
+    expect(cluster.output("node-1")).toMatch(/SHERD_DATA_FORMAT: .*identity.json says format 3/);
+    expect(readFileSync(identities[0] as string, "utf8")).toBe(before);
+    upgrade.choose("node-1", "new");
+    await cluster.start("node-1");
+    await upgrade.serves();
+    await upgrade.end();
+  },
+);
