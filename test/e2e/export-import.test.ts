@@ -1,12 +1,12 @@
 import { type ChildProcessByStdio, spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable, Writable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { RespConnection } from "@sherd/client";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
-import { openStore, readStore } from "../../packages/server/src/cli/data/index.ts";
+import { readStore, Store } from "../../packages/server/src/cli/data/index.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
 import { redisVersion, valkeyVersion } from "../../packages/server/src/core/command/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
@@ -16,9 +16,9 @@ import { eventually } from "../harness/wait.ts";
 
 const CLI = fileURLToPath(new URL("../../packages/server/bin/sherd.cjs", import.meta.url));
 
-/** Far enough from now that none ends during a test. */
-const END_MS = Date.now() + 86_400_000;
-/** A machine that is busy takes long for what is done in a second. */
+/** Far enough from now that no key expires during a test. */
+const EXPIRY_MS = Date.now() + 86_400_000;
+/** A busy machine can take very long. */
 const PATIENCE_MS = 120_000;
 
 let cluster: TestCluster;
@@ -37,13 +37,13 @@ beforeEach(async () => {
   expect(await node.call(["FLUSHALL"])).toBe("OK");
 });
 
-test("value and end of a key are of one moment, whatever its length", async () => {
+test("the value and the TTL of a key are from one moment, whatever its length", async () => {
   const short = Array.from({ length: 30 }, (_, n) => `{k}${n}`);
   const lengths = new Map([...short.map((key) => [key, 10] as const), ["{k}long", 100_000]]);
   let writing = true;
   const write = async (): Promise<void> => {
     for (let n = 0; writing; n += 1) {
-      const [filler, ...end] = n % 2 === 0 ? ["e", "PXAT", `${END_MS}`] : ["-"];
+      const [filler, ...end] = n % 2 === 0 ? ["e", "PXAT", `${EXPIRY_MS}`] : ["-"];
       const sets = [...lengths].map(([key, length]) =>
         node.call(["SET", key, Buffer.alloc(length, filler as string), ...end]),
       );
@@ -51,33 +51,41 @@ test("value and end of a key are of one moment, whatever its length", async () =
     }
   };
   const written = write();
-  const store = await openStore({ host: "127.0.0.1", port });
-  onTestFinished(() => store.connections.destroy());
+  const store = await Store.open({ host: "127.0.0.1", port }, { timeoutMs: PATIENCE_MS, notify: () => {} });
+  onTestFinished(() => store.destroy());
   const seen = new Set<string>();
   for (let reads = 0; reads < 10 || seen.size < 4; reads += 1) {
-    await readStore(store, async (records) => {
-      for (const { value, expiresAtMs } of records) {
-        const bytes = value as Uint8Array;
-        seen.add(`${bytes.length} ${String.fromCharCode(bytes[0] as number)} ${expiresAtMs}`);
-      }
+    await readStore(store, {
+      leaveOut: ({ reason }) => Promise.reject(new Error(reason)),
+      async take(records) {
+        for (const { value, expiresAtMs } of records) {
+          const bytes = value as Uint8Array;
+          seen.add(`${bytes.length} ${String.fromCharCode(bytes[0] as number)} ${expiresAtMs}`);
+        }
+      },
     });
   }
   writing = false;
   await written;
-  expect([...seen].sort()).toEqual(["10 - undefined", `10 e ${END_MS}`, "100000 - undefined", `100000 e ${END_MS}`]);
+  expect([...seen].sort()).toEqual([
+    "10 - undefined",
+    `10 e ${EXPIRY_MS}`,
+    "100000 - undefined",
+    `100000 e ${EXPIRY_MS}`,
+  ]);
 });
 
 test.skipIf(redisVersion() === undefined)(
-  "from Redis and back: every byte, the longest keys and values, ends",
+  "from Redis and back: every byte, the longest keys and values, TTLs",
   async () => {
     const [one, two] = [await startRedis(), await startRedis()];
     const bytes = Buffer.from(Array.from({ length: 256 }, (_, at) => at));
     const longKey = Buffer.alloc(KEY_BYTES_MAX, bytes);
     const longValue = Buffer.alloc(VALUE_BYTES_MAX, bytes);
     const { connection } = one;
-    await connection.call(["SET", bytes, bytes, "PXAT", `${END_MS}`]);
+    await connection.call(["SET", bytes, bytes, "PXAT", `${EXPIRY_MS}`]);
     await connection.call(["SET", "", ""]);
-    await connection.call(["SET", longKey, longValue, "PXAT", `${END_MS}`]);
+    await connection.call(["SET", longKey, longValue, "PXAT", `${EXPIRY_MS}`]);
     await connection.call(["SET", "long", longValue.subarray(1)]);
     await connection.call(["XADD", "stream", "1-1", "field", bytes]);
     await connection.call(["XADD", "stream", "2-1", "field", "value"]);
@@ -101,7 +109,9 @@ test.skipIf(redisVersion() === undefined)(
 
     const taken = await sherd("copy", "--from", `127.0.0.1:${one.port}`, "--to", `127.0.0.1:${port}`);
     expect(taken.output).toContain("copied 6 keys");
-    expect(taken.output).toContain(`left out: 1 key: values over ${VALUE_BYTES_MAX} bytes\n`);
+    expect(taken.output).toContain(
+      `left out: 1 key (sherd stores strings of up to ${VALUE_BYTES_MAX} bytes): "longer"\n`,
+    );
     expect(taken.code).toBe(1);
 
     const directory = mkdtempSync(join(tmpdir(), "sherd-data-"));
@@ -111,25 +121,25 @@ test.skipIf(redisVersion() === undefined)(
     expect(await sherd("import", file, "--port", `${two.port}`)).toMatchObject({ code: 0 });
     const back = two.connection;
     expect(await back.call(["DBSIZE"])).toBe(6);
-    // For how long an entry has been pending goes on.
+    // The idle time of a pending entry keeps growing.
     const withoutIdle = (value: unknown): unknown =>
       JSON.parse(JSON.stringify(value), (name, one) => (name === "2" && typeof one === "number" ? 0 : one));
     expect(withoutIdle(await streamOf(back))).toEqual(withoutIdle(stream));
     for (const [key, value, end] of [
-      [bytes, bytes, END_MS],
+      [bytes, bytes, EXPIRY_MS],
       [Buffer.alloc(0), Buffer.alloc(0), -1],
-      [longKey, longValue, END_MS],
+      [longKey, longValue, EXPIRY_MS],
       [Buffer.from("long"), longValue.subarray(1), -1],
     ] as const) {
       expect(Buffer.compare((await back.call(["GET", key])) as Uint8Array, value)).toBe(0);
       expect(await back.call(["PEXPIRETIME", key])).toBe(end);
     }
 
-    // What is there stays, unless told otherwise.
+    // Existing keys are kept by default.
     await back.call(["SET", "long", "changed"]);
     const again = await sherd("import", file, "--port", `${two.port}`);
-    expect(again.output).toContain("there already: 5 keys\n");
-    expect(again.output).toContain('with something else: 1 key: "long"');
+    expect(again.output).toContain("already present: 5 keys\n");
+    expect(again.output).toContain('with a different value or TTL: 1 key: "long"');
     expect(again.code).toBe(1);
     expect(await sherd("import", file, "--port", `${two.port}`, "--skip-existing")).toMatchObject({ code: 0 });
     expect(await back.call(["STRLEN", "long"])).toBe(7);
@@ -140,27 +150,27 @@ test.skipIf(redisVersion() === undefined)(
 
 interface Piped {
   readonly child: ChildProcessByStdio<Writable, Readable, Readable>;
-  /** Rejects, with what it said, unless it succeeds. */
+  /** Rejects with the error output unless the command succeeds. */
   readonly success: Promise<void>;
 }
 
-/** A subcommand at whose standard input and output the test stands, and so decides how far it gets. */
+/** Starts a subcommand whose standard input and output the test controls, and with them its progress. */
 function piped(...args: readonly string[]): Piped {
   const child = spawn(process.execPath, [CLI, ...args], { stdio: ["pipe", "pipe", "pipe"] });
   onTestFinished(() => void child.kill("SIGKILL"));
   let errors = "";
   child.stderr.on("data", (bytes: Buffer) => void (errors += bytes.toString()));
-  // It ended too early, and says why itself.
+  // The command exited early, and its error output says why.
   child.stdin.on("error", (error) => void (errors += `${error.message}\n`));
   const success = new Promise<void>((resolve, reject) =>
     child.on("close", (code) => (code === 0 ? resolve() : reject(new Error(`sherd ${args[0]}: ${code}\n${errors}`)))),
   );
-  // Whoever waits for something else meanwhile hears of it later.
+  // The test awaits this promise later.
   success.catch(() => {});
   return { child, success };
 }
 
-/** Ends the leader of some shard, and resolves with its name. */
+/** Kills the leader of some shard, and resolves with its name. */
 async function killLeader(): Promise<string> {
   const leader = await eventually("a leader", PATIENCE_MS, async () => [...(await cluster.leaders()).values()][0]);
   await cluster.kill(leader);
@@ -171,7 +181,7 @@ test("no key is missing after an import and an export during which leaders are k
   // Half of them are in one slot, more than one page of a scan.
   const lines = Array.from({ length: 3_000 }, (_, n) => {
     const key = n % 2 === 0 ? `{user}:${n}` : `user:${n}`;
-    return `${JSON.stringify({ key, value: `${n}`.padEnd(300, "."), ...(n % 3 === 0 && { expiresAtMs: END_MS + n }) })}\n`;
+    return `${JSON.stringify({ key, value: `${n}`.padEnd(300, "."), ...(n % 3 === 0 && { expiresAtMs: EXPIRY_MS + n }) })}\n`;
   });
   const importing = piped("import", "--port", `${port}`);
   importing.child.stdin.write(`{"format":"sherd-export","version":1}\n${lines.slice(0, 1_000).join("")}`);
@@ -189,7 +199,7 @@ test("no key is missing after an import and an export during which leaders are k
   const third = lines.join("").length / 3;
   let text = "";
   let down: string | undefined;
-  // While nobody reads, the export stands still: so the leader goes and comes back in its middle.
+  // The export stalls while its output is not read, so the leader dies and returns in the middle of it.
   for await (const bytes of exporting.child.stdout) {
     text += (bytes as Buffer).toString();
     if (down === undefined && text.length > third) down = await killLeader();
@@ -223,13 +233,13 @@ test("all databases are exported, imported and copied, each into its own", async
   }
 });
 
-test.skipIf(valkeyVersion() === undefined)("from Valkey and back: fields of hashes that end", async () => {
+test.skipIf(valkeyVersion() === undefined)("from Valkey and back: hash fields with a TTL", async () => {
   const { connection, port: from } = await startRedis("valkey-server");
   const fields = Array.from({ length: 9_000 }, (_, at) => [`field-${at}`, `${at}`]).flat();
   await connection.call(["HSET", "large", ...fields]);
-  await connection.call(["HPEXPIREAT", "large", `${END_MS}`, "FIELDS", "1", "field-8999"]);
+  await connection.call(["HPEXPIREAT", "large", `${EXPIRY_MS}`, "FIELDS", "1", "field-8999"]);
   await connection.call(["HSET", "plain", "a", "1"]);
-  await connection.call(["HSETEX", "small", "PXAT", `${END_MS}`, "FIELDS", "1", "a", "1"]);
+  await connection.call(["HSETEX", "small", "PXAT", `${EXPIRY_MS}`, "FIELDS", "1", "a", "1"]);
   await connection.call(["HSET", "small", "b", "2"]);
   const looks = [
     ["HLEN", "large"],
@@ -237,7 +247,7 @@ test.skipIf(valkeyVersion() === undefined)("from Valkey and back: fields of hash
     ["HPEXPIRETIME", "small", "FIELDS", "2", "a", "b"],
     ["HPEXPIRETIME", "plain", "FIELDS", "1", "a"],
   ];
-  const ends = [9_000, [END_MS, -1], [END_MS, -1], [-1]];
+  const ends = [9_000, [EXPIRY_MS, -1], [EXPIRY_MS, -1], [-1]];
   expect(await sherd("copy", "--from", `127.0.0.1:${from}`, "--to", `127.0.0.1:${port}`)).toMatchObject({ code: 0 });
   expect(await Promise.all(looks.map((look) => node.call(look)))).toEqual(ends);
   await connection.call(["FLUSHALL"]);
@@ -285,4 +295,23 @@ test("into a store with one shard and back, with scripts and pending entries tha
   const pending = (await node.call(["XPENDING", "stream", "group", "-", "+", "9"])) as unknown[][];
   expect(pending.map(([id, consumer]) => [text(id), text(consumer)])).toEqual([["5-1", "me"]]);
   expect(await node.call(["XLEN", "stream"])).toBe(0);
+});
+
+test("without a quorum, export, import and copy say what they wait for and give up", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "sherd-quorum-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, "keys.jsonl");
+  const backup = '{"format":"sherd-export","version":1}\n{"key":"k","value":"v"}\n{"keys":1}\n';
+  writeFileSync(file, backup);
+  const down = ["node-2", "node-3"];
+  for (const name of down) await cluster.kill(name);
+  const results = await Promise.all([
+    sherd("export", file, "--port", `${port}`, "--timeout", "1"),
+    sherd("import", file, "--port", `${port}`, "--timeout", "1"),
+    sherd("copy", "--from", `127.0.0.1:${port}`, "--to", `127.0.0.1:${port}`, "--timeout", "1"),
+  ]);
+  for (const name of down) await cluster.start(name);
+  const output = expect.stringMatching(/^waiting up to 1 s for .*unavailable for 1 s.*quorum/s) as string;
+  for (const result of results) expect(result).toEqual({ code: 2, output });
+  expect(readFileSync(file, "utf8")).toBe(backup);
 });

@@ -1,82 +1,103 @@
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
+import { SherdError } from "../core/base/index.ts";
 import { addCredentialOptions, type CredentialOptions, credentialsOf, type Side } from "./credentials.ts";
+import type { Existing, Sink, Store } from "./data/index.ts";
+import { parseEndpoint } from "./endpoint.ts";
 import { addExistingOptions, type ExistingOptions, existingOf } from "./existing.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { parsePort, RESP_PORT_DEFAULT, type RespAddress } from "./options.ts";
+import type { RespAddress } from "./options.ts";
 import { startProgress } from "./progress.ts";
 import { addTlsOptions, clientTls, type TlsOptions } from "./tls-options.ts";
+import { addTransferOptions, patienceOf, type TransferOptions, withProgress } from "./transfer.ts";
 
-type Endpoint = Pick<RespAddress, "host" | "port">;
-
-/** `from` and `to`; of each side there are all others, such as `fromUser`. */
-interface CopyOptions extends ExistingOptions {
-  readonly from: Endpoint;
-  readonly to: Endpoint;
+/** The TLS and credential options exist once for each side, with names such as `fromUser`. */
+interface CopyOptions extends ExistingOptions, TransferOptions {
+  readonly from: string;
+  readonly to: string;
   readonly [option: string]: unknown;
 }
 
 export function register(program: Command): void {
   const command = program
     .command("copy")
-    .description("copy all keys, with their values and ends, from one store to another")
+    .description("copy all keys with their values and TTLs from one store to another")
     .requiredOption(
       "--from <address>",
-      "host:port of any node of a sherd or a Redis Cluster, or of a Redis",
-      parseEndpoint,
+      "any node of the source (sherd, Redis or Redis Cluster): host:port, or redis[s]://user:password@host:port/database",
     )
-    .requiredOption("--to <address>", "the same of the store that gets them", parseEndpoint);
-  addExistingOptions(command);
+    .requiredOption("--to <address>", "any node of the target, in the same forms");
+  addTransferOptions(addExistingOptions(command));
   for (const side of ["from", "to"] as const) addTlsOptions(addCredentialOptions(command, side), side);
   command.action((options: CopyOptions) => runSubcommand(() => copyKeys(options)));
 }
 
-/** `host`, `host:port` or `[address]:port`. */
-export function parseEndpoint(text: string): Endpoint {
-  const match = /^(?:\[([\da-fA-F:.]+)\]|([\w.-]+))(?::(\d+))?$/.exec(text);
-  const host = match?.[1] ?? match?.[2];
-  if (host === undefined) throw new InvalidArgumentError("An address such as 10.0.0.1:6379 is wanted.");
-  return { host, port: match?.[3] === undefined ? RESP_PORT_DEFAULT : parsePort(match[3]) };
-}
-
-/** The options of one side, under the names that they have where there is one store. */
+/** An option takes precedence over the URL, and the URL over the environment. */
 function addressOf(options: CopyOptions, side: Side): RespAddress {
+  const { host, port, database, ...inUrl } = parseEndpoint(options[side], `--${side}`);
   const own = Object.entries(options).flatMap(([name, value]) =>
     name.startsWith(side) && name !== side ? [[name.slice(side.length).toLowerCase(), value]] : [],
   );
-  const given = Object.fromEntries(own) as TlsOptions & CredentialOptions;
-  return { ...options[side], tls: clientTls(given, side), credentials: credentialsOf(given, process.env, side) };
+  const given = { ...inUrl, ...Object.fromEntries(own) } as TlsOptions & CredentialOptions;
+  return { host, port, database, tls: clientTls(given, side), credentials: credentialsOf(given, process.env, side) };
 }
 
 async function copyKeys(options: CopyOptions): Promise<ExitCode> {
   const data = await import("./data/index.ts");
-  const { Writer, countKeys, countOfKeys, describeLeftOut, describeScripts, describeWritten, openStore, pace } = data;
   const [from, to] = [addressOf(options, "from"), addressOf(options, "to")];
-  const startedMs = performance.now();
-  const source = await openStore(from);
+  const source = await data.Store.open(from, patienceOf(options));
+  let target: Store | undefined;
   try {
-    const keys = await countKeys(source);
-    const target = await openStore(to);
-    const writer = await Writer.open(target, existingOf(options));
-    const progress = startProgress("copy", keys);
-    try {
-      let done = 0;
-      const leftOut = await data.readStore(source, async (records) => {
-        await writer.take(records);
-        done += records.length;
-        progress.update(done);
-      });
-      await writer.end();
-      const scripts = await data.storeScripts(target, await data.readScripts(source));
-      progress.stop();
-      const { stored, differing } = writer.written;
-      const report = `copied ${countOfKeys(stored)} ${pace(done, startedMs)}\n`;
-      process.stdout.write(report + describeScripts(scripts) + describeWritten(writer) + describeLeftOut(leftOut));
-      return differing === 0 && leftOut.size === 0 ? EXIT.ok : EXIT.no;
-    } finally {
-      progress.stop();
-      await writer.close();
-    }
+    target = await data.Store.open(to, patienceOf(options));
+    return await copyStore(source, target, existingOf(options));
   } finally {
-    source.connections.destroy();
+    source.destroy();
+    target?.destroy();
   }
+}
+
+async function copyStore(source: Store, target: Store, existing: Existing): Promise<ExitCode> {
+  const data = await import("./data/index.ts");
+  const startedMs = performance.now();
+  const only = source.address.database;
+  const databases = [...(await data.databasesOf(source))];
+  const selected = new Map(databases.filter(([database]) => only === undefined || database === only));
+  const writer = await data.Writer.open(target, existing);
+  const progress = startProgress("copy", data.totalKeys(selected));
+  try {
+    const sink = withProgress(intoDatabase(writer, target.address.database, [...selected.keys()]), progress);
+    await (only === undefined ? data.readStore(source, sink) : data.readDatabase(source, sink));
+    await writer.end();
+  } finally {
+    progress.stop();
+  }
+  const scripts = await data.storeScripts(target, await data.readScripts(source));
+  const { written } = writer;
+  let report = `copied ${data.countOfKeys(written.stored)} ${data.pace(written.stored + written.existing, startedMs)}\n`;
+  report += data.describeScripts(scripts) + data.describeWritten(written);
+  const others = databases.map(([database]) => database).filter((database) => !selected.has(database));
+  if (others.length > 0)
+    report += `--from names database ${only}; other databases with keys were not copied: ${others.join(", ")}\n`;
+  process.stdout.write(report);
+  return data.isComplete(written) ? EXIT.ok : EXIT.no;
+}
+
+/** Redirects all records to the database that `--to` names, if it names one. Keys of several databases could collide there. */
+function intoDatabase(sink: Sink, database: number | undefined, sources: readonly number[]): Sink {
+  if (database === undefined) return sink;
+  const seen = new Set(sources);
+  const mustBeOne = (): void => {
+    if (seen.size <= 1) return;
+    const detail = `--to names database ${database}, but the source has keys in databases ${[...seen].join(", ")}. Name one of them in --from, or none in --to.`;
+    throw new SherdError("SHERD_CONFIG_INVALID", detail);
+  };
+  mustBeOne();
+  return {
+    take(records) {
+      // Another database may have received keys since the start.
+      for (const record of records) seen.add(record.database);
+      mustBeOne();
+      return sink.take(records.map((record) => ({ ...record, database })));
+    },
+    leaveOut: (key) => sink.leaveOut(key),
+  };
 }

@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import type { Existing } from "./data/index.ts";
 
-/** What `sherd import` and `sherd copy` do with keys that the store has already. */
+/** What `sherd import` and `sherd copy` do with keys that already exist in the target. */
 export interface ExistingOptions {
   readonly replace?: true;
   readonly skipExisting?: true;
@@ -9,8 +9,8 @@ export interface ExistingOptions {
 
 export function addExistingOptions(command: Command): Command {
   return command
-    .option("--replace", "overwrite keys that are there (default: they stay; exit code 1 if one holds something else)")
-    .addOption(new Option("--skip-existing", "leave keys that are there, whatever they hold").conflicts("replace"));
+    .option("--replace", "overwrite existing keys (default: keep them, and exit with 1 if one differs)")
+    .addOption(new Option("--skip-existing", "keep existing keys, whatever they hold").conflicts("replace"));
 }
 
 export function existingOf({ replace, skipExisting }: ExistingOptions): Existing {

@@ -5,71 +5,51 @@ import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
 import { addRespOptions, type RespOptions, respAddress } from "./options.ts";
 import { startProgress } from "./progress.ts";
+import { addTransferOptions, patienceOf, type TransferOptions, withProgress } from "./transfer.ts";
+
+type ExportOptions = RespOptions & TransferOptions;
 
 export function register(program: Command): void {
-  addRespOptions(program.command("export"))
-    .description("write all keys, with their values and ends, as JSON lines; exit code 1 when some had to be left out")
-    .argument("[file]", "it gets its name when it is whole; - is standard output", "-")
-    .action((file: string, options: RespOptions) => runSubcommand(() => exportKeys(file, options)));
+  addTransferOptions(addRespOptions(program.command("export")))
+    .description("write all keys with their values and TTLs as JSON lines; exit code 1 if keys were left out")
+    .argument("[file]", "replaced only when the export is finished; - is standard output", "-")
+    .action((file: string, options: ExportOptions) => runSubcommand(() => exportKeys(file, options)));
 }
 
-async function exportKeys(file: string, options: RespOptions): Promise<ExitCode> {
-  const { openStore } = await import("./data/index.ts");
-  const store = await openStore(respAddress(options));
+async function exportKeys(file: string, options: ExportOptions): Promise<ExitCode> {
+  const data = await import("./data/index.ts");
+  const store = await data.Store.open(respAddress(options), patienceOf(options));
+  let isInterrupted = false;
+  const stop = (): void => {
+    isInterrupted = true;
+    store.destroy();
+  };
   try {
-    return await exportStore(store, file);
+    const run = (): Promise<ExitCode> => exportStore(store, file);
+    // Standard output needs no cleanup, and a write to it may block forever, so there a signal simply ends the process.
+    return await (file === data.STANDARD ? run() : stoppable(stop, run));
+  } catch (error) {
+    throw isInterrupted ? new SherdError("SHERD_INTERRUPTED", "The export was stopped.", { cause: error }) : error;
   } finally {
-    store.connections.destroy();
+    store.destroy();
   }
 }
 
 async function exportStore(store: Store, file: string): Promise<ExitCode> {
-  const {
-    STANDARD,
-    countKeys,
-    countOfKeys,
-    describeLeftOut,
-    describeScripts,
-    pace,
-    readScripts,
-    readStore,
-    writeExport,
-  } = await import("./data/index.ts");
+  const data = await import("./data/index.ts");
   const startedMs = performance.now();
-  let interrupted = false;
-  const stop = (): void => {
-    interrupted = true;
-    store.connections.destroy();
-  };
-  const progress = startProgress("export", await countKeys(store));
-  const scripts = await readScripts(store);
-  let report = "";
-  let complete = true;
-  try {
-    let done = 0;
-    const run = (): Promise<number> =>
-      writeExport(
-        file,
-        async (take) => {
-          const leftOut = await readStore(store, async (records) => {
-            await take(records);
-            done += records.length;
-            progress.update(done);
-          });
-          complete = leftOut.size === 0;
-          report = describeLeftOut(leftOut);
-          return leftOut;
-        },
-        scripts.texts,
-      );
-    // Standard output leaves nothing to put in order, and may never take what waits for it: there a signal ends the process.
-    const keys = await (file === STANDARD ? run() : stoppable(stop, run));
-    report = `exported ${countOfKeys(keys)} ${pace(keys, startedMs)}\n${describeScripts(scripts)}${report}`;
-  } catch (error) {
-    throw interrupted ? new SherdError("SHERD_INTERRUPTED", "The export was stopped.", { cause: error }) : error;
-  } finally {
-    progress.stop();
-  }
-  (file === STANDARD ? process.stderr : process.stdout).write(report);
-  return complete ? EXIT.ok : EXIT.no;
+  const total = data.totalKeys(await data.databasesOf(store));
+  const scripts = await data.readScripts(store);
+  const progress = startProgress("export", total);
+  const { keys, leftOut, divertedTo } = await data
+    .writeExport(file, (sink) => data.readStore(store, withProgress(sink, progress)), scripts.texts)
+    .finally(() => progress.stop());
+
+  let report = `exported ${data.countOfKeys(keys)} ${data.pace(keys, startedMs)}\n`;
+  report += data.describeScripts(scripts) + data.describeLeftOut(leftOut);
+  if (divertedTo !== undefined)
+    report += `The export is incomplete, so it is in ${divertedTo}, and ${file} is unchanged.\n`;
+  else if (!leftOut.isEmpty) report += "The export is incomplete.\n";
+  (file === data.STANDARD ? process.stderr : process.stdout).write(report);
+  return leftOut.isEmpty ? EXIT.ok : EXIT.no;
 }

@@ -4,53 +4,55 @@ import { addExistingOptions, type ExistingOptions, existingOf } from "./existing
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { addRespOptions, type RespOptions, respAddress } from "./options.ts";
 import { startProgress } from "./progress.ts";
+import { addTransferOptions, patienceOf, type TransferOptions } from "./transfer.ts";
+
+type ImportOptions = RespOptions & ExistingOptions & TransferOptions;
 
 export function register(program: Command): void {
-  addExistingOptions(addRespOptions(program.command("import")))
-    .description("store all keys of an export; what was interrupted can be run again")
-    .argument("[file]", "what `sherd export` wrote; - is standard input", "-")
-    .action((file: string, options: RespOptions & ExistingOptions, command: Command) => {
+  addTransferOptions(addExistingOptions(addRespOptions(program.command("import"))))
+    .description("store all keys of an export; an interrupted import can be run again")
+    .argument("[file]", "a file that `sherd export` wrote; - is standard input", "-")
+    .action((file: string, options: ImportOptions, command: Command) => {
       if (file === "-" && process.stdin.isTTY) {
-        command.error("error: name a file, or give one on standard input", { exitCode: EXIT.error });
+        command.error("error: name a file, or pipe one to standard input", { exitCode: EXIT.error });
       }
       return runSubcommand(() => importKeys(file, options));
     });
 }
 
-async function importKeys(file: string, options: RespOptions & ExistingOptions): Promise<ExitCode> {
-  const { Writer, countOfKeys, describeScripts, describeWritten, openStore, pace, readExport, storeScripts } =
-    await import("./data/index.ts");
+async function importKeys(file: string, options: ImportOptions): Promise<ExitCode> {
+  const data = await import("./data/index.ts");
   const startedMs = performance.now();
-  const store = await openStore(respAddress(options));
-  const writer = await Writer.open(store, existingOf(options));
+  const store = await data.Store.open(respAddress(options), patienceOf(options));
   let progress = startProgress("import", undefined);
   try {
+    const writer = await data.Writer.open(store, existingOf(options));
     let done = 0;
     let scripts: StoredScripts = { texts: [] };
-    await readExport(
-      file,
-      async (records) => {
+    const { leftOut } = await data.readExport(file, {
+      onChecked(keys) {
+        progress.stop();
+        progress = startProgress("import", keys);
+      },
+      async take(records) {
         await writer.take(records);
         done += records.length;
         progress.update(done);
       },
-      (keys) => {
-        progress = startProgress("import", keys);
-      },
-      async (some) => {
-        const stored = await storeScripts(store, { texts: some });
+      async takeScripts(texts) {
+        const stored = await data.storeScripts(store, { texts });
         scripts = { ...stored, texts: [...scripts.texts, ...stored.texts] };
       },
-    );
+    });
     await writer.end();
     progress.stop();
-    const { stored, differing } = writer.written;
-    process.stdout.write(
-      `imported ${countOfKeys(stored)} ${pace(done, startedMs)}\n${describeScripts(scripts)}${describeWritten(writer)}`,
-    );
-    return differing === 0 ? EXIT.ok : EXIT.no;
+    const { written } = writer;
+    let report = `imported ${data.countOfKeys(written.stored)} ${data.pace(done, startedMs)}\n`;
+    report += data.describeScripts(scripts) + data.describeWritten(written);
+    process.stdout.write(report + data.describeLeftOut(leftOut, "missing from this incomplete export"));
+    return data.isComplete(written) && leftOut.isEmpty ? EXIT.ok : EXIT.no;
   } finally {
     progress.stop();
-    await writer.close();
+    store.destroy();
   }
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Budget } from "./budget.ts";
 
-test("work begins in the order of asking, when it fits; what never fits runs alone", async () => {
+test("work starts in FIFO order when it fits, and work above the budget runs alone", async () => {
   const budget = new Budget(10);
   const begun: string[] = [];
   const ends = new Map<string, () => void>();
@@ -34,7 +34,7 @@ test("work begins in the order of asking, when it fits; what never fits runs alo
   await whenIdle;
 });
 
-test("work that fails gives back what it took", async () => {
+test("work that fails releases its cost", async () => {
   const budget = new Budget(1);
   await expect(budget.run(1, () => Promise.reject(new Error("no")))).rejects.toThrow("no");
   await budget.run(1, () => Promise.resolve());

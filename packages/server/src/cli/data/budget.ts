@@ -4,8 +4,8 @@ interface Waiting {
 }
 
 /**
- * Bounds what is under way at a time: work begins, in the order of asking, when its cost fits beside that of the others.
- * Work that costs more than everything runs alone.
+ * A weighted semaphore that bounds the work in flight. Work starts in FIFO order as soon as its cost fits.
+ * Work that costs more than the whole budget runs alone.
  */
 export class Budget {
   readonly #max: number;
@@ -26,7 +26,7 @@ export class Budget {
     }
   }
 
-  /** Whoever enters has to leave, with the same cost. */
+  /** The caller must call `leave` with the same cost. */
   async enter(cost: number): Promise<void> {
     const taken = this.#bounded(cost);
     if (this.#waiting.length === 0 && this.#used + taken <= this.#max) this.#used += taken;
@@ -44,7 +44,7 @@ export class Budget {
     if (this.#used === 0) for (const resolve of this.#idle.splice(0)) resolve();
   }
 
-  /** Resolves when nothing is under way. */
+  /** Resolves when no work is in flight. */
   async idle(): Promise<void> {
     if (this.#used > 0) await new Promise<void>((resolve) => this.#idle.push(resolve));
   }

@@ -2,8 +2,12 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
-import { readExport, writeExport } from "./file.ts";
-import type { DataRecord, LeftOut } from "./record.ts";
+import { digestOf } from "./digest.ts";
+import { checkExport, readExport } from "./read-file.ts";
+import type { DataRecord } from "./record.ts";
+import { describeLeftOut } from "./report.ts";
+import { ChunkedValue } from "./value.ts";
+import { writeExport } from "./write-file.ts";
 
 let directory = "";
 let path = "";
@@ -15,13 +19,17 @@ beforeEach(() => {
 });
 
 const records = (...keys: readonly string[]): DataRecord[] =>
-  keys.map((key) => ({ key: Buffer.from(key), value: Buffer.from(`value of ${key}`), expiresAtMs: undefined }));
+  keys.map((key) => ({
+    database: 0,
+    key: Buffer.from(key),
+    value: Buffer.from(`value of ${key}`),
+    expiresAtMs: undefined,
+  }));
 
-const write = (to: string, ...keys: readonly string[]): Promise<number> =>
-  writeExport(to, async (take): Promise<LeftOut> => {
-    await take(records(...keys));
-    return new Map();
-  });
+const write = async (to: string, ...keys: readonly string[]): Promise<number> =>
+  (await writeExport(to, (sink) => sink.take(records(...keys)))).keys;
+
+const ignore = (): Promise<void> => Promise.resolve();
 
 interface Read {
   readonly keys: string[];
@@ -36,20 +44,20 @@ async function read(from = path): Promise<Read> {
     keys.push(...some.map(({ key }) => Buffer.from(key).toString()));
     return Promise.resolve();
   };
-  const error = await readExport(from, take, (count) => checked.push(count)).then(
+  const error = await readExport(from, { take, takeScripts: ignore, onChecked: (count) => checked.push(count) }).then(
     () => undefined,
     (reason: Error) => reason.message,
   );
   return { keys, checked, error };
 }
 
-test("a file is read as it was written, and counted before", async () => {
+test("a file is read as it was written, and its keys are counted first", async () => {
   expect(await write(path, "a", "b", "ö")).toBe(3);
   expect(await read()).toEqual({ keys: ["a", "b", "ö"], checked: [3], error: undefined });
   expect(readdirSync(directory)).toEqual(["keys.jsonl"]);
 });
 
-test("exports may follow each other in a file, saved by whatever editor or shell", async () => {
+test("exports can be concatenated, and saved by any editor or shell", async () => {
   await write(path, "a");
   const one = readFileSync(path, "utf8");
   const two = `${one}\n${one.replaceAll('"a"', '"ö"')}`;
@@ -66,15 +74,18 @@ test("exports may follow each other in a file, saved by whatever editor or shell
   }
 });
 
-test("of a damaged or foreign file nothing is taken, and the line is named", async () => {
+test("a damaged or foreign file delivers nothing, and the error names the line", async () => {
   await write(path, ...Array.from({ length: 5_000 }, (_, at) => `key-${at}`));
   const whole = readFileSync(path, "utf8");
   const lines = whole.split("\n");
   const changed = (number: number, line: string): string => lines.with(number - 1, line).join("\n");
   const cases: readonly (readonly [string | Buffer, string])[] = [
     [changed(4_321, (lines[4_320] as string).slice(0, -3)), "SHERD_EXPORT_LINE: PATH:4321: it is not JSON"],
-    [changed(17, '{"key":"a","type":"hash"}'), 'SHERD_EXPORT_LINE: PATH:17: "value" is no list of what a hash has'],
-    [lines.toSpliced(99, 1).join("\n"), "SHERD_EXPORT_LINE: PATH:5001: it counts 5000 keys, and there are 4999"],
+    [
+      changed(17, '{"key":"a","type":"hash"}'),
+      'SHERD_EXPORT_LINE: PATH:17: "value" of a hash must be a non-empty array',
+    ],
+    [lines.toSpliced(99, 1).join("\n"), "SHERD_EXPORT_LINE: PATH:5001: it counts 5000 keys, but there are 4999"],
     [whole + (lines[1] as string), "SHERD_EXPORT_LINE: PATH:5003: an export begins with a line that names its format"],
     [`${lines[0]}\n${whole}`, "SHERD_EXPORT_LINE: PATH:2: another export begins before this one has ended"],
     [Buffer.from(changed(9, '{"key":"Zoë","value":""}'), "latin1"), "SHERD_EXPORT_LINE: PATH:9:11: the byte 0xEB"],
@@ -94,10 +105,10 @@ test("of a damaged or foreign file nothing is taken, and the line is named", asy
   }
 });
 
-test("an export that fails leaves what had the name, and nothing beside it", async () => {
+test("a failed export keeps the previous file and leaves no temporary file", async () => {
   await write(path, "old");
-  const failing = writeExport(path, async (take) => {
-    await take(records("new"));
+  const failing = writeExport(path, async (sink) => {
+    await sink.take(records("new"));
     throw new Error("the store is gone");
   });
   await expect(failing).rejects.toThrow("the store is gone");
@@ -105,7 +116,7 @@ test("an export that fails leaves what had the name, and nothing beside it", asy
   expect(readdirSync(directory)).toEqual(["keys.jsonl"]);
 });
 
-test("of a link, what it points at is replaced", async () => {
+test("an export to a symbolic link replaces the link's target", async () => {
   await write(path, "old");
   const link = join(directory, "latest");
   symlinkSync(path, link);
@@ -114,9 +125,79 @@ test("of a link, what it points at is replaced", async () => {
   expect(readdirSync(directory).sort()).toEqual(["keys.jsonl", "latest"]);
 });
 
-test("what the system refuses is told with the path", async () => {
+test("a system error names the path", async () => {
   const nowhere = join(directory, "none", "keys.jsonl");
   await expect(write(nowhere, "a")).rejects.toThrow(`SHERD_EXPORT_FILE: ${nowhere}: ENOENT`);
   expect((await read(nowhere)).error).toContain(`SHERD_EXPORT_FILE: ${nowhere}: ENOENT`);
   expect((await read(directory)).error).toContain(`SHERD_EXPORT_FILE: ${directory}: EISDIR`);
+});
+
+const largeList = (filler: string): ChunkedValue =>
+  new ChunkedValue(
+    "list",
+    Array.from({ length: 20 }, (_, at) => [Buffer.alloc(500_000, `${filler}${at}`)]),
+  );
+
+test("large values are written as chunks that stay together, in a section that older versions refuse", async () => {
+  const large = (name: string): DataRecord => ({
+    database: 0,
+    key: Buffer.from(name),
+    value: largeList(name),
+    expiresAtMs: 7,
+  });
+  await writeExport(path, async (sink) => {
+    await Promise.all([sink.take([...records("a"), large("x")]), sink.take([large("y")]), sink.take(records("b"))]);
+  });
+  const digests: Record<string, string> = {};
+  await readExport(path, {
+    onChecked: () => {},
+    takeScripts: ignore,
+    async take(some) {
+      for (const { key, value } of some) digests[key.toString()] = digestOf(value, 0);
+    },
+  });
+  expect(Object.keys(digests)).toEqual(["a", "x", "y", "b"]);
+  expect(digests).toMatchObject({ x: digestOf(largeList("x"), 0), y: digestOf(largeList("y"), 0) });
+  const lines = readFileSync(path, "utf8").split("\n");
+  expect(lines.slice(3, 5).map((line) => JSON.parse(line) as unknown)).toMatchObject([
+    { version: 3 },
+    { key: "x", chunks: 10 },
+  ]);
+});
+
+test("a chunk that is missing, repeated or without its key is refused", async () => {
+  const header = '{"format":"sherd-export","version":3}';
+  const key = '{"key":"l","type":"list","chunks":2}';
+  const [one, two] = ['{"chunk":1,"value":["a"]}', '{"chunk":2,"value":["b"]}'];
+  for (const [lines, error] of [
+    [[key, two], ":3: chunk 1 of 2 of the preceding key must come here"],
+    [[key, one, one], ":4: chunk 2 of 2"],
+    [[key, one], ":4: chunk 2 of 2"],
+    [[key, one, two, two], ":5: this chunk belongs to no key"],
+  ] as const) {
+    writeFileSync(path, `${[header, ...lines, '{"keys":1}'].join("\n")}\n`);
+    expect(await read()).toMatchObject({ keys: [], error: expect.stringContaining(error) as string });
+  }
+});
+
+test("an incomplete export names its keys and replaces only another incomplete export", async () => {
+  const writeIncomplete = (key: string): ReturnType<typeof writeExport> =>
+    writeExport(path, async (sink) => {
+      await sink.take(records(key));
+      await sink.leaveOut({ database: 2, key: Buffer.from("lost"), reason: "why" });
+    });
+  await writeIncomplete("first");
+  expect((await writeIncomplete("second")).divertedTo).toBeUndefined();
+  expect((await read()).keys).toEqual(["second"]);
+  expect(describeLeftOut((await checkExport(path)).leftOut)).toBe('left out: 1 key (why): "lost" in database 2\n');
+
+  await write(path, "complete");
+  expect((await writeIncomplete("third")).divertedTo).toMatch(/keys\.jsonl\.incomplete$/);
+  expect((await read()).keys).toEqual(["complete"]);
+  expect((await read(`${path}.incomplete`)).keys).toEqual(["third"]);
+});
+
+test("an export of sherd 0.2.0 that only counts its missing keys is recognized as incomplete", async () => {
+  writeFileSync(path, '{"format":"sherd-export","version":1}\n{"keys":0,"leftOut":{"list over 8388608 bytes":2}}\n');
+  expect(describeLeftOut((await checkExport(path)).leftOut)).toBe("left out: 2 keys (list over 8388608 bytes)\n");
 });

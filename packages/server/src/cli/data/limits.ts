@@ -1,31 +1,76 @@
-/** Every bound of moving data, with its reason. Sizes in bytes, times in milliseconds. */
+/** The limits of export, import and copy, each with its reason. Sizes are in bytes, times in milliseconds. */
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Values on their way from a store, and as much on their way to one. As text they take up to four times that for a moment. */
-export const UNDER_WAY_BYTES_MAX: number = 32 * MIB;
-/** Longer values are read one by one, so that a batch of keys has a bound before anything is known of them. */
-export const SHORT_VALUE_BYTES_MAX: number = 16 * KIB;
-/** Keys that are read in one transaction: more of them gain no speed. */
-export const BATCH_KEYS_MAX = 64;
-/** What a key costs beyond its value. More than it takes: so that there are never more than 4,096 keys under way. */
+// --- memory
+/** Values in flight from a store, and as much again to a store. As JSON text they briefly take up to four times that. */
+export const IN_FLIGHT_BYTES_MAX: number = 32 * MIB;
+/** What a key costs beyond its value. This overestimate keeps the number of keys in flight at 4,096 or fewer. */
 export const KEY_COST_BYTES: number = 8 * KIB;
-/** Keys that one SCAN looks at: what a shard's leader reads in one go. */
+/** What each field, member or word costs beyond its bytes, so that many tiny members count too. */
+export const PART_COST_BYTES = 64;
+/** A large value is handled in chunks of this cost. A larger member is a chunk by itself. */
+export const CHUNK_BYTES: number = 1 * MIB;
+/** A value of up to this cost stays in memory and is one line of an export. The rest of a larger one goes to a temporary file. */
+export const UNSPOOLED_BYTES_MAX: number = 8 * MIB;
+/** Words of one stream entry, or of the groups in which it is pending: with more, its line could exceed LINE_BYTES_MAX. */
+export const ITEM_PARTS_MAX = 1_000_000;
+
+// --- reading
+/** Longer strings are read one by one, so that the size of a batch is bounded before anything is known about its keys. */
+export const SHORT_VALUE_BYTES_MAX: number = 16 * KIB;
+/** Keys that are read in one transaction. More of them gain no speed. */
+export const BATCH_KEYS_MAX = 64;
+/** Keys that one SCAN looks at: a shard's leader reads that many at a time. */
 export const PAGE_KEYS = 1_000;
-/** Parts of the keys that are walked over at the same time: a leader reads so many pages at once. */
+/** Key ranges that are scanned concurrently: a leader reads that many pages at once. */
 export const WALKS_AT_ONCE_MAX = 4;
-/** Slots of one part: a shard's leader is not asked by all walks at once when there are few shards. */
+/** Slots of one key range, so that the scans spread over the leaders even when there are few shards. */
 export const WALK_SLOTS_MAX = 1_024;
-/** Commands without an answer that the client takes: for 4,096 keys at most four each, and what goes with transactions. */
+/** A collection that the server estimates at up to this size is read in one transaction, a larger one in pages. */
+export const SMALL_COLLECTION_BYTES_MAX: number = 512 * KIB;
+/** A collection that changed while its pages were read is read in one transaction after all, up to this cost. */
+export const BUSY_COLLECTION_BYTES_MAX: number = 64 * MIB;
+/** Members that MEMORY USAGE looks at. Its default of 5 misses a few large members among small ones. */
+export const SIZE_SAMPLES = 256;
+/** The assumed size of a member where the server refuses MEMORY USAGE. */
+export const MEMBER_BYTES_ASSUMED: number = 4 * KIB;
+/** Members of the first page, whose sizes are not known yet. Later pages grow towards CHUNK_BYTES, ... */
+export const PAGE_MEMBERS_FIRST = 4;
+/** ... up to this many members. */
+export const PAGE_MEMBERS_MAX = 1_000;
+/** Pending entries that are buffered for all groups of a stream together, beyond one for each group. */
+export const PENDING_BUFFERED_MAX = 50_000;
+/** Attempts to read a value that changes meanwhile. Each may take as long as the value is large. */
+export const READ_ATTEMPTS_MAX = 6;
+/** Attempts to get one pipeline between WATCH and EXEC without a write to its key. Each takes one round trip. */
+export const WATCH_ATTEMPTS_MAX = 100;
+
+// --- writing
+/** Members that one script stores. Each may touch another page of the value, and sherd limits the work of a script. */
+export const STEP_MEMBERS_MAX = 1_000;
+/** Arguments of one script. sherd takes 16,384 arguments for a command. */
+export const STEP_WORDS_MAX = 8_000;
+/** Words of one command in a script: Lua's `unpack` returns fewer than 8,000 values. */
+export const SCRIPT_COMMAND_WORDS_MAX = 7_900;
+/** The TTL of a staging key, renewed by each step: what a killed import leaves behind expires after this time. */
+export const STAGING_TTL_MS = 600_000;
+/** Attempts to store a value whose staging key disappears, for example by eviction. */
+export const STAGING_ATTEMPTS_MAX = 3;
+
+// --- connections
+/** Commands in flight that the client accepts: at most four for each of 4,096 keys, plus those around transactions. */
 export const COMMANDS_MAX = 65_536;
-/** How long a store may be silent or refuse before a transfer is given up: a node that starts again, several failovers. */
-export const PATIENCE_MS = 60_000;
-/** Between two tries of what may have been lost with its connection. */
+/** The client retries a refused command by itself for this long. After that the user is told what the command waits for. */
+export const QUIET_RETRY_MS = 1_000;
+/** The pause before a retry. */
 export const RETRY_DELAY_MS = 100;
-/** To find out whether a node can be reached at the address that the cluster names: also when its machine is busy. */
+/** While a store is unavailable, the notice about it is repeated at this interval. */
+export const NOTICE_INTERVAL_MS = 15_000;
+/** Time to find out whether a node is reachable at the address that the cluster announces, also when its host is busy. */
 export const REACH_TIMEOUT_MS = 3_000;
-/** A value that changes while it is read is read again; one that does so more often in a row is written without a pause. */
-export const READ_AGAIN_MAX = 100;
-/** Keys that a report names; the others are counted. */
-export const NAMED_KEYS_MAX = 10;
+
+// --- reports
+/** Keys that a report names for each reason. The others are counted; an export file names them all. */
+export const NAMED_KEYS_MAX = 100;

@@ -1,174 +1,193 @@
-import { isUtf8 } from "node:buffer";
 import { DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { type Collection, type CollectionType, isCollection, isCollectionType, KINDS } from "./collection.ts";
-import type { DataRecord, LeftOut } from "./record.ts";
-import { flatParts, nested } from "./stream.ts";
+import { decodeBytes, encodeBytes, InvalidLine, quoted } from "./json-bytes.ts";
+import type { DataRecord, LeftOut, LeftOutKey } from "./record.ts";
+import { isStep } from "./stream-steps.ts";
+import {
+  type Chunk,
+  ChunkedValue,
+  fieldExpiryOf,
+  type Item,
+  isValueType,
+  itemsOf,
+  partsPerItem,
+  type ValueType,
+  withFieldExpiry,
+} from "./value.ts";
 
 /*
- * An export is JSON lines, in UTF-8 (docs/run/data.md):
- *
- *   {"format":"sherd-export","version":1,"startedAt":"2026-01-01T00:00:00.000Z"}
- *   {"key":"greeting","value":"hello","expiresAtMs":1767225600000}
- *   {"key":"picture","value":{"base64":"iVBORw0K"}}
- *   {"key":"cart","type":"hash","value":["apples","3","pears","1"]}
- *   {"key":"session","type":"hash","value":["user","7","token","x"],"fieldsExpireAtMs":[0,1767225600000]}
- *   {"key":"events","type":"stream","value":[["xadd","1767225600000-0","user","7"],["xsetid","1767225600000-0"]]}
- *   {"keys":5,"leftOut":{"a module's type":1}}
- *
- * The scripts are one more, of version 2, with lines such as {"script":"return 1"}, which count as no keys.
- * Each database other than 0 is an export of its own behind that, of version 2, which says `"database":1` in its first line.
+ * The lines of an export file, which docs/run/data.md describes. A file is a sequence of sections, each from a header to a footer.
+ * A section has the lowest version that can express it, so an older sherd reads what it can and refuses the rest.
  */
 
 const FORMAT = "sherd-export";
-const VERSION = 1;
-/** Versions of sherd that know one database and no scripts refuse it. */
-const VERSION_MORE = 2;
 
-/** Every character may be written as `\u0041`, six bytes for one; the rest of a line is short. */
+export const VERSION = {
+  /** Keys of database 0. */
+  plain: 1,
+  /** Adds other databases, and scripts. */
+  databases: 2,
+  /** Adds values in chunks, and the names of keys that were left out. */
+  chunks: 3,
+} as const;
+
+/** Any character may be written as `\u0041`, six bytes for one. The rest of a line is short. */
 export const LINE_BYTES_MAX: number = 6 * (KEY_BYTES_MAX + VALUE_BYTES_MAX) + 4096;
 
-export type Line =
-  | { readonly type: "first"; readonly database: number }
-  | { readonly type: "record"; readonly record: DataRecord }
-  | { readonly type: "script"; readonly text: Uint8Array }
-  | { readonly type: "last"; readonly keys: number };
+type Fields = Readonly<Record<string, unknown>>;
 
-/** `database` not given: 0, and nothing that the first version does not know. */
-export function firstLine(startedAt: Date, database?: number): string {
-  const version = database === undefined ? { version: VERSION } : { version: VERSION_MORE, database };
-  return `${JSON.stringify({ format: FORMAT, ...version, startedAt: startedAt.toISOString() })}\n`;
+export interface KeyLine {
+  readonly kind: "key";
+  readonly key: Uint8Array;
+  readonly type: ValueType;
+  readonly expiresAtMs: number | undefined;
+  /** The value, if it is on this line. */
+  readonly items: Chunk;
+  /** The number of chunk lines that follow otherwise. */
+  readonly chunks: number;
 }
 
-export const lastLine = (keys: number, leftOut: LeftOut): string =>
-  `${JSON.stringify({ keys, ...(leftOut.size > 0 && { leftOut: Object.fromEntries(leftOut) }) })}\n`;
+export type Line =
+  | { readonly kind: "header"; readonly database: number }
+  | KeyLine
+  /** Only the type on the key's line tells how to read the items. */
+  | { readonly kind: "chunk"; readonly number: unknown; readonly itemsAs: (type: ValueType) => Chunk }
+  | { readonly kind: "left-out"; readonly key: LeftOutKey }
+  | { readonly kind: "script"; readonly text: Uint8Array }
+  | { readonly kind: "footer"; readonly keys: number; readonly leftOut: ReadonlyMap<string, number> };
 
-export const scriptLine = (text: Uint8Array): string => `${JSON.stringify({ script: shown(text) })}\n`;
+const lineOf = (fields: Fields): string => `${JSON.stringify(fields)}\n`;
 
-export const recordLine = ({ key, value, expiresAtMs }: DataRecord): string =>
-  `${JSON.stringify(
-    isCollection(value)
-      ? { key: shown(key), type: value.type, value: shownParts(value), fieldsExpireAtMs: value.ends, expiresAtMs }
-      : { key: shown(key), value: shown(value), expiresAtMs },
-  )}\n`;
+export const headerLine = (version: number, database: number, startedAt: Date): string =>
+  lineOf({ format: FORMAT, version, ...(version > VERSION.plain && { database }), startedAt: startedAt.toISOString() });
 
-const shownParts = ({ type, parts }: Collection): unknown[] =>
-  type === "stream" ? nested(parts).map((words) => words.map(shown)) : parts.map(shown);
+export function footerLine(keys: number, leftOut: LeftOut): string {
+  const counts = [...leftOut.byReason].map(([reason, { count }]) => [reason, count]);
+  return lineOf({ keys, ...(counts.length > 0 && { leftOut: Object.fromEntries(counts) }) });
+}
 
-/** A line as it is written; a text says what is wrong with it. */
-export function parseLine(text: string): Line | string {
+export const scriptLine = (text: Uint8Array): string => lineOf({ script: encodeBytes(text) });
+
+/** A key that is too long is named by its beginning. */
+export const leftOutLine = ({ key, database, reason }: LeftOutKey): string =>
+  lineOf({ leftOutKey: encodeBytes(key.subarray(0, KEY_BYTES_MAX)), database, reason });
+
+/** A key with its whole value. */
+export function recordLine({ key, value, expiresAtMs }: DataRecord): string {
+  if (!(value instanceof ChunkedValue))
+    return lineOf({ key: encodeBytes(key), value: encodeBytes(value), expiresAtMs });
+  return lineOf({
+    key: encodeBytes(key),
+    type: value.type,
+    ...encodeItems(value.type, [...value.items()]),
+    expiresAtMs,
+  });
+}
+
+/** A key's line, followed by one line for each chunk of its value. */
+export function* chunkedLines({ key, expiresAtMs }: DataRecord, value: ChunkedValue): Generator<string> {
+  yield lineOf({ key: encodeBytes(key), type: value.type, chunks: value.chunkCount, expiresAtMs });
+  let number = 0;
+  for (const chunk of value.chunks()) yield lineOf({ chunk: ++number, ...encodeItems(value.type, chunk) });
+}
+
+function encodeItems(type: ValueType, items: Chunk): Fields {
+  if (type === "string") return { value: encodeBytes(Buffer.concat(items.flat())) };
+  if (type === "stream") return { value: items.map((step) => step.map(encodeBytes)) };
+  const value = items.flatMap((item) => item.slice(0, 2).map(encodeBytes));
+  return items.some(({ length }) => length > 2) ? { value, fieldsExpireAtMs: items.map(fieldExpiryOf) } : { value };
+}
+
+/** Throws InvalidLine. */
+export function parseLine(text: string): Line {
   let line: unknown;
   try {
     line = JSON.parse(text);
   } catch (error) {
-    return `it is not JSON (${(error as Error).message})`;
+    throw new InvalidLine(`it is not JSON (${(error as Error).message})`);
   }
-  if (typeof line !== "object" || line === null || Array.isArray(line)) return "it is not a JSON object";
-  const fields = line as Readonly<Record<string, unknown>>;
-  if ("format" in fields) return parseFirst(fields);
-  if ("key" in fields) return parseRecord(fields);
-  if ("script" in fields) {
-    const script = bytesOf(fields["script"], VALUE_BYTES_MAX);
-    return typeof script === "string" ? `"script" ${script}` : { type: "script", text: script };
-  }
-  const { keys } = fields;
-  if (typeof keys === "number" && Number.isSafeInteger(keys) && keys >= 0) return { type: "last", keys };
-  return `it has neither "key" nor "keys" nor "script"`;
+  if (!isObject(line)) throw new InvalidLine("it is not a JSON object");
+  const fields = line;
+  if ("format" in fields) return parseHeader(fields);
+  if ("key" in fields) return parseKey(fields);
+  if ("chunk" in fields)
+    return { kind: "chunk", number: fields["chunk"], itemsAs: (type) => decodeItems(type, fields) };
+  if ("leftOutKey" in fields) return parseLeftOut(fields);
+  if ("script" in fields) return { kind: "script", text: decodeBytes(fields["script"], VALUE_BYTES_MAX, '"script"') };
+  if ("keys" in fields) return parseFooter(fields);
+  throw new InvalidLine('it has none of "format", "key", "chunk", "leftOutKey", "script" and "keys"');
 }
 
-function parseFirst({ format, version, database = 0 }: Readonly<Record<string, unknown>>): Line | string {
-  if (format !== FORMAT) return `the format is ${quoted(format)}, and not "${FORMAT}"`;
-  if (version !== VERSION && version !== VERSION_MORE) {
-    return `the format's version is ${quoted(version)}; this sherd reads versions ${VERSION} and ${VERSION_MORE}`;
+const isObject = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+const isCount = (value: unknown): value is number => Number.isSafeInteger(value) && (value as number) >= 0;
+
+function parseHeader({ format, version, database = 0 }: Fields): Line {
+  if (format !== FORMAT) throw new InvalidLine(`the format is ${quoted(format)}, not "${FORMAT}"`);
+  if (!isCount(version) || version < VERSION.plain || version > VERSION.chunks) {
+    throw new InvalidLine(
+      `the format's version is ${quoted(version)}; this sherd reads versions 1 to ${VERSION.chunks}`,
+    );
   }
-  const isDatabase = typeof database === "number" && Number.isInteger(database) && database >= 0;
-  if (!isDatabase || database >= DATABASES)
-    return `there are databases 0 to ${DATABASES - 1}, and no ${quoted(database)}`;
-  return { type: "first", database };
+  if (!isCount(database) || database >= DATABASES) {
+    throw new InvalidLine(`"database" is ${quoted(database)}, but must be 0 to ${DATABASES - 1}`);
+  }
+  return { kind: "header", database };
 }
 
-function parseRecord(fields: Readonly<Record<string, unknown>>): Line | string {
-  const { type = "string", key: keyField, value: valueField, expiresAtMs } = fields;
-  if (type !== "string" && !isCollectionType(type)) return `its type is ${quoted(type)}, which cannot be stored`;
-  const key = bytesOf(keyField, KEY_BYTES_MAX);
-  if (typeof key === "string") return `"key" ${key}`;
-  const value =
-    type === "string" ? bytesOf(valueField, VALUE_BYTES_MAX) : partsOf(type, valueField, fields["fieldsExpireAtMs"]);
-  if (typeof value === "string") return `"value" ${value}`;
+function parseFooter({ keys, leftOut = {} }: Fields): Line {
+  if (!isCount(keys)) throw new InvalidLine(`"keys" is ${quoted(keys)}, but must be a whole number`);
+  if (!isObject(leftOut) || !Object.values(leftOut).every(isCount)) {
+    throw new InvalidLine(`"leftOut" is ${quoted(leftOut)}, but must map reasons to numbers of keys`);
+  }
+  return { kind: "footer", keys, leftOut: new Map(Object.entries(leftOut as Record<string, number>)) };
+}
+
+function parseLeftOut({ leftOutKey, database, reason }: Fields): Line {
+  if (!isCount(database) || typeof reason !== "string")
+    throw new InvalidLine('"leftOutKey" needs "database" and "reason"');
+  return { kind: "left-out", key: { key: decodeBytes(leftOutKey, KEY_BYTES_MAX, '"leftOutKey"'), database, reason } };
+}
+
+function parseKey(fields: Fields): KeyLine {
+  const { type = "string", expiresAtMs, chunks } = fields;
+  if (!isValueType(type)) throw new InvalidLine(`the type ${quoted(type)} is not supported`);
+  const key = decodeBytes(fields["key"], KEY_BYTES_MAX, '"key"');
   if (expiresAtMs !== undefined && !(typeof expiresAtMs === "number" && Number.isSafeInteger(expiresAtMs))) {
-    return `"expiresAtMs" is ${quoted(expiresAtMs)}, and not a Unix time in whole milliseconds`;
+    throw new InvalidLine(`"expiresAtMs" is ${quoted(expiresAtMs)}, but must be a Unix time in whole milliseconds`);
   }
-  return { type: "record", record: { key, value, expiresAtMs } };
+  if (chunks === undefined) return { kind: "key", key, type, expiresAtMs, items: decodeItems(type, fields), chunks: 0 };
+  if (!isCount(chunks) || chunks === 0 || "value" in fields) {
+    throw new InvalidLine('"chunks" must be a positive whole number, on a line without "value"');
+  }
+  return { kind: "key", key, type, expiresAtMs, items: [], chunks };
 }
 
-/** A text says what is wrong. */
-function partsOf(type: CollectionType, field: unknown, ends: unknown): Collection | string {
-  if (type === "stream") return streamOf(field);
-  if (!Array.isArray(field) || field.length === 0 || field.length % KINDS[type].size !== 0) {
-    return `is no list of what a ${type} has`;
+const decodeParts = (parts: readonly unknown[]): Uint8Array[] =>
+  parts.map((part) => decodeBytes(part, VALUE_BYTES_MAX, 'an element of "value"'));
+
+function decodeItems(type: ValueType, { value, fieldsExpireAtMs }: Fields): Chunk {
+  if (type === "string") return [[decodeBytes(value, VALUE_BYTES_MAX, '"value"')]];
+  if (!Array.isArray(value) || value.length === 0 || value.length % partsPerItem(type) !== 0) {
+    const contents = partsPerItem(type) === 2 ? "an even number of elements" : "elements";
+    throw new InvalidLine(`"value" of a ${type} must be a non-empty array with ${contents}`);
   }
-  const parts = bytesOfAll(field as readonly unknown[]);
-  if (typeof parts === "string") return parts;
-  if (ends === undefined || type !== "hash") return { type, parts };
-  const isTime = (end: unknown): boolean => typeof end === "number" && Number.isSafeInteger(end) && end >= 0;
-  if (!Array.isArray(ends) || ends.length * 2 !== parts.length || !ends.every(isTime)) {
-    return 'has fields for which "fieldsExpireAtMs" does not say when they end: one whole number for each, 0 for never';
+  if (type === "stream") return value.map(decodeStep);
+  const items = itemsOf(type, decodeParts(value));
+  if (type !== "hash" || fieldsExpireAtMs === undefined) return items;
+  if (
+    !Array.isArray(fieldsExpireAtMs) ||
+    fieldsExpireAtMs.length !== items.length ||
+    !fieldsExpireAtMs.every(isCount)
+  ) {
+    throw new InvalidLine(
+      '"fieldsExpireAtMs" must have one Unix time in whole milliseconds for each field, or 0 for never',
+    );
   }
-  return { type, parts, ends: ends as readonly number[] };
+  return items.map((item, at) => withFieldExpiry(item, fieldsExpireAtMs[at] as number));
 }
 
-function bytesOfAll(fields: readonly unknown[]): Uint8Array[] | string {
-  const parts: Uint8Array[] = [];
-  for (const one of fields) {
-    const part = bytesOf(one, VALUE_BYTES_MAX);
-    if (typeof part === "string") return `has a part that ${part}`;
-    parts.push(part);
-  }
-  return parts;
-}
-
-/** Commands without their key. */
-function streamOf(field: unknown): Collection | string {
-  const commands: Uint8Array[][] = [];
-  for (const one of Array.isArray(field) ? (field as readonly unknown[]) : []) {
-    const words = Array.isArray(one) ? bytesOfAll(one as readonly unknown[]) : "has a part that is no list";
-    if (typeof words === "string") return words;
-    commands.push(words);
-  }
-  const parts = flatParts(commands);
-  return parts === undefined || parts.length === 0 ? "is no list of what a stream has" : { type: "stream", parts };
-}
-
-const SHOWN_CHARACTERS_MAX = 40;
-const quoted = (value: unknown): string => (JSON.stringify(value) ?? "missing").slice(0, SHOWN_CHARACTERS_MAX);
-
-/** Bytes that people do not read, though they are UTF-8: all controls but tab and the ends of lines. */
-const CONTROLS = /[^\P{Cc}\t\n\r\u007f-\u009f]/u;
-
-/** Text where it is text; `{"base64": ...}` for all other bytes. */
-function shown(bytes: Uint8Array): string | { readonly base64: string } {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (isUtf8(buffer)) {
-    const text = buffer.toString("utf8");
-    if (!CONTROLS.test(text)) return text;
-  }
-  return { base64: buffer.toString("base64") };
-}
-
-/** Half of a character: it has no UTF-8, and would silently become another one. */
-const LONE_SURROGATE = /\p{Surrogate}/u;
-
-/** The reverse of `shown`; a text says what is wrong. */
-function bytesOf(field: unknown, bytesMax: number): Buffer | string {
-  let bytes: Buffer;
-  if (typeof field === "string") {
-    if (LONE_SURROGATE.test(field)) return "holds half of a character (a surrogate alone)";
-    bytes = Buffer.from(field, "utf8");
-  } else {
-    const base64 = (field as { readonly base64?: unknown } | null | undefined)?.base64;
-    if (typeof base64 !== "string") return `is ${quoted(field)}, and neither a text nor {"base64": ...}`;
-    bytes = Buffer.from(base64, "base64");
-    // The decoder skips what it does not know.
-    if (bytes.toString("base64").replace(/=+$/, "") !== base64.replace(/=+$/, "")) return "is not valid base64";
-  }
-  return bytes.length <= bytesMax ? bytes : `has ${bytes.length} bytes; ${bytesMax} are allowed`;
+function decodeStep(words: unknown): Item {
+  const step = Array.isArray(words) ? decodeParts(words) : [];
+  if (!isStep(step)) throw new InvalidLine(`${quoted(words)} is not a step of a stream`);
+  return step;
 }

@@ -6,32 +6,32 @@ export interface NumberedLine {
   /** From 1. */
   readonly number: number;
   readonly text: string;
-  /** Nothing came behind it, not even the end of the line. */
+  /** The input ended without a line break after this line. */
   readonly cut?: true;
 }
 
-/** Cuts what arrives into lines, those of a piece together, without empty ones. `name` is the file's, for errors. */
+/** Yields the non-empty lines that each piece of the input completes. `name` names the input in errors. */
 export async function* linesOf(input: AsyncIterable<Buffer>, name: string): AsyncGenerator<NumberedLine[]> {
   const reader = new TextLines({ from: name, code: "SHERD_EXPORT_LINE" });
   let lines = 0;
-  let begunBytes = 0;
+  let unfinishedBytes = 0;
   for await (const piece of input) {
     const text = reader.push(piece);
     if (text === "") {
-      begunBytes += piece.length;
-      if (begunBytes <= LINE_BYTES_MAX) continue;
+      unfinishedBytes += piece.length;
+      if (unfinishedBytes <= LINE_BYTES_MAX) continue;
       const detail = `${name}:${lines + 1}: the line is longer than ${LINE_BYTES_MAX} bytes.`;
       throw new SherdError("SHERD_EXPORT_LINE", detail);
     }
-    begunBytes = 0;
+    unfinishedBytes = 0;
     const texts = text.split("\n");
-    // The text ends with the end of a line.
+    // The text ends with a line break.
     texts.pop();
     yield numbered(texts, lines);
     lines += texts.length;
   }
   const rest = lastOf(reader, name, lines + 1);
-  // A file with the line ends of old Macs comes here as a whole.
+  // A file whose line breaks are all CR arrives here as a whole.
   const texts = rest.split("\n");
   const last = texts.pop() as string;
   yield numbered(texts, lines);
@@ -41,7 +41,7 @@ export async function* linesOf(input: AsyncIterable<Buffer>, name: string): Asyn
 const numbered = (texts: readonly string[], before: number): NumberedLine[] =>
   texts.map((text, at) => ({ number: before + at + 1, text })).filter(({ text }) => text.trim() !== "");
 
-/** A file may have been cut within a character, which then is not one. */
+/** A file may be truncated in the middle of a character. */
 function lastOf(reader: TextLines, name: string, line: number): string {
   try {
     return reader.end();

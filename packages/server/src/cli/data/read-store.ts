@@ -1,31 +1,34 @@
 import { DATABASES } from "../../core/base/index.ts";
+import { databasesOf } from "./databases.ts";
 import { Reader } from "./read.ts";
-import { type LeftOut, leaveOut, type TakeRecords } from "./record.ts";
-import { databasesOf, openStore, type Store } from "./store.ts";
+import type { Sink } from "./record.ts";
+import { Source } from "./source.ts";
+import type { Store } from "./store.ts";
 import { walkAllKeys } from "./walk.ts";
 
-/** Gives all keys of a store to `take`, one database after the other, and resolves with what was left out. */
-export async function readStore(store: Store, take: TakeRecords): Promise<LeftOut> {
-  const leftOut = await readDatabase(store, take);
-  for (const [database, keys] of await databasesOf(store)) {
-    if (database === 0) continue;
-    if (database >= DATABASES) {
-      leaveOut(leftOut, `in database ${database}`, keys);
-      continue;
-    }
-    const other = await openStore({ ...store.address, database });
+/** Gives all keys of all databases to the sink, one database after the other. */
+export async function readStore(store: Store, sink: Sink): Promise<void> {
+  await readDatabase(store, sink);
+  for (const database of (await databasesOf(store)).keys()) {
+    if (database === store.database) continue;
+    const other = await store.openDatabase(database);
     try {
-      const more = await readDatabase(other, (records) => take(records.map((record) => ({ ...record, database }))));
-      for (const [why, count] of more) leaveOut(leftOut, why, count);
+      await (database < DATABASES ? readDatabase(other, sink) : leaveOutDatabase(other, sink));
     } finally {
-      other.connections.destroy();
+      other.destroy();
     }
   }
-  return leftOut;
 }
 
-async function readDatabase(store: Store, take: TakeRecords): Promise<LeftOut> {
-  const reader = await Reader.open(store);
-  await walkAllKeys(store, (keys) => reader.read(keys, take));
-  return reader.leftOut;
+/** Gives the keys of the store's own database to the sink. */
+export async function readDatabase(store: Store, sink: Sink): Promise<void> {
+  const reader = new Reader(await Source.open(store));
+  await walkAllKeys(store, (keys) => reader.read(keys, sink));
+}
+
+function leaveOutDatabase(store: Store, sink: Sink): Promise<void> {
+  const reason = `only databases 0 to ${DATABASES - 1} are supported`;
+  return walkAllKeys(store, async (keys) => {
+    for (const key of keys) await sink.leaveOut({ database: store.database, key, reason });
+  });
 }

@@ -1,21 +1,63 @@
-import type { Collection } from "./collection.ts";
+import { NAMED_KEYS_MAX } from "./limits.ts";
+import type { Value } from "./value.ts";
 
-/** A key with all that belongs to it. */
+/** A key with its value and expiry time. */
 export interface DataRecord {
-  /** Not given: 0. */
-  readonly database?: number;
+  readonly database: number;
   readonly key: Uint8Array;
-  readonly value: Uint8Array | Collection;
-  /** Unix time at which the key ends; undefined: never. */
+  readonly value: Value;
+  /** The Unix time at which the key expires; undefined means never. */
   readonly expiresAtMs: number | undefined;
 }
 
-/** Why keys are not among the records, and how many: a type's name, or what is too long. */
-export type LeftOut = Map<string, number>;
-
-export function leaveOut(leftOut: LeftOut, why: string, keys = 1): void {
-  leftOut.set(why, (leftOut.get(why) ?? 0) + keys);
+export interface KeyName {
+  readonly database: number;
+  readonly key: Uint8Array;
 }
 
-/** What takes records, in any order and several batches at a time. It resolves when there is room for more. */
-export type TakeRecords = (records: readonly DataRecord[]) => Promise<void>;
+/** A key that exists but is not transferred. */
+export interface LeftOutKey extends KeyName {
+  readonly reason: string;
+}
+
+/** Receives keys in any order. Calls may overlap, and each resolves when the sink can accept more. */
+export interface Sink {
+  /** All records are of one database. The sink disposes of their values. */
+  take(records: readonly DataRecord[]): Promise<void>;
+  leaveOut(key: LeftOutKey): Promise<void>;
+}
+
+/** Counts keys and remembers the first names. */
+export class KeyTally {
+  count = 0;
+  readonly named: KeyName[] = [];
+
+  add({ database, key }: KeyName): void {
+    this.count += 1;
+    if (this.named.length < NAMED_KEYS_MAX) this.named.push({ database, key });
+  }
+}
+
+/** The keys that were left out, by reason. */
+export class LeftOut {
+  readonly byReason: Map<string, KeyTally> = new Map();
+
+  get isEmpty(): boolean {
+    return this.byReason.size === 0;
+  }
+
+  add(key: LeftOutKey): void {
+    this.#tally(key.reason).add(key);
+  }
+
+  /** Export files of version 1 and 2 only count the keys that they lack. */
+  addUnnamed(reason: string, count: number): void {
+    this.#tally(reason).count += count;
+  }
+
+  #tally(reason: string): KeyTally {
+    const tally = this.byReason.get(reason) ?? new KeyTally();
+    this.byReason.set(reason, tally);
+    return tally;
+  }
+}

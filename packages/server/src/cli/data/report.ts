@@ -1,7 +1,7 @@
 import { describeBytes } from "../target/types.ts";
-import type { LeftOut } from "./record.ts";
+import type { KeyTally, LeftOut } from "./record.ts";
 import type { StoredScripts } from "./scripts.ts";
-import type { Writer } from "./write.ts";
+import type { Written } from "./write.ts";
 
 const count = (number: number): string => number.toLocaleString("en");
 export const countOfKeys = (keys: number): string => `${count(keys)} ${keys === 1 ? "key" : "keys"}`;
@@ -12,24 +12,34 @@ export function pace(keys: number, startedMs: number): string {
   return `(${seconds.toFixed(1)} s, ${count(Math.round(keys / seconds))} keys/s)`;
 }
 
-/** A line for each reason. */
-export const describeLeftOut = (leftOut: LeftOut): string =>
-  [...leftOut].map(([why, keys]) => `left out: ${countOfKeys(keys)}: ${why}\n`).join("");
+/** `: "a", "b" in database 2, and 7 more` */
+function names({ named, count: total }: KeyTally): string {
+  if (named.length === 0) return "";
+  const shown = named.map(
+    ({ key, database }) => describeBytes(key) + (database === 0 ? "" : ` in database ${database}`),
+  );
+  return `: ${shown.join(", ")}${total > named.length ? `, and ${count(total - named.length)} more` : ""}`;
+}
 
-/** Of scripts that were written somewhere, and why there are none if they could not be read. */
+/** One line for each reason. */
+export const describeLeftOut = ({ byReason }: LeftOut, label = "left out"): string =>
+  [...byReason].map(([reason, keys]) => `${label}: ${countOfKeys(keys.count)} (${reason})${names(keys)}\n`).join("");
+
 export function describeScripts({ texts, refusal }: StoredScripts): string {
   if (refusal !== undefined) return `left out: the scripts of SCRIPT LOAD: ${refusal}\n`;
   return texts.length === 0 ? "" : `with ${count(texts.length)} ${texts.length === 1 ? "script" : "scripts"}\n`;
 }
 
-/** A line for each thing that became of keys other than being stored. */
-export function describeWritten({ written, named }: Writer): string {
-  const { there, ended, differing } = written;
+/** One line for each outcome other than being stored. */
+export function describeWritten({ existing, expired, differing, leftOut }: Written): string {
   let text = "";
-  if (there > 0) text += `there already: ${countOfKeys(there)}\n`;
-  if (ended > 0) text += `ended meanwhile: ${countOfKeys(ended)}\n`;
-  if (differing === 0) return text;
-  const names = named.map(describeBytes).join(", ");
-  const more = differing > named.length ? ", ..." : "";
-  return `${text}left as it is, with something else: ${countOfKeys(differing)}: ${names}${more}. --replace overwrites, --skip-existing accepts it.\n`;
+  if (existing > 0) text += `already present: ${countOfKeys(existing)}\n`;
+  if (expired > 0) text += `already expired: ${countOfKeys(expired)}\n`;
+  if (differing.count > 0) {
+    text += `kept with a different value or TTL: ${countOfKeys(differing.count)}${names(differing)}. `;
+    text += "Use --replace to overwrite such keys, or --skip-existing to accept them.\n";
+  }
+  return text + describeLeftOut(leftOut);
 }
+
+export const isComplete = ({ differing, leftOut }: Written): boolean => differing.count === 0 && leftOut.isEmpty;

@@ -1,48 +1,51 @@
 import { RespError } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
 import { sentence } from "../target/types.ts";
-import { patiently } from "./patience.ts";
-import { partsOf, type Store } from "./store.ts";
+import { bulksOf } from "./replies.ts";
+import { keyOfEachServer } from "./slot-keys.ts";
+import type { Store } from "./store.ts";
 
 export interface StoredScripts {
   readonly texts: readonly Uint8Array[];
-  /** Why others, or all, cannot be read or stored, for people. */
+  /** The server's reason if the user may not read or store scripts. */
   readonly refusal?: string;
 }
 
 /**
- * The scripts that a store keeps since SCRIPT LOAD. Only a sherd tells them; of all others it is as if there were none. Those that only EVAL
- * has brought pass anyway, and come again with EVAL.
+ * The scripts that were loaded with SCRIPT LOAD. Only sherd can list them. Scripts that only EVAL has sent are omitted,
+ * because clients send them again.
  */
-export async function readScripts({ connections, kind }: Store): Promise<StoredScripts> {
+export async function readScripts(store: Store): Promise<StoredScripts> {
   const texts: Uint8Array[] = [];
-  if (kind !== "sherd") return { texts };
-  let behind: Uint8Array | undefined;
+  if (store.topology.kind !== "sherd") return { texts };
+  let cursor: readonly Uint8Array[] = [];
   for (;;) {
-    const command = ["SHERD.SCRIPTS", ...(behind === undefined ? [] : [behind])];
-    const reply = await patiently(() => connections.call(Buffer.alloc(0), command));
+    const reply = await store.call(Buffer.alloc(0), ["SHERD.SCRIPTS", ...cursor]);
     if (reply instanceof RespError) {
-      // An older sherd, or one that has not finished its upgrade, and so keeps none.
-      if (/unknown command|older version/.test(reply.message)) return { texts };
-      return { texts: [], refusal: sentence(reply.message) };
+      // An older sherd, or one whose upgrade is not finished, keeps no scripts.
+      return /unknown command|older version/.test(reply.message) ? { texts } : refused(store, "reading", reply);
     }
-    const items = Array.isArray(reply) ? (reply as readonly Uint8Array[]) : [];
-    if (items.length === 0) return { texts };
-    for (let at = 0; at < items.length; at += 2) texts.push(items[at + 1] as Uint8Array);
-    behind = items.at(-2);
+    const namesAndTexts = bulksOf(reply);
+    if (namesAndTexts.length === 0) return { texts };
+    texts.push(...namesAndTexts.filter((_, at) => at % 2 === 1));
+    cursor = namesAndTexts.slice(-2, -1);
   }
 }
 
-/** Each is there for all then: a Redis Cluster has them on every master. A user who may not load scripts stores keys all the same. */
-export async function storeScripts(store: Store, { texts, refusal }: StoredScripts): Promise<StoredScripts> {
-  for (const text of texts) {
-    for (const key of store.kind === "cluster" ? partsOf(store) : [Buffer.alloc(0)]) {
-      const reply = await patiently(() => store.connections.call(key, ["SCRIPT", "LOAD", text]));
-      if (!(reply instanceof RespError)) continue;
-      if (reply.kind === "NOPERM") return { texts: [], refusal: sentence(reply.message) };
-      const detail = `storing a script at ${store.name}: ${sentence(reply.message)}`;
-      throw new SherdError("SHERD_OPERATION_FAILED", detail);
+/** Loads the scripts, in a Redis Cluster on every master. */
+export async function storeScripts(store: Store, scripts: StoredScripts): Promise<StoredScripts> {
+  const keys = store.topology.kind === "cluster" ? keyOfEachServer(store) : [Buffer.alloc(0)];
+  for (const text of scripts.texts) {
+    for (const key of keys) {
+      const reply = await store.call(key, ["SCRIPT", "LOAD", text]);
+      if (reply instanceof RespError) return refused(store, "storing", reply);
     }
   }
-  return refusal === undefined ? { texts } : { texts, refusal };
+  return scripts;
+}
+
+/** A user who may not use scripts still transfers the keys. Any other error fails the transfer. */
+function refused({ name }: Store, action: string, { kind, message }: RespError): StoredScripts {
+  if (kind === "NOPERM") return { texts: [], refusal: sentence(message) };
+  throw new SherdError("SHERD_OPERATION_FAILED", `${action} scripts at ${name}: ${sentence(message)}`);
 }

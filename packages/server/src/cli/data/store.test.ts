@@ -1,27 +1,43 @@
 import { expect, onTestFinished, test } from "vitest";
-import { FakeServer, OK, slotsReply } from "../../../../client/src/testing/fake-server.ts";
-import { databasesOf, openStore } from "./store.ts";
+import { array, bulk, FakeServer, OK, slotsReply } from "../../../../client/src/testing/fake-server.ts";
+import { databasesOf } from "./databases.ts";
+import { Store } from "./store.ts";
 
-test("a cluster that serves only some of its slots is refused: the keys of the others would be missing", async () => {
-  const server = await FakeServer.start(([name]) => {
-    if (name === "CLUSTER") return slotsReply([0, 99, 1], [200, 16_383, 1]);
-    return name === "PING" ? OK : "-ERR unknown command\r\n";
-  });
-  onTestFinished(() => server.stop());
-  await expect(openStore({ host: "127.0.0.1", port: server.port })).rejects.toThrow(
-    `127.0.0.1:${server.port}: the cluster serves 16284 of its 16384 slots.`,
+async function open(answer: (name: string) => string | undefined, notices: string[] = []): Promise<Store> {
+  const server = await FakeServer.start(
+    ([name = ""]) => answer(name) ?? (name === "PING" ? OK : "-ERR unknown command\r\n"),
   );
+  onTestFinished(() => server.stop());
+  const patience = { timeoutMs: 200, notify: (line: string) => void notices.push(line) };
+  const store = await Store.open({ host: "127.0.0.1", port: server.port }, patience);
+  onTestFinished(() => store.destroy());
+  return store;
+}
+
+test("a cluster that serves only some of its slots is refused, because the other keys would be missed", async () => {
+  const opening = open((name) => (name === "CLUSTER" ? slotsReply([0, 99, 1], [200, 16_383, 1]) : undefined));
+  await expect(opening).rejects.toThrow("the cluster serves 16284 of its 16384 slots.");
 });
 
-test("a store that does not tell which databases it has is refused: an export would lack their keys", async () => {
-  const server = await FakeServer.start(([name]) => {
-    if (name === "INFO") return "-NOPERM this user may not run INFO\r\n";
-    return name === "PING" ? OK : "-ERR unknown command\r\n";
-  });
-  onTestFinished(() => server.stop());
-  const store = await openStore({ host: "127.0.0.1", port: server.port });
-  onTestFinished(() => store.connections.destroy());
-  await expect(databasesOf(store)).rejects.toThrow(
-    `127.0.0.1:${server.port} does not tell which databases have keys (INFO): NOPERM this user may not run INFO.`,
-  );
+test.each([
+  ["sherd_version", "0.2.0"],
+  ["mode", "cluster"],
+])("a cluster (%s) that refuses CLUSTER SLOTS is not taken for empty or for a single server", async (...greeting) => {
+  const replies: Record<string, string> = { HELLO: array(...greeting.map(bulk)), CLUSTER: "-NOPERM no\r\n" };
+  await expect(open((name) => replies[name])).rejects.toThrow("does not list its slots (CLUSTER SLOTS): NOPERM no.");
+});
+
+test("a store that does not tell which databases it has is refused, because their keys would be missed", async () => {
+  const store = await open((name) => (name === "INFO" ? "-NOPERM this user may not run INFO\r\n" : undefined));
+  await expect(databasesOf(store)).rejects.toThrow("does not tell which databases have keys (INFO): NOPERM");
+});
+
+test("an unavailable store is announced once, and fails all requests after the timeout", async () => {
+  const notices: string[] = [];
+  const store = await open((name) => (name === "GET" ? "-CLUSTERDOWN no leader\r\n" : undefined), notices);
+  const key = Buffer.from("k");
+  const failure = /was unavailable for 0\.2 s: CLUSTERDOWN no leader\..*quorum.*--timeout/;
+  await Promise.all([1, 2].map(() => expect(store.call(key, ["GET", key])).rejects.toThrow(failure)));
+  expect(notices).toEqual([`waiting up to 1 s for ${store.name}: CLUSTERDOWN no leader.\n`]);
+  await expect(store.call(key, ["PING"])).rejects.toThrow(failure);
 });

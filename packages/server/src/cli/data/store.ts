@@ -14,148 +14,195 @@ import {
 import { SherdError } from "../../core/base/index.ts";
 import type { RespAddress } from "../options.ts";
 import { openConnection } from "../target/resp.ts";
-import { sentence } from "../target/types.ts";
-import { COMMANDS_MAX, PATIENCE_MS, REACH_TIMEOUT_MS } from "./limits.ts";
-import { patiently } from "./patience.ts";
+import { describeBytes, sentence } from "../target/types.ts";
+import { COMMANDS_MAX, QUIET_RETRY_MS, REACH_TIMEOUT_MS } from "./limits.ts";
+import { Patience, type PatienceOptions } from "./patience.ts";
+import { type Command, fieldsOf, textOf } from "./replies.ts";
 
 /**
- * `sherd`: SCAN begins at any slot, and shows all from there on. `cluster`: Redis Cluster, where every master shows its own
- * keys. `single`: one server with all keys.
+ * - `sherd`: SCAN starts at any slot and returns the keys from there on.
+ * - `cluster`: a Redis Cluster, in which each master scans its own keys.
+ * - `single`: one server with all keys.
  */
 export type StoreKind = "sherd" | "cluster" | "single";
 
-/** A store that keys are read from or written to. */
-export interface Store {
+interface Topology {
+  readonly kind: StoreKind;
+  /** The Redis version that the server reports, if it reports one. */
+  readonly version: string | undefined;
+  /** The leaders of the slots when the store was opened. Empty for a single server. */
+  readonly slots: readonly SlotRange[];
+}
+
+/** One database of a sherd, a Redis or a Redis Cluster. */
+export class Store {
   readonly address: RespAddress;
   /** `host:port`, for messages. */
   readonly name: string;
-  readonly kind: StoreKind;
-  /** Of Redis, or of the Redis that it is compatible with; undefined where the server does not tell. */
-  readonly version: string | undefined;
-  /** Who led which slots when it was opened. Empty: it is no cluster. */
-  readonly slots: readonly SlotRange[];
-  readonly connections: ClusterConnections;
-}
+  readonly topology: Topology;
+  readonly #patience: Patience;
+  readonly #connections: ClusterConnections;
+  /** Dedicated connections and other databases, which are closed with this store. */
+  readonly #dependents: Set<{ destroy(): void }> = new Set();
+  #isDestroyed = false;
 
-/** Rejects as `openTarget` does, and where the cluster's nodes cannot all be reached from here although they must be. */
-export async function openStore(address: RespAddress): Promise<Store> {
-  const name = addressName(address);
-  const first = await openConnection(address);
-  const connection = { tls: address.tls, database: address.database, ...address.credentials };
-  const connections = new ClusterConnections({
-    seeds: [address],
-    connection: { ...connection, inflightMax: COMMANDS_MAX },
-    commandsMax: COMMANDS_MAX,
-    retryMsMax: PATIENCE_MS,
-  });
-  try {
-    const greeting = greetingFields(await first.call(["HELLO"]), name);
-    const slots = parseClusterSlots(await first.call(["CLUSTER", "SLOTS"]), address.host);
-    const kind = greeting.has("sherd_version") ? "sherd" : typeof slots === "string" ? "single" : "cluster";
-    if (typeof slots !== "string") {
-      mustServeAll(slots, name);
-      const unreachable = await firstUnreachable(slots, connection);
-      // A node of sherd passes on what others lead, so one address is enough; it costs speed, and this node must stay.
-      if (unreachable === undefined) await connections.refresh();
-      else if (kind === "cluster") throw unreachable;
-    }
-    const known = typeof slots === "string" ? [] : slots;
-    return { address, name, kind, version: greeting.get("version"), slots: known, connections };
-  } catch (error) {
-    connections.destroy();
-    throw error;
-  } finally {
-    first.destroy();
+  private constructor(address: RespAddress, topology: Topology, patience: Patience) {
+    this.address = address;
+    this.name = addressName(address);
+    this.topology = topology;
+    this.#patience = patience;
+    this.#connections = new ClusterConnections({
+      seeds: [address],
+      connection: { ...connectionOptions(address), inflightMax: COMMANDS_MAX },
+      commandsMax: COMMANDS_MAX,
+      retryMsMax: QUIET_RETRY_MS,
+    });
   }
-}
 
-/** Keys of the other slots would be missing, and nobody would notice. */
-function mustServeAll(slots: readonly SlotRange[], name: string): void {
-  const served = slots.reduce((sum, { from, to }) => sum + to - from + 1, 0);
-  if (served === SLOT_COUNT) return;
-  const detail = `${name}: the cluster serves ${served} of its ${SLOT_COUNT} slots. Try again when all have a node.`;
-  throw new SherdError("SHERD_OPERATION_FAILED", detail);
-}
-
-/** What HELLO tells. Nothing where it does not exist: before Redis 6, and behind some proxies. */
-function greetingFields(reply: RespValue, name: string): Map<string, string> {
-  const fields = new Map<string, string>();
-  if (reply instanceof RespError && ["NOAUTH", "NOPERM", "WRONGPASS"].includes(reply.kind)) {
-    throw new SherdError("SHERD_NOT_ADMITTED", `RESP at ${name}: ${sentence(reply.message)}`);
+  /** Rejects as `openTarget` does, and if a Redis Cluster has a master that is unreachable from here. */
+  static open(address: RespAddress, options: PatienceOptions): Promise<Store> {
+    return Store.#open(address, new Patience(addressName(address), options));
   }
-  if (!Array.isArray(reply)) return fields;
-  const items = reply as readonly RespValue[];
-  for (let at = 0; at + 1 < items.length; at += 2) fields.set(textOf(items[at]), textOf(items[at + 1]));
-  return fields;
-}
 
-export function textOf(value: RespValue | undefined): string {
-  if (value instanceof Uint8Array) return Buffer.from(value).toString("latin1");
-  return typeof value === "string" || typeof value === "number" ? `${value}` : "";
-}
-
-/** The error of a leader that does not answer at the address that the cluster names; undefined when all do. */
-async function firstUnreachable(
-  slots: readonly SlotRange[],
-  connection: Partial<ConstructorParameters<typeof RespConnection>[0]>,
-): Promise<SherdError | undefined> {
-  const tries = leadersOf(slots).map(async ({ host, port }) => {
+  static async #open(address: RespAddress, patience: Patience): Promise<Store> {
+    const topology = await topologyOf(address, patience);
+    const unreachable = await firstUnreachable(topology.slots, address);
+    if (unreachable !== undefined && topology.kind === "cluster") throw unreachable;
+    const store = new Store(address, topology, patience);
     try {
-      const opened = await RespConnection.open({ ...connection, host, port, connectTimeoutMs: REACH_TIMEOUT_MS });
-      opened.destroy();
+      // A sherd node forwards commands, so one reachable address is enough. That is slower, and the node must stay up.
+      if (unreachable === undefined && topology.kind !== "single") await store.#connections.refresh();
+      return store;
+    } catch (error) {
+      store.destroy();
+      throw error;
+    }
+  }
+
+  get database(): number {
+    return this.address.database ?? 0;
+  }
+
+  /** Whether commands go directly to the leader of their slot. */
+  get isRouting(): boolean {
+    return this.#connections.routing;
+  }
+
+  async openDatabase(database: number): Promise<Store> {
+    return this.#adopt(await Store.#open({ ...this.address, database }, this.#patience));
+  }
+
+  /** Sends an idempotent command to the leader of the key's slot. `onSend` is called for each attempt. */
+  call(key: Uint8Array, command: Command, onSend?: () => void): Promise<RespValue> {
+    return this.#patience.run(() => {
+      onSend?.();
+      return this.#connections.call(key, command);
+    });
+  }
+
+  /** The same for several commands, which are sent on one connection with nothing between them. */
+  pipeline(key: Uint8Array, commands: readonly Command[]): Promise<readonly RespValue[]> {
+    return this.#patience.run(() => this.#connections.callTogether(key, commands));
+  }
+
+  /** The server to which commands on this key go, according to the latest slot map. */
+  serverOf(key: Uint8Array): Address {
+    const slot = keySlot(key);
+    const range = this.isRouting
+      ? this.#connections.ranges.find(({ from, to }) => from <= slot && slot <= to)
+      : undefined;
+    return range?.leader ?? this.address;
+  }
+
+  /** Runs `body` with a connection of its own, which never reconnects: WATCH and Redis' cursors would not survive that. */
+  async withConnection<T>({ host, port }: Address, body: (connection: RespConnection) => Promise<T>): Promise<T> {
+    const connection = this.#adopt(new RespConnection({ ...connectionOptions(this.address), host, port }));
+    try {
+      return await body(connection);
+    } finally {
+      this.#dependents.delete(connection);
+      connection.destroy();
+    }
+  }
+
+  /** The error for a command on a key that the store refused, or answered with something unexpected. */
+  failure(action: "reading" | "storing", key: Uint8Array, reply: RespValue | undefined): SherdError {
+    const reason = reply instanceof RespError ? reply.message : "the server's reply is not what the command returns";
+    const detail = `${action} ${describeBytes(key)} at ${this.name}: ${sentence(reason)}`;
+    return new SherdError("SHERD_OPERATION_FAILED", detail);
+  }
+
+  destroy(): void {
+    this.#isDestroyed = true;
+    this.#connections.destroy();
+    for (const dependent of this.#dependents) dependent.destroy();
+  }
+
+  #adopt<T extends { destroy(): void }>(dependent: T): T {
+    if (this.#isDestroyed) dependent.destroy();
+    else this.#dependents.add(dependent);
+    return dependent;
+  }
+}
+
+const connectionOptions = ({ tls, database, credentials }: RespAddress) => ({ tls, database, ...credentials });
+
+/** Asks the server what it is. A cluster must announce a leader for every slot, or keys would be missed silently. */
+async function topologyOf(address: RespAddress, patience: Patience): Promise<Topology> {
+  const name = addressName(address);
+  // The first connection is not retried: a user who mistyped the address wants to know at once.
+  let first: RespConnection | undefined = await openConnection(address);
+  const [hello, slotsReply = null] = await patience.run(async () => {
+    const connection = first ?? new RespConnection({ ...connectionOptions(address), ...address });
+    first = undefined;
+    try {
+      return withCoverage(await connection.call(["HELLO"]), await connection.call(["CLUSTER", "SLOTS"]));
+    } finally {
+      connection.destroy();
+    }
+  });
+  if (hello instanceof RespError && ["NOAUTH", "NOPERM", "WRONGPASS"].includes(hello.kind)) {
+    throw new SherdError("SHERD_NOT_ADMITTED", `RESP at ${name}: ${sentence(hello.message)}`);
+  }
+  // HELLO does not exist before Redis 6, nor behind some proxies.
+  const greeting = fieldsOf(hello);
+  const version = greeting.has("version") ? textOf(greeting.get("version")) : undefined;
+  const isSherd = greeting.has("sherd_version");
+  const slots = parseClusterSlots(slotsReply, address.host);
+  if (typeof slots !== "string") return { kind: isSherd ? "sherd" : "cluster", version, slots };
+  if (!isSherd && textOf(greeting.get("mode")) !== "cluster") return { kind: "single", version, slots: [] };
+  const reason = slotsReply instanceof RespError ? slotsReply.message : slots;
+  throw new SherdError(
+    "SHERD_OPERATION_FAILED",
+    `${name} does not list its slots (CLUSTER SLOTS): ${sentence(reason)}`,
+  );
+}
+
+/** Turns a slot map with gaps into the error of a cluster that is down. */
+function withCoverage(hello: RespValue, slotsReply: RespValue): RespValue[] {
+  const slots = parseClusterSlots(slotsReply, "");
+  const served = typeof slots === "string" ? SLOT_COUNT : slots.reduce((sum, { from, to }) => sum + to - from + 1, 0);
+  if (served === SLOT_COUNT) return [hello, slotsReply];
+  return [hello, new RespError(`CLUSTERDOWN the cluster serves ${served} of its ${SLOT_COUNT} slots`)];
+}
+
+/** The error for the first leader that does not answer at its announced address, if there is one. */
+async function firstUnreachable(slots: readonly SlotRange[], address: RespAddress): Promise<SherdError | undefined> {
+  const options = { ...connectionOptions(address), connectTimeoutMs: REACH_TIMEOUT_MS };
+  const attempts = leadersOf(slots).map(async ({ host, port }) => {
+    try {
+      (await RespConnection.open({ ...options, host, port })).destroy();
       return undefined;
     } catch (cause) {
       if (!(cause instanceof ClientError)) throw cause;
-      return new SherdError("SHERD_UNREACHABLE", `${host}:${port}, which the cluster names, does not answer.`, {
-        cause,
-      });
+      const detail = `${host}:${port}, which the cluster announces, does not answer.`;
+      return new SherdError("SHERD_UNREACHABLE", detail, { cause });
     }
   });
-  return (await Promise.all(tries)).find((error) => error !== undefined);
+  return (await Promise.all(attempts)).find((error) => error !== undefined);
 }
 
-/** Each once. */
+/** The distinct leaders of these ranges. */
 export function leadersOf(slots: readonly SlotRange[]): Address[] {
   return [...new Map(slots.map(({ leader }) => [addressName(leader), leader])).values()];
-}
-
-/** A key of each part of the store that answers for itself: what is asked about all keys is asked there. */
-export function partsOf({ connections, slots }: Store): Buffer[] {
-  const slotOfLeader = new Map(slots.map(({ leader, from }) => [addressName(leader), from]));
-  // A single server knows all its keys, and a node that passes everything on those of its cluster.
-  return connections.routing ? [...slotOfLeader.values()].map(keyInSlot) : [Buffer.alloc(0)];
-}
-
-/** Numbers of the databases that have keys, with how many. A store that does not tell is refused: their keys would be missing, and nobody would notice. */
-export async function databasesOf(store: Store): Promise<Map<number, number>> {
-  const found = new Map<number, number>();
-  const replies = await Promise.all(
-    partsOf(store).map((key) => patiently(() => store.connections.call(key, ["INFO", "keyspace"]))),
-  );
-  const refusal = replies.find((reply) => reply instanceof RespError);
-  if (refusal !== undefined) {
-    const detail = `${store.name} does not tell which databases have keys (INFO): ${sentence(refusal.message)}`;
-    throw new SherdError("SHERD_OPERATION_FAILED", detail);
-  }
-  for (const [, database, keys] of replies
-    .map(textOf)
-    .join("\n")
-    .matchAll(/^db(\d+):keys=(\d+)/gm)) {
-    found.set(Number(database), (found.get(Number(database)) ?? 0) + Number(keys));
-  }
-  return found;
-}
-
-/** How many keys there are now, for a person who waits; undefined where the store does not tell. */
-export async function countKeys(store: Store): Promise<number | undefined> {
-  const databases = await databasesOf(store);
-  return databases.size === 0 ? undefined : [...databases.values()].reduce((sum, keys) => sum + keys);
-}
-
-/** Some key of the slot, found by trying. */
-export function keyInSlot(slot: number): Buffer {
-  for (let n = 0; ; n += 1) {
-    const key = Buffer.from(`{${n.toString(36)}}`);
-    if (keySlot(key) === slot) return key;
-  }
 }

@@ -1,4 +1,5 @@
 import {
+  type Address,
   addressName,
   keySlot,
   parseClusterSlots,
@@ -8,48 +9,46 @@ import {
   type SlotRange,
 } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
-import { openConnection } from "../target/resp.ts";
 import { sentence } from "../target/types.ts";
 import { PAGE_KEYS, WALK_SLOTS_MAX, WALKS_AT_ONCE_MAX } from "./limits.ts";
-import { patiently } from "./patience.ts";
-import { keyInSlot, leadersOf, type Store, textOf } from "./store.ts";
+import { textOf } from "./replies.ts";
+import { keyInSlot } from "./slot-keys.ts";
+import { leadersOf, type Store } from "./store.ts";
 
-/** Keys, page by page. */
-type Walk = AsyncGenerator<readonly Uint8Array[]>;
+type TakeKeys = (keys: readonly Uint8Array[]) => Promise<void>;
+type Walk = () => Promise<void>;
 
 /**
- * Calls `take` with every key that is there from the beginning to the end, several pages at a time. Of a sherd, and of a Redis
- * whose table does not shrink meanwhile, every key comes once.
+ * Calls `take` with every key that exists from the start to the end of the scan, with several pages in flight. Each key comes
+ * once, unless a Redis shrinks its hash table meanwhile.
  */
-export async function walkAllKeys(store: Store, take: (keys: readonly Uint8Array[]) => Promise<void>): Promise<void> {
-  if (store.kind === "cluster") await mustNotMoveSlots(store);
-  const walks = walksOf(store);
-  const follow = async (): Promise<void> => {
-    for (let walk = walks.shift(); walk !== undefined; walk = walks.shift()) {
-      for await (const keys of walk) if (keys.length > 0) await take(keys);
-    }
+export async function walkAllKeys(store: Store, take: TakeKeys): Promise<void> {
+  const isRedisCluster = store.topology.kind === "cluster";
+  if (isRedisCluster) await mustNotMoveSlots(store);
+  const walks = walksOf(store, take);
+  const work = async (): Promise<void> => {
+    for (let walk = walks.shift(); walk !== undefined; walk = walks.shift()) await walk();
   };
-  await Promise.all(Array.from({ length: WALKS_AT_ONCE_MAX }, follow));
-  if (store.kind === "cluster") await mustNotMoveSlots(store);
+  await Promise.all(Array.from({ length: WALKS_AT_ONCE_MAX }, work));
+  if (isRedisCluster) await mustNotMoveSlots(store);
 }
 
-/** Redis Cluster moves keys one by one, from masters that were not yet asked to others that were: some would be missing. */
-async function mustNotMoveSlots({ address, name, slots }: Store): Promise<void> {
-  for (const { host, port } of leadersOf(slots)) {
-    const connection = await openConnection({ ...address, host, port });
-    try {
-      const now = parseClusterSlots(await connection.call(["CLUSTER", "SLOTS"]), host);
+/** Redis Cluster migrates keys one by one. A key that moves to a master that was already scanned would be missed. */
+async function mustNotMoveSlots(store: Store): Promise<void> {
+  const { slots } = store.topology;
+  for (const master of leadersOf(slots)) {
+    const isStable = await store.withConnection(master, async (connection) => {
+      const now = parseClusterSlots(await connection.call(["CLUSTER", "SLOTS"]), master.host);
       const nodes = textOf(await connection.call(["CLUSTER", "NODES"]));
-      if (typeof now !== "string" && mastersOf(now) === mastersOf(slots) && !MOVING_SLOT.test(nodes)) continue;
-    } finally {
-      connection.destroy();
-    }
-    const detail = `${name}: slots are moving or a master was replaced, so keys could be left out. Try again when that is over.`;
+      return typeof now !== "string" && mastersOf(now) === mastersOf(slots) && !MOVING_SLOT.test(nodes);
+    });
+    if (isStable) continue;
+    const detail = `${store.name}: slots are moving or a master was replaced, so keys could be missed. Try again when that is over.`;
     throw new SherdError("SHERD_OPERATION_FAILED", detail);
   }
 }
 
-/** As CLUSTER NODES shows slots that a node gives away or takes over: `[93->-292f8b365bb7edb5e285caf0b7e6ddc7265d2f4f]`. */
+/** How CLUSTER NODES shows a migrating or importing slot: `[93->-292f8b365bb7edb5e285caf0b7e6ddc7265d2f4f]`. */
 const MOVING_SLOT = /\[\d+-[<>]-/;
 
 const mastersOf = (slots: readonly SlotRange[]): string =>
@@ -58,72 +57,66 @@ const mastersOf = (slots: readonly SlotRange[]): string =>
     .sort()
     .join();
 
-function walksOf(store: Store): Walk[] {
-  const { kind, slots, address } = store;
-  if (kind === "single") return [walkServer(store, address)];
-  if (kind === "cluster") return leadersOf(slots).map((master) => walkServer(store, master));
-  return partsOf(slots).map((part) => walkSlots(store, part));
+function walksOf(store: Store, take: TakeKeys): Walk[] {
+  const { kind, slots } = store.topology;
+  if (kind === "sherd") return splitRanges(slots).map((range) => () => walkSlots(store, range, take));
+  const servers = kind === "single" ? [store.address] : leadersOf(slots);
+  return servers.map((server) => () => walkServer(store, server, take));
 }
 
-type Part = Pick<SlotRange, "from" | "to">;
+type Range = Pick<SlotRange, "from" | "to">;
 
-/** All slots, in parts of one shard each; neighbours are of different shards, so that several leaders work at a time. */
-function partsOf(ranges: readonly Part[]): Part[] {
-  const parts: Part[] = [];
-  for (let behind = 0; behind < SLOT_COUNT; behind += WALK_SLOTS_MAX) {
+/** Splits the shards' ranges. Neighbours in the result belong to different shards, so that several leaders work at a time. */
+function splitRanges(ranges: readonly Range[]): Range[] {
+  const split: Range[] = [];
+  for (let offset = 0; offset < SLOT_COUNT; offset += WALK_SLOTS_MAX) {
     for (const { from, to } of ranges) {
-      const start = from + behind;
-      if (start <= to) parts.push({ from: start, to: Math.min(to, start + WALK_SLOTS_MAX - 1) });
+      const start = from + offset;
+      if (start <= to) split.push({ from: start, to: Math.min(to, start + WALK_SLOTS_MAX - 1) });
     }
   }
-  return parts;
+  return split;
 }
 
 /**
- * The keys of some slots of a sherd. Its cursors are slots, with a place within the slot that comes next, and a node tells
- * all keys from there on - of the shards that it leads, where clients are expected to ask every node. So a key of the shard is
- * asked for before and behind each page: if both are answered, the node leads the shard, and the page leaves nothing out; if
- * the leader has moved, all are redirected.
+ * Scans a range of slots of a sherd. A cursor is a slot and a position in it. On the cluster port a node returns only keys
+ * of the shards that it leads, so each page is enclosed by two commands on a key of the shard. If both are answered, the node
+ * leads the shard and the page misses nothing. If the leader has moved, the whole pipeline is redirected.
  */
-async function* walkSlots({ connections, name }: Store, { from, to }: Part): Walk {
+async function walkSlots(store: Store, { from, to }: Range, take: TakeKeys): Promise<void> {
   const witness = keyInSlot(from);
   let last: Uint8Array | undefined;
   for (let cursor = String(from); ; ) {
-    const replies = await patiently(() =>
-      connections.callTogether(witness, [
-        ["EXISTS", witness],
-        ["SCAN", cursor, "COUNT", String(PAGE_KEYS)],
-        ["EXISTS", witness],
-      ]),
-    );
-    const page = pageOf(replies.at(1) ?? replies.at(0), name);
+    const replies = await store.pipeline(witness, [
+      ["EXISTS", witness],
+      ["SCAN", cursor, "COUNT", String(PAGE_KEYS)],
+      ["EXISTS", witness],
+    ]);
+    const page = pageOf(replies[1], store.name);
     const keys: Uint8Array[] = [];
     for (const key of page.keys) {
-      // A new leader begins a slot again that was left half way; keys come in the order of their bytes.
+      // A new leader restarts a slot that was scanned halfway. The keys of a slot come in byte order.
       if (last !== undefined && keySlot(key) === keySlot(last) && Buffer.compare(key, last) <= 0) continue;
       if (keySlot(key) > to) break;
       keys.push(key);
       last = key;
     }
-    yield keys;
+    await take(keys);
     if (page.cursor === "0" || Number(BigInt(page.cursor) % BigInt(SLOT_COUNT)) > to) return;
     cursor = page.cursor;
   }
 }
 
-/** The keys of one Redis. Its cursors mean nothing to another process, so the connection must last. */
-async function* walkServer({ address, name }: Store, server: { readonly host: string; readonly port: number }): Walk {
-  const connection = await openConnection({ ...address, host: server.host, port: server.port });
-  try {
-    for (let cursor = "0"; ; ) {
-      const page = pageOf(await connection.call(["SCAN", cursor, "COUNT", String(PAGE_KEYS)]), name);
-      yield page.keys;
-      if (page.cursor === "0") return;
+/** Scans one Redis. Its cursors mean nothing to another process, so a lost connection fails the scan. */
+function walkServer(store: Store, server: Address, take: TakeKeys): Promise<void> {
+  return store.withConnection(server, async (connection) => {
+    let cursor = "0";
+    do {
+      const page = pageOf(await connection.call(["SCAN", cursor, "COUNT", String(PAGE_KEYS)]), store.name);
+      await take(page.keys);
       cursor = page.cursor;
-    }
-  } finally {
-    connection.destroy();
-  }
+    } while (cursor !== "0");
+  });
 }
 
 function pageOf(

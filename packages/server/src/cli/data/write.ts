@@ -1,208 +1,186 @@
-import { RespError } from "@sherd/client";
-import { SherdError } from "../../core/base/index.ts";
-import { describeBytes, sentence } from "../target/types.ts";
+import { SherdError, VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { Budget } from "./budget.ts";
-import {
-  beginningOf,
-  bytesOfValue,
-  type Collection,
-  commandsToStore,
-  isCollection,
-  isSameValue,
-} from "./collection.ts";
-import { KEY_COST_BYTES, NAMED_KEYS_MAX, UNDER_WAY_BYTES_MAX } from "./limits.ts";
-import { patiently } from "./patience.ts";
+import { digestOf } from "./digest.ts";
+import { IN_FLIGHT_BYTES_MAX, KEY_COST_BYTES, SCRIPT_COMMAND_WORDS_MAX, UNSPOOLED_BYTES_MAX } from "./limits.ts";
 import { Reader } from "./read.ts";
-import type { DataRecord } from "./record.ts";
-import { openStore, type Store } from "./store.ts";
+import { type DataRecord, KeyTally, LeftOut, type LeftOutKey, type Sink } from "./record.ts";
+import { textOf } from "./replies.ts";
+import { Source } from "./source.ts";
+import { type Outcome, storeStaged } from "./staging.ts";
+import type { Store } from "./store.ts";
+import { ChunkedValue, disposeValue } from "./value.ts";
 
 /**
- * What becomes of a key that the store has already. `compare`: it stays, and is told if it differs; so what was interrupted can be
- * run again. `skip`: it stays, whatever it holds. `replace`: it gets the record's value and end.
+ * What happens to a key that the target already has:
+ *
+ * - `compare`: it is kept, and reported if it differs, so an interrupted run can be repeated.
+ * - `skip`: it is kept whatever it holds.
+ * - `replace`: it gets the record's value and expiry time.
  */
 export type Existing = "compare" | "skip" | "replace";
 
 export interface Written {
-  /** Keys that were stored. */
   stored: number;
-  /** Were there already: with the same value and end, or whatever they hold when that was asked for. */
-  there: number;
-  /** Were there with another value or end, and stay as they are. */
-  differing: number;
-  /** Their end had come before they could be stored. */
-  ended: number;
+  /** Keys that already existed with the same value and expiry time or, with `skip`, with any. */
+  existing: number;
+  /** Keys that expired before they could be stored. */
+  expired: number;
+  /** Keys that already existed with another value or expiry time, and were kept. */
+  readonly differing: KeyTally;
+  /** Keys that the source did not deliver or that the target cannot hold. */
+  readonly leftOut: LeftOut;
 }
 
-/** Servers before 7.0 tell ends in their own time from now, and clocks are never quite the same. */
-const SAME_END_MS = 1_000;
+/** Servers before Redis 7 report expiry times relative to their clock, so the same time may read slightly differently. */
+const EXPIRY_TOLERANCE_MS = 1_000;
 
-/** One database of the store. */
-interface Target {
-  readonly store: Store;
-  readonly reader: Reader;
-}
-
-/** Closes the store if it cannot be read. */
-async function targetIn(store: Store): Promise<Target> {
-  try {
-    return { store, reader: await Reader.open(store) };
-  } catch (error) {
-    store.connections.destroy();
-    throw error;
-  }
-}
-
-/** Writes records to a store, several at a time. */
-export class Writer {
-  readonly written: Written = { stored: 0, there: 0, differing: 0, ended: 0 };
-  /** The first of those that differ. */
-  readonly named: Uint8Array[] = [];
+/** Writes records to a store, several at a time. Each key appears atomically with its whole value and its expiry time. */
+export class Writer implements Sink {
+  readonly written: Written = { stored: 0, existing: 0, expired: 0, differing: new KeyTally(), leftOut: new LeftOut() };
   readonly #store: Store;
   readonly #existing: Existing;
-  /** By number; each has connections of its own. */
-  readonly #databases: Map<number, Promise<Target>> = new Map();
-  readonly #budget: Budget = new Budget(UNDER_WAY_BYTES_MAX);
+  /** Each database has its own connections, and a reader for comparing existing keys. */
+  readonly #databases: Map<number, Promise<Reader>> = new Map();
+  readonly #budget: Budget = new Budget(IN_FLIGHT_BYTES_MAX);
   #failure: unknown;
 
-  private constructor(target: Target, existing: Existing) {
-    this.#store = target.store;
+  private constructor(store: Store, existing: Existing) {
+    this.#store = store;
     this.#existing = existing;
-    this.#databases.set(0, Promise.resolve(target));
   }
 
-  /** The store is the writer's from now on: it is closed with it, and also when this rejects. */
   static async open(store: Store, existing: Existing): Promise<Writer> {
-    const { version, name } = store;
-    if (version !== undefined && /^([0-5]|6\.[01])\./.test(version)) {
-      const detail = `${name} runs Redis ${version}, which cannot be told when a key ends. 6.2 or newer is needed to write to it.`;
-      store.connections.destroy();
+    const { version = "" } = store.topology;
+    if (/^([0-5]|6\.[01])\./.test(version)) {
+      const detail = `${store.name} runs Redis ${version}, which has no SET with PXAT. Writing needs Redis 6.2 or newer.`;
       throw new SherdError("SHERD_OPERATION_FAILED", detail);
     }
-    return new Writer(await targetIn(store), existing);
+    const writer = new Writer(store, existing);
+    await writer.#readerOf(store.database);
+    return writer;
   }
 
-  /** Resolves when all are on their way and there is room for more; rejects when an earlier one could not be stored. */
+  /** Resolves when all records are in flight. Rejects if an earlier record could not be stored. */
   async take(records: readonly DataRecord[]): Promise<void> {
     for (const record of records) {
-      const bytes = KEY_COST_BYTES + record.key.length + bytesOfValue(record.value);
-      await this.#budget.enter(bytes);
+      const { key, value } = record;
+      const bytes = value instanceof ChunkedValue ? Math.min(value.cost, UNSPOOLED_BYTES_MAX) : value.length;
+      const cost = KEY_COST_BYTES + key.length + bytes;
+      await this.#budget.enter(cost);
       if (this.#failure !== undefined) {
-        this.#budget.leave(bytes);
+        this.#budget.leave(cost);
         throw this.#failure;
       }
       void this.#write(record)
         .catch((error: unknown) => {
           this.#failure ??= error;
         })
-        .finally(() => this.#budget.leave(bytes));
+        .finally(() => {
+          disposeValue(value);
+          this.#budget.leave(cost);
+        });
     }
   }
 
-  #target(database: number): Promise<Target> {
-    let target = this.#databases.get(database);
-    if (target === undefined) {
-      target = openStore({ ...this.#store.address, database }).then(targetIn);
-      this.#databases.set(database, target);
-    }
-    return target;
+  leaveOut(key: LeftOutKey): Promise<void> {
+    this.written.leftOut.add(key);
+    return Promise.resolve();
   }
 
-  /** Resolves when all are stored. */
+  /** Resolves when all records are stored. */
   async end(): Promise<void> {
     await this.#budget.idle();
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** Closes the store, too. */
-  async close(): Promise<void> {
-    for (const target of this.#databases.values()) {
-      // Who wrote to a database that could not be opened has heard why.
-      const opened = await target.catch(() => undefined);
-      opened?.store.connections.destroy();
+  #readerOf(database: number): Promise<Reader> {
+    let reader = this.#databases.get(database);
+    if (reader === undefined) {
+      const store =
+        database === this.#store.database ? Promise.resolve(this.#store) : this.#store.openDatabase(database);
+      reader = store.then(async (opened) => new Reader(await Source.open(opened)));
+      this.#databases.set(database, reader);
     }
+    return reader;
   }
 
-  async #write(record: DataRecord, again = false): Promise<void> {
-    const { key, value, expiresAtMs, database = 0 } = record;
-    if (expiresAtMs !== undefined && expiresAtMs <= Date.now()) {
-      this.written.ended += 1;
+  async #write(record: DataRecord, isRetry = false): Promise<void> {
+    const { written } = this;
+    if (record.expiresAtMs !== undefined && record.expiresAtMs <= Date.now()) {
+      written.expired += 1;
       return;
     }
-    if (isCollection(value)) return this.#writeCollection(record, value, again);
-    const end = expiresAtMs === undefined ? [] : ["PXAT", String(expiresAtMs)];
-    const condition = this.#existing === "replace" ? [] : ["NX"];
-    const { store } = await this.#target(database);
-    let sent = 0;
-    // Sent twice it does no harm: what is there then is what the first one stored.
-    const reply = await patiently(() => {
-      sent += 1;
-      return store.connections.call(key, ["SET", key, value, ...end, ...condition]);
+    const reader = await this.#readerOf(record.database);
+    const reason = record.value instanceof ChunkedValue ? whyUnstorable(record.value, reader.source) : undefined;
+    if (reason !== undefined) return this.leaveOut({ ...record, reason });
+
+    let commits = 0;
+    const outcome = await storeRecord(reader.source.store, record, this.#existing === "replace", () => {
+      commits += 1;
     });
-    if (reply === "OK") this.written.stored += 1;
-    else if (reply === null && this.#existing === "skip") this.written.there += 1;
-    else if (reply === null) await this.#compare(record, again, sent > 1);
+    if (outcome !== "exists") written[outcome] += 1;
+    else if (this.#existing === "skip") written.existing += 1;
     else {
-      const reason = reply instanceof RespError ? reply.message : "the reply to SET is not OK";
-      const detail = `storing ${describeBytes(key)} at ${this.#store.name}: ${sentence(reason)}`;
-      throw new SherdError("SHERD_OPERATION_FAILED", detail);
+      const comparison = await compare(reader, record);
+      // After a lost reply, the key that exists may be the one that this writer stored.
+      if (comparison === "same") written[commits > 1 ? "stored" : "existing"] += 1;
+      else if (comparison === "gone" && !isRetry) await this.#write(record, true);
+      else written.differing.add(record);
     }
-  }
-
-  async #writeCollection(record: DataRecord, value: Collection, again: boolean): Promise<void> {
-    const { key, expiresAtMs, database = 0 } = record;
-    const { store } = await this.#target(database);
-    const commands = commandsToStore(key, value, expiresAtMs, this.#existing === "replace");
-    let sent = 0;
-    for (const [at, command] of commands.entries()) {
-      const reply = await patiently(() => {
-        sent += 1;
-        return store.connections.call(key, command);
-      });
-      if (reply === 1) continue;
-      if (reply === 0 && at === 0 && sent > 1 && commands.length > 1) {
-        // The first attempt may have done it, and only its answer was lost.
-        const found = await this.#read(record);
-        if (found !== undefined && isSameValue(found.value, beginningOf(value, command))) continue;
-      }
-      if (reply !== 0 || at > 0) {
-        const reason = reply instanceof RespError ? reply.message : "the reply is not that of the script";
-        const detail = `storing ${describeBytes(key)} at ${this.#store.name}: ${sentence(reason)}`;
-        throw new SherdError("SHERD_OPERATION_FAILED", detail);
-      }
-      if (this.#existing !== "skip") return this.#compare(record, again, sent > 1);
-      this.written.there += 1;
-      return;
-    }
-    this.written.stored += 1;
-  }
-
-  /** What the store has under the record's key. */
-  async #read({ key, database = 0 }: DataRecord): Promise<DataRecord | undefined> {
-    let found: DataRecord | undefined;
-    const { reader } = await this.#target(database);
-    await reader.read([key], async ([one]) => {
-      found = one;
-    });
-    return found;
-  }
-
-  async #compare(record: DataRecord, again: boolean, perhapsStored: boolean): Promise<void> {
-    const found = await this.#read(record);
-    if (found !== undefined && isSame(found, record)) {
-      this.written[perhapsStored ? "stored" : "there"] += 1;
-      return;
-    }
-    // It was there a moment ago: either it has ended since, or it is no string.
-    if (found === undefined && !again) return this.#write(record, true);
-    this.written.differing += 1;
-    if (this.named.length < NAMED_KEYS_MAX) this.named.push(record.key);
   }
 }
 
-function isSame(found: DataRecord, record: DataRecord): boolean {
-  if (!isSameValue(found.value, record.value)) return false;
-  if (found.expiresAtMs === undefined || record.expiresAtMs === undefined) {
-    return found.expiresAtMs === record.expiresAtMs;
+function whyUnstorable(value: ChunkedValue, { store, hasFieldExpiry }: Source): string | undefined {
+  if (value.type === "string" && store.topology.kind === "sherd" && value.bytes > VALUE_BYTES_MAX) {
+    return `sherd stores strings of up to ${VALUE_BYTES_MAX} bytes`;
   }
-  return Math.abs(found.expiresAtMs - record.expiresAtMs) <= SAME_END_MS;
+  if (value.type === "hash" && value.widestItem > 2 && !hasFieldExpiry) {
+    return "the target does not support hash fields with a TTL, which need Redis 7.4 or Valkey 9";
+  }
+  if (value.widestItem <= SCRIPT_COMMAND_WORDS_MAX) return undefined;
+  for (const step of value.items()) {
+    // A `deleted` step may be wider, because it becomes several commands.
+    if (step.length <= SCRIPT_COMMAND_WORDS_MAX || textOf(step[0]) === "deleted") continue;
+    return `a stream entry has more than ${SCRIPT_COMMAND_WORDS_MAX / 2 - 1} fields`;
+  }
+  return undefined;
+}
+
+async function storeRecord(
+  store: Store,
+  record: DataRecord,
+  replaces: boolean,
+  onCommit: () => void,
+): Promise<Outcome> {
+  const { key, value, expiresAtMs } = record;
+  if (value instanceof ChunkedValue) return storeStaged({ store, record, value, replaces, onCommit });
+  const expiry = expiresAtMs === undefined ? [] : ["PXAT", String(expiresAtMs)];
+  const reply = await store.call(key, ["SET", key, value, ...expiry, ...(replaces ? [] : ["NX"])], onCommit);
+  if (reply !== "OK" && reply !== null) throw store.failure("storing", key, reply);
+  return reply === null ? "exists" : "stored";
+}
+
+/** Compares the record with what the store has under its key. */
+async function compare(reader: Reader, record: DataRecord): Promise<"same" | "different" | "gone"> {
+  let result: "same" | "different" | "gone" = "gone";
+  await reader.read([record.key], {
+    async take(records) {
+      const found = records[0] as DataRecord;
+      result = isSame(found, record) ? "same" : "different";
+      disposeValue(found.value);
+    },
+    async leaveOut() {
+      result = "different";
+    },
+  });
+  return result;
+}
+
+function isSame(one: DataRecord, other: DataRecord): boolean {
+  const isSameExpiry =
+    one.expiresAtMs === undefined || other.expiresAtMs === undefined
+      ? one.expiresAtMs === other.expiresAtMs
+      : Math.abs(one.expiresAtMs - other.expiresAtMs) <= EXPIRY_TOLERANCE_MS;
+  const nowMs = Date.now();
+  return isSameExpiry && digestOf(one.value, nowMs) === digestOf(other.value, nowMs);
 }

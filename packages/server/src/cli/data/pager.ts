@@ -1,0 +1,74 @@
+import { type RespConnection, RespError, type RespValue } from "@sherd/client";
+import { CHUNK_BYTES, PAGE_MEMBERS_FIRST, PAGE_MEMBERS_MAX } from "./limits.ts";
+import { outageOf } from "./patience.ts";
+import { type Command, clockMs, isTooLarge, listOf, showsChange } from "./replies.ts";
+import { Unreadable } from "./source.ts";
+import type { Store } from "./store.ts";
+
+/** Thrown to end an attempt that a later attempt may complete. */
+export class Abandoned extends Error {
+  readonly status: "changed" | "disconnected";
+
+  constructor(status: "changed" | "disconnected") {
+    super(status);
+    this.status = status;
+  }
+}
+
+/** Page sizes grow and shrink by this factor at most. */
+const GROWTH = 4;
+
+/** Sends the commands that read one key over a dedicated connection, and sizes their pages. */
+export class Pager {
+  readonly key: Uint8Array;
+  readonly #store: Store;
+  readonly #connection: RespConnection;
+  #count = PAGE_MEMBERS_FIRST;
+
+  constructor(store: Store, connection: RespConnection, key: Uint8Array) {
+    this.#store = store;
+    this.#connection = connection;
+    this.key = key;
+  }
+
+  /** Throws if the reply is an error. */
+  async call(command: Command): Promise<RespValue> {
+    return this.#checked(await this.#connection.call(command));
+  }
+
+  /** The server's clock. It is the local clock if the user may not run TIME. */
+  async nowMs(): Promise<number> {
+    const reply = await this.#connection.call(["TIME"]);
+    return reply instanceof RespError ? Date.now() : clockMs(reply);
+  }
+
+  /** Asks for as many members as should fill one chunk, judging by the previous page. */
+  async page(commandFor: (count: number) => Command): Promise<readonly RespValue[]> {
+    for (;;) {
+      const count = this.#count;
+      const reply = await this.#connection.call(commandFor(count));
+      if (reply instanceof RespError && isTooLarge(reply) && count > 1) {
+        this.#count = Math.ceil(count / GROWTH);
+        continue;
+      }
+      const fitting = Math.floor((count * CHUNK_BYTES) / (1 + bytesOfReply(reply)));
+      this.#count = Math.max(1, Math.min(fitting, count * GROWTH, PAGE_MEMBERS_MAX));
+      return listOf(this.#checked(reply));
+    }
+  }
+
+  #checked(reply: RespValue): RespValue {
+    if (!(reply instanceof RespError)) return reply;
+    if (showsChange(reply)) throw new Abandoned("changed");
+    if (outageOf(reply) !== undefined || ["MOVED", "ASK", "EXECABORT"].includes(reply.kind)) {
+      throw new Abandoned("disconnected");
+    }
+    if (isTooLarge(reply)) throw new Unreadable(`the server refused a page: ${reply.message}`);
+    throw this.#store.failure("reading", this.key, reply);
+  }
+}
+
+function bytesOfReply(reply: RespValue): number {
+  if (reply instanceof Uint8Array) return reply.length;
+  return listOf(reply).reduce<number>((sum, item) => sum + bytesOfReply(item), 0);
+}

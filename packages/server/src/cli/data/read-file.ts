@@ -1,0 +1,153 @@
+import { createReadStream, statSync } from "node:fs";
+import { SherdError } from "../../core/base/index.ts";
+import { namingFile, STANDARD } from "./file-errors.ts";
+import { InvalidLine } from "./json-bytes.ts";
+import { type KeyLine, type Line, parseLine } from "./line.ts";
+import { linesOf } from "./lines.ts";
+import { type DataRecord, LeftOut } from "./record.ts";
+import { ChunkedValue, type Value } from "./value.ts";
+
+export interface ExportHandlers {
+  /** Called with the number of keys when a regular file has been validated, before any record is delivered. */
+  onChecked(keys: number): void;
+  /** The handler disposes of the values. */
+  take(records: readonly DataRecord[]): Promise<void>;
+  takeScripts(texts: readonly Uint8Array[]): Promise<void>;
+}
+
+export interface ExportSummary {
+  readonly keys: number;
+  /** The keys that the export says it lacks. */
+  readonly leftOut: LeftOut;
+}
+
+/** Validates a file without delivering anything. */
+export const checkExport = (path: string): Promise<ExportSummary> =>
+  namingFile(path, () => readLines(createReadStream(path), path, undefined));
+
+/** Delivers the contents of an export. A regular file is validated first; a pipe can be read only once. */
+export function readExport(path: string, handlers: ExportHandlers): Promise<ExportSummary> {
+  if (path === STANDARD) return readLines(process.stdin, "standard input", handlers);
+  return namingFile(path, async () => {
+    if (statSync(path).isFile()) handlers.onChecked((await checkExport(path)).keys);
+    return readLines(createReadStream(path), path, handlers);
+  });
+}
+
+async function readLines(
+  input: AsyncIterable<Buffer>,
+  name: string,
+  handlers: ExportHandlers | undefined,
+): Promise<ExportSummary> {
+  const parser = new SectionParser(handlers !== undefined);
+  let last = 0;
+  for await (const lines of linesOf(input, name)) {
+    for (const { number, text, cut } of lines) {
+      last = number;
+      try {
+        parser.accept(parseLine(text));
+      } catch (error) {
+        if (!(error instanceof InvalidLine)) throw error;
+        // An unfinished last line is reported as truncation below.
+        if (cut !== true || !parser.isInSection)
+          throw new SherdError("SHERD_EXPORT_LINE", `${name}:${number}: ${error.message}.`);
+      }
+    }
+    if (parser.records.length > 0) await handlers?.take(parser.records.splice(0));
+    if (parser.scripts.length > 0) await handlers?.takeScripts(parser.scripts.splice(0));
+  }
+  if (last > 0 && !parser.isInSection) return { keys: parser.keys, leftOut: parser.leftOut };
+  const where = last === 0 ? "it is empty" : `it ends at line ${last}, after ${parser.keys} keys`;
+  throw new SherdError("SHERD_EXPORT_CUT", `${name}: ${where}.`);
+}
+
+/** A key whose chunk lines are still to come. */
+interface OpenValue {
+  readonly line: KeyLine;
+  readonly value: ChunkedValue;
+  chunks: number;
+}
+
+/** Checks that each line is in its place, and assembles records. A value is delivered only when its last chunk has arrived. */
+class SectionParser {
+  /** Complete keys in all sections so far. */
+  keys = 0;
+  isInSection = false;
+  readonly leftOut: LeftOut = new LeftOut();
+  /** What has been assembled and not taken yet. */
+  readonly records: DataRecord[] = [];
+  readonly scripts: Uint8Array[] = [];
+  readonly #assembles: boolean;
+  #database = 0;
+  #keysBeforeSection = 0;
+  #namedInSection = new LeftOut();
+  #open: OpenValue | undefined;
+
+  constructor(assembles: boolean) {
+    this.#assembles = assembles;
+  }
+
+  /** Throws InvalidLine. */
+  accept(line: Line): void {
+    if (this.#open !== undefined) return this.#continueValue(this.#open, line);
+    if (line.kind === "header") return this.#beginSection(line.database);
+    if (!this.isInSection) throw new InvalidLine("an export begins with a line that names its format");
+    switch (line.kind) {
+      case "key":
+        return this.#beginValue(line);
+      case "chunk":
+        throw new InvalidLine("this chunk belongs to no key");
+      case "left-out":
+        this.leftOut.add(line.key);
+        return this.#namedInSection.add(line.key);
+      case "script":
+        if (this.#assembles) this.scripts.push(line.text);
+        return;
+      case "footer":
+        return this.#endSection(line.keys, line.leftOut);
+    }
+  }
+
+  #beginSection(database: number): void {
+    if (this.isInSection) throw new InvalidLine("another export begins before this one has ended");
+    this.isInSection = true;
+    this.#database = database;
+    this.#keysBeforeSection = this.keys;
+    this.#namedInSection = new LeftOut();
+  }
+
+  #endSection(counted: number, leftOut: ReadonlyMap<string, number>): void {
+    this.isInSection = false;
+    const keys = this.keys - this.#keysBeforeSection;
+    if (counted !== keys) throw new InvalidLine(`it counts ${counted} keys, but there are ${keys}`);
+    for (const [reason, count] of leftOut) {
+      const unnamed = count - (this.#namedInSection.byReason.get(reason)?.count ?? 0);
+      if (unnamed > 0) this.leftOut.addUnnamed(reason, unnamed);
+    }
+  }
+
+  #beginValue(line: KeyLine): void {
+    const { type, items, chunks } = line;
+    if (chunks > 0) this.#open = { line, value: new ChunkedValue(type), chunks: 0 };
+    else
+      this.#complete(line, () => (type === "string" ? (items[0]?.[0] as Uint8Array) : new ChunkedValue(type, items)));
+  }
+
+  #continueValue(open: OpenValue, line: Line): void {
+    const expected = open.chunks + 1;
+    if (line.kind !== "chunk" || line.number !== expected) {
+      throw new InvalidLine(`chunk ${expected} of ${open.line.chunks} of the preceding key must come here`);
+    }
+    const items = line.itemsAs(open.line.type);
+    if (this.#assembles) for (const item of items) open.value.add(item);
+    open.chunks = expected;
+    if (expected < open.line.chunks) return;
+    this.#open = undefined;
+    this.#complete(open.line, () => open.value);
+  }
+
+  #complete({ key, expiresAtMs }: KeyLine, value: () => Value): void {
+    this.keys += 1;
+    if (this.#assembles) this.records.push({ database: this.#database, key, value: value(), expiresAtMs });
+  }
+}

@@ -1,0 +1,49 @@
+import { RespError, type RespValue } from "@sherd/client";
+
+/* Accessors for RESP2 replies. */
+
+export type Word = string | Uint8Array;
+export type Command = readonly Word[];
+
+export const bytesOf = (word: Word): Uint8Array => (typeof word === "string" ? Buffer.from(word) : word);
+
+export const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+
+/** Each byte becomes one character, so that different bytes give different texts. */
+export function textOf(value: RespValue | undefined): string {
+  if (value instanceof Uint8Array) return bufferOf(value).toString("latin1");
+  return typeof value === "string" || typeof value === "number" || typeof value === "bigint" ? `${value}` : "";
+}
+
+export const listOf = (value: RespValue | undefined): readonly RespValue[] => (Array.isArray(value) ? value : []);
+
+export const bulksOf = (value: RespValue | undefined): readonly Uint8Array[] => listOf(value) as readonly Uint8Array[];
+
+export type Fields = ReadonlyMap<string, RespValue>;
+
+/** Reads a flat list of names and values, such as the reply to HELLO or XINFO. */
+export function fieldsOf(value: RespValue | undefined): Fields {
+  const items = listOf(value);
+  const fields = new Map<string, RespValue>();
+  for (let at = 0; at + 1 < items.length; at += 2) fields.set(textOf(items[at]), items[at + 1] as RespValue);
+  return fields;
+}
+
+export const firstError = (replies: readonly (RespValue | undefined)[]): RespError | undefined =>
+  replies.find((reply) => reply instanceof RespError);
+
+export const isUnknownCommand = (reply: RespValue | undefined): boolean =>
+  reply instanceof RespError && /unknown command/i.test(reply.message);
+
+/** sherd refuses a command whose reply, or whose work, is over a limit. A smaller request can succeed. */
+export const isTooLarge = ({ message }: RespError): boolean => /exceed|too large|TOO_LARGE|TOO_COSTLY/.test(message);
+
+/** The key has another type by now, or the key or one of its consumer groups was deleted. */
+export const showsChange = ({ kind, message }: RespError): boolean =>
+  kind === "WRONGTYPE" || kind === "NOGROUP" || /no such key/i.test(message);
+
+/** Converts the reply to TIME, which has seconds and microseconds. */
+export function clockMs(reply: RespValue | undefined): number {
+  const [seconds = 0, microseconds = 0] = listOf(reply).map((part) => Number(textOf(part)));
+  return seconds * 1000 + Math.floor(microseconds / 1000);
+}

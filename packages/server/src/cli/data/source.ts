@@ -1,0 +1,154 @@
+import { RespError, type RespValue } from "@sherd/client";
+import { VALUE_BYTES_MAX } from "../../core/base/index.ts";
+import { ITEM_PARTS_MAX, PAGE_MEMBERS_MAX, WATCH_ATTEMPTS_MAX } from "./limits.ts";
+import { type Command, clockMs, firstError, isUnknownCommand, listOf } from "./replies.ts";
+import type { Store } from "./store.ts";
+import { bytesOfItem, type ChunkedValue, type Item, type Value, withFieldExpiry } from "./value.ts";
+
+/** The result of one attempt to read a key. */
+export type Attempt =
+  | { readonly status: "read"; readonly value: Value; readonly expiresAtMs: number | undefined }
+  | { readonly status: "gone" }
+  /** `cost` is that of the inconsistent value, if it was read to its end. */
+  | { readonly status: "changed"; readonly cost?: number }
+  | { readonly status: "disconnected" }
+  /** The server cannot return the value in one reply. */
+  | { readonly status: "needs-pages" };
+
+/** Thrown for a key that no further attempt can read. The message is the reason for leaving it out. */
+export class Unreadable extends Error {}
+
+/** The name and the id in the step of a stream entry do not count towards the entry's size limit. */
+const STEP_OVERHEAD_BYTES = 64;
+
+/** Adds an item that was read from a store, unless it is too large for a line of an export and for sherd. */
+export function addChecked(value: ChunkedValue, item: Item): void {
+  const bytes = bytesOfItem(item);
+  const fits =
+    bytes <= VALUE_BYTES_MAX ||
+    (bytes <= VALUE_BYTES_MAX + STEP_OVERHEAD_BYTES && item.every(({ length }) => length <= VALUE_BYTES_MAX));
+  if (!fits || item.length > ITEM_PARTS_MAX) throw new Unreadable(`a member is larger than ${VALUE_BYTES_MAX} bytes`);
+  value.add(item);
+}
+
+/** The commands that ask when these fields of a hash expire. */
+export function fieldExpiryCommands(key: Uint8Array, fields: readonly Item[]): Command[] {
+  const commands: Command[] = [];
+  for (let from = 0; from < fields.length; from += PAGE_MEMBERS_MAX) {
+    const names = fields.slice(from, from + PAGE_MEMBERS_MAX).map(([name]) => name as Uint8Array);
+    commands.push(["HPEXPIRETIME", key, "FIELDS", String(names.length), ...names]);
+  }
+  return commands;
+}
+
+/** What PEXPIRETIME, PTTL and HPEXPIRETIME return for a key or field that does not exist. */
+const MISSING = -2;
+
+/** Redis accepts times that neither sherd nor JSON can hold. They are more than 285,000 years away. */
+const safeTime = (ms: number): number => Math.min(ms, Number.MAX_SAFE_INTEGER);
+
+/** Joins the fields of a hash with their replies to HPEXPIRETIME, and drops those that have expired meanwhile. */
+export const withExpiries = (fields: readonly Item[], expiries: readonly RespValue[]): Item[] =>
+  fields.flatMap((field, at) =>
+    expiries[at] === MISSING ? [] : [withFieldExpiry(field, safeTime(Number(expiries[at])))],
+  );
+
+/** The replies about one key, all from one moment. */
+export interface KeySnapshot {
+  readonly replies: readonly RespValue[];
+  readonly exists: boolean;
+  readonly expiresAtMs: number | undefined;
+}
+
+/** A store that is read from: what its server supports, and how to read several things from it atomically. */
+export class Source {
+  readonly store: Store;
+  readonly hasFieldExpiry: boolean;
+  /** Redis before version 7 only has PTTL, which needs the server's clock. */
+  readonly #hasExpireTime: boolean;
+  /** A Redis at `maxmemory` refuses to queue any command after MULTI, even a read. */
+  #refusesTransactions = false;
+
+  private constructor(store: Store, hasExpireTime: boolean, hasFieldExpiry: boolean) {
+    this.store = store;
+    this.#hasExpireTime = hasExpireTime;
+    this.hasFieldExpiry = hasFieldExpiry;
+  }
+
+  static async open(store: Store): Promise<Source> {
+    const key = Buffer.from("sherd");
+    const [expiry, fieldExpiry] = await store.pipeline(key, [
+      ["PEXPIRETIME", key],
+      ["HPEXPIRETIME", key, "FIELDS", "1", key],
+    ]);
+    return new Source(store, !isUnknownCommand(expiry), !isUnknownCommand(fieldExpiry));
+  }
+
+  /** The commands whose replies `snapshotOf` expects after those of the reads. */
+  expiryCommands(key: Uint8Array): Command[] {
+    return this.#hasExpireTime ? [["PEXPIRETIME", key]] : [["TIME"], ["PTTL", key]];
+  }
+
+  snapshotOf(key: Uint8Array, all: readonly RespValue[]): KeySnapshot {
+    const replies = all.slice(0, this.#hasExpireTime ? -1 : -2);
+    const expiry = all.at(-1);
+    const refusal = firstError(all.slice(replies.length));
+    if (refusal !== undefined || (typeof expiry !== "number" && typeof expiry !== "bigint")) {
+      throw this.store.failure("reading", key, refusal);
+    }
+    const originMs = this.#hasExpireTime ? 0 : clockMs(all.at(-2));
+    const expiresAtMs = expiry < 0 ? undefined : safeTime(originMs + Number(expiry));
+    return { replies, exists: expiry !== MISSING, expiresAtMs };
+  }
+
+  /** The transaction whose EXEC returns null if a watched key was written. It is empty for Redis, which may be at `maxmemory`. */
+  watchCheck(key: Uint8Array): Command[] {
+    return [["MULTI"], ...(this.store.topology.kind === "sherd" ? [["EXISTS", key]] : []), ["EXEC"]];
+  }
+
+  /**
+   * Runs the same number of reads for each key, and asks for its expiry time, all at one moment. The keys must be in one
+   * slot. Returns the error if the server refused the transaction as a whole.
+   */
+  async snapshot(
+    keys: readonly Uint8Array[],
+    readsOf: (key: Uint8Array) => readonly Command[],
+    method: "transaction" | "watch" = "transaction",
+  ): Promise<KeySnapshot[] | RespError | "changed"> {
+    const reads = keys.flatMap((key) => [...readsOf(key), ...this.expiryCommands(key)]);
+    const usesWatch = method === "watch" || this.#refusesTransactions;
+    const replies = await (usesWatch ? this.#watching(keys, reads) : this.#inTransaction(keys, reads));
+    if (replies === "changed" || replies instanceof RespError) return replies;
+    const each = reads.length / keys.length;
+    return keys.map((key, at) => this.snapshotOf(key, replies.slice(at * each, (at + 1) * each)));
+  }
+
+  async #inTransaction(keys: readonly Uint8Array[], reads: readonly Command[]): Promise<Replies> {
+    const key = keys[0] as Uint8Array;
+    const replies = await this.store.pipeline(key, [["MULTI"], ...reads, ["EXEC"]]);
+    if (Array.isArray(replies.at(-1))) return listOf(replies.at(-1));
+    const refusal = firstError(replies);
+    if (refusal === undefined) throw this.store.failure("reading", key, refusal);
+    if (refusal.kind !== "OOM") return refusal;
+    this.#refusesTransactions = true;
+    return this.#watching(keys, reads);
+  }
+
+  async #watching(keys: readonly Uint8Array[], reads: readonly Command[]): Promise<Replies> {
+    const key = keys[0] as Uint8Array;
+    // The caller splits a batch in which some key changes.
+    for (let left = keys.length > 1 ? 1 : WATCH_ATTEMPTS_MAX; left > 0; left -= 1) {
+      const [watch, ...replies] = await this.store.pipeline(key, [
+        ["WATCH", ...keys],
+        ...reads,
+        ...this.watchCheck(key),
+      ]);
+      const refusal = firstError([watch, ...replies.slice(reads.length)]);
+      if (refusal !== undefined) return refusal;
+      if (replies.at(-1) !== null) return replies.slice(0, reads.length);
+    }
+    return "changed";
+  }
+}
+
+type Replies = readonly RespValue[] | RespError | "changed";

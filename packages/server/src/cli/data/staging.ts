@@ -1,0 +1,158 @@
+import { SherdError } from "../../core/base/index.ts";
+import { describeBytes } from "../target/types.ts";
+import { CHUNK_BYTES, STAGING_ATTEMPTS_MAX, STAGING_TTL_MS, STEP_MEMBERS_MAX, STEP_WORDS_MAX } from "./limits.ts";
+import type { DataRecord } from "./record.ts";
+import type { Command, Word } from "./replies.ts";
+import { stagingKeysOf } from "./slot-keys.ts";
+import type { Store } from "./store.ts";
+import { commandsOfSteps } from "./stream-steps.ts";
+import { type ChunkedValue, isFieldExpired } from "./value.ts";
+
+/*
+ * A chunked value is built under a staging key in the slot of its real key, and the last step renames it. So the real key never
+ * holds a part of the value. The staging key has a TTL, so it expires if this process dies.
+ *
+ * Each step is one script, which also renames the staging key to the name that the next step expects. The name thus records
+ * how many steps have run, and a step that is sent again after a lost reply does not run twice.
+ */
+
+/**
+ * KEYS: the real key, the staging key before this step, the staging key after it.
+ * ARGV: `keep` or `replace`; `first` or `next`; `more`, `last` or the real key's expiry time; then the commands without their
+ * key, each preceded by its number of words.
+ */
+const STEP_SCRIPT = `local key, staging, after = KEYS[1], KEYS[2], KEYS[3]
+if redis.call('exists', after) == 1 then return 'staged' end
+if ARGV[1] == 'keep' and redis.call('exists', key) == 1 then
+  if ARGV[2] == 'next' then redis.call('del', staging) end
+  return 'exists'
+end
+if ARGV[2] == 'next' and redis.call('exists', staging) == 0 then return 'lost' end
+local failure
+local function run(...)
+  local reply = failure or redis.pcall(...)
+  if type(reply) == 'table' and reply.err then failure = reply end
+end
+local at = 4
+while at <= #ARGV and not failure do
+  local last = at + tonumber(ARGV[at])
+  if ARGV[at + 1] == 'xgroup' then run('xgroup', ARGV[at + 2], staging, unpack(ARGV, at + 3, last))
+  else run(ARGV[at + 1], staging, unpack(ARGV, at + 2, last)) end
+  at = last + 1
+end
+if ARGV[3] == 'more' then run('pexpire', staging, ${STAGING_TTL_MS})
+elseif ARGV[3] == 'last' then run('persist', staging)
+else run('pexpireat', staging, ARGV[3]) end
+if redis.call('exists', staging) == 0 then return failure or 'expired' end
+run('rename', staging, ARGV[3] == 'more' and after or key)
+if failure then
+  redis.pcall('del', staging)
+  return failure
+end
+return ARGV[3] == 'more' and 'staged' or 'stored'`;
+
+/** `exists`: the key was left as it is. `expired`: the key, or every field of the hash, has expired. */
+export type Outcome = "stored" | "exists" | "expired";
+
+export interface StagedWrite {
+  readonly store: Store;
+  readonly record: DataRecord;
+  readonly value: ChunkedValue;
+  readonly replaces: boolean;
+  /** Called each time that the last step is sent. */
+  readonly onCommit: () => void;
+}
+
+/** Stores the value atomically. */
+export async function storeStaged(write: StagedWrite): Promise<Outcome> {
+  for (let attempt = 0; attempt < STAGING_ATTEMPTS_MAX; attempt += 1) {
+    // A last step whose reply was lost also ends here. The next attempt then finds the key, or replaces it with the same value.
+    const outcome = await runSteps(write);
+    if (outcome !== "lost") return outcome;
+  }
+  const detail =
+    `storing ${describeBytes(write.record.key)} at ${write.store.name}: its staging key disappeared ${STAGING_ATTEMPTS_MAX} times. ` +
+    "Check that the server does not evict keys (maxmemory) and that no client flushes the database.";
+  throw new SherdError("SHERD_OPERATION_FAILED", detail);
+}
+
+async function runSteps({ store, record, value, replaces, onCommit }: StagedWrite): Promise<Outcome | "lost"> {
+  const { key, expiresAtMs } = record;
+  const stagingKey = stagingKeysOf(key);
+  const hasCounters = !/^[0-6]\./.test(store.topology.version ?? "");
+  let step = 0;
+  let isStaged = false;
+  for (const { words, isLast } of stepsOf(commandsOf(value, hasCounters))) {
+    const keys = [key, stagingKey(step), stagingKey(step + 1)];
+    const modes = [
+      replaces ? "replace" : "keep",
+      isStaged ? "next" : "first",
+      isLast ? String(expiresAtMs ?? "last") : "more",
+    ];
+    const reply = await store.call(
+      key,
+      ["EVAL", STEP_SCRIPT, "3", ...keys, ...modes, ...words],
+      isLast ? onCommit : undefined,
+    );
+    if (!(reply instanceof Uint8Array)) throw store.failure("storing", key, reply);
+    const status = Buffer.from(reply).toString() as Outcome | "lost" | "staged";
+    // A hash is empty, and so does not exist, while all of its fields so far have expired.
+    if (status !== "staged" && (status !== "expired" || isLast)) return status;
+    isStaged = status === "staged";
+    step += 1;
+  }
+  return "expired";
+}
+
+/** Packs commands into the arguments of scripts. */
+function* stepsOf(commands: Iterable<Command>): Generator<{ readonly words: Command; readonly isLast: boolean }> {
+  let words: Word[] = [];
+  let bytes = 0;
+  let count = 0;
+  for (const command of commands) {
+    const size = bytesOfWords(command);
+    const members = membersOf(command);
+    const isFull =
+      bytes + size > CHUNK_BYTES ||
+      words.length + command.length > STEP_WORDS_MAX ||
+      count + members > STEP_MEMBERS_MAX;
+    if (isFull && words.length > 0) {
+      yield { words, isLast: false };
+      [words, bytes, count] = [[], 0, 0];
+    }
+    words.push(String(command.length), ...command);
+    bytes += size;
+    count += members;
+  }
+  if (words.length > 0) yield { words, isLast: true };
+}
+
+const bytesOfWords = (words: Command): number => words.reduce((sum, { length }) => sum + length, 0);
+
+const ADD_COMMAND = { hash: "hset", list: "rpush", set: "sadd", zset: "zadd" } as const;
+
+function membersOf([name, ...words]: Command): number {
+  if (name === "rpush" || name === "sadd") return words.length;
+  return name === "hset" || name === "zadd" ? words.length / 2 : 1;
+}
+
+/** The commands, without the key, that build the value. */
+function* commandsOf(value: ChunkedValue, hasCounters: boolean): Generator<Command> {
+  const { type } = value;
+  if (type === "stream") yield* commandsOfSteps(value.items(), hasCounters);
+  else if (type === "string") for (const piece of value.items()) yield ["append", ...piece];
+  else {
+    for (const chunk of value.chunks()) {
+      for (let from = 0; from < chunk.length; from += STEP_MEMBERS_MAX) {
+        const nowMs = Date.now();
+        const items = chunk.slice(from, from + STEP_MEMBERS_MAX).filter((item) => !isFieldExpired(item, nowMs));
+        // ZADD takes the score before the member.
+        const words = items.flatMap((item) => (type === "zset" ? item.toReversed() : item.slice(0, 2)));
+        if (words.length > 0) yield [ADD_COMMAND[type], ...words];
+        for (const [field, , expiresAtMs] of items) {
+          if (expiresAtMs !== undefined) yield ["hpexpireat", expiresAtMs, "fields", "1", field as Uint8Array];
+        }
+      }
+    }
+  }
+}

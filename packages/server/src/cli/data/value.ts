@@ -1,0 +1,124 @@
+import { CHUNK_BYTES, PART_COST_BYTES, UNSPOOLED_BYTES_MAX } from "./limits.ts";
+import { textOf } from "./replies.ts";
+import { Spool } from "./spool.ts";
+
+const VALUE_TYPES = ["string", "hash", "list", "set", "zset", "stream"] as const;
+export type ValueType = (typeof VALUE_TYPES)[number];
+
+export const isValueType = (type: unknown): type is ValueType => VALUE_TYPES.includes(type as ValueType);
+
+/**
+ * The smallest unit of a value:
+ *
+ * - string: a piece of it
+ * - hash: a field and its value, followed by the Unix time in milliseconds at which the field expires, if it does
+ * - list, set: a member
+ * - zset: a member and its score
+ * - stream: the words of one step (`stream-steps.ts`)
+ */
+export type Item = readonly Uint8Array[];
+export type Chunk = readonly Item[];
+
+/** Splits the flat list in which replies and export files have the members of a value other than a stream. */
+export function itemsOf(type: ValueType, parts: readonly Uint8Array[]): Item[] {
+  const size = partsPerItem(type);
+  const items: Item[] = [];
+  for (let at = 0; at < parts.length; at += size) items.push(parts.slice(at, at + size));
+  return items;
+}
+
+export const partsPerItem = (type: ValueType): 1 | 2 => (type === "hash" || type === "zset" ? 2 : 1);
+
+/** When the field of a hash expires; 0 means never. */
+export const fieldExpiryOf = (field: Item): number => (field.length > 2 ? Number(textOf(field[2])) : 0);
+
+export const withFieldExpiry = (field: Item, expiresAtMs: number): Item =>
+  expiresAtMs > 0 ? [...field, Buffer.from(String(expiresAtMs))] : field;
+
+export const isFieldExpired = (field: Item, nowMs: number): boolean =>
+  field.length > 2 && fieldExpiryOf(field) <= nowMs;
+
+export const bytesOfItem = (item: Item): number => item.reduce((sum, { length }) => sum + length, 0);
+
+/**
+ * A collection, or a string that is too long for one command. Its first chunks are in memory and the others in a temporary
+ * file, so it takes bounded memory whatever its size. Its last owner must call `dispose`.
+ */
+export class ChunkedValue {
+  readonly type: ValueType;
+  #bytes = 0;
+  #cost = 0;
+  #widestItem = 0;
+  readonly #held: Chunk[] = [];
+  #spool: Spool | undefined;
+  #closedChunks = 0;
+  #open: Item[] = [];
+  #openCost = 0;
+
+  constructor(type: ValueType, items: Iterable<Item> = []) {
+    this.type = type;
+    for (const item of items) this.add(item);
+  }
+
+  /** The bytes of all items. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** An estimate of the memory that the whole value would take. */
+  get cost(): number {
+    return this.#cost;
+  }
+
+  /** The largest number of parts that an item has. */
+  get widestItem(): number {
+    return this.#widestItem;
+  }
+
+  get chunkCount(): number {
+    return this.#closedChunks + (this.#open.length > 0 ? 1 : 0);
+  }
+
+  add(item: Item): void {
+    const bytes = bytesOfItem(item);
+    const cost = bytes + item.length * PART_COST_BYTES;
+    if (this.#open.length > 0 && this.#openCost + cost > CHUNK_BYTES) this.#closeChunk();
+    this.#open.push(item);
+    this.#openCost += cost;
+    this.#bytes += bytes;
+    this.#cost += cost;
+    this.#widestItem = Math.max(this.#widestItem, item.length);
+  }
+
+  *chunks(): Generator<Chunk> {
+    yield* this.#held;
+    if (this.#spool !== undefined) yield* this.#spool.read();
+    if (this.#open.length > 0) yield this.#open;
+  }
+
+  *items(): Generator<Item> {
+    for (const chunk of this.chunks()) yield* chunk;
+  }
+
+  dispose(): void {
+    this.#spool?.close();
+  }
+
+  #closeChunk(): void {
+    if (this.#cost <= UNSPOOLED_BYTES_MAX) this.#held.push(this.#open);
+    else {
+      this.#spool ??= new Spool();
+      this.#spool.append(this.#open);
+    }
+    this.#closedChunks += 1;
+    this.#open = [];
+    this.#openCost = 0;
+  }
+}
+
+/** Plain bytes are a string. */
+export type Value = Uint8Array | ChunkedValue;
+
+export function disposeValue(value: Value): void {
+  if (value instanceof ChunkedValue) value.dispose();
+}
