@@ -35,7 +35,7 @@ NOT_HERE=(
 NOT_WITH_SURVIVES_DAMAGE=(
   # Writes behind damage of a log, or behind a gap between logs, do not count.
   CorruptionTest.Recovery RecoveryTest.MultipleLogFiles
-  # Writes go on when a merge cannot read a table.
+  # Writes go on when a compaction cannot read a table.
   CorruptionTest.CompactionInputErrorParanoid
   # The database opens without a table that is missing.
   DBTest.MissingSSTFile

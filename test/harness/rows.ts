@@ -7,7 +7,7 @@ const FILLER = "0123456789abcdef".repeat(512);
 /** Written, or asked for, at once. */
 const AT_ONCE = 100;
 
-/** So many bytes that the storage engine merges tables while they are written again and again, by both versions. */
+/** So many bytes that the storage engine compacts tables while they are written again and again, by both versions. */
 export class Rows {
   readonly #cluster: TestCluster;
   #generation = 0;

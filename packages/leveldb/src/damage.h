@@ -1,5 +1,5 @@
-// What reads and merges of tables met and could not read. LevelDB's tables say it where they find it; whoever began the
-// read or merge has an object of class Damages on its stack and learns which keys are concerned.
+// What reads and compactions of tables met and could not read. LevelDB's tables say it where they find it; whoever began the
+// read or compaction has an object of class Damages on its stack and learns which keys are concerned.
 #pragma once
 #include <cstdint>
 #include <set>
@@ -30,7 +30,7 @@ class Damages {
  private:
   static Damages* current_;
   const std::set<std::string>* const given_up_;
-  Damages* const outer_;  // A read may come in the middle of a merge.
+  Damages* const outer_;  // A read may come in the middle of a compaction.
 };
 
 // The file that was read last, and where: the place of a damage that has just been found.

@@ -26,7 +26,7 @@ IMPORT("mkdir") int host_mkdir(const char* name, size_t n);
 // Calls reserve() for room for the names, each of which ends with \0, and returns their length.
 IMPORT("list") int host_list(const char* name, size_t n);
 IMPORT("micros") double host_micros();
-IMPORT("breathe") void host_breathe();
+IMPORT("yield") void host_yield();
 }
 
 std::string room;
@@ -36,8 +36,8 @@ namespace leveldb {
 
 int port::held = 0;
 
-void port::Breathe() {
-  if (held == 0 && !reading) host_breathe();
+void port::Yield() {
+  if (held == 0 && !reading) host_yield();
 }
 
 void port::RunBackground() {
@@ -65,7 +65,7 @@ class InputFile : public SequentialFile, public RandomAccessFile {
   ~InputFile() override { host_close(file_); }
 
   Status Read(uint64_t offset, size_t n, Slice* result, char* scratch) const override {
-    port::Breathe();
+    port::Yield();
     last_read_name = name_;
     last_read_offset = offset;
     const int got = host_read(file_, scratch, n, static_cast<double>(offset));
@@ -98,7 +98,7 @@ class OutputFile : public WritableFile {
 
   Status Append(const Slice& data) override {
     // Somebody waits for a log; tables are background work.
-    if (!is_log_) port::Breathe();
+    if (!is_log_) port::Yield();
     Status status;
     if (buffer_.size() + data.size() > kBufferBytes) status = Drain();
     if (status.ok() && data.size() > kBufferBytes) return Result(name_, host_write(file_, data.data(), data.size()));
@@ -157,7 +157,7 @@ class HostEnv : public Env {
     return Result(directory, n);
   }
   Status RemoveFile(const std::string& name) override {
-    port::Breathe();
+    port::Yield();
     return Result(name, host_remove(name.data(), name.size()));
   }
   Status CreateDir(const std::string& name) override { return Result(name, host_mkdir(name.data(), name.size())); }

@@ -117,7 +117,7 @@ EXPORT("write") int Write(char* batch, size_t n, int as_table) {
   return CodeOf(db->Write(options, &updates));
 }
 
-EXPORT("setMerging") void SetMerging(int tables, int tables_max, size_t first_level) { db->SetMerging(tables, tables_max, first_level); }
+EXPORT("setCompactionPolicy") void SetCompactionPolicy(int tables, int tables_max, size_t first_level) { db->SetCompactionPolicy(tables, tables_max, first_level); }
 EXPORT("rotate") int Rotate() { return CodeOf(db->Rotate()); }
 EXPORT("currentLog") double CurrentLog() { return static_cast<double>(db->CurrentLog()); }
 EXPORT("oldestLog") double OldestLog() { return static_cast<double>(db->OldestLog()); }
@@ -194,7 +194,7 @@ int GetRange(size_t from_size, size_t to_size, uint32_t rows_max, uint32_t bytes
 EXPORT("snapshot") const Snapshot* GetSnapshot() { return db->GetSnapshot(); }
 EXPORT("release") void Release(const Snapshot* snapshot) { db->ReleaseSnapshot(snapshot); }
 
-// out: {from, to, place}... of what the compactions cannot read, each with its length. They rest until goOn().
+// out: {from, to, place}... of what the compactions cannot read, each with its length. They are paused until resume().
 EXPORT("unreadable") int Unreadable() {
   std::vector<Damage> damages = db->Unreadable();
   db->FindKeys(&damages);
@@ -206,5 +206,5 @@ EXPORT("unreadable") int Unreadable() {
   }
   return damages.size();
 }
-EXPORT("goOn") void GoOn() { db->GoOn(); }
+EXPORT("resume") void Resume() { db->Resume(); }
 }

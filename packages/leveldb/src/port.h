@@ -1,4 +1,4 @@
-// LevelDB's port to a host with one thread. Whoever calls the module while it is inside of another call (see Breathe) plays
+// LevelDB's port to a host with one thread. Whoever calls the module while it is inside of another call (see Yield) plays
 // the part of a second thread, so the rules of threads hold: nobody enters while a mutex is held, and who waits runs what it
 // waits for. What would break them is a trap.
 #pragma once
@@ -12,7 +12,7 @@ namespace leveldb {
 namespace port {
 
 extern int held;      // mutexes that are locked right now
-void Breathe();       // lets the host serve others, if no mutex is held
+void Yield();       // lets the host serve others, if no mutex is held
 void RunBackground();  // runs the background work that somebody waits for
 
 class LOCKABLE Mutex {

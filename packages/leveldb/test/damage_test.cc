@@ -372,7 +372,7 @@ void DamageTest::TestMerge(bool whole, const std::function<void(const std::strin
   db_->CompactRange(nullptr, nullptr);
   EXPECT_EQ(damages.size(), Unreadable().size());
 
-  db_->GoOn();
+  db_->Resume();
   Work();
   EXPECT_TRUE(Unreadable().empty());
   EXPECT_LT(TablesAtLevel0(), config::kL0_CompactionTrigger);
@@ -432,7 +432,7 @@ TEST_F(DamageTest, DatabaseOfLevelDB120) {
     if (harmed) {
       EXPECT_TRUE(IsNamed(damages, "aaaa0000"));
       EXPECT_TRUE(IsNamed(damages, "bbbb0000"));
-      db_->GoOn();
+      db_->Resume();
       Work();
     }
     EXPECT_TRUE(Unreadable().empty());

@@ -105,7 +105,7 @@ const host = {
     return names.length;
   },
   micros: () => performance.now() * 1000,
-  breathe: () => undefined,
+  yield: () => undefined,
 };
 
 const [program, ...programArguments] = process.argv.slice(2);

@@ -181,18 +181,18 @@ test("so is one of the cluster map, at whoever leads it", () => {
   expect(story.cluster.machines.filter(leads)).toHaveLength(1);
 });
 
-/** A merge leaves out what it cannot read while the replica still serves: older versions of rows come to light. */
-const mergesEarly: Sabotage = {
+/** A compaction leaves out what it cannot read while the replica still serves: older versions of rows come to light. */
+const resumesEarly: Sabotage = {
   engine: (engine) => {
     const watch = engine.watch.bind(engine);
     engine.watch = (watcher) =>
-      watch({ onSettled: (log) => watcher.onSettled(log), onDamage: (_damages, goOn) => goOn() });
+      watch({ onSettled: (log) => watcher.onSettled(log), onDamage: (_damages, resume) => resume() });
     return engine;
   },
 };
 
-test("were a merge to go on before the rows are given up, old values would be seen", () => {
-  const story = new Story(13n, mergesEarly);
+test("were a compaction to go on before the rows are given up, old values would be seen", () => {
+  const story = new Story(13n, resumesEarly);
   written(story);
   // A new process has nothing in memory, and reads what the engine has.
   const [machine] = story.others(story.leader()) as [Machine, Machine];

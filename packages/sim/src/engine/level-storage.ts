@@ -19,7 +19,7 @@ import type { EngineHost, Rows, Storage } from "./storage.ts";
 const KIB = 1024;
 
 /**
- * The smallest that LevelDB takes, so that runs of seconds merge tables and read them. Each process of a run has a database
+ * The smallest that LevelDB takes, so that runs of seconds compact tables and read them. Each process of a run has a database
  * of its own, and V8 collects garbage the more often the larger they are.
  */
 const DATABASE: DatabaseOptions = {

@@ -25,7 +25,7 @@ interface Underway {
   readonly position: number;
 }
 
-/** How often somebody is let in when there is an occasion: it depends on the turn. A small merge has a hundred of them. */
+/** How often somebody is let in when there is an occasion: it depends on the turn. A small compaction has a hundred of them. */
 const LET_IN = [0.5, 0.1, 0.02] as const;
 /** How often background work waits for somebody to meet it. */
 const ALONE = 0.9;
@@ -33,8 +33,8 @@ const ALONE = 0.9;
 const SETTLE = 0.1;
 /** How often a turn goes on to reclaim space. A real node waits for a pause in writes, which runs of seconds do not have. */
 const RECLAIM = 0.1;
-/** How tables are merged changes after so many turns, as with the room on a real disk. */
-const MERGING_TURNS = 200;
+/** How tables are compacted changes after so many turns, as with the room on a real disk. */
+const POLICY_TURNS = 200;
 const ROOMY = { tables: 4, tablesMax: 12, firstLevelBytes: 512 * 1024 };
 const SCARCE = { tables: 2, tablesMax: 3, firstLevelBytes: 32 * 1024 };
 /** Of requests that nobody has made. */
@@ -97,7 +97,7 @@ export class SimLine implements Line {
     const { random } = this.#options;
     this.#awake = false;
     this.#turns += 1;
-    this.#database.setMerging(Math.floor(this.#turns / MERGING_TURNS) % 2 === 0 ? ROOMY : SCARCE);
+    this.#database.setCompactionPolicy(Math.floor(this.#turns / POLICY_TURNS) % 2 === 0 ? ROOMY : SCARCE);
     this.#letIn = random.pick(LET_IN);
     if (this.#service.hasWork && !random.chance(this.#arrived.length === 0 ? ALONE : 0.3)) {
       // Who is not served before it can meet it.

@@ -47,10 +47,10 @@ export interface EngineWatcher {
   /** Everything that went through the logs up to this one lies in tables. */
   onSettled(log: number): void;
   /**
-   * A merge of tables met bytes that it cannot read. It rests until `goOn`, and then leaves them out; reads and writes go
-   * on. Older versions of the lost rows may come to light again: nobody may read the ranges after `goOn`.
+   * A compaction met bytes that it cannot read. It is paused until `resume`, and then leaves them out; reads and writes go
+   * on. Older versions of the lost rows may come to light again: nobody may read the ranges after `resume`.
    */
-  onDamage(damages: readonly Damage[], goOn: () => void): void;
+  onDamage(damages: readonly Damage[], resume: () => void): void;
 }
 
 /** Bytes of a table that cannot be read. Rows outside of the range are not concerned. */

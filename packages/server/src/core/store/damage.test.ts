@@ -122,13 +122,13 @@ describe("damage", () => {
     expect(read(after, sound as Space, "b")).toEqual(["2"]);
   });
 
-  /** Nothing of the space can be read any more, and a merge meets it. */
+  /** Nothing of the space can be read any more, and a compaction meets it. */
   function loseRowsOf(world: World, { id }: Space): void {
     world.engine.damage(String.fromCharCode(0, 0, 0, id), String.fromCharCode(0, 0, 0, id + 1));
     world.settle();
   }
 
-  test("a merge that cannot read rows goes on when they are given up, also for a crash; others are not concerned", () => {
+  test("a compaction that cannot read rows goes on when they are given up, also for a crash; others are not concerned", () => {
     const world = new World();
     const space = makeSpace(world);
     const other = makeSpace(world, groupId(8));
@@ -155,7 +155,7 @@ describe("damage", () => {
     expect(owners[1].damaged).toEqual([]);
     expect(read(again, sound, "b")).toEqual(["2"]);
     const { rows } = again.engine.crash();
-    // The merge has left the newest version out, and the one before has come to light, where nobody looks any more.
+    // The compaction has left the newest version out, and the one before has come to light, where nobody looks any more.
     expect([...rows].some(([name, value]) => name.endsWith("a") && latin1(value).includes("old"))).toBe(true);
     const found = new World(undefined, { rows }).open().spaces.find(({ group }) => group === 7);
     expect(found?.damage).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
@@ -186,7 +186,7 @@ describe("damage", () => {
     expect(spaceOf(after).damage).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
   });
 
-  test("rows that a merge has left out stay given up though the engine loses its log", () => {
+  test("rows that a compaction has left out stay given up though the engine loses its log", () => {
     const world = new World(undefined, undefined, 100);
     const space = makeSpace(world);
     put(space, 1, { a: "old" });
@@ -222,7 +222,7 @@ describe("damage", () => {
     expect(latin1(after.system("map") as Uint8Array)).toBe("all there is");
   });
 
-  test("the only copy is never given up: merges rest, a damaged row stops it, and the next start serves the others", () => {
+  test("the only copy is never given up: compactions pause, a damaged row stops it, and the next start serves the others", () => {
     const world = new World();
     const space = makeSpace(world);
     put(space, 1, { bad: "1", good: "2" });

@@ -36,7 +36,7 @@ export class MemoryEngine implements Engine {
   #sorted: string[] = [];
   #added: string[] = [];
   #writing = false;
-  #merging = false;
+  #compacting = false;
   #running = 0;
   #dead = false;
   #closing: (() => void) | undefined;
@@ -67,7 +67,7 @@ export class MemoryEngine implements Engine {
 
   watch(watcher: EngineWatcher): void {
     this.#watcher = watcher;
-    this.#merge();
+    this.#compact();
   }
 
   settle(done: () => void): void {
@@ -100,7 +100,7 @@ export class MemoryEngine implements Engine {
   }
 
   /**
-   * Damage, for the simulator: a row and up to `rowsMax` behind it, of the same space, cannot be read any more. A merge meets
+   * Damage, for the simulator: a row and up to `rowsMax` behind it, of the same space, cannot be read any more. A compaction meets
    * them soon. `random32` chooses. False: there are no rows of spaces.
    */
   loseRows(random32: () => number, rowsMax: number): boolean {
@@ -118,24 +118,24 @@ export class MemoryEngine implements Engine {
   /** The same of all rows between two names. */
   damage(from: string, to: string): void {
     this.#tables.damage(from, to);
-    this.#merge();
+    this.#compact();
   }
 
   /** It rests where rows cannot be read, until the watcher says that nobody needs them. */
-  #merge(): void {
+  #compact(): void {
     const { damages } = this.#tables;
     const watcher = this.#watcher;
-    if (damages.length === 0 || watcher === undefined || this.#merging) return;
-    this.#merging = true;
+    if (damages.length === 0 || watcher === undefined || this.#compacting) return;
+    this.#compacting = true;
     this.#schedule(() => {
       if (!this.#dead) watcher.onDamage(damages, () => this.#leaveOut(damages.length));
     });
   }
 
   #leaveOut(known: number): void {
-    this.#merging = false;
+    this.#compacting = false;
     // More was damaged meanwhile, of which nobody has been told.
-    if (this.#tables.damages.length > known) return this.#merge();
+    if (this.#tables.damages.length > known) return this.#compact();
     for (const [name, value] of this.#tables.leaveOut()) {
       if (value === undefined) this.#rows.delete(name);
       else {

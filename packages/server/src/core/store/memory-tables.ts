@@ -10,7 +10,7 @@ const WHERE = "000001.ldb at 0";
 
 /**
  * What `MemoryEngine` has of LevelDB's tables: under the newest version of a row lies the one before, and when bytes cannot
- * be read and a merge leaves them out, that one comes to light.
+ * be read and a compaction leaves them out, that one comes to light.
  */
 export class MemoryTables {
   /** What each row was before it was written last; undefined: it was not there. */
@@ -45,7 +45,7 @@ export class MemoryTables {
     return this.#unreadable.some(({ from, to }) => from < end && first < to) ? WHERE : undefined;
   }
 
-  /** A merge leaves out what it cannot read. Returns the rows that are others now. */
+  /** A compaction leaves out what it cannot read. Returns the rows that are others now. */
   leaveOut(): readonly (readonly [name: string, value: Uint8Array | undefined])[] {
     const older = [...this.#before].filter(([name]) => this.lost(name) !== undefined);
     this.#unreadable = [];

@@ -27,7 +27,7 @@ import { RowCodec } from "./layout.ts";
 import { DIRECTORY_BYTES_MAX, ENGINE_READ_BYTES, MEMTABLE_BYTES_MAX, SNAPSHOT_CHUNK_BYTES } from "./limits.ts";
 import { type FrozenSystem, MemorySpace } from "./memory-space.ts";
 import { type Found, readSystemRows, readTables } from "./opening.ts";
-import { RestingMerges } from "./resting-merges.ts";
+import { PausedCompactions } from "./paused-compactions.ts";
 import { endAt } from "./rows/row-words.ts";
 import { Rows } from "./rows/rows.ts";
 import { SpaceSnapshotReader } from "./snapshot-reader.ts";
@@ -91,7 +91,7 @@ class NodeStore implements Store {
   readonly #directory: DirectoryScan;
   #spaces: readonly MemorySpace[] = [];
   readonly #generations: Generations;
-  readonly #merges: RestingMerges;
+  readonly #compactions: PausedCompactions;
   readonly #stages: Stages;
   readonly #keyPages: KeyPages;
   #nextSpace: SpaceId;
@@ -151,15 +151,15 @@ class NodeStore implements Store {
       replaced: (old, next, frozen) => this.#switch(old, next, frozen),
       dropped: (space) => this.#clear(space),
     });
-    this.#merges = new RestingMerges(env, (done) => this.settle(() => this.#writes.addEvent(done)));
+    this.#compactions = new PausedCompactions(env, (done) => this.settle(() => this.#writes.addEvent(done)));
     engine.watch({
       onSettled: (log) => {
         for (const space of this.#spaces) space.settled(log);
       },
-      onDamage: (damages, goOn) => {
+      onDamage: (damages, resume) => {
         const places = damages.map(({ where }) => where);
-        this.#env.log("error", "tables cannot be merged: some of their bytes cannot be read", { places });
-        this.#merges.add({ damages, goOn });
+        this.#env.log("error", "tables cannot be compacted: some of their bytes cannot be read", { places });
+        this.#compactions.add({ damages, resume });
       },
     });
   }
@@ -392,9 +392,9 @@ class NodeStore implements Store {
     this.#stages.tick();
     this.#directory.tick(() => this.#all);
     this.#rows.uses.tick(this.#env.monotonicMs());
-    if (this.#merges.waiting)
+    if (this.#compactions.waiting)
       this.#writes.addEvent(() =>
-        this.#merges.leaveOut([...this.#spaces, ...this.#stages.spaces].flatMap((space) => space.all)),
+        this.#compactions.leaveOut([...this.#spaces, ...this.#stages.spaces].flatMap((space) => space.all)),
       );
     if (!this.#spaces.some((space) => space.changed)) {
       this.#changedSinceMs = undefined;

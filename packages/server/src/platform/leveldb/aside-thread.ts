@@ -31,7 +31,7 @@ async function run(job: Exclude<AsideJob, { kind: "end" }>): Promise<void> {
         (error: NodeJS.ErrnoException) => finish(words, job.result, error.errno as number),
       );
     case "remove":
-      // Whatever is left over LevelDB finds again when it has merged the next tables, and tells to remove once more.
+      // Whatever is left over LevelDB finds again when it has compacted the next tables, and tells to remove once more.
       return removeFile(job.path).catch(() => undefined);
   }
 }

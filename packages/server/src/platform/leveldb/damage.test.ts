@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { SherdError } from "../../core/base/index.ts";
-import { SELDOM } from "./merging.ts";
+import { LAZY } from "./compaction-policy.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { PATH, Rows } from "./testing/rows.ts";
 
@@ -78,7 +78,7 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
     expect(counts.some(([, unreadable]) => (unreadable as number) > 0)).toBe(true);
   });
 
-  test("merges rest and name the keys, writes go on, and then the rest is merged", () => {
+  test("compactions pause and name the keys, writes go on, and then the rest is compacted", () => {
     const table = twoVersions()[0] as string;
     harm(table);
     const rows = new Rows(files, SMALL);
@@ -96,7 +96,7 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
       expect(Buffer.from(to).toString() < "cccc9999").toBe(true);
     }
     more();
-    rows.database.goOn();
+    rows.database.resume();
     more();
     expect(rows.database.unreadable()).toEqual([]);
     expect(files.contents.has(table)).toBe(false);
@@ -106,7 +106,7 @@ describe.each(Object.entries(harms))("a table that has lost %s", (_, harm) => {
   });
 });
 
-test("merges that rest for good end the writes before reads need too much memory, and name the damage", () => {
+test("compactions that stay paused end the writes before reads need too much memory, and name the damage", () => {
   const table = twoVersions()[0] as string;
   harms["a flipped bit"]?.(table);
   const rows = new Rows(files, SMALL);
@@ -226,7 +226,7 @@ describe("what cannot be opened names the file", () => {
   });
 });
 
-test("when a merge of as many tables as may wait meets damage, there is room for the flushes that give the rows up", () => {
+test("when a compaction of as many tables as may wait meets damage, there is room for the flushes that give the rows up", () => {
   const addTables = (rows: Rows, count: number): void => {
     for (let n = 0; n < count; n += 1) {
       rows.write({ aaaa1: valueOf(`${n}`), bbbb1: valueOf(`${n}`) });
@@ -234,13 +234,13 @@ test("when a merge of as many tables as may wait meets damage, there is room for
     }
   };
   const before = new Rows(files);
-  before.database.setMerging({ ...SELDOM, tables: 1_000, tablesMax: 1_000 });
+  before.database.setCompactionPolicy({ ...LAZY, tables: 1_000, tablesMax: 1_000 });
   // The first two go to deeper levels at once.
-  addTables(before, 2 + SELDOM.tablesMax);
+  addTables(before, 2 + LAZY.tablesMax);
   before.database.close();
   (files.contents.get(names(".ldb").at(-1) as string) as Uint8Array).fill(0, 30, 40);
   const rows = new Rows(files);
-  rows.database.setMerging(SELDOM);
+  rows.database.setCompactionPolicy(LAZY);
   rows.work();
   expect(rows.database.unreadable()).toHaveLength(1);
   addTables(rows, 6);

@@ -1,7 +1,7 @@
 import { assert, type ErrorCode, SherdError } from "../../core/base/index.ts";
 import type { Damage } from "../../core/env/index.ts";
+import type { CompactionPolicy } from "./compaction-policy.ts";
 import type { Files } from "./files.ts";
-import type { Merging } from "./merging.ts";
 
 /** What `packages/leveldb/src/exports.cc` exports. Pointers are byte offsets into `memory`. */
 interface Exports {
@@ -26,7 +26,7 @@ interface Exports {
   reclaim(freeBytes: number): number;
   writeWouldWait(rotate: number): number;
   write(batch: number, bytes: number, asTable: number): number;
-  setMerging(tables: number, tablesMax: number, firstLevelBytes: number): void;
+  setCompactionPolicy(tables: number, tablesMax: number, firstLevelBytes: number): void;
   rotate(): number;
   currentLog(): number;
   oldestLog(): number;
@@ -35,7 +35,7 @@ interface Exports {
   snapshot(): number;
   release(snapshot: number): void;
   unreadable(): number;
-  goOn(): void;
+  resume(): void;
 }
 
 export interface DatabaseOptions {
@@ -83,7 +83,7 @@ const WASM_PAGE_BYTES = 1 << 16;
 /**
  * One instance of LevelDB, with calls that end before they return. What they answer is a copy.
  *
- * Inside of a call LevelDB may ask `breathe` whether anybody waits, and `Files.sync` may serve others. Then this object
+ * Inside of a call LevelDB may ask `onYield` whether anybody waits, and `Files.sync` may serve others. Then this object
  * can be called again, as from a second thread, with two exceptions: background work and closing come from outside, and a
  * write is not begun inside of a write.
  *
@@ -96,8 +96,8 @@ export class Database {
   /** Why the system refused something last. LevelDB's texts say only what it was about. */
   #refusal: NodeJS.ErrnoException | undefined;
 
-  constructor(module: WebAssembly.Module, files: Files, breathe: () => void, serve: () => void) {
-    const host = this.#imports(files, breathe, serve);
+  constructor(module: WebAssembly.Module, files: Files, onYield: () => void, serve: () => void) {
+    const host = this.#imports(files, onYield, serve);
     this.#exports = new WebAssembly.Instance(module, { host }).exports as unknown as Exports;
     this.#exports.__wasm_call_ctors();
   }
@@ -121,7 +121,7 @@ export class Database {
     return this.#exports.scheduled() !== 0;
   }
 
-  /** Does a piece of background work: writes a table, or merges some. When it fails once, no write succeeds any more. */
+  /** Does a piece of background work: writes a table, or compacts some. When it fails once, no write succeeds any more. */
   work(): void {
     this.#check(this.#exports.background());
   }
@@ -160,8 +160,8 @@ export class Database {
   }
 
   /** From now on; at first as LevelDB does by itself. */
-  setMerging({ tables, tablesMax, firstLevelBytes }: Merging): void {
-    this.#exports.setMerging(tables, tablesMax, firstLevelBytes);
+  setCompactionPolicy({ tables, tablesMax, firstLevelBytes }: CompactionPolicy): void {
+    this.#exports.setCompactionPolicy(tables, tablesMax, firstLevelBytes);
   }
 
   /** Begins a new log, so that background work moves all that was written before into tables. */
@@ -208,7 +208,7 @@ export class Database {
     this.#exports.release(snapshot);
   }
 
-  /** What merges of tables could not read. They rest until `goOn`. */
+  /** What compactions could not read. They are paused until `resume`. */
   unreadable(): Damage[] {
     const count = this.#exports.unreadable();
     if (count === 0) return [];
@@ -227,8 +227,8 @@ export class Database {
     }));
   }
 
-  goOn(): void {
-    this.#exports.goOn();
+  resume(): void {
+    this.#exports.resume();
   }
 
   /** Copies to where the module looks for what it is handed, and returns the length. */
@@ -259,7 +259,7 @@ export class Database {
     return this.#memory;
   }
 
-  #imports(files: Files, breathe: () => void, serve: () => void): Record<string, unknown> {
+  #imports(files: Files, onYield: () => void, serve: () => void): Record<string, unknown> {
     const text = (at: number, bytes: number): string =>
       Buffer.from(this.#exports.memory.buffer, at >>> 0, bytes >>> 0).toString();
     const attempt = (work: () => number | void, reading = false): number => {
@@ -296,7 +296,7 @@ export class Database {
           return this.#give(Buffer.from(names.join("")));
         }, true),
       micros: () => performance.now() * 1000,
-      breathe,
+      yield: onYield,
     };
   }
 

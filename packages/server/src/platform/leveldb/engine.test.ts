@@ -6,9 +6,9 @@ import type { SherdError } from "../../core/base/index.ts";
 import type { Engine, RangeResult } from "../../core/env/index.ts";
 import { conformance, type EngineUnderTest, write } from "../../core/store/testing/conformance.ts";
 import { World } from "../../core/store/testing/world.ts";
+import { compactionPolicyFor } from "./compaction-policy.ts";
 import { freeBytesIn } from "./disk-files.ts";
 import { openLevelEngine } from "./index.ts";
-import { mergingFor } from "./merging.ts";
 
 const { env } = new World();
 
@@ -100,12 +100,12 @@ describe("the leveldb engine", () => {
   test.each([
     ["are paused after opening", Number.POSITIVE_INFINITY, true],
     ["run once the pause is over", 0, false],
-  ])("compactions that no write waits for %s", async (_, restMs, isPaused) => {
+  ])("compactions that no write waits for %s", async (_, startPauseMs, isPaused) => {
     const path = await temporaryDirectory();
-    const engine = await openLevelEngine(env, { path, restMs, reclaimAfterMs: Number.POSITIVE_INFINITY });
+    const engine = await openLevelEngine(env, { path, startPauseMs, reclaimAfterMs: Number.POSITIVE_INFINITY });
     onTestFinished(() => close(engine));
     // The first two tables go to deeper levels. With the last one a compaction is due.
-    const tables = 2 + mergingFor(freeBytesIn(path)).tables;
+    const tables = 2 + compactionPolicyFor(freeBytesIn(path)).tables;
     await writeOverlappingTables(engine, tables);
     // Having answered a read, the thread does the work that is due before it takes the next request.
     await new Promise((resolve) => engine.getMany([Uint8Array.of(0)], resolve));
@@ -115,9 +115,9 @@ describe("the leveldb engine", () => {
 
   test("a paused compaction runs when a write waits for it", async () => {
     const path = await temporaryDirectory();
-    const engine = await openLevelEngine(env, { path, restMs: Number.POSITIVE_INFINITY });
+    const engine = await openLevelEngine(env, { path, startPauseMs: Number.POSITIVE_INFINITY });
     onTestFinished(() => close(engine));
-    const { tablesMax } = mergingFor(freeBytesIn(path));
+    const { tablesMax } = compactionPolicyFor(freeBytesIn(path));
     await writeOverlappingTables(engine, 2 + tablesMax + 1);
     await close(engine);
     expect(await tablesIn(path)).toHaveLength(3);
@@ -126,7 +126,7 @@ describe("the leveldb engine", () => {
   test.each(["at once", "after a restart"])("the space of deleted rows comes back by itself %s", async (when) => {
     const path = await temporaryDirectory();
     const open = async (reclaimAfterMs: number): Promise<Engine> => {
-      const engine = await openLevelEngine(env, { path, restMs: 0, reclaimAfterMs });
+      const engine = await openLevelEngine(env, { path, startPauseMs: 0, reclaimAfterMs });
       onTestFinished(() => close(engine));
       return engine;
     };

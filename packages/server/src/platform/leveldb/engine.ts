@@ -138,7 +138,7 @@ export class LevelEngine implements Engine {
     const damages = this.#damages;
     if (this.#watcher === undefined || damages === undefined) return;
     this.#damages = undefined;
-    this.#watcher.onDamage(damages, () => this.#tell({ kind: "goOn" }));
+    this.#watcher.onDamage(damages, () => this.#tell({ kind: "resume" }));
   }
 
   settle(done: () => void): void {

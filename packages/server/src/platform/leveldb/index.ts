@@ -2,7 +2,7 @@
  * platform/leveldb: the engine of real nodes, LevelDB 1.23 in WebAssembly (`packages/leveldb`).
  *
  * Invariants
- * - LevelDB has one thread and one stack. Background work lets reads and writes in, so that nobody waits for a merge.
+ * - LevelDB has one thread and one stack. Background work lets reads and writes in, so that nobody waits for a compaction.
  * - Every batch is synced: a small one in LevelDB's log, a large one as a table. A second thread waits for the disk meanwhile.
  * - What is read is verified. Bytes that cannot be read are reported with the rows concerned, never left out silently.
  * - When batches pause, tables that are largely garbage are rewritten, one at a time. After that the thread sleeps until it is asked.

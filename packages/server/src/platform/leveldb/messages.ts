@@ -20,7 +20,7 @@ export type Request = { readonly id: number } & (
   | { readonly kind: "piece"; readonly batch: number; readonly bytes: Uint8Array }
   | { readonly kind: "write"; readonly batch: number; readonly last: Uint8Array; readonly rows: number }
   | { readonly kind: "settle" }
-  | { readonly kind: "goOn" }
+  | { readonly kind: "resume" }
   | { readonly kind: "close" }
 );
 

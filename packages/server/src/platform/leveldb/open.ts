@@ -18,17 +18,17 @@ export interface LevelEngineOptions {
   readonly blockCacheBytes?: number;
   /** LevelDB's own memtable. Two of them may exist at once; larger ones make fewer and larger tables. Default 16 MiB. */
   readonly writeBufferBytes?: number;
-  /** So long after opening, only the background work that a write or `settle` waits for is done. Default REST_MS. */
-  readonly restMs?: number;
+  /** So long after opening, only the background work that a write or `settle` waits for is done. Default START_PAUSE_MS. */
+  readonly startPauseMs?: number;
   /** The space of deleted rows is given back once no batch has come for so long. Default RECLAIM_AFTER_MS. */
   readonly reclaimAfterMs?: number;
 }
 
 /**
- * The merges that a crash broke off would take the processors and the disk from what the node still has to do before it
+ * The compactions that a crash broke off would take the processors and the disk from what the node still has to do before it
  * serves.
  */
-const REST_MS = 10_000;
+const START_PAUSE_MS = 10_000;
 
 /** While batches keep coming, compactions remove garbage anyway, and a rewritten table would soon be written again. */
 const RECLAIM_AFTER_MS = 5_000;
@@ -38,9 +38,9 @@ const MIB = 1 << 20;
 export const DATABASE_DEFAULTS: Omit<DatabaseOptions, "path"> = {
   cacheBytes: 32 * MIB,
   memtableBytes: 16 * MIB,
-  /** Fewer files to open, and as much written by merges as with LevelDB's 2 MiB. */
+  /** Fewer files to open, and as much written by compactions as with LevelDB's 2 MiB. */
   tableBytes: 8 * MIB,
-  /** Smaller ones would make many small tables, and so many merges. */
+  /** Smaller ones would make many small tables, and so many compactions. */
   ownTableBytesMin: 8 * MIB,
   /** Each keeps its index and filter in memory, some 160 KiB. With fewer than there are, most reads open one. */
   openTablesMax: 256,
@@ -81,7 +81,7 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
     options,
     port: port2,
     words,
-    restMs: given.restMs ?? REST_MS,
+    startPauseMs: given.startPauseMs ?? START_PAUSE_MS,
     reclaimAfterMs: given.reclaimAfterMs ?? RECLAIM_AFTER_MS,
   };
   const thread = startThread(new URL("thread.js", import.meta.url), {
@@ -134,7 +134,7 @@ function opened(
   return new Promise((resolve, reject) => {
     thread.once("error", reject);
     port.once("message", (answer: Answer) => {
-      // At once: what arrives while nobody listens is lost, and a merge would rest for ever.
+      // At once: what arrives while nobody listens is lost, and a compaction would stay paused for ever.
       port.on("message", take);
       thread.off("error", reject);
       thread.once("error", env.fatal);

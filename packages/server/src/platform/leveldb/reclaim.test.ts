@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { SELDOM } from "./merging.ts";
+import { LAZY } from "./compaction-policy.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { Rows } from "./testing/rows.ts";
 
@@ -8,7 +8,7 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 /** 8 MiB of rows then lie in all of the first three levels. */
 const OPTIONS = { tableBytes: MIB, cacheBytes: 8 * KIB, memtableBytes: MIB, otherBytes: MIB };
-const MERGING = { ...SELDOM, firstLevelBytes: 3 * MIB };
+const POLICY = { ...LAZY, firstLevelBytes: 3 * MIB };
 const DATA_BYTES = 8 * MIB;
 
 const keysOf = (count: number): string[] => Array.from({ length: count }, (_, n) => `rows${(n * 7919) % count}`);
@@ -19,7 +19,7 @@ const lengths = (rows: Rows, keys: readonly string[]): (number | null | undefine
 
 function open(files: MemoryFiles): Rows {
   const rows = new Rows(files, OPTIONS);
-  rows.database.setMerging(MERGING);
+  rows.database.setCompactionPolicy(POLICY);
   return rows;
 }
 
@@ -179,10 +179,10 @@ test("reads see the newest rows, whatever is flushed in the middle of a rewrite"
   const property = fc.property(fc.array(actions, { minLength: 20, maxLength: 40 }), (steps) => {
     const files = new MemoryFiles();
     const model = new Map<string, number | null>();
-    let breathe = (): void => undefined;
+    let onYield = (): void => undefined;
     const start = (): Rows => {
-      const started = new Rows(files, OPTIONS, () => breathe());
-      started.database.setMerging({ tables: 6, tablesMax: 12, firstLevelBytes: 128 * KIB });
+      const started = new Rows(files, OPTIONS, () => onYield());
+      started.database.setCompactionPolicy({ tables: 6, tablesMax: 12, firstLevelBytes: 128 * KIB });
       return started;
     };
     let rows = start();
@@ -209,12 +209,12 @@ test("reads see the newest rows, whatever is flushed in the middle of a rewrite"
       } else if (step.kind === "reclaim") {
         // Sampling a table lets others in some 64 times, so later ones come during the rewrite.
         let left = step.meetAt;
-        breathe = () => {
+        onYield = () => {
           left -= 1;
           if (left === 0 && !rows.database.mustWait(true)) flush(step.batch);
         };
         rewrites += rows.reclaim().filter((done) => done === "rewritten").length;
-        breathe = () => undefined;
+        onYield = () => undefined;
       }
       rows.work();
       check();

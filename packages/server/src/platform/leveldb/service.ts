@@ -67,7 +67,7 @@ export class Service {
     return this.#settling.length > 0 || this.#unlogged !== undefined;
   }
 
-  /** A table is awaited, which background work may have written in the middle of a merge: `serve` would say so. */
+  /** A table is awaited, which background work may have written in the middle of a compaction: `serve` would say so. */
   get hasNews(): boolean {
     return this.#isTableAwaited() && this.#database.oldestLog - 1 > this.#settled;
   }
@@ -155,10 +155,10 @@ export class Service {
         this.#snapshots.delete(request.snapshot);
         this.#mayHaveGarbage = true;
         return;
-      case "goOn":
+      case "resume":
         this.#damagesTold = false;
         this.#mayHaveGarbage = true;
-        database.goOn();
+        database.resume();
     }
   }
 

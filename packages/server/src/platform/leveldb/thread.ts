@@ -3,10 +3,10 @@
 import { type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { DISK_CHECK_MS, SherdError } from "../../core/base/index.ts";
 import { Aside } from "./aside.ts";
+import { compactionPolicyFor } from "./compaction-policy.ts";
 import { Database, type DatabaseOptions } from "./database.ts";
 import { diskFiles, freeBytesIn } from "./disk-files.ts";
 import type { Files } from "./files.ts";
-import { mergingFor } from "./merging.ts";
 import type { Answer, Request } from "./messages.ts";
 import { Service } from "./service.ts";
 import { Sleeper, type Words } from "./wake.ts";
@@ -17,11 +17,11 @@ export interface ThreadData {
   readonly port: MessagePort;
   readonly words: Words;
   /** See `LevelEngineOptions`. */
-  readonly restMs: number;
+  readonly startPauseMs: number;
   readonly reclaimAfterMs: number;
 }
 
-const { module, options, port, words, restMs, reclaimAfterMs } = workerData as ThreadData;
+const { module, options, port, words, startPauseMs, reclaimAfterMs } = workerData as ThreadData;
 const sleeper = new Sleeper(words);
 const aside = new Aside(sleeper);
 
@@ -47,7 +47,7 @@ function serve(): void {
 }
 
 /** Half of the time at least is background work's, or it would never end under load. */
-function breathe(): void {
+function onYield(): void {
   if (!sleeper.hasNews && service?.hasNews !== true) return;
   const beganMs = performance.now();
   if (beganMs < busyUntilMs) return;
@@ -75,17 +75,17 @@ function open(): boolean {
 }
 
 function run(running: Service): void {
-  const restedAtMs = performance.now() + restMs;
+  const pausedUntilMs = performance.now() + startPauseMs;
   let lookAtMs = 0;
   while (true) {
     if (performance.now() >= lookAtMs) {
-      database.setMerging(mergingFor(freeBytesIn(options.path)));
+      database.setCompactionPolicy(compactionPolicyFor(freeBytesIn(options.path)));
       lookAtMs = performance.now() + DISK_CHECK_MS;
     }
     serve();
     if (running.closing) return running.close();
     const { hasWork, canReclaim } = running;
-    const leftMs = (hasWork ? restedAtMs : Math.max(restedAtMs, reclaimAtMs)) - performance.now();
+    const leftMs = (hasWork ? pausedUntilMs : Math.max(pausedUntilMs, reclaimAtMs)) - performance.now();
     if (hasWork && (leftMs <= 0 || running.isWorkAwaited)) running.work();
     else if (canReclaim && leftMs <= 0) reclaim(running);
     else if (!sleeper.hasNews) sleeper.sleep(hasWork || canReclaim ? leftMs : undefined);
@@ -105,7 +105,7 @@ const files: Files = {
   // Until the database is open there is nobody to serve, so this thread waits for the disk itself, and not for the second one to start.
   sync: (file, created, others) => disk.sync(file, created, service === undefined ? undefined : others),
 };
-const database = new Database(module, files, breathe, serve);
+const database = new Database(module, files, onYield, serve);
 if (open()) run(service as unknown as Service);
 aside.end();
 port.close();

@@ -14,9 +14,9 @@ export class Rows {
   /** What its logs had lost. */
   readonly lost: string;
 
-  /** `breathe` is called wherever background work lets others in. */
-  constructor(files: Files, options: Partial<DatabaseOptions> = {}, breathe: () => void = nothing) {
-    this.database = new Database(levelModule(), files, breathe, nothing);
+  /** `onYield` is called wherever background work lets others in. */
+  constructor(files: Files, options: Partial<DatabaseOptions> = {}, onYield: () => void = nothing) {
+    this.database = new Database(levelModule(), files, onYield, nothing);
     this.lost = this.database.open({ ...DATABASE_DEFAULTS, path: PATH, ...options });
   }
 
@@ -35,7 +35,7 @@ export class Rows {
     batch.write(() => undefined);
   }
 
-  /** Moves everything into tables, and merges those that are due. */
+  /** Moves everything into tables, and compacts those that are due. */
   settle(): void {
     while (this.database.mustWait(true)) this.database.work();
     this.database.rotate();

@@ -1,44 +1,44 @@
 import { expect, test } from "vitest";
 import { VALUE_BYTES_MAX } from "../../core/base/index.ts";
-import { SELDOM, SOON } from "./merging.ts";
+import { EAGER, LAZY } from "./compaction-policy.ts";
 import { MemoryFiles } from "./testing/memory-files.ts";
 import { Rows } from "./testing/rows.ts";
 
-test("tables that waited for more are merged once room is scarce, without a further write", () => {
+test("tables that waited for more are compacted once room is scarce, without a further write", () => {
   const files = new MemoryFiles();
   const rows = new Rows(files);
-  rows.database.setMerging(SELDOM);
+  rows.database.setCompactionPolicy(LAZY);
   for (let n = 1; n <= 9; n += 1) {
     rows.write({ a: `${n}`, b: `${n}` });
     rows.settle();
   }
   // The first two went to deeper levels at once.
   expect(files.tables.length).toBe(9);
-  rows.database.setMerging(SOON);
+  rows.database.setCompactionPolicy(EAGER);
   rows.work();
   expect(files.tables.length).toBe(2);
   expect(rows.get("a").values).toEqual([new TextEncoder().encode("9")]);
 });
 
-test("where room is scarce, a flush waits for the merge of the tables before it", () => {
+test("where room is scarce, a flush waits for the compaction of the tables before it", () => {
   const rows = new Rows(new MemoryFiles());
-  rows.database.setMerging(SELDOM);
-  for (let n = 1; n <= 2 + SOON.tablesMax; n += 1) {
+  rows.database.setCompactionPolicy(LAZY);
+  for (let n = 1; n <= 2 + EAGER.tablesMax; n += 1) {
     rows.write({ a: `${n}` });
     rows.settle();
   }
   rows.write({ a: "last" });
   expect(rows.database.mustWait(true)).toBe(false);
-  rows.database.setMerging(SOON);
+  rows.database.setCompactionPolicy(EAGER);
   expect(rows.database.mustWait(true)).toBe(true);
   rows.work();
   expect(rows.database.mustWait(true)).toBe(false);
 });
 
-test("few tables are merged when they are as large as the first level", () => {
+test("few tables are compacted when they are as large as the first level", () => {
   const files = new MemoryFiles();
   const rows = new Rows(files);
-  rows.database.setMerging({ ...SELDOM, firstLevelBytes: 2 ** 20 });
+  rows.database.setCompactionPolicy({ ...LAZY, firstLevelBytes: 2 ** 20 });
   const tables = Array.from({ length: 6 }, () => {
     rows.write({ a: new Uint8Array(300_000) });
     rows.settle();
@@ -50,7 +50,7 @@ test("few tables are merged when they are as large as the first level", () => {
 
 test("each row is found in a table that has several filters, beside tables that lack it", () => {
   const rows = new Rows(new MemoryFiles());
-  rows.database.setMerging(SELDOM);
+  rows.database.setCompactionPolicy(LAZY);
   const keys = Array.from({ length: 40 }, (_, at) => `key ${at}`);
   rows.write(Object.fromEntries(keys.map((key, at) => [key, new Uint8Array(2 ** 20).fill(at)])));
   for (let n = 1; n <= 5; n += 1) {
@@ -61,19 +61,19 @@ test("each row is found in a table that has several filters, beside tables that 
   expect(rows.get("key 40").values).toEqual([undefined]);
 });
 
-test("as many tables as may wait are merged, each with values of the largest size", { timeout: 60_000 }, () => {
+test("as many tables as may wait are compacted, each with values of the largest size", { timeout: 60_000 }, () => {
   const files = new MemoryFiles();
   const rows = new Rows(files);
-  rows.database.setMerging({ tables: 100, tablesMax: 100, firstLevelBytes: 2 ** 30 });
+  rows.database.setCompactionPolicy({ tables: 100, tablesMax: 100, firstLevelBytes: 2 ** 30 });
   const value = new Uint8Array(VALUE_BYTES_MAX);
   // The first two go to deeper levels at once.
-  const last = 2 + SELDOM.tablesMax;
+  const last = 2 + LAZY.tablesMax;
   for (let n = 1; n <= last; n += 1) {
     rows.write({ a: value.fill(n) });
     rows.settle();
   }
   expect(files.tables.length).toBe(last);
-  rows.database.setMerging(SELDOM);
+  rows.database.setCompactionPolicy(LAZY);
   rows.work();
   expect(files.tables.length).toBe(2);
   expect(rows.get("a").values[0]?.at(-1)).toBe(last);

@@ -4,26 +4,26 @@ import { damageError, isBefore } from "./damage.ts";
 import { STORE_SPACE, spaceStart } from "./layout.ts";
 import type { MemorySpace } from "./memory-space.ts";
 
-/** A merge of tables that met bytes it cannot read. `goOn` leaves them out. */
-export interface RestingMerge {
+/** A compaction that met bytes it cannot read. `resume` leaves them out. */
+export interface PausedCompaction {
   readonly damages: readonly Damage[];
-  readonly goOn: () => void;
+  readonly resume: () => void;
 }
 
-/** Its replica is still being opened, or no other has its rows: then tables are not merged until it is gone. */
+/** Its replica is still being opened, or no other has its rows: then tables are not compacted until it is gone. */
 const keepsRows = ({ state, damage, owner }: MemorySpace): boolean =>
   owner === undefined ? state === "live" : owner.isOnlyCopy && damage === undefined;
 
 /** What it cannot read of the rows under this number. */
-const damageOf = ({ damages }: RestingMerge, space: SpaceId): Damage | undefined =>
+const damageOf = ({ damages }: PausedCompaction, space: SpaceId): Damage | undefined =>
   damages.find(({ from, to }) => isBefore(from, spaceStart(space + 1)) && isBefore(spaceStart(space), to));
 
-/** Merges that wait until nobody reads what they cannot. */
-export class RestingMerges {
+/** Compactions that wait until nobody reads what they cannot. */
+export class PausedCompactions {
   readonly #env: Env;
   /** Calls back between two batches, when all that was said of the spaces before lies in tables. */
   readonly #settle: (done: () => void) => void;
-  #resting: RestingMerge[] = [];
+  #paused: PausedCompaction[] = [];
 
   constructor(env: Env, settle: (done: () => void) => void) {
     this.#env = env;
@@ -31,35 +31,35 @@ export class RestingMerges {
   }
 
   get waiting(): boolean {
-    return this.#resting.length > 0;
+    return this.#paused.length > 0;
   }
 
-  add(merge: RestingMerge): void {
-    this.#resting.push(merge);
+  add(compaction: PausedCompaction): void {
+    this.#paused.push(compaction);
   }
 
   /**
-   * Runs between two batches, so that what the spaces say of themselves is what the engine has. A merge goes on when the
+   * Runs between two batches, so that what the spaces say of themselves is what the engine has. A compaction goes on when the
    * rows that it leaves out are nobody's any more, also after a crash.
    */
   leaveOut(spaces: readonly MemorySpace[]): void {
-    const resting = this.#resting;
-    this.#resting = [];
-    for (const merge of resting) {
-      const own = damageOf(merge, STORE_SPACE);
+    const paused = this.#paused;
+    this.#paused = [];
+    for (const compaction of paused) {
+      const own = damageOf(compaction, STORE_SPACE);
       if (own !== undefined) this.#env.fatal(damageError("The store's own rows cannot be read", own.where));
       const hit = spaces.filter(
-        ({ id, durableId }) => damageOf(merge, id) !== undefined || damageOf(merge, durableId) !== undefined,
+        ({ id, durableId }) => damageOf(compaction, id) !== undefined || damageOf(compaction, durableId) !== undefined,
       );
-      if (hit.length === 0) merge.goOn();
-      else if (hit.some(({ first }) => keepsRows(first))) this.#resting.push(merge);
-      else this.#giveUp(merge, hit);
+      if (hit.length === 0) compaction.resume();
+      else if (hit.some(({ first }) => keepsRows(first))) this.#paused.push(compaction);
+      else this.#giveUp(compaction, hit);
     }
   }
 
-  #giveUp(merge: RestingMerge, hit: readonly MemorySpace[]): void {
+  #giveUp(compaction: PausedCompaction, hit: readonly MemorySpace[]): void {
     for (const space of hit) {
-      const damage = damageOf(merge, space.id);
+      const damage = damageOf(compaction, space.id);
       if (damage === undefined) continue;
       const error = damageError(`Rows of group ${space.group} (space ${space.id}) cannot be read`, damage.where);
       if (space.state === "live") space.damaged(this.#env, error);
@@ -69,6 +69,6 @@ export class RestingMerges {
     }
     // A space that is dropped meanwhile is not in the flush, but the record that says so is durable behind it.
     // In a table, because the node's own log could not write it again.
-    this.#settle(merge.goOn);
+    this.#settle(compaction.resume);
   }
 }
