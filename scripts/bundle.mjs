@@ -9,7 +9,12 @@ const PACKAGE = fileURLToPath(new URL("../packages/server", import.meta.url));
 const COMPILED = join(PACKAGE, "dist");
 const PROGRAM = join(PACKAGE, "program");
 /** What a process or a thread begins with. They lie where they do in `dist`, so each finds the others, and what is beside `dist`. */
-const ENTRIES = ["cli/main", "daemon/embedded/worker", "platform/leveldb/thread", "platform/leveldb/aside-thread"];
+const ENTRIES = [
+  "cli/main",
+  "daemon/embedded/worker",
+  "platform/leveldb/thread",
+  "platform/leveldb/disk-worker-thread",
+];
 
 const { RECORD, folder, sources } = createRequire(import.meta.url)("../packages/server/bin/build.cjs");
 

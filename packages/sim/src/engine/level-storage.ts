@@ -1,20 +1,20 @@
 import { latin1 } from "sherd/core/base";
 import type { Engine, RangeResult } from "sherd/core/env";
 import {
-  type Answer,
   DATABASE_DEFAULTS,
   Database,
   type DatabaseOptions,
   LevelEngine,
   levelModule,
+  type Reply,
   Service,
 } from "sherd/platform/leveldb";
 import type { SimDisk } from "../disk/index.ts";
 import type { Random } from "../world/index.ts";
 import { onDevice } from "./device.ts";
 import { EngineFiles } from "./files.ts";
-import { SimLine } from "./line.ts";
 import type { EngineHost, Rows, Storage } from "./storage.ts";
+import { SimTransport } from "./transport.ts";
 
 const KIB = 1024;
 
@@ -28,7 +28,7 @@ const DATABASE: DatabaseOptions = {
   cacheBytes: 8 * KIB,
   memtableBytes: 64 * KIB,
   tableBytes: 1024 * KIB,
-  ownTableBytesMin: 3 * KIB,
+  directTableBytesMin: 3 * KIB,
   otherBytes: 256 * KIB,
 };
 
@@ -51,7 +51,7 @@ export class LevelStorage implements Storage {
   open(host: EngineHost): Engine {
     const { random, engineMs, request, count } = host;
     this.#host = host;
-    const line = new SimLine({
+    const transport = new SimTransport({
       files: this.#files,
       mounted: onDevice(this.#files.mount(), { disk: this.#disk, random, request }),
       database: this.#options,
@@ -62,11 +62,11 @@ export class LevelStorage implements Storage {
         this.#disk.request(random.between(...engineMs), () => {
           if (this.#host === host) event();
         }),
-      onAnswer: (answer) => engine.onAnswer(answer),
+      onReply: (reply) => engine.onReply(reply),
       count: (what) => count(`engine: ${what}`),
     });
-    const engine = new LevelEngine(host, DATABASE.path, line);
-    if (line.lost !== "") count("engine: the end of its log was lost");
+    const engine = new LevelEngine(host, DATABASE.path, transport);
+    if (transport.lost !== "") count("engine: the end of its log was lost");
     return engine;
   }
 
@@ -106,7 +106,7 @@ function readRows(files: EngineFiles): Rows {
   const fatal = (error: Error): never => {
     throw error;
   };
-  const service = new Service(database, DATABASE, (answer: Answer) => engine.onAnswer(answer));
+  const service = new Service(database, DATABASE, (reply: Reply) => engine.onReply(reply));
   const engine = new LevelEngine({ fatal }, DATABASE.path, {
     send: (request) => service.take(request),
     sizeBytes: () => {},

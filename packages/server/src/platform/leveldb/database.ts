@@ -46,7 +46,7 @@ export interface DatabaseOptions {
   readonly memtableBytes: number;
   readonly tableBytes: number;
   /** A batch from this size on becomes a table at once, instead of being written twice. */
-  readonly ownTableBytesMin: number;
+  readonly directTableBytesMin: number;
   readonly openTablesMax: number;
   /** Of each key in a table's filter. */
   readonly filterBits: number;
@@ -63,7 +63,7 @@ export type ReclaimStep = (typeof RECLAIM_STEPS)[number];
 const OK = 0;
 const DAMAGED = 1;
 
-/** Answers of the imports that LevelDB tells apart (`Refusal` in env.cc). */
+/** Replies of the imports that LevelDB tells apart (`Refusal` in env.cc). */
 const MISSING = -1;
 const UNREADABLE = -2;
 const REFUSED = -3;
@@ -75,13 +75,13 @@ const UNREADABLE_CODES: ReadonlySet<unknown> = new Set(["EIO", "EBADMSG", "EUCLE
 const BATCH_ROWS_AT = 8;
 const BATCH_HEAD_BYTES = 12;
 
-/** An answer that has so much takes no further value, whatever was asked for: memory that the module has taken once it never gives back. */
-const ANSWER_BYTES_MAX = 16 << 20;
+/** A reply that has so much takes no further value, whatever was asked for: memory that the module has taken once it never gives back. */
+const REPLY_BYTES_MAX = 16 << 20;
 
 const WASM_PAGE_BYTES = 1 << 16;
 
 /**
- * One instance of LevelDB, with calls that end before they return. What they answer is a copy.
+ * One instance of LevelDB, with calls that end before they return. What they reply is a copy.
  *
  * Inside of a call LevelDB may ask `onYield` whether anybody waits, and `Files.sync` may serve others. Then this object
  * can be called again, as from a second thread, with two exceptions: background work and closing come from outside, and a
@@ -94,7 +94,7 @@ export class Database {
   /** All of the module's memory; empty once that has grown, which detaches it. */
   #memory = new Uint8Array(0);
   /** Why the system refused something last. LevelDB's texts say only what it was about. */
-  #refusal: NodeJS.ErrnoException | undefined;
+  #systemError: NodeJS.ErrnoException | undefined;
 
   constructor(module: WebAssembly.Module, files: Files, onYield: () => void, serve: () => void) {
     const host = this.#imports(files, onYield, serve);
@@ -107,7 +107,7 @@ export class Database {
     const db = this.#exports;
     // At once, before it is needed: each growth detaches `memory`. What is not used takes no memory of the machine.
     db.memory.grow((options.cacheBytes + 3 * options.memtableBytes + options.otherBytes) / WASM_PAGE_BYTES);
-    const path = this.#give(Buffer.from(options.path));
+    const path = this.#copyIn(Buffer.from(options.path));
     const { cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes } = options;
     this.#check(db.open(path, cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes));
     return this.#text();
@@ -179,10 +179,10 @@ export class Database {
     return this.#exports.oldestLog();
   }
 
-  /** `keys`: each with its length before it. Answers as `exports.cc` says, and so do the other reads. */
+  /** `keys`: each with its length before it. Replies as `exports.cc` says, and so do the other reads. */
   getMany(count: number, keys: Uint8Array, bytesMax: number): Uint8Array {
-    this.#give(keys);
-    this.#check(this.#exports.getMany(count, Math.min(bytesMax, ANSWER_BYTES_MAX)));
+    this.#copyIn(keys);
+    this.#check(this.#exports.getMany(count, Math.min(bytesMax, REPLY_BYTES_MAX)));
     return this.#out();
   }
 
@@ -232,7 +232,7 @@ export class Database {
   }
 
   /** Copies to where the module looks for what it is handed, and returns the length. */
-  #give(bytes: Uint8Array): number {
+  #copyIn(bytes: Uint8Array): number {
     const at = this.#exports.reserve(bytes.length) >>> 0;
     this.#bytes().set(bytes, at);
     return bytes.length;
@@ -249,9 +249,9 @@ export class Database {
 
   #check(code: number): void {
     if (code === OK) return;
-    const refusal = this.#refusal;
-    const reason = refusal === undefined ? "" : ` (${refusal.message})`;
-    throw new SherdError(codeOf(code, refusal), `${this.#text()}${reason}.`);
+    const systemError = this.#systemError;
+    const reason = systemError === undefined ? "" : ` (${systemError.message})`;
+    throw new SherdError(codeOf(code, systemError), `${this.#text()}${reason}.`);
   }
 
   #bytes(): Uint8Array {
@@ -293,7 +293,7 @@ export class Database {
       list: (at: number, bytes: number) =>
         attempt(() => {
           const names = files.list(text(at, bytes)).map((name) => `${name}\0`);
-          return this.#give(Buffer.from(names.join("")));
+          return this.#copyIn(Buffer.from(names.join("")));
         }, true),
       micros: () => performance.now() * 1000,
       yield: onYield,
@@ -301,16 +301,16 @@ export class Database {
   }
 
   #refused(error: NodeJS.ErrnoException, reading = false): number {
-    // Not the system's answer: the database is of no use any more, and neither is who called it.
+    // Not the system's reply: the database is of no use any more, and neither is who called it.
     if (error.code === undefined) throw error;
-    // A missing file is often an answer.
+    // A missing file is often a reply.
     if (error.code === "ENOENT") return MISSING;
-    this.#refusal = error;
+    this.#systemError = error;
     return reading && UNREADABLE_CODES.has(error.code) ? UNREADABLE : REFUSED;
   }
 }
 
-function codeOf(code: number, refusal: NodeJS.ErrnoException | undefined): ErrorCode {
+function codeOf(code: number, systemError: NodeJS.ErrnoException | undefined): ErrorCode {
   if (code === DAMAGED) return "SHERD_STORE_DAMAGED";
-  return refusal?.code === "ENOSPC" || refusal?.code === "EDQUOT" ? "SHERD_DISK_FULL" : "SHERD_ENGINE_FAILED";
+  return systemError?.code === "ENOSPC" || systemError?.code === "EDQUOT" ? "SHERD_DISK_FULL" : "SHERD_ENGINE_FAILED";
 }

@@ -12,11 +12,11 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname } from "node:path";
-import type { Aside } from "./aside.ts";
+import type { DiskWorker } from "./disk-worker.ts";
 import type { Files } from "./files.ts";
 
-/** Files of a real disk. What takes long and nobody waits for is done `aside`. */
-export function diskFiles(aside: Aside): Files {
+/** Files of a real disk. What takes long and nobody waits for is done `diskWorker`. */
+export function diskFiles(diskWorker: DiskWorker): Files {
   /** Files that are being written, for their directories. */
   const written = new Map<number, string>();
   return {
@@ -31,7 +31,7 @@ export function diskFiles(aside: Aside): Files {
     },
     sync: (file, created, serve) => {
       const directory = created ? dirname(written.get(file) as string) : undefined;
-      if (serve !== undefined) return aside.sync(file, directory, serve);
+      if (serve !== undefined) return diskWorker.sync(file, directory, serve);
       fdatasyncSync(file);
       if (directory !== undefined) syncDirectory(directory);
     },
@@ -42,7 +42,7 @@ export function diskFiles(aside: Aside): Files {
       closeSync(file);
     },
     size: (path) => statSync(path).size,
-    remove: (path) => aside.remove(path),
+    remove: (path) => diskWorker.remove(path),
     rename: (from, to) => {
       renameSync(from, to);
       syncDirectory(dirname(to));

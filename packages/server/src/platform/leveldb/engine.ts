@@ -10,7 +10,7 @@ import type {
   RangeResult,
 } from "../../core/env/index.ts";
 import { LevelBatch } from "./batch.ts";
-import type { Answer, Request } from "./messages.ts";
+import type { Reply, Request } from "./messages.ts";
 
 /** What stands in the place of a value's length. */
 const ABSENT = 0xffff_ffff;
@@ -22,10 +22,10 @@ const UINT32_MAX = 0xffff_ffff;
 const RENEWED_AFTER = 64;
 
 type RequestBody = Request extends infer R ? (R extends Request ? Omit<R, "id"> : never) : never;
-type Done = (answer: Answer) => void;
+type Done = (reply: Reply) => void;
 
 /** Where requests go: to a thread, or in the simulator to a `Service` in this one. */
-export interface Line {
+export interface Transport {
   /** Takes a copy. Handing a buffer over would detach it, which slows all of the node down (docs/inside/speed.md). */
   send(request: Request): void;
   sizeBytes(done: (bytes: number) => void): void;
@@ -36,7 +36,7 @@ export interface Line {
 /** The engine's side of the node: turns calls into requests, and answers into calls. */
 export class LevelEngine implements Engine {
   readonly #env: Pick<Env, "fatal">;
-  readonly #line: Line;
+  readonly #transport: Transport;
   readonly #path: string;
   #waiting: Map<number, Done> = new Map();
   #lastId = 0;
@@ -50,31 +50,31 @@ export class LevelEngine implements Engine {
   #settled = 0;
   #damages: readonly Damage[] | undefined;
 
-  constructor(env: Pick<Env, "fatal">, path: string, line: Line) {
+  constructor(env: Pick<Env, "fatal">, path: string, transport: Transport) {
     this.#env = env;
     this.#path = path;
-    this.#line = line;
+    this.#transport = transport;
   }
 
-  /** Called with each answer, in their order. */
-  onAnswer(answer: Answer): void {
-    switch (answer.kind) {
+  /** Called with each reply, in their order. */
+  onReply(reply: Reply): void {
+    switch (reply.kind) {
       case "settled":
-        this.#settled = answer.log;
-        return this.#watcher?.onSettled(answer.log);
+        this.#settled = reply.log;
+        return this.#watcher?.onSettled(reply.log);
       case "damages":
-        this.#damages = answer.damages;
-        return this.#tellDamages();
+        this.#damages = reply.damages;
+        return this.#reportDamages();
       case "failed":
         return this.#env.fatal(
-          new SherdError(answer.failure.code, `The store in ${this.#path}: ${answer.failure.detail}`),
+          new SherdError(reply.failure.code, `The store in ${this.#path}: ${reply.failure.detail}`),
         );
       default: {
-        const done = this.#waiting.get(answer.id);
+        const done = this.#waiting.get(reply.id);
         assert(done !== undefined, "each request is answered once");
-        this.#waiting.delete(answer.id);
-        if (answer.id % RENEWED_AFTER === 0) this.#waiting = new Map(this.#waiting);
-        done(answer);
+        this.#waiting.delete(reply.id);
+        if (reply.id % RENEWED_AFTER === 0) this.#waiting = new Map(this.#waiting);
+        done(reply);
       }
     }
   }
@@ -85,8 +85,8 @@ export class LevelEngine implements Engine {
     bytesMax: number = Number.POSITIVE_INFINITY,
   ): void {
     const bytes = encodeKeys(keys);
-    this.#ask({ kind: "getMany", count: keys.length, keys: bytes, bytesMax }, (answer) => {
-      const { values, damage } = decodeValues((answer as Extract<Answer, { kind: "read" }>).bytes, keys.length);
+    this.#request({ kind: "getMany", count: keys.length, keys: bytes, bytesMax }, (reply) => {
+      const { values, damage } = decodeValues((reply as Extract<Reply, { kind: "read" }>).bytes, keys.length);
       done(values, damage);
     });
   }
@@ -109,20 +109,20 @@ export class LevelEngine implements Engine {
       values,
       snapshot,
     } as const;
-    this.#ask(request, (answer) => done(decodeRange((answer as Extract<Answer, { kind: "read" }>).bytes)));
+    this.#request(request, (reply) => done(decodeRange((reply as Extract<Reply, { kind: "read" }>).bytes)));
   }
 
   batch(): EngineBatch {
     this.#batches += 1;
     const batch = this.#batches;
     return new LevelBatch({
-      add: (bytes) => this.#tell({ kind: "piece", batch, bytes }),
+      add: (bytes) => this.#send({ kind: "piece", batch, bytes }),
       write: (last, rows, done) => {
         assert(!this.#writing, "one batch is written at a time");
         this.#writing = true;
-        this.#ask({ kind: "write", batch, last, rows }, (answer) => {
+        this.#request({ kind: "write", batch, last, rows }, (reply) => {
           this.#writing = false;
-          done((answer as Extract<Answer, { kind: "written" }>).log);
+          done((reply as Extract<Reply, { kind: "written" }>).log);
         });
       },
     });
@@ -131,22 +131,22 @@ export class LevelEngine implements Engine {
   watch(watcher: EngineWatcher): void {
     this.#watcher = watcher;
     if (this.#settled > 0) watcher.onSettled(this.#settled);
-    this.#tellDamages();
+    this.#reportDamages();
   }
 
-  #tellDamages(): void {
+  #reportDamages(): void {
     const damages = this.#damages;
     if (this.#watcher === undefined || damages === undefined) return;
     this.#damages = undefined;
-    this.#watcher.onDamage(damages, () => this.#tell({ kind: "resume" }));
+    this.#watcher.onDamage(damages, () => this.#send({ kind: "resume" }));
   }
 
   settle(done: () => void): void {
-    this.#ask({ kind: "settle" }, () => done());
+    this.#request({ kind: "settle" }, () => done());
   }
 
   snapshot(): EngineSnapshot {
-    const snapshot = this.#tell({ kind: "snapshot" });
+    const snapshot = this.#send({ kind: "snapshot" });
     let closed = false;
     return {
       range: (options, done) => {
@@ -156,36 +156,36 @@ export class LevelEngine implements Engine {
       // Requests are done in their order: what was asked before is answered.
       close: () => {
         closed = true;
-        this.#tell({ kind: "release", snapshot });
+        this.#send({ kind: "release", snapshot });
       },
     };
   }
 
   sizeBytes(done: (bytes: number) => void): void {
-    this.#line.sizeBytes(done);
+    this.#transport.sizeBytes(done);
   }
 
   close(done: () => void): void {
     if (this.#closed) return done();
     this.#closing.push(done);
     if (this.#closing.length > 1) return;
-    this.#ask({ kind: "close" }, () =>
-      this.#line.end(() => {
+    this.#request({ kind: "close" }, () =>
+      this.#transport.end(() => {
         this.#closed = true;
         for (const closed of this.#closing) closed();
       }),
     );
   }
 
-  /** For what has no answer. Returns the request's number. */
-  #tell(body: RequestBody): number {
+  /** For what has no reply. Returns the request's number. */
+  #send(body: RequestBody): number {
     this.#lastId = (this.#lastId % UINT32_MAX) + 1;
-    this.#line.send({ ...body, id: this.#lastId } as Request);
+    this.#transport.send({ ...body, id: this.#lastId } as Request);
     return this.#lastId;
   }
 
-  #ask(body: RequestBody, done: Done): void {
-    this.#waiting.set(this.#tell(body), done);
+  #request(body: RequestBody, done: Done): void {
+    this.#waiting.set(this.#send(body), done);
   }
 }
 

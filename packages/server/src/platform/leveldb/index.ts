@@ -13,8 +13,8 @@
  * It does not: lock the directory against other processes; the data directory's lock does (`platform/disk`).
  */
 export { Database, type DatabaseOptions } from "./database.ts";
-export { LevelEngine, type Line } from "./engine.ts";
+export { LevelEngine, type Transport } from "./engine.ts";
 export type { Files } from "./files.ts";
-export type { Answer, Request } from "./messages.ts";
+export type { Reply, Request } from "./messages.ts";
 export { DATABASE_DEFAULTS, type LevelEngineOptions, levelModule, openLevelEngine } from "./open.ts";
 export { Service } from "./service.ts";

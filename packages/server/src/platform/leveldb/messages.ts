@@ -30,7 +30,7 @@ export interface Failure {
 }
 
 /** What it answers, and what it says unasked (see `EngineWatcher`). */
-export type Answer =
+export type Reply =
   | { readonly kind: "read"; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: "written"; readonly id: number; readonly log: number }
   /** Of `settle` and `close`, and with id 0 of opening. */

@@ -6,10 +6,10 @@ import { SherdError } from "../../core/base/index.ts";
 import type { Engine, Env } from "../../core/env/index.ts";
 import { startThread } from "../thread.ts";
 import type { DatabaseOptions } from "./database.ts";
-import { LevelEngine, type Line } from "./engine.ts";
-import type { Answer } from "./messages.ts";
+import { LevelEngine, type Transport } from "./engine.ts";
+import type { Reply } from "./messages.ts";
 import type { ThreadData } from "./thread.ts";
-import { newWords, wake } from "./wake.ts";
+import { newSharedState, wake } from "./wake.ts";
 
 export interface LevelEngineOptions {
   /** Directory of the database; made when it is not there. */
@@ -41,7 +41,7 @@ export const DATABASE_DEFAULTS: Omit<DatabaseOptions, "path"> = {
   /** Fewer files to open, and as much written by compactions as with LevelDB's 2 MiB. */
   tableBytes: 8 * MIB,
   /** Smaller ones would make many small tables, and so many compactions. */
-  ownTableBytesMin: 8 * MIB,
+  directTableBytesMin: 8 * MIB,
   /** Each keeps its index and filter in memory, some 160 KiB. With fewer than there are, most reads open one. */
   openTablesMax: 256,
   /** One in a hundred keys that a table lacks is looked for in it. */
@@ -74,13 +74,13 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
     ...(given.writeBufferBytes === undefined ? {} : { memtableBytes: given.writeBufferBytes }),
   };
   await removeSecondNames(given.path);
-  const words = newWords();
+  const shared = newSharedState();
   const { port1: port, port2 } = new MessageChannel();
   const workerData: ThreadData = {
     module: levelModule(),
     options,
     port: port2,
-    words,
+    shared,
     startPauseMs: given.startPauseMs ?? START_PAUSE_MS,
     reclaimAfterMs: given.reclaimAfterMs ?? RECLAIM_AFTER_MS,
   };
@@ -88,15 +88,15 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
     workerData,
     transferList: [port2],
   });
-  // From the beginning: nothing promises that the last answer is read before the thread's end is heard of.
+  // From the beginning: nothing promises that the last reply is read before the thread's end is heard of.
   let hasEnded = false;
   thread.once("exit", () => {
     hasEnded = true;
   });
-  const line: Line = {
+  const transport: Transport = {
     send: (request) => {
       port.postMessage(request);
-      wake(words);
+      wake(shared);
     },
     sizeBytes: (done) => void measure(env, given.path, done),
     end: (done) => {
@@ -104,10 +104,10 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
       else thread.once("exit", done);
     },
   };
-  const engine = new LevelEngine(env, given.path, line);
-  await opened(env, given.path, thread, port, (answer) => {
+  const engine = new LevelEngine(env, given.path, transport);
+  await opened(env, given.path, thread, port, (reply) => {
     try {
-      engine.onAnswer(answer);
+      engine.onReply(reply);
     } catch (error) {
       env.fatal(error as Error);
     }
@@ -123,26 +123,26 @@ async function removeSecondNames(path: string): Promise<void> {
   }
 }
 
-/** Resolves with the thread's first answer. `take` gets all others. */
+/** Resolves with the thread's first reply. `take` gets all others. */
 function opened(
   env: Env,
   path: string,
   thread: Worker,
   port: MessagePort,
-  take: (answer: Answer) => void,
+  take: (reply: Reply) => void,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
     thread.once("error", reject);
-    port.once("message", (answer: Answer) => {
+    port.once("message", (reply: Reply) => {
       // At once: what arrives while nobody listens is lost, and a compaction would stay paused for ever.
       port.on("message", take);
       thread.off("error", reject);
       thread.once("error", env.fatal);
-      if (answer.kind === "failed") {
-        const { code, detail } = answer.failure;
+      if (reply.kind === "failed") {
+        const { code, detail } = reply.failure;
         return reject(new SherdError(code, `Opening ${path}: ${detail}`));
       }
-      const lost = answer.kind === "done" ? answer.lost : undefined;
+      const lost = reply.kind === "done" ? reply.lost : undefined;
       if (lost)
         env.log("warn", `The store's log was damaged: ${lost}. What it lacks is done again from the node's log.`);
       resolve();

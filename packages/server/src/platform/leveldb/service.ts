@@ -1,6 +1,6 @@
 import { SherdError } from "../../core/base/index.ts";
 import type { Database, DatabaseOptions, ReclaimStep } from "./database.ts";
-import type { Answer, Request } from "./messages.ts";
+import type { Reply, Request } from "./messages.ts";
 
 /** Which requests wait for others. Reads never do. */
 type Write = Extract<Request, { readonly kind: "write" | "settle" | "close" }>;
@@ -13,7 +13,7 @@ type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
  */
 export class Service {
   readonly #database: Database;
-  readonly #answer: (answer: Answer) => void;
+  readonly #reply: (reply: Reply) => void;
   readonly #reads: Read[] = [];
   readonly #writes: Write[] = [];
   /** Of batches that are not written yet. */
@@ -21,19 +21,19 @@ export class Service {
   readonly #snapshots: Map<number, number> = new Map();
   /** Requests that are answered when all older logs than `log` have moved into tables. */
   readonly #settling: { readonly id: number; readonly log: number }[] = [];
-  readonly #ownTableBytesMin: number;
+  readonly #directTableBytesMin: number;
   /** The batch that is on its way into a table, and the log in whose time it came. */
   #unlogged: { readonly id: number; readonly log: number } | undefined;
   #writing = false;
   #settled = 0;
-  #damagesTold = false;
+  #damagesReported = false;
   /** False from when reclamation has found nothing to do until something happens that may change that. */
   #mayHaveGarbage = true;
 
-  constructor(database: Database, { ownTableBytesMin }: DatabaseOptions, answer: (answer: Answer) => void) {
+  constructor(database: Database, { directTableBytesMin }: DatabaseOptions, reply: (reply: Reply) => void) {
     this.#database = database;
-    this.#ownTableBytesMin = ownTableBytesMin;
-    this.#answer = answer;
+    this.#directTableBytesMin = directTableBytesMin;
+    this.#reply = reply;
   }
 
   take(request: Request): void {
@@ -73,7 +73,7 @@ export class Service {
   }
 
   serve(): void {
-    this.#tell();
+    this.#reportProgress();
     for (const request of this.#reads.splice(0)) this.#attempt(request.id, () => this.#read(request));
     while (!this.#writing && this.#unlogged === undefined) {
       const next = this.#writes[0];
@@ -83,14 +83,14 @@ export class Service {
       this.#attempt(next.id, () => this.#write(next));
       this.#writing = false;
     }
-    this.#tell();
+    this.#reportProgress();
   }
 
   /** Does a piece of background work. Its failure is answered with id 0: nobody asked for it. */
   work(): void {
     this.#mayHaveGarbage = true;
     this.#attempt(0, () => this.#database.work());
-    this.#tell();
+    this.#reportProgress();
   }
 
   /** There may be disk space to give back, and nothing more urgent to do. */
@@ -107,7 +107,7 @@ export class Service {
       if (step === "needsFlush") this.#flushForReclaim();
       if (step !== "idle") this.#mayHaveGarbage = true;
     });
-    this.#tell();
+    this.#reportProgress();
     return step;
   }
 
@@ -122,7 +122,7 @@ export class Service {
   close(): void {
     const request = this.#writes.shift() as Write;
     this.#database.close();
-    this.#answer({ kind: "done", id: request.id });
+    this.#reply({ kind: "done", id: request.id });
   }
 
   #attempt(id: number, work: () => void): void {
@@ -131,7 +131,7 @@ export class Service {
     } catch (error) {
       if (!(error instanceof SherdError)) throw error;
       const { code, detail } = error;
-      this.#answer({ kind: "failed", id, failure: { code, detail } });
+      this.#reply({ kind: "failed", id, failure: { code, detail } });
     }
   }
 
@@ -141,11 +141,11 @@ export class Service {
     switch (request.kind) {
       case "getMany": {
         const { count, keys, bytesMax } = request;
-        return this.#answer({ kind: "read", id, bytes: database.getMany(count, keys, bytesMax) });
+        return this.#reply({ kind: "read", id, bytes: database.getMany(count, keys, bytesMax) });
       }
       case "range": {
         const snapshot = this.#snapshots.get(request.snapshot) ?? 0;
-        return this.#answer({ kind: "read", id, bytes: database.range(request.from, request.to, request, snapshot) });
+        return this.#reply({ kind: "read", id, bytes: database.range(request.from, request.to, request, snapshot) });
       }
       case "snapshot":
         this.#snapshots.set(id, database.snapshot());
@@ -156,7 +156,7 @@ export class Service {
         this.#mayHaveGarbage = true;
         return;
       case "resume":
-        this.#damagesTold = false;
+        this.#damagesReported = false;
         this.#mayHaveGarbage = true;
         database.resume();
     }
@@ -165,7 +165,7 @@ export class Service {
   #makesTable(request: Write): boolean {
     if (request.kind !== "write") return true;
     const bytes = this.#piecesOf(request.batch).reduce((sum, { length }) => sum + length, request.last.length);
-    return bytes >= this.#ownTableBytesMin;
+    return bytes >= this.#directTableBytesMin;
   }
 
   #write(request: Write): void {
@@ -178,7 +178,7 @@ export class Service {
       this.#pieces.delete(request.batch);
       this.#database.write(pieces, request.rows, asTable);
       if (asTable) this.#unlogged = { id, log };
-      else this.#answer({ kind: "written", id, log: this.#database.currentLog });
+      else this.#reply({ kind: "written", id, log: this.#database.currentLog });
     } else {
       this.#database.rotate();
       this.#settling.push({ id, log: this.#database.currentLog });
@@ -186,26 +186,26 @@ export class Service {
   }
 
   /** What has come to pass since it was last looked at. */
-  #tell(): void {
+  #reportProgress(): void {
     const oldest = this.#database.oldestLog;
     // First, because who hears that a log is settled looks for the batches that it held.
     if (this.#unlogged !== undefined && this.#unlogged.log < oldest) {
       const written = this.#unlogged;
       this.#unlogged = undefined;
-      this.#answer({ kind: "written", ...written });
+      this.#reply({ kind: "written", ...written });
     }
     if (oldest - 1 > this.#settled) {
       this.#settled = oldest - 1;
-      this.#answer({ kind: "settled", log: this.#settled });
+      this.#reply({ kind: "settled", log: this.#settled });
     }
     while (this.#settling[0] !== undefined && this.#settling[0].log <= oldest) {
       const { id } = this.#settling.shift() as { readonly id: number };
-      this.#answer({ kind: "done", id });
+      this.#reply({ kind: "done", id });
     }
-    if (this.#damagesTold) return;
+    if (this.#damagesReported) return;
     const damages = this.#database.unreadable();
     if (damages.length === 0) return;
-    this.#damagesTold = true;
-    this.#answer({ kind: "damages", damages });
+    this.#damagesReported = true;
+    this.#reply({ kind: "damages", damages });
   }
 }

@@ -2,28 +2,28 @@
 
 import { type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { DISK_CHECK_MS, SherdError } from "../../core/base/index.ts";
-import { Aside } from "./aside.ts";
 import { compactionPolicyFor } from "./compaction-policy.ts";
 import { Database, type DatabaseOptions } from "./database.ts";
 import { diskFiles, freeBytesIn } from "./disk-files.ts";
+import { DiskWorker } from "./disk-worker.ts";
 import type { Files } from "./files.ts";
-import type { Answer, Request } from "./messages.ts";
+import type { Reply, Request } from "./messages.ts";
 import { Service } from "./service.ts";
-import { Sleeper, type Words } from "./wake.ts";
+import { type SharedState, Sleeper } from "./wake.ts";
 
 export interface ThreadData {
   readonly module: WebAssembly.Module;
   readonly options: DatabaseOptions;
   readonly port: MessagePort;
-  readonly words: Words;
+  readonly shared: SharedState;
   /** See `LevelEngineOptions`. */
   readonly startPauseMs: number;
   readonly reclaimAfterMs: number;
 }
 
-const { module, options, port, words, startPauseMs, reclaimAfterMs } = workerData as ThreadData;
-const sleeper = new Sleeper(words);
-const aside = new Aside(sleeper);
+const { module, options, port, shared, startPauseMs, reclaimAfterMs } = workerData as ThreadData;
+const sleeper = new Sleeper(shared);
+const diskWorker = new DiskWorker(sleeper);
 
 /** Longest that background work goes on after it has let others in. */
 const WORK_MS_MAX = 1;
@@ -56,20 +56,20 @@ function onYield(): void {
   busyUntilMs = endedMs + Math.min(endedMs - beganMs, WORK_MS_MAX);
 }
 
-function answer(message: Answer): void {
+function reply(message: Reply): void {
   port.postMessage(message, message.kind === "read" ? [message.bytes.buffer as ArrayBuffer] : []);
 }
 
 function open(): boolean {
   try {
     const lost = database.open(options);
-    service = new Service(database, options, answer);
-    answer({ kind: "done", id: 0, lost });
+    service = new Service(database, options, reply);
+    reply({ kind: "done", id: 0, lost });
     return true;
   } catch (error) {
     if (!(error instanceof SherdError)) throw error;
     const { code, detail } = error;
-    answer({ kind: "failed", id: 0, failure: { code, detail } });
+    reply({ kind: "failed", id: 0, failure: { code, detail } });
     return false;
   }
 }
@@ -99,7 +99,7 @@ function reclaim(running: Service): void {
   else reclaimAtMs = performance.now() + Math.max(reclaimAfterMs, DISK_CHECK_MS);
 }
 
-const disk = diskFiles(aside);
+const disk = diskFiles(diskWorker);
 const files: Files = {
   ...disk,
   // Until the database is open there is nobody to serve, so this thread waits for the disk itself, and not for the second one to start.
@@ -107,5 +107,5 @@ const files: Files = {
 };
 const database = new Database(module, files, onYield, serve);
 if (open()) run(service as unknown as Service);
-aside.end();
+diskWorker.end();
 port.close();

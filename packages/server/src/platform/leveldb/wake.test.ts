@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { finish, finishAll, newWords, Results } from "./wake.ts";
+import { finish, finishAll, newSharedState, Results } from "./wake.ts";
 
 test("whoever waits for a thread that ends is told", () => {
-  const words = newWords();
-  const results = new Results(words);
+  const shared = newSharedState();
+  const results = new Results(shared);
   const never = (): never => expect.unreachable("there is nothing to wait for");
-  expect(results.await((result) => finish(words, result, -28), never)).toBe(-28);
-  expect(() => results.await(() => finishAll(words), never)).toThrow("has ended");
+  expect(results.await((result) => finish(shared, result, -28), never)).toBe(-28);
+  expect(() => results.await(() => finishAll(shared), never)).toThrow("has ended");
 });

@@ -31,8 +31,8 @@ export class WorkingStore {
   #store: Store | undefined;
   #space: Space | undefined;
 
-  /** `ownTableBytesMin`: without it all batches go through the log. */
-  constructor(seed: bigint, ownTableBytesMin: number = Number.POSITIVE_INFINITY) {
+  /** `directTableBytesMin`: without it all batches go through the log. */
+  constructor(seed: bigint, directTableBytesMin: number = Number.POSITIVE_INFINITY) {
     this.world = new World(seed);
     this.random = this.world.random.stream("test");
     const random = this.random.stream("disk");
@@ -40,7 +40,7 @@ export class WorkingStore {
       random32: () => random.u32(),
       schedule: (delayMs, event) => this.world.after(delayMs, () => this.process.run(event)),
     });
-    this.#storage = new LevelStorage(this.disk, this.random.stream("storage"), { ownTableBytesMin });
+    this.#storage = new LevelStorage(this.disk, this.random.stream("storage"), { directTableBytesMin });
   }
 
   get applied(): number {

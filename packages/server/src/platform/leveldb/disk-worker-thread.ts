@@ -1,9 +1,9 @@
-/** The thread behind `Aside`. */
+/** The thread behind `DiskWorker`. */
 import { close, fdatasync, fsync, open, unlink } from "node:fs";
 import { promisify } from "node:util";
 import { parentPort, workerData } from "node:worker_threads";
-import type { AsideJob } from "./aside.ts";
-import { finish, finishAll, type Words } from "./wake.ts";
+import type { DiskWorkerJob } from "./disk-worker.ts";
+import { finish, finishAll, type SharedState } from "./wake.ts";
 
 const sync = promisify(fdatasync);
 const syncAll = promisify(fsync);
@@ -11,7 +11,7 @@ const openFile = promisify(open);
 const closeFile = promisify(close);
 const removeFile = promisify(unlink);
 
-const words = workerData as Words;
+const shared = workerData as SharedState;
 const port = parentPort as NonNullable<typeof parentPort>;
 const running = new Set<Promise<void>>();
 
@@ -23,12 +23,12 @@ async function syncWithName(file: number, directory: string | undefined): Promis
   await closeFile(descriptor);
 }
 
-async function run(job: Exclude<AsideJob, { kind: "end" }>): Promise<void> {
+async function run(job: Exclude<DiskWorkerJob, { kind: "end" }>): Promise<void> {
   switch (job.kind) {
     case "sync":
       return syncWithName(job.file, job.directory).then(
-        () => finish(words, job.result, 0),
-        (error: NodeJS.ErrnoException) => finish(words, job.result, error.errno as number),
+        () => finish(shared, job.result, 0),
+        (error: NodeJS.ErrnoException) => finish(shared, job.result, error.errno as number),
       );
     case "remove":
       // Whatever is left over LevelDB finds again when it has compacted the next tables, and tells to remove once more.
@@ -36,11 +36,11 @@ async function run(job: Exclude<AsideJob, { kind: "end" }>): Promise<void> {
   }
 }
 
-async function take(job: AsideJob): Promise<void> {
+async function take(job: DiskWorkerJob): Promise<void> {
   if (job.kind === "end") {
     await Promise.all(running);
     port.close();
-    return finish(words, job.result, 0);
+    return finish(shared, job.result, 0);
   }
   const done = run(job);
   running.add(done);
@@ -48,5 +48,5 @@ async function take(job: AsideJob): Promise<void> {
   running.delete(done);
 }
 
-port.on("message", (job: AsideJob) => void take(job));
-process.once("exit", () => finishAll(words));
+port.on("message", (job: DiskWorkerJob) => void take(job));
+process.once("exit", () => finishAll(shared));

@@ -1,9 +1,9 @@
-import type { Answer, Files, Line, Request } from "sherd/platform/leveldb";
+import type { Files, Reply, Request, Transport } from "sherd/platform/leveldb";
 import { Database, type DatabaseOptions, levelModule, Service } from "sherd/platform/leveldb";
 import type { Random } from "../world/index.ts";
 import type { EngineFiles } from "./files.ts";
 
-export interface SimLineOptions {
+export interface SimTransportOptions {
   readonly files: EngineFiles;
   /** The same, as the process reaches them. */
   readonly mounted: Files;
@@ -14,13 +14,13 @@ export interface SimLineOptions {
   readonly freeBytes: () => number;
   /** Calls it when some time has passed, unless the process has ended. */
   readonly later: (event: () => void) => void;
-  readonly onAnswer: (answer: Answer) => void;
+  readonly onReply: (reply: Reply) => void;
   /** Told of background work, and of each request that was let in while something else was being done. */
   readonly count: (what: string) => void;
 }
 
-interface Underway {
-  readonly answer: Answer;
+interface InFlight {
+  readonly reply: Reply;
   /** Of the files when it was given. */
   readonly position: number;
 }
@@ -44,28 +44,28 @@ const OWN_ID = 0;
  * What is a thread in a real node: LevelDB does its work in turns, each at one moment of virtual time. Requests that have
  * arrived until then come in before, behind or in the middle of what it does there; the random numbers say when.
  */
-export class SimLine implements Line {
-  readonly #options: SimLineOptions;
+export class SimTransport implements Transport {
+  readonly #options: SimTransportOptions;
   readonly #database: Database;
   readonly #service: Service;
   #turns = 0;
   /** What the logs had lost, for people. */
   readonly lost: string;
   readonly #arrived: Request[] = [];
-  readonly #answers: Underway[] = [];
+  readonly #replies: InFlight[] = [];
   #awake = false;
   #letIn = 0;
   #doing = "";
 
   /** Opens the database. @throws SherdError as the database does */
-  constructor(options: SimLineOptions) {
+  constructor(options: SimTransportOptions) {
     this.#options = options;
     const meet = (): void => this.#meet();
     const database = new Database(levelModule(), options.mounted, meet, meet);
     this.lost = database.open(options.database);
     this.#database = database;
     options.spoil?.(database);
-    this.#service = new Service(database, options.database, (answer) => this.#answer(answer));
+    this.#service = new Service(database, options.database, (reply) => this.#reply(reply));
     this.#wake();
   }
 
@@ -148,14 +148,14 @@ export class SimLine implements Line {
     this.#serveSome();
   }
 
-  /** Answers come in their order, each some time after its turn. */
-  #answer(answer: Answer): void {
-    if (answer.kind === "done" && answer.id === OWN_ID) return;
-    this.#answers.push({ answer, position: this.#options.files.position });
+  /** Replies come in their order, each some time after its turn. */
+  #reply(reply: Reply): void {
+    if (reply.kind === "done" && reply.id === OWN_ID) return;
+    this.#replies.push({ reply, position: this.#options.files.position });
     this.#options.later(() => {
-      const next = this.#answers.shift() as Underway;
+      const next = this.#replies.shift() as InFlight;
       this.#options.files.certain(next.position);
-      this.#options.onAnswer(next.answer);
+      this.#options.onReply(next.reply);
     });
   }
 }

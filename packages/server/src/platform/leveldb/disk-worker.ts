@@ -1,10 +1,10 @@
 import { getSystemErrorName } from "node:util";
 import type { Worker } from "node:worker_threads";
 import { startThread } from "../thread.ts";
-import { Results, type Sleeper, type Words } from "./wake.ts";
+import { Results, type SharedState, type Sleeper } from "./wake.ts";
 
-/** What `aside-thread.ts` is told. */
-export type AsideJob =
+/** What `disk-worker-thread.ts` is told. */
+export type DiskWorkerJob =
   | { readonly kind: "sync"; readonly file: number; readonly directory: string | undefined; readonly result: number }
   | { readonly kind: "remove"; readonly path: string }
   /** Answered when everything before it is done; the thread ends. */
@@ -14,16 +14,16 @@ export type AsideJob =
  * A second thread that waits for the disk in the place of the engine's: while a table or a batch is being synced, reads
  * are served. It also frees files, which takes ext4 up to 90 ms for a large table.
  */
-export class Aside {
+export class DiskWorker {
   readonly #thread: Worker;
   readonly #results: Results;
   readonly #sleeper: Sleeper;
 
   constructor(sleeper: Sleeper) {
     this.#sleeper = sleeper;
-    this.#results = new Results(sleeper.words);
-    const workerData: Words = sleeper.words;
-    this.#thread = startThread(new URL("aside-thread.js", import.meta.url), { workerData });
+    this.#results = new Results(sleeper.shared);
+    const workerData: SharedState = sleeper.shared;
+    this.#thread = startThread(new URL("disk-worker-thread.js", import.meta.url), { workerData });
   }
 
   /** Calls `serve` whenever somebody asks for something meanwhile. It looks what there is (`Sleeper.look`). */
@@ -35,7 +35,7 @@ export class Aside {
   }
 
   remove(path: string): void {
-    this.#thread.postMessage({ kind: "remove", path } satisfies AsideJob);
+    this.#thread.postMessage({ kind: "remove", path } satisfies DiskWorkerJob);
   }
 
   /** Returns when everything is done. */
@@ -46,7 +46,7 @@ export class Aside {
     );
   }
 
-  #await(job: (result: number) => AsideJob, serve: () => void): number {
+  #await(job: (result: number) => DiskWorkerJob, serve: () => void): number {
     return this.#results.await(
       (result) => this.#thread.postMessage(job(result)),
       () => {
