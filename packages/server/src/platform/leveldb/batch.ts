@@ -5,7 +5,7 @@ const DELETE = 0;
 /** Most batches are small. */
 const FIRST_PIECE_BYTES = 4 << 10;
 const PIECE_BYTES = 256 << 10;
-/** Of a length in LevelDB's form, seven bits to a byte. */
+/** The longest varint that encodes a length. */
 const LENGTH_BYTES_MAX = 5;
 
 /** Where a batch goes. Pieces are valid during the call only. */
@@ -15,12 +15,12 @@ export interface BatchSink {
 }
 
 /**
- * Rows in LevelDB's own form, which its log takes as they are. They leave piece by piece through one buffer: all at once they would stop the node
+ * Encodes rows in LevelDB's batch format. They are sent in pieces through one buffer, because sending them all at once would block the node
  * for as long as it takes to copy megabytes.
  */
 export class LevelBatch implements EngineBatch {
   rows = 0;
-  /** The piece that takes rows, and how far it is full. */
+  /** The current piece, and how much of it is filled. */
   #bytes = new Uint8Array(FIRST_PIECE_BYTES);
   #end = 0;
   readonly #sink: BatchSink;

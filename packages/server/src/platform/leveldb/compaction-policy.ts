@@ -1,24 +1,24 @@
 const MIB = 1 << 20;
 
-/** When tables are compacted. A compaction takes all new tables, and writes them and all of the first level again before it removes any. */
+/** When level 0 is compacted. The compaction rewrites all of its tables and all of level 1 before it removes any. */
 export interface CompactionPolicy {
-  /** So many new ones begin a compaction; so do fewer that are as large as the first level. */
+  /** This many tables in level 0 start a compaction. So do fewer that together have `firstLevelBytes`. */
   readonly tables: number;
   /**
-   * Writes wait at so many, which bounds the room that old versions of rows take. Well below 40, at which a compaction that has met damage ends all writes, and at which a
-   * block of each, with values of the largest size, would take most of the engine's memory.
+   * Writes stall at this many, which bounds the space that old versions take. It is well below 40. At 40, a compaction paused by corruption
+   * fails all writes, and one block of each table could take most of the engine's memory.
    */
   readonly tablesMax: number;
   readonly firstLevelBytes: number;
 }
 
-/** Few and large compactions write least. A read of a row that is not in memory asks the filter of each new table. */
+/** Few, large compactions write least. A read of a row that is not in memory checks the filter of each table in level 0. */
 export const LAZY: CompactionPolicy = { tables: 20, tablesMax: 32, firstLevelBytes: 256 * MIB };
-/** Small compactions need little room, and soon give back what old versions of rows take. */
+/** Small compactions need little free space, and soon free what old versions take. */
 export const EAGER: CompactionPolicy = { tables: 2, tablesMax: 3, firstLevelBytes: 10 * MIB };
 
 /** More than the largest compaction of LAZY writes: 32 of the largest flushes, and the first level. */
 const ROOMY_BYTES = 4096 * MIB;
 
-/** By what is free on the disk. */
+/** Chooses by the free space on the disk. */
 export const compactionPolicyFor = (freeBytes: number): CompactionPolicy => (freeBytes >= ROOMY_BYTES ? LAZY : EAGER);

@@ -40,17 +40,17 @@ interface Exports {
 
 export interface DatabaseOptions {
   readonly path: string;
-  /** Blocks of tables that stay in memory. */
+  /** The size of the block cache. */
   readonly cacheBytes: number;
-  /** Rows that are not in a table yet. Twice as many while a table of them is being written. */
+  /** The size of the memtable. A second one exists while the first is being flushed. */
   readonly memtableBytes: number;
   readonly tableBytes: number;
-  /** A batch from this size on becomes a table at once, instead of being written twice. */
+  /** A batch of this size or more is written directly as a table, without going through the log. */
   readonly directTableBytesMin: number;
   readonly openTablesMax: number;
-  /** Of each key in a table's filter. */
+  /** Bloom filter bits per key. */
   readonly filterBits: number;
-  /** Keys that differ in so many first bytes never share a block. */
+  /** Keys that differ within this many leading bytes never share a block. */
   readonly prefixBytes: number;
   /** Memory besides the cache and memtables: for batches, and the indexes and filters of open tables. Grows if need be. */
   readonly otherBytes: number;
@@ -63,37 +63,37 @@ export type ReclaimStep = (typeof RECLAIM_STEPS)[number];
 const OK = 0;
 const DAMAGED = 1;
 
-/** Replies of the imports that LevelDB tells apart (`Refusal` in env.cc). */
+/** The results of imports that LevelDB distinguishes (`Refusal` in env.cc). */
 const MISSING = -1;
 const UNREADABLE = -2;
 const REFUSED = -3;
 
-/** What the system says of bytes that were there and cannot be read any more. */
+/** System error codes which mean that stored bytes have become unreadable. */
 const UNREADABLE_CODES: ReadonlySet<unknown> = new Set(["EIO", "EBADMSG", "EUCLEAN"]);
 
 /** LevelDB fills in the first eight bytes of a batch; the count of rows follows. */
 const BATCH_ROWS_AT = 8;
 const BATCH_HEAD_BYTES = 12;
 
-/** A reply that has so much takes no further value, whatever was asked for: memory that the module has taken once it never gives back. */
+/** A reply takes no further value once it has this size, because the module never returns memory that it has allocated. */
 const REPLY_BYTES_MAX = 16 << 20;
 
 const WASM_PAGE_BYTES = 1 << 16;
 
 /**
- * One instance of LevelDB, with calls that end before they return. What they reply is a copy.
+ * One instance of LevelDB. All calls are synchronous and return copies.
  *
- * Inside of a call LevelDB may ask `onYield` whether anybody waits, and `Files.sync` may serve others. Then this object
- * can be called again, as from a second thread, with two exceptions: background work and closing come from outside, and a
- * write is not begun inside of a write.
+ * During a call, LevelDB may call `onYield`, and `Files.sync` may serve waiting requests. This object may then be reentered,
+ * as if from a second thread. There are two exceptions: background work and closing start only outside of all calls, and a
+ * write never starts inside another write.
  *
  * @throws SherdError SHERD_STORE_DAMAGED, SHERD_DISK_FULL or SHERD_ENGINE_FAILED, from each call
  */
 export class Database {
   readonly #exports: Exports;
-  /** All of the module's memory; empty once that has grown, which detaches it. */
+  /** A view of the module's memory. Growing the memory detaches the view, which makes it empty. */
   #memory = new Uint8Array(0);
-  /** Why the system refused something last. LevelDB's texts say only what it was about. */
+  /** The last error from the system. LevelDB's own messages name only the file. */
   #systemError: NodeJS.ErrnoException | undefined;
 
   constructor(module: WebAssembly.Module, files: Files, onYield: () => void, serve: () => void) {
@@ -102,10 +102,10 @@ export class Database {
     this.#exports.__wasm_call_ctors();
   }
 
-  /** Opens the database or makes one. Returns what its logs had lost, for people; "" if nothing. */
+  /** Opens or creates the database. Returns a description of what its logs have lost, or "" if they lost nothing. */
   open(options: DatabaseOptions): string {
     const db = this.#exports;
-    // At once, before it is needed: each growth detaches `memory`. What is not used takes no memory of the machine.
+    // The memory grows once, up front, because each growth detaches the view. Untouched pages cost no physical memory.
     db.memory.grow((options.cacheBytes + 3 * options.memtableBytes + options.otherBytes) / WASM_PAGE_BYTES);
     const path = this.#copyIn(Buffer.from(options.path));
     const { cacheBytes, memtableBytes, tableBytes, openTablesMax, filterBits, prefixBytes } = options;
@@ -121,14 +121,14 @@ export class Database {
     return this.#exports.scheduled() !== 0;
   }
 
-  /** Does a piece of background work: writes a table, or compacts some. When it fails once, no write succeeds any more. */
+  /** Runs one flush or compaction. After one failure, all writes fail. */
   work(): void {
     this.#check(this.#exports.background());
   }
 
   /**
    * Samples one table, and rewrites it if enough of it is garbage and the rest fits into `freeBytes`. This is background work:
-   * it lets others in, and fails like `work`.
+   * it yields to requests, and fails like `work`.
    */
   reclaim(freeBytes: number): ReclaimStep {
     this.#check(this.#exports.reclaim(freeBytes));
@@ -141,8 +141,8 @@ export class Database {
   }
 
   /**
-   * `pieces` are the rows of a batch in LevelDB's format. `asTable`: they go to no log, and a new one begins, as with `rotate`. They are
-   * durable when that is the oldest, and nothing else may be written before.
+   * `pieces` are the rows of a batch in LevelDB's format. With `asTable` they bypass the log, and a new log starts, as with `rotate`.
+   * They are durable once that log is the oldest. Nothing else may be written until then.
    */
   write(pieces: readonly Uint8Array[], rows: number, asTable = false): void {
     let length = BATCH_HEAD_BYTES;
@@ -159,12 +159,12 @@ export class Database {
     this.#check(this.#exports.write(at, length, asTable ? 1 : 0));
   }
 
-  /** From now on; at first as LevelDB does by itself. */
+  /** Until this is first called, LevelDB's defaults apply. */
   setCompactionPolicy({ tables, tablesMax, firstLevelBytes }: CompactionPolicy): void {
     this.#exports.setCompactionPolicy(tables, tablesMax, firstLevelBytes);
   }
 
-  /** Begins a new log, so that background work moves all that was written before into tables. */
+  /** Starts a new log, so that background work flushes all earlier writes into tables. */
   rotate(): void {
     this.#check(this.#exports.rotate());
   }
@@ -174,12 +174,12 @@ export class Database {
     return this.#exports.currentLog();
   }
 
-  /** What went through older logs lies in tables. */
+  /** The contents of all older logs have been flushed into tables. */
   get oldestLog(): number {
     return this.#exports.oldestLog();
   }
 
-  /** `keys`: each with its length before it. Replies as `exports.cc` says, and so do the other reads. */
+  /** Each of `keys` is prefixed with its length. `exports.cc` describes the result of this and the other reads. */
   getMany(count: number, keys: Uint8Array, bytesMax: number): Uint8Array {
     this.#copyIn(keys);
     this.#check(this.#exports.getMany(count, Math.min(bytesMax, REPLY_BYTES_MAX)));
@@ -208,7 +208,7 @@ export class Database {
     this.#exports.release(snapshot);
   }
 
-  /** What compactions could not read. They are paused until `resume`. */
+  /** The ranges that compactions could not read. Compactions are paused until `resume`. */
   unreadable(): Damage[] {
     const count = this.#exports.unreadable();
     if (count === 0) return [];
@@ -231,7 +231,7 @@ export class Database {
     this.#exports.resume();
   }
 
-  /** Copies to where the module looks for what it is handed, and returns the length. */
+  /** Copies the bytes into the module's input buffer, and returns their length. */
   #copyIn(bytes: Uint8Array): number {
     const at = this.#exports.reserve(bytes.length) >>> 0;
     this.#bytes().set(bytes, at);
@@ -272,7 +272,7 @@ export class Database {
     return {
       open: (at: number, bytes: number, write: number) =>
         attempt(() => files.open(text(at, bytes), write !== 0), write === 0),
-      // Called for each block that is read, so without a closure.
+      // This runs for each block that is read, so it allocates no closure.
       read: (file: number, to: number, bytes: number, offset: number): number => {
         try {
           return files.read(file, this.#bytes(), to >>> 0, bytes >>> 0, offset);
@@ -301,9 +301,9 @@ export class Database {
   }
 
   #refused(error: NodeJS.ErrnoException, reading = false): number {
-    // Not the system's reply: the database is of no use any more, and neither is who called it.
+    // This is a bug, not a system error. Neither the database nor its caller can continue.
     if (error.code === undefined) throw error;
-    // A missing file is often a reply.
+    // LevelDB often expects a file to be missing.
     if (error.code === "ENOENT") return MISSING;
     this.#systemError = error;
     return reading && UNREADABLE_CODES.has(error.code) ? UNREADABLE : REFUSED;

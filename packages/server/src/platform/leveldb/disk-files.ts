@@ -15,9 +15,9 @@ import { dirname } from "node:path";
 import type { DiskWorker } from "./disk-worker.ts";
 import type { Files } from "./files.ts";
 
-/** Files of a real disk. What takes long and nobody waits for is done `diskWorker`. */
+/** Files on a real disk. Slow syncs and deletions go to the disk worker. */
 export function diskFiles(diskWorker: DiskWorker): Files {
-  /** Files that are being written, for their directories. */
+  /** The paths of files that are open for writing, so that their directories can be synced. */
   const written = new Map<number, string>();
   return {
     open: (path, write) => {
@@ -35,7 +35,7 @@ export function diskFiles(diskWorker: DiskWorker): Files {
       fdatasyncSync(file);
       if (directory !== undefined) syncDirectory(directory);
     },
-    // By the thread that opened it: Node closes what a thread has left open when it ends, and by then the number may be
+    // The opening thread closes the file: Node closes what a thread leaves open at its exit, and by then the descriptor may be
     // another file's. This frees no space, because LevelDB closes a table before it removes it.
     close: (file) => {
       written.delete(file);
@@ -63,7 +63,7 @@ function syncDirectory(path: string): void {
   }
 }
 
-/** On the disk of this directory; 0 if the system cannot tell. */
+/** The free bytes on this directory's disk, or 0 if the system cannot tell. */
 export function freeBytesIn(path: string): number {
   try {
     const { bavail, bsize } = statfsSync(path);

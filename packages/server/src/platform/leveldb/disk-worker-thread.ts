@@ -31,7 +31,7 @@ async function run(job: Exclude<DiskWorkerJob, { kind: "end" }>): Promise<void> 
         (error: NodeJS.ErrnoException) => finish(shared, job.result, error.errno as number),
       );
     case "remove":
-      // Whatever is left over LevelDB finds again when it has compacted the next tables, and tells to remove once more.
+      // LevelDB finds a leftover file after its next compaction, and asks to remove it again.
       return removeFile(job.path).catch(() => undefined);
   }
 }

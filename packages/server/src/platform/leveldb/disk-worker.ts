@@ -3,16 +3,16 @@ import type { Worker } from "node:worker_threads";
 import { startThread } from "../thread.ts";
 import { Results, type SharedState, type Sleeper } from "./wake.ts";
 
-/** What `disk-worker-thread.ts` is told. */
+/** A job for `disk-worker-thread.ts`. */
 export type DiskWorkerJob =
   | { readonly kind: "sync"; readonly file: number; readonly directory: string | undefined; readonly result: number }
   | { readonly kind: "remove"; readonly path: string }
-  /** Answered when everything before it is done; the thread ends. */
+  /** Completes when all earlier jobs are done. The thread then exits. */
   | { readonly kind: "end"; readonly result: number };
 
 /**
- * A second thread that waits for the disk in the place of the engine's: while a table or a batch is being synced, reads
- * are served. It also frees files, which takes ext4 up to 90 ms for a large table.
+ * A second thread that blocks on the disk, so that the engine's thread can serve reads while a table or a batch is being
+ * synced. It also deletes files, which takes ext4 up to 90 ms for a large table.
  */
 export class DiskWorker {
   readonly #thread: Worker;
@@ -26,7 +26,7 @@ export class DiskWorker {
     this.#thread = startThread(new URL("disk-worker-thread.js", import.meta.url), { workerData });
   }
 
-  /** Calls `serve` whenever somebody asks for something meanwhile. It looks what there is (`Sleeper.look`). */
+  /** Calls `serve` whenever a request arrives during the sync. `serve` must call `Sleeper.look`. */
   sync(file: number, directory: string | undefined, serve: () => void): void {
     const code = this.#await((result) => ({ kind: "sync", file, directory, result }), serve);
     if (code === 0) return;
@@ -38,7 +38,7 @@ export class DiskWorker {
     this.#thread.postMessage({ kind: "remove", path } satisfies DiskWorkerJob);
   }
 
-  /** Returns when everything is done. */
+  /** Returns when all jobs are done. */
   end(): void {
     this.#await(
       (result) => ({ kind: "end", result }),

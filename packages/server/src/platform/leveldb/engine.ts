@@ -12,28 +12,28 @@ import type {
 import { LevelBatch } from "./batch.ts";
 import type { Reply, Request } from "./messages.ts";
 
-/** What stands in the place of a value's length. */
+/** Special values in place of a value's length. */
 const ABSENT = 0xffff_ffff;
 const UNREADABLE = 0xffff_fffe;
 const NOT_READ = 0xffff_fffd;
 const UINT32_MAX = 0xffff_ffff;
 
-/** A table in which all comes and goes is made anew now and then (docs/inside/speed.md): after so many requests. */
+/** The map of pending requests is recreated after this many requests (docs/inside/speed.md). */
 const RENEWED_AFTER = 64;
 
 type RequestBody = Request extends infer R ? (R extends Request ? Omit<R, "id"> : never) : never;
 type Done = (reply: Reply) => void;
 
-/** Where requests go: to a thread, or in the simulator to a `Service` in this one. */
+/** Carries requests to the engine's thread or, in the simulator, to a `Service` in this thread. */
 export interface Transport {
-  /** Takes a copy. Handing a buffer over would detach it, which slows all of the node down (docs/inside/speed.md). */
+  /** Copies the request. Transferring a buffer would detach it, which slows the whole node down (docs/inside/speed.md). */
   send(request: Request): void;
   sizeBytes(done: (bytes: number) => void): void;
   /** Called when the database has closed. */
   end(done: () => void): void;
 }
 
-/** The engine's side of the node: turns calls into requests, and answers into calls. */
+/** The engine on the node's main thread. It turns calls into requests, and replies into callbacks. */
 export class LevelEngine implements Engine {
   readonly #env: Pick<Env, "fatal">;
   readonly #transport: Transport;
@@ -42,11 +42,11 @@ export class LevelEngine implements Engine {
   #lastId = 0;
   #batches = 0;
   #writing = false;
-  /** Who waits for the end. */
+  /** The callbacks that wait for closing to finish. */
   readonly #closing: (() => void)[] = [];
   #closed = false;
   #watcher: EngineWatcher | undefined;
-  /** What was said before anybody watched. */
+  /** Notifications that arrived before `watch` was called. */
   #settled = 0;
   #damages: readonly Damage[] | undefined;
 
@@ -56,7 +56,7 @@ export class LevelEngine implements Engine {
     this.#transport = transport;
   }
 
-  /** Called with each reply, in their order. */
+  /** Called with each reply, in order. */
   onReply(reply: Reply): void {
     switch (reply.kind) {
       case "settled":
@@ -153,7 +153,7 @@ export class LevelEngine implements Engine {
         assert(!closed, "a closed snapshot is not read");
         this.#range(options, snapshot, done);
       },
-      // Requests are done in their order: what was asked before is answered.
+      // Requests run in order, so earlier reads of the snapshot still complete.
       close: () => {
         closed = true;
         this.#send({ kind: "release", snapshot });
@@ -177,7 +177,7 @@ export class LevelEngine implements Engine {
     );
   }
 
-  /** For what has no reply. Returns the request's number. */
+  /** Sends a request without waiting for a reply. Returns its id. */
   #send(body: RequestBody): number {
     this.#lastId = (this.#lastId % UINT32_MAX) + 1;
     this.#transport.send({ ...body, id: this.#lastId } as Request);
@@ -189,7 +189,7 @@ export class LevelEngine implements Engine {
   }
 }
 
-/** Each key with its length before it. */
+/** Prefixes each key with its length. */
 export function encodeKeys(keys: readonly Uint8Array[]): Uint8Array {
   let size = 0;
   for (const key of keys) size += 4 + key.length;
@@ -231,7 +231,7 @@ export function decodeValues(
 
 const NOTHING = new Uint8Array(0);
 
-/** Its head says how many rows there are, whether there are more, and how long the place of a damage behind them is. */
+/** The header holds the number of rows, whether more follow, and the length of the corruption report after the rows. */
 function decodeRange(bytes: Uint8Array): RangeResult {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const count = view.getUint32(0, true);

@@ -1,17 +1,17 @@
 /**
- * The files of a database as LevelDB needs them: on a real disk, or on a simulated one. Each call has ended when it
- * returns, and throws what the system says, with its code (`ENOSPC`).
+ * The file operations that LevelDB needs, on a real disk or a simulated one. Each call is synchronous, and
+ * throws the system's error with its code (`ENOSPC`).
  */
 export interface Files {
-  /** A number for the other calls. `write`: makes the file, or empties it. */
+  /** Returns a descriptor for the other calls. With `write`, it creates or truncates the file. */
   open(path: string, write: boolean): number;
-  /** Up to `bytes` from the file's `offset` into `to`, from `at` on. Returns how many there were. */
+  /** Reads up to `bytes` from the file's `offset` into `to` at `at`. Returns the number of bytes read. */
   read(file: number, to: Uint8Array, at: number, bytes: number, offset: number): number;
   /** Appends `bytes` of `from`, from `at` on. */
   write(file: number, from: Uint8Array, at: number, bytes: number): void;
   /**
-   * `created`: the file's name must be durable too. `serve` does for others what they wait for: called as long as the
-   * disk works, by who can.
+   * With `created`, the file's directory entry must become durable too. An implementation that can do so calls `serve`
+   * during the sync, to handle waiting requests.
    */
   sync(file: number, created: boolean, serve: (() => void) | undefined): void;
   close(file: number): void;

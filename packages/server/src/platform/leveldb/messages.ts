@@ -1,7 +1,7 @@
 import type { ErrorCode } from "../../core/base/index.ts";
 import type { Damage } from "../../core/env/index.ts";
 
-/** What the node asks of the engine's thread. Snapshots have the number of the request that made them. */
+/** A request to the engine's thread. A snapshot is identified by the id of the request that created it. */
 export type Request = { readonly id: number } & (
   | { readonly kind: "getMany"; readonly count: number; readonly keys: Uint8Array; readonly bytesMax: number }
   | {
@@ -11,12 +11,12 @@ export type Request = { readonly id: number } & (
       readonly rowsMax: number;
       readonly bytesMax: number;
       readonly values: boolean;
-      /** 0: as it is. */
+      /** 0 reads the current state. */
       readonly snapshot: number;
     }
   | { readonly kind: "snapshot" }
   | { readonly kind: "release"; readonly snapshot: number }
-  /** Rows of the batch with this number, which has no effect before its `write`. */
+  /** Some rows of the batch with this number. They have no effect before its `write`. */
   | { readonly kind: "piece"; readonly batch: number; readonly bytes: Uint8Array }
   | { readonly kind: "write"; readonly batch: number; readonly last: Uint8Array; readonly rows: number }
   | { readonly kind: "settle" }
@@ -29,11 +29,11 @@ export interface Failure {
   readonly detail: string;
 }
 
-/** What it answers, and what it says unasked (see `EngineWatcher`). */
+/** A reply from the engine's thread, or a notification (see `EngineWatcher`). */
 export type Reply =
   | { readonly kind: "read"; readonly id: number; readonly bytes: Uint8Array }
   | { readonly kind: "written"; readonly id: number; readonly log: number }
-  /** Of `settle` and `close`, and with id 0 of opening. */
+  /** The reply to `settle` and `close`. With id 0 it says that the database is open. */
   | { readonly kind: "done"; readonly id: number; readonly lost?: string }
   | { readonly kind: "failed"; readonly id: number; readonly failure: Failure }
   | { readonly kind: "settled"; readonly log: number }

@@ -12,20 +12,20 @@ import type { ThreadData } from "./thread.ts";
 import { newSharedState, wake } from "./wake.ts";
 
 export interface LevelEngineOptions {
-  /** Directory of the database; made when it is not there. */
+  /** The directory of the database. It is created if it does not exist. */
   readonly path: string;
   /** Blocks of tables that LevelDB keeps in memory. Default 32 MiB. */
   readonly blockCacheBytes?: number;
   /** LevelDB's own memtable. Two of them may exist at once; larger ones make fewer and larger tables. Default 16 MiB. */
   readonly writeBufferBytes?: number;
-  /** So long after opening, only the background work that a write or `settle` waits for is done. Default START_PAUSE_MS. */
+  /** For this long after opening, only background work that a write or `settle` waits for runs. Default START_PAUSE_MS. */
   readonly startPauseMs?: number;
   /** The space of deleted rows is given back once no batch has come for so long. Default RECLAIM_AFTER_MS. */
   readonly reclaimAfterMs?: number;
 }
 
 /**
- * The compactions that a crash broke off would take the processors and the disk from what the node still has to do before it
+ * Compactions that a crash interrupted would compete for CPU and disk with the recovery that the node must finish before it
  * serves.
  */
 const START_PAUSE_MS = 10_000;
@@ -38,20 +38,20 @@ const MIB = 1 << 20;
 export const DATABASE_DEFAULTS: Omit<DatabaseOptions, "path"> = {
   cacheBytes: 32 * MIB,
   memtableBytes: 16 * MIB,
-  /** Fewer files to open, and as much written by compactions as with LevelDB's 2 MiB. */
+  /** This means fewer open files than LevelDB's 2 MiB, and compactions write no more. */
   tableBytes: 8 * MIB,
-  /** Smaller ones would make many small tables, and so many compactions. */
+  /** A lower limit would create many small tables, and therefore many compactions. */
   directTableBytesMin: 8 * MIB,
-  /** Each keeps its index and filter in memory, some 160 KiB. With fewer than there are, most reads open one. */
+  /** Each open table keeps its index and filter in memory, about 160 KiB. With more tables than this, most reads open one. */
   openTablesMax: 256,
-  /** One in a hundred keys that a table lacks is looked for in it. */
+  /** This gives a false positive rate of 1 %. */
   filterBits: 10,
-  /** The store's space: a damaged block concerns one replica. */
+  /** The length of a space's number, so that a corrupt block affects only one replica. */
   prefixBytes: 4,
   otherBytes: 64 * MIB,
 };
 
-/** Level 1 kept second names of tables there, so that freeing them held nobody up. They would keep the space for ever. */
+/** Format level 1 kept hard links to tables in this directory, to make deleting them fast. They would hold their space for ever. */
 const SECOND_NAMES = "second-names";
 
 let module: WebAssembly.Module | undefined;
@@ -63,8 +63,8 @@ export function levelModule(): WebAssembly.Module {
 }
 
 /**
- * Opens (or makes) the database in a thread of its own. Rejects with SHERD_STORE_DAMAGED when LevelDB cannot make sense
- * of it, SHERD_ENGINE_FAILED or SHERD_DISK_FULL otherwise. The caller holds the lock of the directory.
+ * Opens or creates the database in a thread of its own. Rejects with SHERD_STORE_DAMAGED if it is corrupt, and
+ * with SHERD_ENGINE_FAILED or SHERD_DISK_FULL otherwise. The caller holds the lock of the directory.
  */
 export async function openLevelEngine(env: Env, given: LevelEngineOptions): Promise<Engine> {
   const options: DatabaseOptions = {
@@ -88,7 +88,7 @@ export async function openLevelEngine(env: Env, given: LevelEngineOptions): Prom
     workerData,
     transferList: [port2],
   });
-  // From the beginning: nothing promises that the last reply is read before the thread's end is heard of.
+  // The listener is added now, because the thread's exit event may come before its last reply.
   let hasEnded = false;
   thread.once("exit", () => {
     hasEnded = true;
@@ -134,7 +134,7 @@ function opened(
   return new Promise((resolve, reject) => {
     thread.once("error", reject);
     port.once("message", (reply: Reply) => {
-      // At once: what arrives while nobody listens is lost, and a compaction would stay paused for ever.
+      // A message that arrives without a listener is lost, and a compaction would then stay paused for ever.
       port.on("message", take);
       thread.off("error", reject);
       thread.once("error", env.fatal);

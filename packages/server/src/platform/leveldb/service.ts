@@ -2,27 +2,27 @@ import { SherdError } from "../../core/base/index.ts";
 import type { Database, DatabaseOptions, ReclaimStep } from "./database.ts";
 import type { Reply, Request } from "./messages.ts";
 
-/** Which requests wait for others. Reads never do. */
+/** These requests are queued in order. Reads never wait. */
 type Write = Extract<Request, { readonly kind: "write" | "settle" | "close" }>;
 type Read = Exclude<Request, Write | { readonly kind: "piece" }>;
 
 /**
- * Does what is asked of a database, in the order in which it was asked: reads at once, writes when the database has room,
- * background work in between. It has no thread: who owns it calls `serve` whenever something has arrived (also from inside
- * of the database's own calls, see `Database`), `work` when it has time, and `reclaim` when writes have paused.
+ * Executes requests on a database in order: reads immediately, writes when they would not stall, and background work in
+ * between. It has no thread. Its owner calls `serve` whenever a request has arrived (also from inside
+ * the database's own calls, see `Database`), `work` when it has time, and `reclaim` when writes have paused.
  */
 export class Service {
   readonly #database: Database;
   readonly #reply: (reply: Reply) => void;
   readonly #reads: Read[] = [];
   readonly #writes: Write[] = [];
-  /** Of batches that are not written yet. */
+  /** The pieces of batches that have not been written yet, by batch number. */
   readonly #pieces: Map<number, Uint8Array[]> = new Map();
   readonly #snapshots: Map<number, number> = new Map();
-  /** Requests that are answered when all older logs than `log` have moved into tables. */
+  /** These requests complete when all logs older than `log` have been flushed into tables. */
   readonly #settling: { readonly id: number; readonly log: number }[] = [];
   readonly #directTableBytesMin: number;
-  /** The batch that is on its way into a table, and the log in whose time it came. */
+  /** The batch that is being written directly as a table, and the log that was current when it arrived. */
   #unlogged: { readonly id: number; readonly log: number } | undefined;
   #writing = false;
   #settled = 0;
@@ -49,7 +49,7 @@ export class Service {
     return pieces;
   }
 
-  /** Everything before it is done, and nobody may ask for more: `close` is next, from outside of all calls. */
+  /** All requests before `close` are done. The owner calls `close` next, from outside of all database calls. */
   get closing(): boolean {
     return this.#writes[0]?.kind === "close" && !this.#isTableAwaited();
   }
@@ -58,7 +58,7 @@ export class Service {
     return this.#database.hasWork;
   }
 
-  /** Somebody may be waiting for background work. */
+  /** A request may be waiting for background work. */
   get isWorkAwaited(): boolean {
     return this.#writes.length > 0 || this.#isTableAwaited();
   }
@@ -67,7 +67,7 @@ export class Service {
     return this.#settling.length > 0 || this.#unlogged !== undefined;
   }
 
-  /** A table is awaited, which background work may have written in the middle of a compaction: `serve` would say so. */
+  /** An awaited table has been flushed, perhaps in the middle of a compaction, and `serve` would report it. */
   get hasNews(): boolean {
     return this.#isTableAwaited() && this.#database.oldestLog - 1 > this.#settled;
   }
@@ -86,7 +86,7 @@ export class Service {
     this.#reportProgress();
   }
 
-  /** Does a piece of background work. Its failure is answered with id 0: nobody asked for it. */
+  /** Runs one flush or compaction. A failure is reported with id 0, because no request caused it. */
   work(): void {
     this.#mayHaveGarbage = true;
     this.#attempt(0, () => this.#database.work());
@@ -98,7 +98,7 @@ export class Service {
     return this.#mayHaveGarbage && !this.hasWork && !this.isWorkAwaited;
   }
 
-  /** Does one step towards giving disk space back, which writes `freeBytes` at most. Its failure is answered like that of `work`. */
+  /** Runs one step of reclaiming disk space, which writes at most `freeBytes`. A failure is reported like one of `work`. */
   reclaim(freeBytes: number): ReclaimStep {
     let step: ReclaimStep = "idle";
     this.#mayHaveGarbage = false;
@@ -185,10 +185,10 @@ export class Service {
     }
   }
 
-  /** What has come to pass since it was last looked at. */
+  /** Reports the flushes that have finished, and the corruption that was found, since the last call. */
   #reportProgress(): void {
     const oldest = this.#database.oldestLog;
-    // First, because who hears that a log is settled looks for the batches that it held.
+    // This comes first: on hearing that a log is settled, the store looks up the batches that it held.
     if (this.#unlogged !== undefined && this.#unlogged.log < oldest) {
       const written = this.#unlogged;
       this.#unlogged = undefined;

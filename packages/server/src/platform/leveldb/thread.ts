@@ -1,4 +1,4 @@
-/** The thread that runs LevelDB. All of its work is done on one stack: background work lets requests in. */
+/** The thread that runs LevelDB. All of its work runs on one stack: background work yields to requests. */
 
 import { type MessagePort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { DISK_CHECK_MS, SherdError } from "../../core/base/index.ts";
@@ -25,9 +25,9 @@ const { module, options, port, shared, startPauseMs, reclaimAfterMs } = workerDa
 const sleeper = new Sleeper(shared);
 const diskWorker = new DiskWorker(sleeper);
 
-/** Longest that background work goes on after it has let others in. */
+/** After yielding, background work runs for at most this long before it yields again. */
 const WORK_MS_MAX = 1;
-/** Until then nobody is let in. */
+/** Background work does not yield before this time. */
 let busyUntilMs = 0;
 /** Reclamation needs so much free disk, for the manifest: a write that fails ends the node. */
 const RECLAIM_FREE_BYTES_MIN = 1 << 20;
@@ -46,7 +46,7 @@ function serve(): void {
   service.serve();
 }
 
-/** Half of the time at least is background work's, or it would never end under load. */
+/** Background work gets at least half of the time, or it would never finish under load. */
 function onYield(): void {
   if (!sleeper.hasNews && service?.hasNews !== true) return;
   const beganMs = performance.now();
@@ -102,7 +102,7 @@ function reclaim(running: Service): void {
 const disk = diskFiles(diskWorker);
 const files: Files = {
   ...disk,
-  // Until the database is open there is nobody to serve, so this thread waits for the disk itself, and not for the second one to start.
+  // No request can arrive until the database is open, so this thread syncs by itself instead of waiting for the disk worker to start.
   sync: (file, created, others) => disk.sync(file, created, service === undefined ? undefined : others),
 };
 const database = new Database(module, files, onYield, serve);

@@ -1,12 +1,12 @@
-/** What the threads of an engine share: a count that says whether there is something new, and results of syncs. */
+/** The memory that the engine's threads share: a counter of notifications, and the results of syncs. */
 export type SharedState = Int32Array;
 
 const NEWS = 0;
 const RESULTS = 1;
-/** A sync may run inside of another: a batch is written while a table is being synced. */
+/** Syncs can nest: a batch may be written while a table is being synced. */
 const RESULTS_MAX = 4;
 const PENDING = 1;
-/** Not 0: the thread that did the work has ended, and there will be no result. */
+/** This is not 0 once the disk worker has exited, so that no result will come. */
 const ENDED = RESULTS + RESULTS_MAX;
 
 export const newSharedState = (): SharedState => new Int32Array(new SharedArrayBuffer(4 * (ENDED + 1)));
@@ -17,7 +17,7 @@ export function wake(shared: SharedState): void {
   Atomics.notify(shared, NEWS);
 }
 
-/** For the engine's thread: a look at the count before it takes what has arrived, so that nothing is missed. */
+/** Lets the engine's thread sleep. It reads the counter before it takes its messages, so that it misses no notification. */
 export class Sleeper {
   readonly shared: SharedState;
   #seen = 0;
@@ -34,13 +34,13 @@ export class Sleeper {
     this.#seen = Atomics.load(this.shared, NEWS);
   }
 
-  /** Returns when there is news since the last look, or after so long. */
+  /** Returns when a notification has come since the last `look`, or after `msMax`. */
   sleep(msMax: number = Number.POSITIVE_INFINITY): void {
     Atomics.wait(this.shared, NEWS, this.#seen, msMax);
   }
 }
 
-/** Results of work that another thread does, by their nesting. */
+/** The results of the disk worker's jobs, indexed by nesting depth. */
 export class Results {
   readonly #shared: SharedState;
   #taken = 0;
@@ -50,8 +50,8 @@ export class Results {
   }
 
   /**
-   * Begins `work` with the number of a result, calls `wait` until it is there, and returns it. Throws when the thread that
-   * should do the work has ended: no event could say so to one that waits.
+   * Starts `work` with the index of a result, calls `wait` until the result is there, and returns it. Throws if the disk
+   * worker has exited, because a blocked thread cannot receive the exit event.
    */
   await(work: (result: number) => void, wait: () => void): number {
     const result = RESULTS + this.#taken;
@@ -67,13 +67,13 @@ export class Results {
   }
 }
 
-/** For the thread that did the work: 0, or an error's number, which is negative. */
+/** The disk worker reports a result: 0, or a negative errno. */
 export function finish(shared: SharedState, result: number, error: number): void {
   Atomics.store(shared, result, error);
   wake(shared);
 }
 
-/** For the same thread, when it ends: nobody waits for it any more. */
+/** The disk worker calls this when it exits, to release all waiters. */
 export function finishAll(shared: SharedState): void {
   Atomics.store(shared, ENDED, 1);
   wake(shared);
