@@ -30,7 +30,8 @@ export async function checkData(directory: string): Promise<boolean> {
     throw new SherdError("SHERD_CONFIG_INVALID", `${directory} is not the data directory of a node.`);
   const lock = await lockDirectory(directory);
   try {
-    const engine: Engine = await openLevelEngine(env, { path: store });
+    // A check must not compact or rewrite the tables that it examines.
+    const engine: Engine = await openLevelEngine(env, { path: store, startPauseMs: Number.POSITIVE_INFINITY });
     try {
       return await look(new StoredRows(env, engine));
     } finally {

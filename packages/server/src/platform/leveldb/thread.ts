@@ -32,7 +32,7 @@ let busyUntilMs = 0;
 /** Reclamation needs so much free disk, for the manifest: a write that fails ends the node. */
 const RECLAIM_FREE_BYTES_MIN = 1 << 20;
 /** Reclamation waits until then. Each batch puts it off. */
-let reclaimAtMs = 0;
+let reclaimAtMs = performance.now() + reclaimAfterMs;
 let service: Service | undefined;
 
 function serve(): void {
