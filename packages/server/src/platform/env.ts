@@ -5,16 +5,16 @@ import { SherdError } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
 
 export interface HostEnvOptions {
-  /** Writes the error down and ends the process before anything else runs. */
+  /** Logs the error and ends the process before any other code runs. */
   readonly fatal: (error: Error) => never;
   readonly log: Env["log"];
   readonly requestPass: () => void;
 }
 
-/** Fastest setting: chunks are compressed while clients wait. */
+/** The fastest setting, because clients wait while chunks are compressed. */
 const DEFLATE_LEVEL = 1;
 
-/** Env on the real machine. */
+/** The `Env` of a real node. */
 export function platformEnv(options: HostEnvOptions): Env {
   return {
     monotonicMs: () => performance.now(),
@@ -29,7 +29,7 @@ export function platformEnv(options: HostEnvOptions): Env {
       });
     },
     inflate: (bytes, bytesMax, done) => {
-      // What is damaged or too large is the sender's fault and an answer; it is not this node's failure.
+      // Corrupt or oversized input is the sender's fault, so it is reported to the caller and is not fatal.
       inflateRaw(bytes, { maxOutputLength: bytesMax }, (error, plain) => done(error === null ? plain : undefined));
     },
     requestPass: options.requestPass,
@@ -38,19 +38,22 @@ export function platformEnv(options: HostEnvOptions): Env {
   };
 }
 
-/** So often at most a pass waits for what else comes in, ... */
+/** Maximum number of socket polls by which an iteration is deferred to collect more input. */
 const LOOKS_MAX = 8;
-/** ... and no more when whoever asked first has waited so long: a look that brings large values takes up to 10 ms. */
+/**
+ * No further poll starts once the first request has waited this long. A poll that reads large values takes up to 10 ms.
+ */
 const LOOKING_MS_MAX = 2;
 
 /**
- * Calls `run` once for any number of requests, when a further look at the sockets has brought nothing new: a pass costs nearly the same
- * for one command as for ten, and under load the next ones are there already.
+ * Coalesces any number of requests into one call of `run`, which is made once another poll of the sockets brings
+ * nothing new. An event-loop iteration costs nearly the same for one command as for ten, and under load more commands
+ * have already arrived.
  */
 export class PassScheduler {
   #run: (() => void) | undefined;
   #requested = false;
-  /** Requested once more since the last look. */
+  /** True if there was another request since the last poll. */
   #more = false;
   #looks = 0;
   #requestedMs = 0;
@@ -68,7 +71,7 @@ export class PassScheduler {
     setImmediate(this.#turn);
   };
 
-  /** From now on; what was requested before is run too. */
+  /** Sets the function to run. It also serves a request that is still pending. */
   start(run: () => void): void {
     this.#run = run;
   }
@@ -90,7 +93,7 @@ export class PassScheduler {
   };
 }
 
-/** zlib.crc32 came with Node 20.15; without it nothing on disk could be checked. */
+/** Checksums need `zlib.crc32`, which was added in Node 20.15. */
 export function checkPlatform(): void {
   if (typeof zlibCrc32 !== "function") {
     throw new SherdError("SHERD_CONFIG_INVALID", `sherd needs Node 20.15 or newer; this is ${process.versions.node}.`);

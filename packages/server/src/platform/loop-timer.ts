@@ -1,15 +1,15 @@
 import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
 
-/** What `loopDelays` holds of a turn that was not late. */
+/** The value that `loopDelays` records for a timer that fired on time. */
 const PUNCTUAL_MS = 100;
 
 /**
- * How late timers of this thread were, in nanoseconds: as `monitorEventLoopDelay` tells it with a resolution of PUNCTUAL_MS, which
- * would wake an idle process for each look.
+ * The delays of this thread's timers, in nanoseconds. The values match those of `monitorEventLoopDelay` with a
+ * resolution of PUNCTUAL_MS, which is not used because its sampling would wake an idle process.
  */
 export const loopDelays: RecordableHistogram = createHistogram();
 
-/** One timer that is set again and again. */
+/** A reusable one-shot timer that records its delay in `loopDelays`. */
 export class LoopTimer {
   readonly #run: () => void;
   #timer: NodeJS.Timeout | undefined;
@@ -20,7 +20,7 @@ export class LoopTimer {
     this.#run = run;
   }
 
-  /** In place of what it was set to. */
+  /** Sets the timer, replacing any earlier deadline. */
   set(ms: number): void {
     clearTimeout(this.#timer);
     if (this.#stopped) return;
@@ -28,7 +28,7 @@ export class LoopTimer {
     this.#timer = setTimeout(this.#ring, ms);
   }
 
-  /** For good: a node that closes has passes still, which would set it again. */
+  /** Stops the timer permanently: a node that is closing still runs iterations, which would set it again. */
   stop(): void {
     this.#stopped = true;
     clearTimeout(this.#timer);

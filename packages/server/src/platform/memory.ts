@@ -1,6 +1,6 @@
 import { totalmem } from "node:os";
 
-/** What this process may take: the machine's memory, or the container's if that has a limit. */
+/** The memory available to this process: the host's memory, or the container's limit if that is lower. */
 export function memoryBytes(): number {
   const machine = totalmem();
   const limit = process.constrainedMemory();

@@ -2,9 +2,9 @@ import { readFileSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 
 /**
- * What stands behind "permission denied": `/data/a belongs to root (mode 0700), and this process runs as app`. Of a path that
- * is not there, or cannot be looked at, it is the directory above it that decides. Undefined for another error, and where
- * files have no such owners (Windows).
+ * Explains a "permission denied" error, for example `/data/a belongs to root (mode 0700), and this process runs as
+ * app`. If the path is missing or inaccessible, describes its nearest accessible ancestor. Returns undefined for other
+ * errors, and on systems without Unix file ownership (Windows).
  */
 export function ownersBehind(error: unknown, path: string): string | undefined {
   const { code, path: exact } = error as NodeJS.ErrnoException;
@@ -25,18 +25,18 @@ function statOf(path: string): { readonly uid: number; readonly mode: number } |
   try {
     return statSync(path);
   } catch {
-    // Not there, or in a directory that is closed: the caller goes on with that one.
+    // The path is missing or inside an inaccessible directory. The caller continues with its parent.
     return undefined;
   }
 }
 
-/** Node knows the name of its own user only. */
+/** Reads /etc/passwd, because Node can look up only the name of the current user. */
 function nameOf(uid: number): string {
   let users = "";
   try {
     users = readFileSync("/etc/passwd", "utf8");
   } catch {
-    // A small image has none: then the number has to do.
+    // Minimal container images have no such file. The numeric id is used then.
   }
   const line = users.split("\n").find((user) => user.split(":")[2] === String(uid));
   return line === undefined ? `user ${uid}` : (line.split(":")[0] as string);

@@ -5,59 +5,62 @@ import { type ErrorCode, SherdError } from "../core/base/index.ts";
 import { ownersBehind } from "./owner.ts";
 
 /**
- * The text of files that people make: settings, cluster files, users, certificates, data to import. All of them are read
- * here, so that a file means the same whichever editor or shell wrote it:
+ * Reads the text files that users write: settings, cluster files, ACL files, certificates and data to import. All of
+ * them are decoded here, so that a file means the same whichever editor or shell wrote it. Accepted are:
  *
  * - UTF-8, or UTF-16 as Windows writes it, each with or without a byte-order mark
- * - any line ends; what comes out has `\n`
+ * - any line endings, which are converted to `\n`
  *
- * A byte that is not UTF-8 is refused with its place. A guess at a code page would make another name or password of it.
+ * Invalid UTF-8 is rejected with its position, because guessing a code page could silently change a name or password.
  *
- * `readTextFile` is for files that fit into memory; `TextLines` takes a file of any size in pieces.
+ * `readTextFile` reads files that fit in memory. `TextLines` decodes a file of any size in chunks.
  */
 export interface TextSource {
-  /** What messages call it: a path. */
+  /** The name of the source in messages, usually a path. */
   readonly from: string;
-  /** Of errors. */
+  /** The code of the errors that are thrown. */
   readonly code: ErrorCode;
-  /** Lines of which the characters mean nothing, so that any bytes may stand in them. Default: comments. */
+  /** Matches lines whose content is ignored, so that they may contain invalid UTF-8. By default, comment lines. */
   readonly meaningless?: RegExp;
 }
 
 const COMMENT = /^\s*#/;
 const LINE_FEED = 0x0a;
 const NOTHING = Buffer.alloc(0);
-/** What UTF-8 decoders put where bytes are none; a file may hold it as well. */
+/** The character that decoders substitute for invalid bytes. A valid file may contain it too. */
 const REPLACEMENT = "\ufffd";
 const REPLACEMENT_BYTES = Buffer.from(REPLACEMENT);
 
 type Encoding = "utf-8" | "utf-16le" | "utf-16be";
-/** So many bytes tell the encoding. */
+/** The number of leading bytes that determine the encoding. */
 const HEAD_BYTES = 2;
 
-/** By the mark, else by the zero beside the first letter, which is ASCII in every format that is read here. */
+/**
+ * Detects the encoding from the byte-order mark, or else from the zero byte next to the first character, which is ASCII
+ * in every supported format.
+ */
 function encodingOf([first, second]: Uint8Array): Encoding {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return "utf-16be";
   return "utf-8";
 }
 
-/** Turns the bytes of one file, in pieces, into text, in whole lines. Throws errors of the source's code. */
+/** Decodes a file chunk by chunk into complete lines. Throws errors with the source's code. */
 export class TextLines {
   readonly #source: TextSource;
-  /** Of UTF-16. Undefined: the file is UTF-8, or has not begun. */
+  /** The decoder for a UTF-16 file. Undefined if the file is UTF-8 or its encoding is not yet known. */
   #utf16: TextDecoder | undefined;
   #begun = false;
-  /** The beginning of a line, as UTF-8; or of the file. */
+  /** The incomplete last line as UTF-8, or the file's first bytes while the encoding is unknown. */
   #kept: Buffer[] = [];
-  /** Whole lines so far. */
+  /** The number of complete lines so far. */
   #lines = 0;
 
   constructor(source: TextSource) {
     this.#source = source;
   }
 
-  /** The lines that end in this piece, with those that an earlier one began. */
+  /** Returns the lines that this chunk completes. */
   push(piece: Uint8Array): string {
     const bytes = this.#utf8(piece, false);
     const end = bytes.lastIndexOf(LINE_FEED) + 1;
@@ -70,7 +73,7 @@ export class TextLines {
     return this.#textOf(whole);
   }
 
-  /** What is left: a last line without an end. */
+  /** Returns the last line, if it has no line ending. */
   end(): string {
     const rest = this.#utf8(NOTHING, true);
     return this.#textOf(Buffer.concat([...this.#kept, rest]));
@@ -97,7 +100,7 @@ export class TextLines {
 
   #textOf(bytes: Buffer): string {
     const decoded = isUtf8(bytes) ? bytes.toString() : this.#passingMeaningless(bytes);
-    // Files that were put behind each other bring a mark each.
+    // Concatenated files may each start with a byte-order mark.
     const text = decoded.replace(/\r\n?/g, "\n").replace(/(^|\n)\ufeff/g, "$1");
     const lines = text.split("\n");
     const damaged = lines.findIndex((line) => line.includes("\0"));
@@ -109,7 +112,9 @@ export class TextLines {
     return text;
   }
 
-  /** Line by line: no byte of a line's end is ever part of another character. */
+  /**
+   * Decodes line by line, and allows invalid UTF-8 in ignored lines. Line-ending bytes never occur inside a character.
+   */
   #passingMeaningless(bytes: Buffer): string {
     const { meaningless = COMMENT } = this.#source;
     const lines = bytes.toString("latin1").split(/\r\n?|\n/);
@@ -130,7 +135,7 @@ export class TextLines {
   }
 }
 
-/** Where the first byte of a line stands that is not UTF-8; `text` is the line with replacements. */
+/** Locates the first invalid byte of a line. `text` is the line decoded with replacement characters. */
 function firstFault(line: Buffer, text: string): { readonly column: number; readonly byte: number } {
   for (let at = text.indexOf(REPLACEMENT); ; at = text.indexOf(REPLACEMENT, at + 1)) {
     const offset = Buffer.byteLength(text.slice(0, at));
@@ -139,16 +144,16 @@ function firstFault(line: Buffer, text: string): { readonly column: number; read
   }
 }
 
-/** A whole file that was read already. */
+/** Decodes a complete file that is already in memory. */
 export function textOf(bytes: Uint8Array, source: TextSource): string {
   const lines = new TextLines(source);
   return lines.push(bytes) + lines.end();
 }
 
-/** Far beyond what any file of settings or users takes: somebody named another file. */
+/** Far above the size of any real settings or ACL file. A larger file means that the path is wrong. */
 const TEXT_FILE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** `namedBy`: the setting or flag that the path comes from. Throws errors of `code`, with what named the file. */
+/** Throws errors with `code`. They mention `namedBy`, the setting or flag that supplied the path. */
 export function readTextFile(
   path: string,
   { code, namedBy }: { readonly code: ErrorCode; readonly namedBy?: string | undefined },

@@ -2,12 +2,14 @@ import { createRequire } from "node:module";
 import { env } from "node:process";
 import { Worker, type WorkerOptions } from "node:worker_threads";
 
-/** What a thread of sherd may be given; what it must not inherit is not among it. */
+/**
+ * The worker options that callers may set. `startThread` controls those that a worker would inherit from the process.
+ */
 export type ThreadOptions = Omit<WorkerOptions, "argv" | "env" | "eval" | "execArgv">;
 
 const COMPILED = new URL("../../dist/", import.meta.url).href;
 
-/** The same module where it starts soonest: a program that embeds a node loads the compiler's own files. */
+/** Maps a module in `dist` to its bundled version, which starts faster. A program that embeds a node loads `dist`. */
 function soonest(file: URL): URL {
   if (!file.href.startsWith(COMPILED)) return file;
   const { folder } = createRequire(import.meta.url)("../../bin/build.cjs") as { folder(): "dist" | "program" };
@@ -15,10 +17,10 @@ function soonest(file: URL): URL {
 }
 
 /**
- * Starts a thread of sherd itself. Every thread is started here, because by default a thread takes over the flags of
- * the program (`process.execArgv`, and `NODE_OPTIONS` in its environment). Those are about the program's own main
- * module: `--input-type` refuses any file, `--import`, `--require` and `--loader` run the program's code, or that of its
- * test runner, a second time. Flags of V8 and of the process hold for all threads anyway.
+ * Starts one of sherd's worker threads. All threads must be started here, because a worker by default inherits the
+ * program's flags (`process.execArgv` and `NODE_OPTIONS`). Those flags are meant for the program's main module:
+ * `--input-type` rejects any file, and `--import`, `--require` and `--loader` would run the program's code, or its test
+ * runner's, a second time. V8 and process-wide flags apply to all threads regardless.
  *
  * `file` is a compiled module: `new URL("worker.js", import.meta.url)`.
  */

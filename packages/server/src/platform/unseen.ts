@@ -1,28 +1,31 @@
 /**
- * What people do not see in a text that they typed, copied or had corrected for them, and a program does. A text that is
- * free, such as a password, is taken as it is; whoever gave it is told.
+ * Detects characters that are invisible to users but significant to a program, as copying or autocorrection introduces
+ * them. Free text such as a password is used unchanged, but the user gets a warning.
  */
 
-/** Blanks other than the plain one, and signs without a picture; those that join letters and emoji belong to them. */
+/**
+ * Whitespace other than the plain space, and control and format characters, except the joiners and tags used in scripts
+ * and emoji.
+ */
 const UNSEEN = /(?![ \u{e0020}-\u{e007f}]|\u200c|\u200d)[\p{Z}\p{Cc}\p{Cf}]/u;
 const QUOTED = /^(["'«»‘’‚“”„]).*["'«»‘’‚“”„]$/su;
 
-/** Where the first of them stands, and its name; undefined: there is none. */
+/** Returns the position and code point of the first invisible character, if there is one. */
 export function firstUnseen(text: string): { readonly at: number; readonly name: string } | undefined {
   const at = text.search(UNSEEN);
   if (at < 0) return undefined;
   return { at, name: `U+${(text.codePointAt(at) as number).toString(16).toUpperCase().padStart(4, "0")}` };
 }
 
-/** Why the text may not be what it looks like, in words that do not show it; undefined: it is. */
+/** Returns why the text may differ from how it looks, or undefined. The explanation never reveals the text. */
 export function oddityOf(text: string): string | undefined {
   const unseen = firstUnseen(text);
   if (unseen !== undefined) return `its character ${unseen.at + 1} is ${unseen.name}, which cannot be seen`;
-  // What Node puts where a variable or a flag has other bytes.
+  // Node substitutes this character for invalid UTF-8 in environment variables and arguments.
   if (text.includes("\ufffd")) return "it was not given in UTF-8, so a part of it is lost";
   if (/^ | $/.test(text)) return "it begins or ends with a blank";
   if (QUOTED.test(text)) return "the quotation marks around it are part of it";
-  // What a keyboard types is one character.
+  // Keyboards produce precomposed characters, so a decomposed password could not be typed.
   if (text.normalize("NFC").length < text.length) return "some of its accents are characters of their own";
   return undefined;
 }

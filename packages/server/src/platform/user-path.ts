@@ -4,15 +4,17 @@ import { join, resolve } from "node:path";
 import { SherdError } from "../core/base/index.ts";
 
 /**
- * A path as a person gave it. `~/` is the home directory also where no shell has replaced it: in a file, in a variable,
- * behind `--data=`. `directory`: what a relative path begins from; default: the working directory.
+ * Resolves a path that a user gave. `~/` means the home directory even where no shell has expanded it: in a file, in an
+ * environment variable, or after `--data=`. A relative path is resolved against `directory`, by default the working
+ * directory.
  *
- * A file that has the very name is meant first: what an earlier start made there is found again.
+ * An existing file with the literal name takes precedence, so that data created there by an earlier start is found
+ * again.
  */
 export function userPath(text: string, directory?: string): string {
   const from = (path: string): string => (directory === undefined ? path : resolve(directory, path));
   if (existsSync(from(text))) return from(text);
-  // Blanks and line ends come along when a path is copied, or a file of variables has the line ends of Windows.
+  // Copied paths, and environment files with Windows line endings, often carry stray whitespace.
   const path = text.trim();
   if (path !== "~" && !path.startsWith("~/")) return from(path);
   return join(homeDirectory(path), path.slice(1));

@@ -1,25 +1,25 @@
-/** Refusals that ACL LOG remembers. */
+/** Maximum number of entries that ACL LOG keeps. */
 const ACL_LOG_ENTRIES_MAX = 128;
 
-/** Something that was refused, and how often within a short time. */
+/** An entry of ACL LOG: one kind of denial and how often it occurred within a short time. */
 export interface AccessLogEntry {
   readonly id: number;
   readonly reason: "auth" | "command" | "key" | "channel";
   readonly context: "toplevel" | "multi";
-  /** What was refused: a command, key or channel, or AUTH. */
+  /** The denied command, key or channel, or AUTH. */
   readonly object: string;
   readonly userName: string;
   readonly createdMs: number;
-  /** Of the last time, as `count` and `client`. */
+  /** The time of the latest occurrence. `count` and `client` are updated with it. */
   updatedMs: number;
   count: number;
   client: string;
 }
 
-/** The same again within this time counts as one entry. */
+/** Identical denials within this time share one entry. */
 const SAME_MS = 60_000;
 
-/** What ACL LOG shows: the newest refusals of this node; and how many there were. */
+/** The data behind ACL LOG: this node's latest denials, and total counts by reason. */
 export class AccessLog {
   readonly counts: Record<AccessLogEntry["reason"], number> = { auth: 0, command: 0, key: 0, channel: 0 };
   #entries: AccessLogEntry[] = [];

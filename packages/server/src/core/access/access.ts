@@ -6,7 +6,7 @@ import { DEFAULT_USER, DEFAULT_USER_RULES, readUser, type StoredUser, type User 
 
 const DEFAULT: User = readUser({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES });
 
-/** The users of a node, as the cluster map has them, and who a client is. */
+/** The ACL users of a node, as the cluster map defines them, and the authentication of clients. */
 export class Access {
   readonly log: AccessLog = new AccessLog();
   readonly #secrets: Secrets;
@@ -25,19 +25,22 @@ export class Access {
   }
 
   /**
-   * The users are those of now, or of a moment since the node started. Until then a password opens what it opened last, but
-   * nobody is let in without one: there may be a password by now.
+   * True once the users are known to have been up to date at some moment since the node started. Until then, the last
+   * known passwords are accepted, but no client is admitted without a password, because one may have been set in the
+   * meantime.
    */
   get current(): boolean {
     return this.#current;
   }
 
-  /** By name, sorted. */
+  /** The users, sorted by name. */
   get users(): ReadonlyMap<string, User> {
     return this.#users;
   }
 
-  /** False: nothing has changed. Users whose rules are the same stay the same objects. */
+  /**
+   * Installs a user list. Returns false if nothing changed. A user whose rules are unchanged keeps its object identity.
+   */
   update(stored: readonly StoredUser[] | undefined, current: boolean): boolean {
     if (stored === this.#stored && current === this.#current) return false;
     this.#current = current;
@@ -56,28 +59,37 @@ export class Access {
     return known?.rules === stored.rules ? known : readUser(stored);
   }
 
-  /** Who a connection is before it says so; undefined: nobody, it has to authenticate, or to wait until `current`. */
+  /**
+   * The user of a connection that has not authenticated. Undefined if the client must authenticate, or wait until
+   * `current`.
+   */
   get initial(): User | undefined {
     return this.#current ? this.lastInitial : undefined;
   }
 
-  /** Whether somebody without a password will perhaps be let in, once the users are `current`. */
+  /** True if the users are not yet `current`, and clients without a password may be admitted once they are. */
   get mayBeOpen(): boolean {
     return !this.#current && this.lastInitial !== undefined;
   }
 
-  /** Whoever brings no password may as well wait: it is not long since the start, and the users of now will be heard. */
+  /**
+   * True if a client without a password should wait: the node has just started and expects to learn the current users
+   * soon.
+   */
   get undecided(): boolean {
     return !this.#gaveUp && this.mayBeOpen;
   }
 
-  /** `decided` is called when `undecided` is over; how many may wait is the caller's to bound. */
+  /** Calls `decided` as soon as `undecided` is false. The caller must limit the number of waiting callbacks. */
   whenDecided(decided: () => void): void {
     if (this.undecided) this.#waiting.push(decided);
     else decided();
   }
 
-  /** Nobody waits any longer. False: nobody had to. */
+  /**
+   * Stops waiting for the current users and releases all waiting clients. Returns false if there was nothing to wait
+   * for.
+   */
   giveUp(): boolean {
     if (!this.undecided) return false;
     this.#gaveUp = true;
@@ -91,21 +103,21 @@ export class Access {
     for (const decided of waiting) decided();
   }
 
-  /** `initial` by the users that were known last: for what tells how the node is, and nothing that clients keep in it. */
+  /** Like `initial`, but based on the last known users. Use it only for the node's status, never for client data. */
   get lastInitial(): User | undefined {
     const user = this.#users.get(DEFAULT_USER) as User;
     return user.enabled && user.nopass ? user : undefined;
   }
 
-  /** Who somebody is now that users have changed; undefined: there is no such user any more, or it is switched off. */
+  /** Returns the current version of a user after a change, or undefined if the user was deleted or disabled. */
   renewed(user: User): User | undefined {
     const now = this.#users.get(user.name);
     return now?.enabled === true ? now : undefined;
   }
 
   /**
-   * The user, if the password is right. Takes as long for a user that does not exist. Undefined while not `current` says
-   * nothing about the password.
+   * Returns the user if the password is correct. The password is hashed even for an unknown user, so that timing does
+   * not reveal user names. While the users are not `current`, undefined does not prove that the password is wrong.
    */
   authenticate(name: Uint8Array, password: Uint8Array): User | undefined {
     if (password.length > PASSWORD_BYTES_MAX) return undefined;
@@ -113,7 +125,7 @@ export class Access {
     const user = this.#users.get(latin1(name));
     let right = this.#current && user?.nopass === true;
     for (const known of user?.passwords ?? []) {
-      // Looks at all of them, whichever is right.
+      // Compare with every password, so that timing does not reveal which one matched.
       if (sameText(known, hash)) right = true;
     }
     return right && user?.enabled === true ? user : undefined;

@@ -3,19 +3,20 @@ import { arityFits, type CommandSpec, channelsOf, detailsOf, keysOf } from "../c
 import { commandsOf } from "./known-commands.ts";
 import type { User } from "./user.ts";
 
-/** What a user may not do. */
+/** The reason why a user may not run a command. */
 export interface Denial {
   readonly reason: "command" | "key" | "channel";
-  /** The command, key or channel; latin1. Of a name that is longer than any may be, the beginning. */
+  /** The command, key or channel, as latin1. A name that exceeds the maximum length is truncated. */
   readonly object: string;
 }
 
-/** Everybody may, before and after authentication. */
+/** True for commands that any client may run, with or without authentication. */
 export const isAlwaysAllowed = (spec: CommandSpec): boolean => spec.flags.includes("no_auth");
 
 /**
- * Why the user may not run the command. `spec` is the subcommand's where there is one; `args` are as the client sent them,
- * without the first name. What is not well-formed is let through: it is answered with its own error and never runs.
+ * Returns why the user may not run the command, or undefined if it is allowed. `spec` is that of the subcommand, if
+ * there is one. `args` are the client's arguments without the command name. A malformed command passes this check,
+ * because it gets its own error reply and never runs.
  */
 export function denialOf(user: User, spec: CommandSpec, args: readonly Uint8Array[]): Denial | undefined {
   if (!user.commands.has(spec) && !isAlwaysAllowed(spec)) return { reason: "command", object: spec.name };
@@ -37,7 +38,7 @@ function deniedKey(
   args: readonly Uint8Array[],
 ): string | undefined {
   if (spec.keysIn !== undefined) {
-    // Where the keys are is known only of what `check` accepts.
+    // The key positions are known only for arguments that `check` accepts.
     if (spec.check?.(args) !== undefined) return undefined;
   } else if (spec.keys.first === 0) {
     return undefined;
@@ -45,7 +46,8 @@ function deniedKey(
   const keys = keysOf(spec, args);
   for (let at = 0; at < keys.length; at += 1) {
     const key = keys[at] as Uint8Array;
-    // No key is that long. To compare megabytes with patterns would hold up the node, to log them would fill its memory.
+    // Deny oversized keys at once: matching megabytes against patterns would stall the node, and logging them would
+    // fill its memory.
     if (key.length > KEY_BYTES_MAX) return latin1(key.subarray(0, KEY_BYTES_MAX));
     const name = latin1(key);
     if (!mayUse(patterns, name, useOf(spec, args, at))) return name;
@@ -60,11 +62,11 @@ function mayUse(patterns: NonNullable<User["keys"]>, key: string, use: Use): boo
   return false;
 }
 
-/** What a command does to the value of a key. */
+/** How a command accesses the value of a key. */
 interface Use {
   readonly read: boolean;
   readonly write: boolean;
-  /** An option decides. */
+  /** True if the access depends on the command's options. */
   readonly varies: boolean;
 }
 
@@ -72,7 +74,10 @@ const WRITES: Use = { read: false, write: true, varies: false };
 const READS_AND_WRITES: Use = { read: true, write: true, varies: false };
 const READS: Use = { read: true, write: false, varies: false };
 
-/** By the table, for each key; the last for all that follow. Read once: this is asked for every command of such a user. */
+/**
+ * The access to each key of each command, from the command table; the last item applies to all further keys. It is
+ * precomputed because every command of a user with key patterns needs it.
+ */
 const usesOf: ReadonlyMap<CommandSpec, readonly Use[]> = new Map(
   (commandsOf("@all") ?? []).map((spec) => [
     spec,
@@ -87,7 +92,7 @@ const usesOf: ReadonlyMap<CommandSpec, readonly Use[]> = new Map(
 const word = (arg: Uint8Array): string => (arg.length <= OPTION_BYTES_MAX ? latin1(arg).toLowerCase() : "");
 const OPTION_BYTES_MAX = 8;
 
-/** The use of the key number `at`. */
+/** Returns how the command accesses its key with index `at`. */
 function useOf(spec: CommandSpec, args: readonly Uint8Array[], at: number): Use {
   const uses = usesOf.get(spec) ?? [];
   const use = uses[Math.min(at, uses.length - 1)] ?? READS_AND_WRITES;
@@ -100,7 +105,7 @@ function useOf(spec: CommandSpec, args: readonly Uint8Array[], at: number): Use 
 const says = (args: readonly Uint8Array[], from: number, option: string): boolean =>
   args.slice(from).some((arg) => word(arg) === option);
 
-/** A pattern must be allowed as it is written. */
+/** Returns the first denied channel. As in Redis, a subscription pattern must literally equal an allowed pattern. */
 function deniedChannel(
   allowed: NonNullable<User["channels"]>,
   spec: CommandSpec,
@@ -117,7 +122,7 @@ function deniedChannel(
   return undefined;
 }
 
-/** `verbose` also names the key or channel: for those who may see the rules. */
+/** With `verbose`, the text also names the key or channel. Use that only for clients that may see the ACL rules. */
 export function denialText(user: User, { reason, object }: Denial, verbose: boolean): string {
   const name = utf8Text(user.name);
   if (reason === "command") return `User ${name} has no permissions to run the '${object}' command`;
@@ -125,5 +130,5 @@ export function denialText(user: User, { reason, object }: Denial, verbose: bool
   return `No permissions to access a ${reason}`;
 }
 
-/** Names and keys are kept as latin1; people read UTF-8. */
+/** Names and keys are stored as latin1, but displayed as UTF-8. */
 const utf8Text = (text: string): string => utf8(latin1Bytes(text));

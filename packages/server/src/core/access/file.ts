@@ -4,8 +4,8 @@ import type { Secrets } from "./secrets.ts";
 import { changeRules, type StoredUser } from "./user.ts";
 
 /**
- * Reads a file in the format of Redis' ACL files: a line `user NAME RULE ...` a user; lines that are empty or begin with
- * `#` are passed over. What is wrong is said with its line, without any password.
+ * Parses a Redis ACL file: one line `user NAME RULE ...` per user. Empty lines and lines that start with `#` are
+ * skipped. An error has a line number and never includes a password.
  */
 export function parseAclFile(
   bytes: Uint8Array,
@@ -13,7 +13,7 @@ export function parseAclFile(
 ): { readonly users: readonly StoredUser[] } | { readonly line: number; readonly problem: string } {
   const users: StoredUser[] = [];
   for (const [at, text] of latin1(bytes).split("\n").entries()) {
-    // Not `trim`: it takes the last byte of `à` for a space, which may be the end of a password.
+    // `trim` would treat the last UTF-8 byte of `à` as a space, and that byte may end a password.
     const words = text.replace(/^[ \t]+|[ \t\r]+$/g, "").split(/[ \t]+/);
     if (words[0] === "" || words[0]?.startsWith("#") === true) continue;
     const wrong = (problem: string): { line: number; problem: string } => ({ line: at + 1, problem });
@@ -24,7 +24,7 @@ export function parseAclFile(
     if (users.length >= USERS_MAX) return wrong(`there are more than ${USERS_MAX} users`);
     const modifiers = words.slice(2).map((word) => hidePassword(latin1Bytes(word), secrets));
     const changed = changeRules(undefined, modifiers);
-    // By its number: half of a password that was written with a blank in it may stand there.
+    // Report the position, not the text: the text may be part of a password that contains a space.
     if ("problem" in changed) return wrong(`${changed.problem} (word ${changed.at + 3} of the line)`);
     users.push({ name, rules: changed.rules });
   }

@@ -1,13 +1,13 @@
 /**
- * access: who may do what: users, their passwords and their rules, as Redis 7's ACL has them.
+ * access: access control lists as in Redis 7: users, their passwords and their rules.
  *
  * Invariants
- * - A user's text (`StoredUser.rules`) is all that is kept of it; what it allows follows from the text and from the command
- *   table of the version that reads it. A text that this version cannot read lets nobody in.
- * - A `User` never changes: other rules make another one. Who holds one sees by identity whether its rules changed.
- * - Passwords are kept as SHA-256 only, compared in constant time, and appear in no error, log line or reply.
+ * - Only the text of a user's rules (`StoredUser.rules`) is stored. Permissions are derived from that text and the
+ *   command table of the running version. A user whose rules this version cannot parse is disabled.
+ * - A `User` is immutable, and new rules produce a new object. Comparing identity therefore detects a change of rules.
+ * - Passwords are stored only as SHA-256, compared in constant time, and never appear in errors, logs or replies.
  *
- * It does not: keep users (the cluster map does), count attempts, or know connections and protocols.
+ * It does not: store users (the cluster map does), limit authentication attempts, or know connections and protocols.
  */
 export { Access } from "./access.ts";
 export { AccessLog, type AccessLogEntry } from "./access-log.ts";

@@ -1,6 +1,9 @@
 import { allCommands, type CommandSpec, categoriesOf } from "../command/index.ts";
 
-/** Redis' categories, also those that no command of this version is in: rules written for Redis name them. */
+/**
+ * All ACL categories of Redis, including those without a command in this version, because rules written for Redis use
+ * them.
+ */
 export const categoryNames: readonly string[] = [
   "keyspace",
   "read",
@@ -33,7 +36,7 @@ function index(): Map<string, CommandSpec[]> {
   for (const name of categoryNames) found.set(`@${name}`, []);
   for (const command of allCommands) {
     const subcommands = command.subcommands ?? [];
-    // A container stands for all of its subcommands.
+    // The name of a container command includes all its subcommands.
     found.set(command.name, [command, ...subcommands]);
     for (const subcommand of subcommands) found.set(subcommand.name, [subcommand]);
     for (const spec of [command, ...subcommands]) {
@@ -45,5 +48,8 @@ function index(): Map<string, CommandSpec[]> {
   return found;
 }
 
-/** What a rule's name stands for: `get`, `config`, `config|get`, `@read`, `@all`. In lower case. Undefined: nothing known. */
+/**
+ * Returns the commands that a lower-case rule name selects, such as `get`, `config`, `config|get`, `@read` or `@all`.
+ * Returns undefined for an unknown name.
+ */
 export const commandsOf = (name: string): readonly CommandSpec[] | undefined => byName.get(name);

@@ -3,7 +3,7 @@ import type { CommandSpec } from "../command/index.ts";
 import { commandsOf } from "./known-commands.ts";
 import type { Secrets } from "./secrets.ts";
 
-/** A password is hashed while others wait. */
+/** Passwords are limited in length because hashing one blocks the event loop. */
 export const PASSWORD_BYTES_MAX = 1_024;
 
 const SYNTAX = "Syntax error";
@@ -25,10 +25,10 @@ interface KeyRule {
 }
 
 const HASH = /^[0-9a-f]{64}$/;
-/** A line of rules is cut at spaces. */
+/** Characters not allowed in names and patterns, because the stored rules are split at spaces. */
 const UNSPEAKABLE = /[\0-\x20\x7f]/;
 
-/** The rules of one user while they are read and changed. Texts are latin1 of bytes. */
+/** The mutable form of one user's rules, used to parse and change them. Strings hold raw bytes decoded as latin1. */
 export class Rules {
   enabled = false;
   nopass = false;
@@ -37,10 +37,13 @@ export class Rules {
   keys: KeyRule[] = [];
   allChannels = false;
   channels: string[] = [];
-  /** `+@all` or `-@all` first, then what differs from it, each name once, in the order in which it was said. */
+  /** `+@all` or `-@all`, followed by the exceptions in the order given. Each name occurs once. */
   #commands: string[] = ["-@all"];
 
-  /** Undefined: this version does not understand all of it. Commands that it does not have are passed over. */
+  /**
+   * Parses stored rules. Returns undefined if this version cannot parse them. Rules for unknown commands are kept but
+   * have no effect.
+   */
   static read(text: string): Rules | undefined {
     const rules = new Rules();
     for (const word of text.split(" ")) {
@@ -50,7 +53,10 @@ export class Rules {
     return rules;
   }
 
-  /** One modifier of ACL SETUSER, without a password (`hidePassword`). What is wrong with it, if anything. */
+  /**
+   * Applies one modifier of ACL SETUSER, which must have passed through `hidePassword`. Returns an error message if it
+   * is invalid.
+   */
   apply(text: string): string | undefined {
     if (/^[<>]/.test(text)) return PASSWORD_TOO_LONG;
     if (/^[+-]/.test(text)) return this.#command(text, false);
@@ -72,14 +78,14 @@ export class Rules {
     return allowed;
   }
 
-  /** The one spelling of these rules; `read` understands it. */
+  /** The canonical text of these rules, which `read` can parse. */
   toString(): string {
     const { flags, passwords, keys, channels, commands } = this.describe();
     return [
       ...flags,
       ...passwords.map((hash) => `#${hash}`),
       ...(keys === "" ? [] : [keys]),
-      // Without it, an earlier `&*` of a line would still count.
+      // Without `resetchannels`, an earlier `&*` on the same line would stay in effect.
       ...(this.allChannels ? [] : ["resetchannels"]),
       ...(channels === "" ? [] : [channels]),
       commands,
@@ -94,7 +100,7 @@ export class Rules {
     readonly channels: string;
   } {
     const key = ({ text, read, write }: KeyRule): string =>
-      // `~*` would mean more: that no pattern may follow.
+      // Do not write `~*`: it would also forbid further patterns.
       read && write && text !== "*" ? `~${text}` : `%${read ? "R" : ""}${write ? "W" : ""}~${text}`;
     return {
       flags: [this.enabled ? "on" : "off", ...(this.nopass ? ["nopass"] : [])],
@@ -146,7 +152,7 @@ export class Rules {
       case "reset":
         this.#reset();
         return undefined;
-      // They mean nothing here: there is no RESTORE, and there are no selectors.
+      // These have no effect, because sherd has neither RESTORE nor selectors.
       case "sanitize-payload":
       case "skip-sanitize-payload":
       case "clearselectors":
@@ -167,7 +173,7 @@ export class Rules {
     this.#commands = ["-@all"];
   }
 
-  /** `#hash` and `!hash`. */
+  /** Applies `#hash` or `!hash`. */
   #password(text: string): string | undefined {
     const hash = text.slice(1);
     if (!HASH.test(hash)) return BAD_HASH;
@@ -181,7 +187,7 @@ export class Rules {
     return undefined;
   }
 
-  /** `~pattern`, `%R~pattern`, `&pattern`; anything else is not known. */
+  /** Applies `~pattern`, `%R~pattern` or `&pattern`. Anything else is a syntax error. */
   #pattern(text: string): string | undefined {
     if (UNSPEAKABLE.test(text)) return SYNTAX;
     if (text.startsWith("&")) {
@@ -206,7 +212,10 @@ export class Rules {
     return undefined;
   }
 
-  /** `+get`, `-config|set`, `+@read`. `passing`: what is not known is kept, for versions that know it. */
+  /**
+   * Applies a rule such as `+get`, `-config|set` or `+@read`. With `passing`, unknown names are kept for versions that
+   * know them.
+   */
   #command(text: string, passing: boolean): string | undefined {
     const sign = text.slice(0, 1);
     const name = text.slice(1).toLowerCase();
@@ -216,7 +225,7 @@ export class Rules {
       this.#commands = [`${sign}@all`];
       return undefined;
     }
-    // What was said of the same name, or of a subcommand, counts no more.
+    // The new rule overrides earlier rules for the same name and for its subcommands.
     this.#commands = this.#commands.filter((rule, at) => {
       const said = rule.slice(1);
       return at === 0 || (said !== name && !said.startsWith(`${name}|`));
@@ -227,8 +236,8 @@ export class Rules {
 }
 
 /**
- * A modifier of ACL SETUSER with its password's hash (`>pw` is `#hash`, `<pw` is `!hash`), as latin1. Of a password that is
- * too long only the sign is left.
+ * Returns a modifier of ACL SETUSER as latin1, with any password replaced by its hash: `>pw` becomes `#hash`, and `<pw`
+ * becomes `!hash`. If the password is too long, only the sign is returned.
  */
 export function hidePassword(modifier: Uint8Array, secrets: Secrets): string {
   const text = latin1(modifier);
@@ -238,7 +247,7 @@ export function hidePassword(modifier: Uint8Array, secrets: Secrets): string {
   return (sign === ">" ? "#" : "!") + secrets.sha256Hex(modifier.subarray(1));
 }
 
-/** A name of a user as it is kept; undefined: it cannot be one. */
+/** Returns the user name in its stored form, or undefined if it is not a valid name. */
 export function userName(bytes: Uint8Array): string | undefined {
   if (bytes.length === 0 || bytes.length > USER_NAME_BYTES_MAX) return undefined;
   const name = latin1(bytes);

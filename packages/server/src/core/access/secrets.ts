@@ -1,12 +1,12 @@
-/** What the host does for users and passwords; the simulator has its own. */
+/** The cryptographic functions that the platform provides for passwords. The simulator has its own implementation. */
 export interface Secrets {
   /** SHA-256 as 64 lower-case hex digits. */
   sha256Hex(bytes: Uint8Array): string;
-  /** Random bytes that nobody can guess. */
+  /** Cryptographically secure random bytes. */
   randomBytes(count: number): Uint8Array;
 }
 
-/** Whether two texts are the same, in a time that tells nothing of where they differ. */
+/** Compares two strings in constant time, so that timing does not reveal where they differ. */
 export function sameText(left: string, right: string): boolean {
   if (left.length !== right.length) return false;
   let difference = 0;

@@ -2,14 +2,16 @@ import { Glob } from "../base/index.ts";
 import type { CommandSpec } from "../command/index.ts";
 import { Rules } from "./rules.ts";
 
-/** A user as it is kept. Both are latin1 of their bytes: names and patterns may be any bytes. */
+/**
+ * The stored form of a user. Both strings hold raw bytes decoded as latin1, because names and patterns are binary-safe.
+ */
 export interface StoredUser {
   readonly name: string;
-  /** `on #<sha256> ~app:* &* -@all +get`: what ACL LIST shows behind the name. */
+  /** The rules as ACL LIST shows them after the name, such as `on #<sha256> ~app:* &* -@all +get`. */
   readonly rules: string;
 }
 
-/** Keys that a user may use. */
+/** A pattern of keys that a user may access. */
 interface KeyPattern {
   readonly glob: Glob;
   readonly read: boolean;
@@ -21,33 +23,33 @@ interface ChannelPattern {
   readonly glob: Glob;
 }
 
-/** What a user may do. Never changes. */
+/** The permissions of a user. Immutable. */
 export interface User {
   readonly name: string;
   readonly rules: string;
-  /** Everything may be done: no command needs a closer look. */
+  /** True if everything is allowed, so that commands need no check. */
   readonly unrestricted: boolean;
   readonly enabled: boolean;
-  /** Any password, or none, will do. */
+  /** True if any password, or none, is accepted. */
   readonly nopass: boolean;
-  /** SHA-256, hex. */
+  /** SHA-256 hashes, in hex. */
   readonly passwords: readonly string[];
   readonly commands: ReadonlySet<CommandSpec>;
-  /** Undefined: all keys. */
+  /** Undefined if all keys are allowed. */
   readonly keys: readonly KeyPattern[] | undefined;
-  /** Undefined: all channels. */
+  /** Undefined if all channels are allowed. */
   readonly channels: readonly ChannelPattern[] | undefined;
 }
 
-/** The user of connections that have not said who they are. There always is one. */
+/** The user of connections that have not authenticated. It always exists. */
 export const DEFAULT_USER = "default";
-/** ... and what it may do until somebody says otherwise, as in Redis. */
+/** The rules of the default user until they are changed, as in Redis. */
 export const DEFAULT_USER_RULES = "on nopass ~* &* +@all";
 
-/** A user of whom nothing can be understood may do nothing. */
+/** The rules that replace unparsable ones. They allow nothing. */
 const UNREADABLE_RULES = "off resetchannels -@all";
 
-/** Rules that this version cannot read (another version wrote them) disable the user. */
+/** Parses a stored user. Rules that another version wrote and this version cannot parse disable the user. */
 export function readUser({ name, rules }: StoredUser): User {
   const read = Rules.read(rules) ?? (Rules.read(UNREADABLE_RULES) as Rules);
   return {
@@ -64,14 +66,15 @@ export function readUser({ name, rules }: StoredUser): User {
 }
 
 /**
- * The rules after ACL SETUSER, in one spelling for one meaning; `rules` undefined: of a new user. Or what is wrong with
- * which modifier, in Redis' words. Passwords are hashed already (`hidePassword`).
+ * Applies the modifiers of ACL SETUSER to `rules`, which is undefined for a new user. Returns the new rules in
+ * canonical form, or Redis' error message and the index of the invalid modifier. Passwords must already be hashed
+ * (`hidePassword`).
  */
 export function changeRules(
   rules: string | undefined,
   modifiers: readonly string[],
 ): { readonly rules: string } | { readonly problem: string; readonly at: number } {
-  // Rules that cannot be read are not built upon: what they withheld would be lost.
+  // Never modify unparsable rules: their restrictions would be lost.
   const changed = rules === undefined ? new Rules() : Rules.read(rules);
   if (changed === undefined)
     return { problem: "The user's rules were written by another version: remove the user first", at: 0 };
@@ -82,22 +85,22 @@ export function changeRules(
   return { rules: changed.toString() };
 }
 
-/** What the user may do, without passwords: for whoever decides elsewhere. `readUser` reads it. */
+/** The user's rules without passwords, for permission checks that run elsewhere. `readUser` parses them. */
 export const rightsOf = ({ rules }: User): string =>
   rules
     .split(" ")
     .filter((rule) => !rule.startsWith("#") && rule !== "nopass")
     .join(" ");
 
-/** ACL GETUSER. */
+/** The data for ACL GETUSER. */
 export function describeUser({ rules }: StoredUser): ReturnType<Rules["describe"]> {
   return (Rules.read(rules) ?? (Rules.read(UNREADABLE_RULES) as Rules)).describe();
 }
 
-/** A line of ACL LIST, and of an ACL file. */
+/** Formats a user as a line of ACL LIST or of an ACL file. */
 export const userLine = ({ name, rules }: StoredUser): string => `user ${name} ${rules}`;
 
-/** Nobody can do anything without a password. `list` may lack the default user: then anybody can do everything. */
+/** True if no command can be run without a password. If `list` lacks the default user, that user is unrestricted. */
 export function hasPasswords(list: readonly StoredUser[]): boolean {
   if (!list.some(({ name }) => name === DEFAULT_USER)) return false;
   return list.map(readUser).every((user) => !user.enabled || !user.nopass || user.commands.size === 0);

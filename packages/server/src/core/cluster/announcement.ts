@@ -11,8 +11,9 @@ const PORTS = [
 const PORT_MAX = 0xffff;
 
 /**
- * What a node says of itself, from an entry of the meta group. Undefined: no node wrote this. Checked before it is
- * proposed, because a replica that met it in an entry could only stop.
+ * Decodes a node's announcement of its addresses, as stored in an entry of the meta group. Returns undefined for
+ * invalid bytes. Callers must validate before proposing, because a replica that finds invalid bytes in an entry can
+ * only stop.
  */
 export function decodeAnnouncement(bytes: Uint8Array): NodeInfo | undefined {
   const plain = fromJson(bytes);

@@ -4,52 +4,57 @@ import { giveUpAbsent, welcomeBack } from "./healing.ts";
 import { type MembersChange, membershipOf } from "./membership.ts";
 import type { ClusterMap, ReplicaInfo } from "./types.ts";
 
-/** More members than this make the meta group slower and hardly safer. */
+/** More replicas than this make the meta group slower and hardly safer. */
 const META_REPLICAS_MAX = 5;
 
-/** Odd, because an even group tolerates no more failures than the odd one below it. */
+/** The count is odd, because a group of even size tolerates no more failures than one with a replica less. */
 export function metaReplicaCount(nodes: number): number {
   const count = Math.min(nodes, META_REPLICAS_MAX);
   return count % 2 === 0 ? Math.max(1, count - 1) : count;
 }
 
-/** Which configuration of a group is meant: its leader counts the changes that it has seen. */
+/**
+ * Identifies a Raft configuration of a group by the leader's term and the number of changes that this leader has seen.
+ */
 export interface ConfigurationMark {
   readonly term: Term;
   readonly changes: number;
 }
 
-/** What a group's leader says of its members. */
+/** A leader's report on the members of its group. */
 export interface GroupReport extends ConfigurationMark {
   readonly group: GroupId;
   readonly leader: ReplicaId;
   readonly voters: readonly ReplicaId[];
   readonly learners: readonly ReplicaId[];
-  /** Two configurations are in force until the change is over. */
+  /** True during joint consensus, while two configurations are in effect. */
   readonly joint: boolean;
-  /** Members that answered lately, the leader included. */
+  /** Members that replied recently, including the leader. */
   readonly active: readonly ReplicaId[];
-  /** Members that have what the leader had a moment ago. */
+  /** Members whose log has reached a recent index of the leader's log. */
   readonly caughtUp: readonly ReplicaId[];
 }
 
 export interface Observations {
   readonly reports: ReadonlyMap<GroupId, GroupReport>;
-  /** Replicas of which their nodes say that they have no rows any more, and only vote. */
+  /** Replicas that their nodes report as corrupt: they have discarded their rows and only vote. */
   readonly damaged: ReadonlySet<ReplicaId>;
   isUp(node: NodeId): boolean;
-  /** For how long the node could not be reached; 0: it can be. */
+  /** How long the node has been unreachable, or 0 if it is reachable. */
   awayMs(node: NodeId): number;
 }
 
-/** Of a group's configuration; at most one replica of each kind at a time. */
+/** A change to a group's Raft configuration. It adds, promotes and removes at most one replica each. */
 export interface Reconfiguration {
   readonly addLearner?: ReplicaId;
   readonly promote?: ReplicaId;
   readonly remove?: ReplicaId;
 }
 
-/** For a group's leader: it refuses a step that was made for another configuration than it has. */
+/**
+ * An instruction for a group's leader. The leader rejects a step that was planned for another configuration than its
+ * own.
+ */
 export type GroupStep = { readonly group: GroupId; readonly mark: ConfigurationMark } & (
   | { readonly kind: "configure"; readonly change: Reconfiguration }
   | { readonly kind: "transfer"; readonly to: ReplicaId }
@@ -61,20 +66,21 @@ export interface Steps {
 }
 
 /**
- * What is to be done next so that every group has the replicas that the membership wants, on nodes that stay. Each call looks at
- * everything anew: whoever leads the map goes on where another stopped.
+ * Plans the next steps towards giving every group the number of replicas that the membership asks for, on nodes that
+ * are not leaving. The function keeps no state, so a new leader of the meta group continues where the previous one
+ * stopped.
  *
- * A group goes from one configuration to the next like this: a replica gets an id and a node (the map), is added as a learner, is
- * sent the rows, and becomes a voter in one step with the leaving of another. The map forgets a replica only when no
- * configuration names it.
+ * A replica moves in these steps: the map assigns a new replica id to a node; the replica is added as a learner; it
+ * receives a snapshot; and it is promoted in the same configuration change that removes the old voter. The map drops a
+ * replica only when no Raft configuration includes it.
  *
- * A damaged replica votes until another node has taken its place. Where none is left it is taken out first, because a node has
- * room for one replica of each group.
+ * A corrupt replica keeps voting until a replica on another node has replaced it. If no other node is available, the
+ * corrupt replica is removed first, because a node can host only one replica of each group.
  */
 export function nextSteps(map: ClusterMap, seen: Observations): Steps {
   const draft = new MembersDraft(map);
   if (map.membership === undefined) {
-    // From then on leaders report.
+    // Leaders send reports only once the map has a membership, so create one.
     if (seen.damaged.size > 0) draft.set({});
     return { map: draft.change, groups: [] };
   }
@@ -109,12 +115,12 @@ type Step =
   | Pick<GroupStep & { kind: "configure" }, "kind" | "change">
   | Pick<GroupStep & { kind: "transfer" }, "kind" | "to">;
 
-/** Who stays, who is there, and how much each node has. */
+/** The controller's view of the cluster: which nodes stay, which are up, and how many replicas each hosts. */
 class View {
   readonly draft: MembersDraft;
   readonly seen: Observations;
   readonly staying: readonly NodeId[];
-  /** Replaced nodes whose successors are still to come: their replicas stay in their places until then. */
+  /** Number of replaced nodes whose successors have not joined yet. Their replicas are not moved until then. */
   readonly vacancies: number;
 
   constructor(draft: MembersDraft, seen: Observations) {
@@ -137,7 +143,7 @@ class View {
     return group === META_GROUP ? metaReplicaCount(nodes) : Math.min(this.draft.membership.copies, nodes);
   }
 
-  /** Replicas on the node, as they will be. */
+  /** Number of replicas that the node will host once the planned moves are complete. */
   load(node: NodeId): number {
     return this.draft.placements.reduce(
       (sum, { replicas }) => sum + replicas.filter((one) => one.node === node && one.leaves === undefined).length,
@@ -145,7 +151,7 @@ class View {
     );
   }
 
-  /** The node with the fewest replicas that can take one of the group. */
+  /** Returns the reachable node with the fewest replicas among those that can host a replica of the group. */
   roomFor(group: GroupId): NodeId | undefined {
     const taken = new Set(this.draft.replicasOf(group).map(({ node }) => node));
     return this.staying
@@ -153,7 +159,10 @@ class View {
       .sort((left, right) => this.load(left) - this.load(right))[0];
   }
 
-  /** Nobody else can have its place, and the others go on at once: a majority of them works, and has what there is. */
+  /**
+   * True if the corrupt replica may be removed without a replacement: no other node can host one, and a majority of the
+   * remaining voters is active and caught up.
+   */
   mayTakeOut({ group, leader, voters, active, caughtUp }: GroupReport, damaged: ReplicaId): boolean {
     if (damaged === leader || this.roomFor(group) !== undefined) return false;
     const others = voters.filter((voter) => voter !== damaged);
@@ -168,13 +177,13 @@ function stepOf(view: View, group: GroupId, report: GroupReport): Step | "settle
   const configured = new Set([...report.voters, ...report.learners]);
   const stays = new Set(members.filter((member) => view.stays(member)).map(({ replica }) => replica));
 
-  // Its place is gone; or a step that came late put it there, and nobody could reach it.
+  // The map no longer wants this learner, or a delayed step added a learner that the map does not list.
   const stray = report.learners.find((learner) => !stays.has(learner));
   if (stray !== undefined) return { kind: "configure", change: { remove: stray } };
 
   const waiting = members.filter(({ replica }) => !configured.has(replica));
   for (const { replica, node } of waiting) {
-    // Also one whose node is away before it began: another node can have the place.
+    // Also retire a replica whose node went down before it was added, so that another node can host the replica.
     if (!stays.has(replica) || !view.seen.isUp(node)) draft.retire(group, replica);
     else if (report.learners.length === 0) return { kind: "configure", change: { addLearner: replica } };
   }
@@ -182,7 +191,7 @@ function stepOf(view: View, group: GroupId, report: GroupReport): Step | "settle
   const staying = report.voters.filter((voter) => stays.has(voter));
   const heirs = staying.filter((voter) => !view.seen.damaged.has(voter));
   const others = report.voters.filter((voter) => !stays.has(voter));
-  // Who works votes until those that are gone have been replaced.
+  // Remove inactive voters first, so that working ones keep voting until the dead ones have been replaced.
   const leaving = others.find((voter) => !report.active.includes(voter)) ?? others[0];
   const learner = report.learners[0];
   if (learner !== undefined && !report.caughtUp.includes(learner)) return "waits";
@@ -203,7 +212,7 @@ function stepOf(view: View, group: GroupId, report: GroupReport): Step | "settle
   if (staying.length >= wanted) return waiting.length === 0 ? "settled" : "waits";
   if (waiting.length > 0) return "waits";
   const node = view.roomFor(group);
-  // Whoever was to have its place is gone.
+  // If a replica was due to leave but its replacement is gone, keep the replica.
   const kept = members.find(
     (member) =>
       configured.has(member.replica) && view.staying.includes(member.node) && member.leaves && !member.damaged,
@@ -213,7 +222,7 @@ function stepOf(view: View, group: GroupId, report: GroupReport): Step | "settle
   return "waits";
 }
 
-/** The replica whose node has the most. */
+/** Chooses the surplus replica to remove: the one on the node with the most replicas. */
 function surplusOf(view: View, group: GroupId, staying: readonly ReplicaId[]): ReplicaId | undefined {
   return view.draft
     .replicasOf(group)
@@ -221,7 +230,7 @@ function surplusOf(view: View, group: GroupId, staying: readonly ReplicaId[]): R
     .sort((left, right) => view.load(right.node) - view.load(left.node))[0]?.replica;
 }
 
-/** Takes a voter out, if those that remain are a working majority; a leader hands over first. */
+/** Removes a voter, provided that a majority of the remaining voters is active. A leader transfers leadership first. */
 function remove(
   { leader, voters, active }: GroupReport,
   victim: ReplicaId,
@@ -234,11 +243,14 @@ function remove(
     return { kind: "configure", change: { remove: victim, ...(promote !== undefined && { promote }) } };
   const heir = heirs.find((voter) => voter !== victim && active.includes(voter));
   if (heir !== undefined) return { kind: "transfer", to: heir };
-  // The only one that could take over is the one that arrives.
+  // Only the incoming learner could take over leadership, so promote it first.
   return promote === undefined ? "waits" : { kind: "configure", change: { promote } };
 }
 
-/** One damaged replica of the whole cluster at a time: its group may bear no failure until the next one is there. */
+/**
+ * Marks at most one corrupt replica in the cluster for replacement at a time, because its group may tolerate no failure
+ * until the replacement is ready.
+ */
 function condemnDamaged(view: View): void {
   const { draft, seen } = view;
   let condemned: (() => void) | undefined;
@@ -246,7 +258,7 @@ function condemnDamaged(view: View): void {
     const report = seen.reports.get(group);
     if (report === undefined) continue;
     const found = replicas.filter(({ replica, damaged }) => seen.damaged.has(replica) && damaged === undefined);
-    // One that was damaged before it could vote is missed by nobody.
+    // A corrupt learner has no vote, so it can be dropped at once.
     const learner = found.find(({ replica }) => report.learners.includes(replica));
     if (learner !== undefined) return draft.condemn(group, learner.replica);
     const moves = replicas.some(({ replica, damaged }) => damaged || !report.voters.includes(replica));
@@ -257,7 +269,7 @@ function condemnDamaged(view: View): void {
   condemned?.();
 }
 
-/** Nodes that leave for good and host nothing any more. */
+/** Removes from the map the nodes that are leaving permanently and no longer host a replica. */
 function forgetNodes({ draft }: View): void {
   for (const { node, why, successor } of membershipOf(draft.map).leaving) {
     if (why === "drained" || (why === "replaced" && successor === undefined)) continue;
@@ -266,7 +278,10 @@ function forgetNodes({ draft }: View): void {
   }
 }
 
-/** One move, from the node with the most to the one with the fewest; if that is well, one change of who should lead. */
+/**
+ * Rebalances by one step: moves a replica from the most loaded node to the least loaded one or, if replicas are
+ * balanced, changes one preferred leader.
+ */
 function balance(view: View): void {
   const { draft, staying, seen } = view;
   if (staying.length < 2 || !staying.every((node) => seen.isUp(node))) return;

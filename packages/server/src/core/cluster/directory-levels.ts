@@ -1,36 +1,41 @@
 import { LEVEL_FIRST, LEVEL_NEWEST, type Level, type NodeId } from "../base/index.ts";
 
-/** What a data directory says of levels. */
+/** The format levels recorded in a data directory. */
 export interface LevelMarks {
-  /** Versions that do not speak this level refuse the directory. */
+  /** Versions that do not support this level refuse to open the directory. */
   readonly marked: Level;
-  /** Nodes that do not speak this level are not let in; never above `marked`. */
+  /** Peers that do not support this level are refused. Never above `marked`. */
   readonly least: Level;
-  /** Nodes that were declared dead when `least` was raised: nobody waits for them. */
+  /** Nodes that were declared dead when `least` was raised. The upgrade does not wait for them. */
   readonly without: readonly NodeId[];
 }
 
-/** What nodes tell each other of levels, all the time. */
+/** The format levels that nodes periodically report to each other. */
 export interface NodeLevels extends LevelMarks {
-  /** The highest that the node speaks. */
+  /** The highest level that the node supports. */
   readonly newest: Level;
-  /** The highest that is in force in a group here. */
+  /** The highest level in effect in any group on the node. */
   readonly inForce: Level;
 }
 
-/** Of a directory that a version without levels made, and can go on using. */
+/** The marks of a directory that release 0.1.0 created and can still open. */
 export const FIRST_MARKS: LevelMarks = { marked: LEVEL_FIRST, least: LEVEL_FIRST, without: [] };
-/** Of a new directory. Other nodes of its cluster may be of a version without levels, so these are let in. */
+/**
+ * The marks of a new directory. Other nodes of its cluster may run release 0.1.0, so peers of any level are accepted.
+ */
 export const NEW_MARKS: LevelMarks = { ...FIRST_MARKS, marked: LEVEL_NEWEST };
 
-/** The marks of this node's directory. They only ever rise, and a change is durable before anybody hears of it. */
+/**
+ * The format levels of this node's data directory. They never decrease, and a change is durable before it becomes
+ * visible.
+ */
 export class DirectoryLevels {
-  /** The highest level that this node speaks. */
+  /** The highest level that this node supports. */
   readonly newest: Level;
   readonly #save: (marks: LevelMarks) => void;
   #marks: LevelMarks;
 
-  /** `save` returns when its argument is durable. */
+  /** `save` must not return before the marks are durable. */
   constructor(marks: LevelMarks, save: (marks: LevelMarks) => void, newest: Level = LEVEL_NEWEST) {
     this.newest = newest;
     this.#marks = marks;
@@ -41,10 +46,14 @@ export class DirectoryLevels {
     return this.#marks;
   }
 
-  /** From now on no node is let in that speaks only levels below `least`, and this node never goes back below it. */
+  /**
+   * Raises the required level to `least`: peers that do not support it are refused, and this node cannot be downgraded
+   * below it.
+   */
   raise(least: Level, without: readonly NodeId[]): void {
     const now = this.#marks;
-    // A peer that wants more than this node speaks refuses it, and whoever wants less has yet to hear.
+    // A peer that requires an unsupported level refuses this node itself. A peer that requires a lower level is out of
+    // date.
     if (least < now.least || least > this.newest) return;
     const known = least === now.least ? now.without : [];
     const dead = new Set([...known, ...without]);

@@ -9,7 +9,7 @@ import {
 } from "./membership.ts";
 import { type ClusterMap, type LeavingNode, type Membership, type NodeInfo, type ReplicaInfo } from "./types.ts";
 
-/** A change of members in the making, from one map. */
+/** Builds a membership change from one version of the cluster map. */
 export class MembersDraft {
   readonly #map: ClusterMap;
   readonly #before: Membership;
@@ -27,7 +27,7 @@ export class MembersDraft {
     this.#placements = new Map(placementsOf(map).map(({ group, replicas }) => [group, replicas]));
   }
 
-  /** Undefined: nothing is to be changed. */
+  /** The resulting change, or undefined if nothing was changed. */
   get change(): MembersChange | undefined {
     if (!this.#changed) return undefined;
     return {
@@ -60,30 +60,30 @@ export class MembersDraft {
     this.#changed = true;
   }
 
-  /** `undefined` takes the node back. */
+  /** Marks the node as leaving, or clears that mark if `leaving` is undefined. */
   leave(node: NodeId, leaving: Omit<LeavingNode, "node"> | undefined): void {
     const others = this.#membership.leaving.filter((other) => other.node !== node);
     this.set({ leaving: leaving === undefined ? others : [...others, { node, ...leaving }] });
   }
 
-  /** A replica of the group belongs on the node, with an id that none had before. */
+  /** Assigns a new replica of the group to the node, with a replica id that was never used before. */
   allot(group: GroupId, node: NodeId): void {
     const replica = this.#membership.nextReplica as ReplicaId;
     this.set({ nextReplica: replica + 1 });
     this.#placements.set(group, [...this.replicasOf(group), { replica, node }]);
   }
 
-  /** Another has its place, or will have. */
+  /** Marks the replica as leaving, because another replica replaces it. */
   dismiss(group: GroupId, replica: ReplicaId): void {
     this.#replace(group, replica, ({ node }) => ({ replica, node, leaves: true }));
   }
 
-  /** Its rows are damaged: it leaves for good. */
+  /** Marks the replica as corrupt, so that it leaves permanently. */
   condemn(group: GroupId, replica: ReplicaId): void {
     this.#replace(group, replica, ({ node }) => ({ replica, node, leaves: true, damaged: true }));
   }
 
-  /** It keeps its place after all. */
+  /** Cancels the departure of a replica. */
   keep(group: GroupId, replica: ReplicaId): void {
     this.#replace(group, replica, ({ node }) => ({ replica, node }));
   }
@@ -94,7 +94,7 @@ export class MembersDraft {
     this.#changed = true;
   }
 
-  /** No configuration names the replica any more, and none will again. */
+  /** Drops the replica from the map. No Raft configuration may include it, now or later. */
   retire(group: GroupId, replica: ReplicaId): void {
     this.#placements.set(
       group,
@@ -103,7 +103,7 @@ export class MembersDraft {
     this.set({ removed: [...this.#membership.removed, replica].slice(-REMOVED_REPLICAS_MAX) });
   }
 
-  /** From now on this replica is the one that should lead. */
+  /** Makes the replica the preferred leader of its group. */
   prefer(group: GroupId, replica: ReplicaId): void {
     const replicas = this.replicasOf(group);
     const first = replicas.filter((other) => other.replica === replica);
@@ -111,7 +111,7 @@ export class MembersDraft {
     this.#changed = true;
   }
 
-  /** The node hosts nothing, and is no member any more. */
+  /** Removes a node that hosts no replicas from the cluster. */
   forget(node: NodeId): void {
     this.#nodes.delete(node);
     this.leave(node, undefined);

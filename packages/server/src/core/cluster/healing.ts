@@ -2,19 +2,22 @@ import type { NodeId, ReplicaId } from "../base/index.ts";
 import type { MembersDraft } from "./draft.ts";
 import type { ClusterMap, LeavingNode } from "./types.ts";
 
-/** What tells whether a node is gone. */
+/** The observations used to decide whether a node is dead. */
 export interface Absences {
-  /** Replicas that a leader has heard of lately. */
+  /** Replicas that a leader has heard from recently. */
   readonly active: ReadonlySet<ReplicaId>;
   isUp(node: NodeId): boolean;
-  /** For how long nobody could be reached there, as far as it is known; 0: it can be now. */
+  /** How long the node is known to have been unreachable, or 0 if it is reachable. */
   awayMs(node: NodeId): number;
 }
 
 const isHealed = ({ why, elsewhere, successor }: LeavingNode): boolean =>
   why === "replaced" && elsewhere === true && successor === undefined;
 
-/** A node whose place was given away because it was gone too long is there again: it gets data like any other. True: there is one. */
+/**
+ * Reinstates a node that was replaced automatically and is reachable again, so that it receives replicas like any other
+ * node. Returns true if there was such a node.
+ */
 export function welcomeBack(draft: MembersDraft, { isUp }: Absences): boolean {
   const back = draft.membership.leaving.find((one) => isHealed(one) && isUp(one.node));
   if (back !== undefined) draft.leave(back.node, undefined);
@@ -22,8 +25,9 @@ export function welcomeBack(draft: MembersDraft, { isUp }: Absences): boolean {
 }
 
 /**
- * The operator's word given beforehand (`Membership.replaceAfterMs`): what a node had that has been gone for so long goes to others,
- * if there are as many as a shard has replicas. Called when every group has all the replicas that it should have, so it is one node at a time.
+ * Automatic replacement: moves the replicas of a node that has been unreachable for `Membership.replaceAfterMs` to
+ * other nodes, provided that enough nodes remain for all replicas of a shard. Call only when every group has all its
+ * replicas, so that one node is replaced at a time.
  */
 export function giveUpAbsent(draft: MembersDraft, { active, isUp, awayMs }: Absences): void {
   const { replaceAfterMs, leaving, copies } = draft.membership;
@@ -33,7 +37,7 @@ export function giveUpAbsent(draft: MembersDraft, { active, isUp, awayMs }: Abse
   if (nodes.filter((node) => isUp(node) && !reasons.has(node)).length < copies) return;
   const gone = nodes.find((node) => {
     const reason = reasons.get(node);
-    // One that was said to be lost, and that nobody has replaced since, is no different.
+    // A node that the operator declared lost is eligible too, as long as it has no successor.
     if (reason !== undefined && (reason.why !== "replaced" || reason.successor !== undefined || isHealed(reason)))
       return false;
     const here = replicasOn(draft.map, node);

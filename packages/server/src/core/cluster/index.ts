@@ -1,14 +1,15 @@
 /**
- * cluster: the cluster map, the state machine of the group that holds it, what is to be done next when members change, and what
- * nodes say of levels.
+ * cluster: the cluster map, the state machine of the meta group that stores it, the controller that plans membership
+ * changes, and the format levels of data directories.
  *
  * Invariants
- * - A map is immutable; every change is an entry of the meta group and makes a map of a higher version.
- * - Users change only from the list that the change was made from: two changes at once cannot lose one of them.
- * - So do members; and a replica leaves the map only when no configuration of its group names it.
- * - Addresses are data: of two announcements of one node the one with the higher boot counter wins, whatever their order.
+ * - A map is immutable. Every change is an entry of the meta group and produces a map with a higher version.
+ * - A change of users is a compare-and-set on the user list's version, so concurrent changes cannot lose an update.
+ * - So is a membership change. A replica leaves the map only when no Raft configuration of its group includes it.
+ * - Of two address announcements by one node, the one with the higher boot counter wins, in either order.
  *
- * It does not: place the first replicas (the plan does), carry out what it says is to be done (`node/`), or reach any node.
+ * It does not: place the initial replicas (the bootstrap plan does), execute the controller's steps (`node/` does), or
+ * contact other nodes.
  */
 export { decodeAnnouncement } from "./announcement.ts";
 export {

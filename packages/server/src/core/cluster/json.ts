@@ -1,6 +1,6 @@
 import { utf8 } from "../base/index.ts";
 
-/** What an entry of the meta group carries. Undefined: it is no JSON. */
+/** Parses the payload of a meta group entry. Returns undefined if it is not valid JSON. */
 export function fromJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(utf8(bytes));

@@ -1,19 +1,26 @@
 import type { ClusterId, DirectoryId, NodeId } from "../base/index.ts";
 import type { ClusterMap, NodeInfo } from "./types.ts";
 
-/** What a new directory says before it has a place in a cluster. */
+/** A join request, sent by a node whose data directory is new and not yet part of a cluster. */
 export interface Knock {
-  /** Who it will be, if it is let in: each new directory has an id of its own. */
+  /** The node's identity if it joins as a new member. Each new directory has a new node id. */
   readonly info: NodeInfo & { readonly directory: DirectoryId };
-  /** Of the cluster file that it was started from: the cluster, and who it is there if the cluster is new, too. */
+  /**
+   * The ids from the cluster file that the node was started with. The node takes this node id if the cluster is
+   * bootstrapping.
+   */
   readonly plan?: { readonly cluster: ClusterId; readonly node: NodeId };
   readonly token?: string;
 }
 
 /**
- * `begin`: nothing speaks against the place that the cluster file gives it, as far as a node can tell that is new, too. `free`: the same,
- * said by a node whose cluster has begun. `in`: it is a member from now on, as `Knock.info`. `later`: nobody can say now. `no`: `detail` says
- * why. `other`: the address is that of a node of another cluster, which has begun.
+ * The reply to a join request.
+ * - `begin`: the replying node is new too, and knows no reason against the node id from the cluster file.
+ * - `free`: the same, from a node whose cluster has bootstrapped.
+ * - `in`: the requester is now a member, with the identity in the request's `info`.
+ * - `later`: the request cannot be decided now.
+ * - `no`: the request is rejected, and `detail` gives the reason.
+ * - `other`: the replying node belongs to another cluster, which has bootstrapped.
  */
 export interface Verdict {
   readonly kind: "begin" | "free" | "in" | "later" | "no" | "other";
@@ -21,18 +28,22 @@ export interface Verdict {
   readonly detail?: string;
 }
 
-/** So many of a cluster's first directories may be emptied, and a majority is left that knows what was promised. */
+/**
+ * The largest number of initial nodes whose directories can be wiped while a majority still remembers its votes and
+ * entries.
+ */
 export const emptiedMax = (founders: number): number => Math.floor((founders - 1) / 2);
 
 /**
- * How many others must have met a new directory of a founder before it may vote, if the rest cannot be reached: of any emptied minority,
- * whoever starts again meets one that knows it. Two sets of so many have one in common that was not emptied, too.
+ * The number of peers that must have recorded an initial node's new directory before the node may vote, if the others
+ * are unreachable. A node that restarts with an empty directory must contact as many peers again. Any two such sets
+ * share a peer outside any wiped minority, and that peer remembers the old directory id and refuses the node.
  */
 export const contactsNeeded = (founders: number): number => Math.floor((founders + emptiedMax(founders)) / 2);
 
 /**
- * Whether a directory may take the place that its cluster file gives it: the cluster is new, or this node never met another
- * directory there. What others know is said when it greets them.
+ * True if the requester may take the node id from its cluster file: this node's map records no other directory for that
+ * id. What other nodes know is checked later, in their handshakes.
  */
 export function mayBegin({ nodes, membership }: ClusterMap, { info, plan }: Knock): boolean {
   if (plan === undefined) return false;
@@ -42,8 +53,9 @@ export function mayBegin({ nodes, membership }: ClusterMap, { info, plan }: Knoc
 }
 
 /**
- * Whether a directory begins as its cluster file says, by what it was told. `begun`: it knows that the cluster is not new, and then nodes that
- * are as new as itself have no say: the emptied machines of a cluster that lives elsewhere would found it once more.
+ * Decides from the join replies whether a node may bootstrap as its cluster file says. `begun` means that the node
+ * knows that the cluster already exists. Replies from other new nodes then do not count: otherwise the wiped hosts of a
+ * cluster that lives on elsewhere would bootstrap it a second time.
  */
 export const mayFound = (verdicts: readonly Verdict[], begun: boolean): boolean =>
   verdicts.every(({ kind }) => kind === "free" || (kind === "begin" && !begun)) && (!begun || verdicts.length > 0);

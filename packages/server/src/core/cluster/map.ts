@@ -4,16 +4,18 @@ import type { ClusterMap, NodeInfo } from "./types.ts";
 import { isUserList, type UsersChange } from "./users.ts";
 
 const FORMAT = 1;
-/** Of a map with users: a version that does not know of them must not read it, because it would let everybody in. */
+/**
+ * The format of a map with users. A version without ACL support must reject such a map, or it would admit every client.
+ */
 const FORMAT_WITH_USERS = 2;
-/** Of a map whose members were changed, with users or without. From level 2 on. */
+/** The format of a map whose membership has changed, with or without users. Requires format level 2. */
 const FORMAT_WITH_MEMBERS = 3;
 
 export function emptyMap(clusterId: ClusterId): ClusterMap {
   return { clusterId, version: 0, nodes: new Map(), metaReplicas: [], shards: [] };
 }
 
-/** JSON: read by people (plan files) and by machines; small and of rare change. */
+/** Encodes the map as JSON: people read it in plan files, and it is small and rarely changes. */
 export function encodeMap(map: ClusterMap): Uint8Array {
   return utf8Bytes(
     JSON.stringify({
@@ -36,7 +38,7 @@ function formatOf({ users, membership }: Pick<ClusterMap, "users" | "membership"
 
 type Encoded = Omit<ClusterMap, "nodes"> & { readonly format: number; readonly nodes: readonly NodeInfo[] };
 
-/** `where` names the source in the error. */
+/** `where` names the source of the bytes in error messages. */
 export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
   let plain: Encoded;
   try {
@@ -65,10 +67,10 @@ export function decodeMap(bytes: Uint8Array, where: string): ClusterMap {
   };
 }
 
-/** The map with the node's announcement, or the same map when it says nothing newer. */
+/** Returns the map updated with the node's announcement, or the same map if the announcement is not newer. */
 export function announceNode(map: ClusterMap, info: NodeInfo, version: number): ClusterMap {
   const known = map.nodes.get(info.id);
-  // A stranger is not let in by announcing itself: joining is a decision of the operator, another entry.
+  // An unknown node cannot join by announcing itself. Joining needs the operator's consent and a membership entry.
   if (known === undefined || known.bootCounter >= info.bootCounter) return map;
   const nodes = new Map(map.nodes);
   nodes.set(info.id, { ...info, name: known.name });
@@ -76,7 +78,7 @@ export function announceNode(map: ClusterMap, info: NodeInfo, version: number): 
   return { ...map, version, nodes, membership: membership && foundAgain(membership, info.id, version) };
 }
 
-/** The map with other users, or the same map when they were not made from those that it has. */
+/** Returns the map with the new users, or the same map if the change was based on another version of the user list. */
 export function changeUsers(map: ClusterMap, change: UsersChange, version: number): ClusterMap {
   if (change.expected !== usersVersion(map)) return map;
   return { ...map, version, users: { version, list: change.list } };

@@ -10,9 +10,15 @@ import {
 import { fromJson } from "./json.ts";
 import type { ClusterMap, LeavingNode, Membership, NodeInfo, ReplicaInfo } from "./types.ts";
 
-/** Removed replicas that a map names. A node that was away for longer keeps old rows until it gets a newer replica of the group. */
+/**
+ * Number of removed replicas that a map remembers. A node that misses more removals keeps the rows of its removed
+ * replica until it is assigned a newer replica of that group.
+ */
 export const REMOVED_REPLICAS_MAX = 1_000;
-/** Former nodes that a map names: one that comes back after so many others is a stranger, and hosts nothing. */
+/**
+ * Number of removed nodes that a map remembers. A node that returns after more removals is treated as unknown and hosts
+ * nothing.
+ */
 export const FORMER_NODES_MAX = 1_000;
 
 /** The replicas of one group, the preferred leader first. */
@@ -21,19 +27,25 @@ export interface Placement {
   readonly replicas: readonly ReplicaInfo[];
 }
 
-/** Who belongs to the cluster from now on, as an entry of the meta group carries it: all of it, or no change. */
+/**
+ * A membership change as stored in an entry of the meta group. It holds the complete new state and is applied
+ * atomically.
+ */
 export interface MembersChange {
-  /** The version of the membership that it was made from: it takes effect on that, or not at all. */
+  /** The membership version that the change is based on. The change is rejected if the current version differs. */
   readonly expected: number;
-  /** Of the first change: what the cluster is called from now on, so that its first nodes, begun anew, cannot pass for it. */
+  /**
+   * Set by the first change only: the cluster's new id, so that initial nodes that are bootstrapped again cannot pose
+   * as this cluster.
+   */
   readonly clusterId?: ClusterId;
   readonly nodes: readonly NodeInfo[];
-  /** Of every group. */
+  /** The placement of every group. */
   readonly placements: readonly Placement[];
   readonly membership: Omit<Membership, "version">;
 }
 
-/** Of a cluster whose members were never changed: everything is as it began. */
+/** Returns the map's membership. If the membership was never changed, derives it from the initial placement. */
 export function membershipOf(map: ClusterMap): Membership {
   if (map.membership !== undefined) return map.membership;
   let last = 0;
@@ -51,11 +63,11 @@ export function membershipOf(map: ClusterMap): Membership {
   };
 }
 
-/** What nodes say that have not heard of any change of members. */
+/** The original cluster id, which nodes present until they learn of a membership change. */
 export const firstIdOf = ({ clusterId, membership }: Pick<ClusterMap, "clusterId" | "membership">): ClusterId =>
   membership?.firstId ?? clusterId;
 
-/** Whether the map may be one that came out of the known one: the id changes once. */
+/** True if `map` can be a successor of `known`. The cluster id changes only once. */
 export const comesFrom = (map: ClusterMap, known: ClusterMap): boolean =>
   map.clusterId === known.clusterId || (known.membership === undefined && map.membership?.firstId === known.clusterId);
 
@@ -63,11 +75,11 @@ export function placementsOf(map: ClusterMap): Placement[] {
   return [{ group: META_GROUP, replicas: map.metaReplicas }, ...map.shards];
 }
 
-/** The nodes that have replicas, or will have: nobody needs the others to agree on anything. */
+/** The nodes that host a replica or are assigned one. No quorum depends on any other node. */
 export const hostsOf = (map: ClusterMap): ReadonlySet<NodeId> =>
   new Set(placementsOf(map).flatMap(({ replicas }) => replicas.map(({ node }) => node)));
 
-/** The replicas of a group as the map plans them; of a group that it does not know, none. */
+/** The replicas that the map plans for a group. Empty for an unknown group. */
 export function membersOf(map: ClusterMap, group: GroupId): readonly ReplicaInfo[] {
   return group === META_GROUP ? map.metaReplicas : (map.shards.find((shard) => shard.group === group)?.replicas ?? []);
 }
@@ -76,7 +88,7 @@ export function nodeOf(map: ClusterMap, group: GroupId, replica: ReplicaId): Nod
   return membersOf(map, group).find((member) => member.replica === replica)?.node;
 }
 
-/** Who should lead the group: the first of its replicas that are to stay. Undefined: all are to leave. */
+/** The preferred leader of a group: its first replica that is not leaving. Undefined if all replicas are leaving. */
 export function preferredLeader(map: ClusterMap, group: GroupId): ReplicaInfo | undefined {
   const leaving = map.membership?.leaving ?? [];
   return membersOf(map, group).find(
@@ -84,13 +96,13 @@ export function preferredLeader(map: ClusterMap, group: GroupId): ReplicaInfo | 
   );
 }
 
-/** The map with other members, or the same map when the change was made from others than it has. */
+/** Returns the map with the new membership, or the same map if the change was based on another membership version. */
 export function changeMembers(map: ClusterMap, change: MembersChange, version: number): ClusterMap {
   if (change.expected !== membershipOf(map).version) return map;
   const replicasOf = new Map(change.placements.map(({ group, replicas }) => [group, replicas]));
   const nodes = change.nodes.map((node): [NodeId, NodeInfo] => {
     const known = map.nodes.get(node.id);
-    // It may have announced itself since the change was made.
+    // Keep the known addresses: the node may have announced new ones since the change was built.
     return [node.id, known === undefined ? node : { ...known, name: node.name }];
   });
   return {
@@ -105,8 +117,9 @@ export function changeMembers(map: ClusterMap, change: MembersChange, version: n
 }
 
 /**
- * The node has started again with its data. An operator who had called that lost was wrong, and the node keeps its place, unless a
- * successor has it: else it would stay a voter that never leads, and whose replicas go first when another node is lost.
+ * Handles the restart, with its data, of a node that an operator had declared lost. Unless a successor has replaced it,
+ * the node stays a full member. Otherwise it would remain a voter that never leads, and whose replicas are removed
+ * first when another node is lost.
  */
 export function foundAgain(membership: Membership, node: NodeId, version: number): Membership {
   const isFound = (one: LeavingNode): boolean =>
@@ -117,7 +130,10 @@ export function foundAgain(membership: Membership, node: NodeId, version: number
 
 export const encodeMembersChange = (change: MembersChange): Uint8Array => utf8Bytes(JSON.stringify(change));
 
-/** Undefined: no node wrote this. Checked before it is proposed, because a replica that met it in an entry could only stop. */
+/**
+ * Returns undefined for invalid bytes. Callers must validate before proposing, because a replica that finds invalid
+ * bytes in an entry can only stop.
+ */
 export function decodeMembersChange(bytes: Uint8Array): MembersChange | undefined {
   const plain = fromJson(bytes);
   if (typeof plain !== "object" || plain === null) return undefined;
@@ -148,7 +164,7 @@ const isNamed = (one: object): boolean => "id" in one && "name" in one && "addre
 const isPlacement = (one: object): boolean =>
   "group" in one && "replicas" in one && isListOf(one.replicas, (replica) => "replica" in replica && "node" in replica);
 
-/** The replica's id is named as gone for good, or another of its group has its place on this node. */
+/** True if the map lists the replica as removed, or assigns a newer replica of the same group to the node. */
 export function isRemoved(map: ClusterMap, node: NodeId, group: GroupId, replica: ReplicaId): boolean {
   if (map.membership === undefined) return false;
   if (map.membership.removed.includes(replica)) return true;

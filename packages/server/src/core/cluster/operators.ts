@@ -2,27 +2,30 @@ import type { NodeId } from "../base/index.ts";
 import type { MembersDraft } from "./draft.ts";
 import type { JoinToken, NodeInfo } from "./types.ts";
 
-/** More replicas than this make writes slower; a shard that has one on every node gets another with each node up to here. */
+/**
+ * While shards have a replica on every node, each joining node raises the replication factor, up to this limit. More
+ * replicas would slow writes down.
+ */
 const COPIES_GROWN_MAX = 3;
 const DAY_MS = 24 * 60 * 60 * 1_000;
-/** A node that only restarts must not lose its place. */
+/** The minimum is long enough that a node is not replaced merely because it restarts. */
 const REPLACE_AFTER_MS_MIN = 10_000;
 const REPLACE_AFTER_MS_MAX = 365 * DAY_MS;
-/** Tokens that are valid at once. */
+/** Maximum number of join tokens that are valid at the same time. */
 export const JOIN_TOKENS_MAX = 16;
 
-/** By what a new directory is let in. */
+/** The credentials with which a node asks to join. */
 export interface Claim {
-  /** Its cluster file says that the cluster began with it: then it can only come back for a lost one. */
+  /** True if the node's cluster file lists it as an initial node. Such a node can only join to replace a lost node. */
   readonly founder?: boolean;
-  /** It has a certificate of the cluster's authority. */
+  /** True if the node has a certificate from the cluster's certificate authority. */
   readonly certified: boolean;
-  /** Of the token that it brought. */
+  /** The hash of the join token that the node presented. */
   readonly tokenHash: string | undefined;
   readonly nowMs: number;
 }
 
-/** The member that goes by the name: of a replaced one only its successor does. */
+/** Finds the member with this name. Once a replaced node has a successor, the name refers to the successor. */
 function named({ map, membership }: MembersDraft, name: string): NodeInfo | undefined {
   const succeeded = new Set(
     membership.leaving.filter(({ successor }) => successor !== undefined).map(({ node }) => node),
@@ -33,8 +36,9 @@ function named({ map, membership }: MembersDraft, name: string): NodeInfo | unde
 const unknown = (name: string): string => `no node of the cluster is called ${name}`;
 
 /**
- * The node's directory is lost for good, and a new one may take its name. Says why it cannot be, if so; asking again does no harm.
- * So with all of these.
+ * Declares the node's data directory permanently lost, so that a node with a new directory may take its name.
+ *
+ * Like the other operations in this file, it is idempotent, and returns the reason if it is rejected.
  */
 export function replaceNode(draft: MembersDraft, name: string, isUp: (node: NodeId) => boolean): string | undefined {
   const node = named(draft, name);
@@ -47,7 +51,7 @@ export function replaceNode(draft: MembersDraft, name: string, isUp: (node: Node
   return undefined;
 }
 
-/** The node hosts nothing any more; with `removed` it is no member either, as soon as others have what it had. */
+/** Moves all replicas off the node. With `removed`, the node also leaves the cluster once its replicas have moved. */
 export function emptyNode(draft: MembersDraft, name: string, why: "removed" | "drained"): string | undefined {
   const node = named(draft, name);
   if (node === undefined) return unknown(name);
@@ -63,7 +67,7 @@ export function emptyNode(draft: MembersDraft, name: string, why: "removed" | "d
   return undefined;
 }
 
-/** A drained node is given data again; so is one that was said to be lost, and was not. */
+/** Lets a node host replicas again after it was drained, or after it was wrongly declared lost. */
 export function fillNode(draft: MembersDraft, name: string): string | undefined {
   const node = named(draft, name);
   if (node === undefined) return unknown(name);
@@ -73,7 +77,10 @@ export function fillNode(draft: MembersDraft, name: string): string | undefined 
   return undefined;
 }
 
-/** Nodes that are gone for so long are given up without another word; undefined: none is. */
+/**
+ * Sets how long a node may be unreachable before it is replaced automatically. Undefined disables automatic
+ * replacement.
+ */
 export function replaceAfter(draft: MembersDraft, ms: number | undefined): string | undefined {
   if (ms !== undefined && !(ms >= REPLACE_AFTER_MS_MIN && ms <= REPLACE_AFTER_MS_MAX)) {
     return `the time is from ${REPLACE_AFTER_MS_MIN / 1_000} seconds to ${REPLACE_AFTER_MS_MAX / DAY_MS} days`;
@@ -88,8 +95,8 @@ export function addToken(draft: MembersDraft, token: JoinToken, nowMs: number): 
 }
 
 /**
- * A new directory asks to be let in as `info`, whose id it has drawn: as the successor of a replaced node, or as one more.
- * The id of an emptied directory is never seen again, so nobody can mistake it for its predecessor.
+ * Admits a node with a new data directory, either as the successor of a replaced node or as an additional member. The
+ * node has generated a new id, `info.id`, so peers cannot confuse it with its predecessor.
  */
 export function letIn(draft: MembersDraft, info: NodeInfo, claim: Claim): string | undefined {
   const { map, membership } = draft;

@@ -1,12 +1,12 @@
 import type { BootCounter, ClusterId, DirectoryId, GroupId, NodeId, ReplicaId } from "../base/index.ts";
 
-/** Where a node can be reached. Ports of one host; the host is a name or an IP as clients should see it. */
+/** The addresses of a node. `host` is the host name or IP address that clients should use. */
 export interface NodeAddresses {
   readonly host: string;
   readonly peerPort: number;
-  /** Forwards. */
+  /** The RESP port that forwards commands to the right node. */
   readonly respPort: number;
-  /** Redirects; what CLUSTER SLOTS advertises. */
+  /** The RESP port that replies with redirects. CLUSTER SLOTS advertises this port. */
   readonly clusterPort: number;
   readonly grpcPort: number;
   readonly httpPort: number;
@@ -16,7 +16,7 @@ export interface NodeInfo {
   readonly id: NodeId;
   readonly name: string;
   readonly addresses: NodeAddresses;
-  /** Which start the addresses are of: the highest counter wins. */
+  /** Identifies the start that announced these addresses. The highest counter wins. */
   readonly bootCounter: BootCounter;
   readonly directory: DirectoryId | undefined;
 }
@@ -24,13 +24,15 @@ export interface NodeInfo {
 export interface ReplicaInfo {
   readonly replica: ReplicaId;
   readonly node: NodeId;
-  /** Its place is to be another's. It votes, and is sent everything, for as long as a configuration names it. */
+  /** The replica is being replaced. It votes and receives entries for as long as a Raft configuration includes it. */
   readonly leaves?: true;
-  /** Its rows were given up: it leaves, whatever becomes of its place, and never serves again under this id. */
+  /**
+   * The replica discarded its corrupt rows. It leaves even without a replacement, and never serves again under this id.
+   */
   readonly damaged?: true;
 }
 
-/** Inclusive on both ends, as Redis writes ranges. */
+/** Both bounds are inclusive, as in Redis. */
 export interface SlotRange {
   readonly from: number;
   readonly to: number;
@@ -40,81 +42,82 @@ export interface ShardInfo {
   readonly group: GroupId;
   readonly slots: readonly SlotRange[];
   readonly replicas: readonly ReplicaInfo[];
-  /** Grows with every change of the shard's slots. */
+  /** Increases with every change to the shard's slots. */
   readonly epoch: number;
 }
 
-/** A user, as `access` reads it. Both are latin1 of their bytes. */
+/** An ACL user, as `access` reads it. Both strings hold raw bytes decoded as latin1. */
 export interface UserInfo {
   readonly name: string;
-  /** In the words of ACL SETUSER, with hashes for passwords. */
+  /** The rules in the syntax of ACL SETUSER, with passwords as hashes. */
   readonly rules: string;
 }
 
-/** All users but those that nobody has spoken of. */
+/** All users that have been configured explicitly. */
 export interface UserList {
-  /** Index of the meta group's entry that made it; 0: what a node was started with, no entry yet. */
+  /** Index of the meta group entry that created this list, or 0 for the list that the node was started with. */
   readonly version: number;
   readonly list: readonly UserInfo[];
 }
 
-/** A node that is to host nothing any more. */
+/** A node whose replicas are being moved away. */
 export interface LeavingNode {
   readonly node: NodeId;
   /**
-   * `replaced`: its directory is lost, and a new one may take its name; `removed`: nobody takes its place; `drained`: it stays a
-   * member.
+   * - `replaced`: its data directory is lost, and a node with a new directory may take its name.
+   * - `removed`: it leaves the cluster without a successor.
+   * - `drained`: it remains a member.
    */
   readonly why: "replaced" | "removed" | "drained";
-  /** Of a replaced one: others get what it had, and nobody waits for a successor. */
+  /** For a replaced node: its replicas move to other nodes without waiting for a successor. */
   readonly elsewhere?: true;
-  /** Of a replaced one: who took its place, once somebody has. */
+  /** For a replaced node: the node that replaced it, once one has joined. */
   readonly successor?: NodeId | undefined;
 }
 
-/** Lets one more node in. */
+/** A token that authorizes a new node to join. */
 export interface JoinToken {
-  /** The node's clock decides: it is no matter of the state. */
+  /** The expiry time. It is checked against a node's clock, outside the state machine. */
   readonly untilMs: number;
   /** SHA-256 of the token, in hex. */
   readonly hash: string;
 }
 
-/** What operators and the controller want of the cluster beyond how it began. */
+/** The desired membership, as changed by operators and the controller since bootstrap. */
 export interface Membership {
-  /** The id that the cluster began with. The first change gives it another. */
+  /** The cluster id at bootstrap. The first membership change assigns a new id. */
   readonly firstId: ClusterId;
-  /** Index of the meta group's entry that made it; 0: everything is as it began. */
+  /** Index of the meta group entry that made the last change, or 0 if nothing has changed since bootstrap. */
   readonly version: number;
-  /** Replicas that each shard should have, if there are as many nodes. */
+  /** The replication factor: replicas per shard, provided that there are enough nodes. */
   readonly copies: number;
-  /** A node that is gone for so long is given up without an operator. Undefined: none is. */
+  /** A node that is unreachable for this long is replaced automatically. Undefined disables automatic replacement. */
   readonly replaceAfterMs?: number | undefined;
-  /** Counts up: no id is given twice. */
+  /** The next replica id to assign. Ids are never reused. */
   readonly nextReplica: number;
   readonly leaving: readonly LeavingNode[];
-  /** Replicas that are gone for good, the newest last: whoever has the rows of one clears them. */
+  /** Permanently removed replicas, newest last. A node that still has the rows of one deletes them. */
   readonly removed: readonly ReplicaId[];
-  /** Nodes that are gone for good, the newest last: nobody lets them in. */
+  /** Permanently removed nodes, newest last. All peers refuse them. */
   readonly former: readonly NodeId[];
   readonly tokens: readonly JoinToken[];
 }
 
-/** The cluster map: immutable; a change makes a new one with a higher version. */
+/** The cluster map. It is immutable: a change produces a new map with a higher version. */
 export interface ClusterMap {
   readonly clusterId: ClusterId;
-  /** Index of the meta group's entry that made it; 0: the bootstrap plan. */
+  /** Index of the meta group entry that produced this map, or 0 for the bootstrap plan. */
   readonly version: number;
   readonly nodes: ReadonlyMap<NodeId, NodeInfo>;
   readonly metaReplicas: readonly ReplicaInfo[];
   readonly shards: readonly ShardInfo[];
-  /** The same object until they change. Undefined: no user was ever set. */
+  /** Stays the same object until the users change. Undefined if no user was ever configured. */
   readonly users?: UserList | undefined;
-  /** Undefined until an operator first changes who belongs to the cluster. */
+  /** Undefined until the first membership change. */
   readonly membership?: Membership | undefined;
 }
 
-/** Whoever has the cluster map that a node goes by: `current` is another one after each change. */
+/** Provides the cluster map that the node uses. `current` is a new object after each change. */
 export interface CurrentMap {
   readonly current: ClusterMap;
 }

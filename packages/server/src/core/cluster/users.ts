@@ -2,9 +2,11 @@ import { USER_NAME_BYTES_MAX, USER_RULES_BYTES_MAX, USERS_BYTES_MAX, USERS_MAX, 
 import { fromJson } from "./json.ts";
 import type { UserInfo } from "./types.ts";
 
-/** A change of users, as an entry of the meta group carries it. */
+/** A change of users, as stored in an entry of the meta group. */
 export interface UsersChange {
-  /** The version of the users that it was made from: it takes effect on them, or not at all. */
+  /**
+   * The version of the user list that the change is based on. The change is rejected if the current version differs.
+   */
   readonly expected: number;
   readonly list: readonly UserInfo[];
 }
@@ -12,7 +14,10 @@ export interface UsersChange {
 export const encodeUsersChange = ({ expected, list }: UsersChange): Uint8Array =>
   utf8Bytes(JSON.stringify({ expected, list }));
 
-/** Undefined: no node wrote this. Checked before it is proposed, because a replica that met it in an entry could only stop. */
+/**
+ * Returns undefined for invalid bytes. Callers must validate before proposing, because a replica that finds invalid
+ * bytes in an entry can only stop.
+ */
 export function decodeUsersChange(bytes: Uint8Array): UsersChange | undefined {
   const plain = fromJson(bytes);
   if (typeof plain !== "object" || plain === null) return undefined;
@@ -21,13 +26,16 @@ export function decodeUsersChange(bytes: Uint8Array): UsersChange | undefined {
   return isUserList(list) ? { expected: expected as number, list } : undefined;
 }
 
-/** Whether it is a list of users within the limits. What their rules mean is not looked at: versions may differ in that. */
+/**
+ * True for a list of users within the limits. The rules are not parsed, because versions of sherd may interpret them
+ * differently.
+ */
 export function isUserList(plain: unknown): plain is readonly UserInfo[] {
   if (!Array.isArray(plain) || !plain.every(isUser)) return false;
   return new Set(plain.map(({ name }) => name)).size === plain.length && usersProblem(plain) === undefined;
 }
 
-/** Which limit the list is beyond, for people; undefined: none. */
+/** Returns a message that names the limit that the list exceeds, or undefined if it is within all limits. */
 export function usersProblem(list: readonly UserInfo[]): string | undefined {
   if (list.length > USERS_MAX) return `there may be at most ${USERS_MAX} users`;
   if (list.some(({ name }) => name.length > USER_NAME_BYTES_MAX)) {

@@ -1,44 +1,51 @@
 /**
- * Files of one node's data directory. Paths are relative to it, with `/`; "" is the directory itself.
+ * The files in a node's data directory. Paths are relative to that directory and use `/`; "" is the directory itself.
  *
- * Synchronous calls are for start-up and for small files of rare change; while a node serves, the log uses the
- * asynchronous ones only, except to delete unused files when it is quiet. A failed write or sync is given to `Env.fatal`; a failed read at start-up is thrown as
- * `SHERD_DISK_READ_FAILED`.
+ * Synchronous calls are for startup and for small files that rarely change. While the node serves requests, the
+ * write-ahead log uses only asynchronous calls, except to delete unused files when it is idle. A failed write or sync
+ * goes to `Env.fatal`. A failed read at startup throws `SHERD_DISK_READ_FAILED`.
  */
 export interface Disk {
-  /** Names in a directory, sorted; empty when it does not exist. */
+  /** Returns the sorted names in a directory, or an empty list if the directory does not exist. */
   list(directory: string): string[];
-  /** With its parents; durable. */
+  /** Durably creates the directory and its parents. */
   makeDirectory(directory: string): void;
-  /** Whole content, or undefined when there is no such file. */
+  /** Returns the file's content, or undefined if the file does not exist. */
   readFile(path: string): Uint8Array | undefined;
-  /** Durable and atomic: written beside, synced, renamed, directory synced. After a crash: the old content or the new. */
+  /**
+   * Replaces the file durably and atomically: writes and syncs a temporary file, renames it, and syncs the directory.
+   */
   writeFile(path: string, bytes: Uint8Array): void;
-  /** Durable: the directory is synced. */
+  /** Deletes the file and syncs its directory. */
   removeFile(path: string): void;
   size(path: string): number;
-  /** Fills `target` from `position` on; returns how many bytes there were, fewer at the end of the file. Start-up only. */
+  /**
+   * Fills `target` from `position` and returns the bytes read, which are fewer at the end of the file. For startup
+   * only.
+   */
   readInto(path: string, position: number, target: Uint8Array): number;
   /**
-   * Makes a file's content, or a directory's names, durable. Start-up only: what a killed process left in the page
-   * cache can be read although a power failure would still take it back.
+   * Syncs a file's content or a directory's entries. For startup only: data that a killed process left in the page
+   * cache is readable, but a power failure could still lose it.
    */
   sync(path: string): void;
   /**
-   * Creates a file of `bytes` zeros, synced, in a directory that is synced after it. Long: a background task. What is
-   * returned ends it early: `done` is called soon, with false, and the file stays as short as it is.
+   * Creates a file of `bytes` zeros in the background, then syncs the file and its directory. The returned function
+   * cancels the work: `done` is then called soon with false, and the file stays incomplete.
    */
   createZeroed(path: string, bytes: number, done: (whole: boolean) => void): () => void;
-  /** Opens an existing file for writes that are durable when they complete (`O_DSYNC`, or `fdatasync` after each). */
+  /** Opens an existing file for writes that are durable on completion (`O_DSYNC`, or `fdatasync` after each write). */
   open(path: string): DiskFile;
-  /** Free bytes of the file system that holds the directory. */
+  /** Reports the free bytes of the file system that holds the directory. */
   freeBytes(done: (free: number) => void): void;
 }
 
 export interface DiskFile {
-  /** Durable when `done` is called. One write of a file at a time; parts lie one behind the other. */
+  /**
+   * Writes the parts contiguously. They are durable when `done` is called. Only one write per file may be in flight.
+   */
   write(position: number, parts: readonly Uint8Array[], done: () => void): void;
-  /** Fewer bytes at the end of the file. Reads may run beside each other and beside a write. */
+  /** Returns fewer bytes at the end of the file. Reads may run concurrently with each other and with a write. */
   read(position: number, length: number, done: (bytes: Uint8Array) => void): void;
   close(): void;
 }

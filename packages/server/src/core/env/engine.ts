@@ -1,20 +1,21 @@
 /**
- * The replaceable store of one node: sorted bytes. Small on purpose: a new engine is one file that passes
- * `store/testing/conformance.ts`.
+ * A node's storage engine: an ordered map from bytes to bytes. The interface is deliberately small, so that a new
+ * engine is one file that passes `store/testing/conformance.ts`.
  *
- * Every failure ends the node through `Env.fatal`; completions mean success and are never delivered inside the call.
- * Damage is the exception: what an engine finds unreadable is reported for the rows concerned, because other replicas
- * of the node live in the same engine and must go on.
+ * Every failure ends the node through `Env.fatal`. A callback means success and is never called synchronously.
+ * Corruption is the exception: it is reported for the affected rows only, because the node's other replicas share the
+ * engine and must keep running.
  *
- * A read shows one state of the engine, as it was at some moment between the call and its completion. Byte arrays
- * handed out belong to the receiver and never change. Those put into a batch are copied before the call returns; keys
- * and bounds of a read must not change until it has answered.
+ * A read sees a consistent state of the engine from some moment between the call and its completion. Returned byte
+ * arrays belong to the receiver and never change. Arrays put into a batch are copied before the call returns. The keys
+ * and bounds of a read must not change until the read completes.
  */
 export interface Engine {
   /**
-   * Values in the order of the keys; undefined where there is none, null where the engine cannot read the bytes. Then
-   * `damage` says for people which file they lie in, and where. The values end with the one by which they have `bytesMax`, or
-   * as much as the engine gives at once: there are fewer than keys then, one at least, and nothing is said of the other keys.
+   * Reads values in the order of `keys`. A value is undefined if the key does not exist, and null if its data is
+   * corrupt; `damage` then describes the file and offset. The result ends with the value that reaches `bytesMax` or the
+   * engine's own limit. It then has fewer values than keys, but at least one, and says nothing about the remaining
+   * keys.
    */
   getMany(
     keys: readonly Uint8Array[],
@@ -23,43 +24,46 @@ export interface Engine {
   ): void;
   range(options: RangeOptions, done: (result: RangeResult) => void): void;
   batch(): EngineBatch;
-  /** What the engine held when this was called, whatever is written later. */
+  /** Returns a view of the engine's current state that later writes do not affect. */
   snapshot(): EngineSnapshot;
-  /** Called once, before the first batch. */
+  /** Must be called once, before the first batch. */
   watch(watcher: EngineWatcher): void;
   /**
-   * Everything written before the call lies in tables when `done` is called, and the watcher has been told. Costs a table,
-   * however small: for what the node's own log cannot write again, and for when that log grows too long.
+   * Flushes the memtable. When `done` is called, all earlier writes are in SSTables and the watcher has been notified.
+   * Each call creates an SSTable, however small, so use it only for data that the node's write-ahead log cannot replay,
+   * or when that log grows too long.
    */
   settle(done: () => void): void;
-  /** Bytes on disk, roughly. */
+  /** Reports the approximate size on disk. */
   sizeBytes(done: (bytes: number) => void): void;
-  /** Waits for what is under way. Snapshots are closed with it. */
+  /** Waits for operations in flight, then closes the engine and its snapshots. */
   close(done: () => void): void;
 }
 
 /**
- * What an engine says unasked. It keeps new rows in logs of its own, numbered in order, until it has moved them into
- * tables. Of a damaged log, all behind the damage is gone at the next start, without an error: like a torn end, it cannot
- * be told from what was never written. So who writes must be able to write again what no table holds yet.
+ * Receives the engine's events. The engine keeps new rows in its own sequentially numbered logs until it flushes them
+ * to SSTables. If such a log is corrupt, everything after the corruption is silently lost at the next start, because it
+ * cannot be distinguished from a torn tail. The caller must therefore be able to replay every write that is not yet in
+ * an SSTable.
  */
 export interface EngineWatcher {
-  /** Everything that went through the logs up to this one lies in tables. */
+  /** All writes in the engine's logs up to and including `log` are now in SSTables. */
   onSettled(log: number): void;
   /**
-   * A compaction met bytes that it cannot read. It is paused until `resume`, and then leaves them out; reads and writes go
-   * on. Older versions of the lost rows may come to light again: nobody may read the ranges after `resume`.
+   * A compaction found corrupt data. It pauses until `resume` is called, and then skips that data; reads and writes
+   * continue meanwhile. Skipping can expose older versions of the lost rows, so the ranges must not be read after
+   * `resume`.
    */
   onDamage(damages: readonly Damage[], resume: () => void): void;
 }
 
-/** Bytes of a table that cannot be read. Rows outside of the range are not concerned. */
+/** A key range of an SSTable that is corrupt. Rows outside the range are not affected. */
 export interface Damage {
   /** Inclusive. */
   readonly from: Uint8Array;
   /** Exclusive. */
   readonly to: Uint8Array;
-  /** File and place, for people. */
+  /** The file and offset, for messages. */
   readonly where: string;
 }
 
@@ -69,17 +73,17 @@ export interface RangeOptions {
   /** End, exclusive. */
   readonly to: Uint8Array;
   readonly rowsMax: number;
-  /** Ends the range early, after the row that passes it. */
+  /** The result ends after the row that exceeds this size. */
   readonly bytesMax: number;
-  /** False: keys alone, every value is empty. */
+  /** If false, only keys are read and every value is empty. */
   readonly values: boolean;
 }
 
 export interface RangeResult {
   readonly rows: readonly (readonly [key: Uint8Array, value: Uint8Array])[];
-  /** False when the limits ended the range early: continue behind the last key. */
+  /** False if a limit ended the result early. The caller continues after the last key. */
   readonly complete: boolean;
-  /** The engine cannot read bytes of this range, in the file and at the place that this names: rows are missing. */
+  /** If set, the range contains corrupt data and rows are missing. The text describes the file and offset. */
   readonly damage: string | undefined;
 }
 
@@ -88,9 +92,10 @@ export interface EngineBatch {
   delete(key: Uint8Array): void;
   readonly rows: number;
   /**
-   * All of it or nothing, and durable (synced), when `done` is called. One batch is written at a time.
-   * `log`: of the engine's own logs, the one that holds the batch until it has moved into tables; if it went there at once, the one
-   * that is told to be settled next.
+   * Writes the batch atomically. It is durable (synced) when `done` is called. Only one batch may be in flight.
+   *
+   * `log` is the number of the engine's log that holds the batch until it is flushed to SSTables. If the batch went
+   * directly to an SSTable, `log` is the number that `onSettled` reports next.
    */
   write(done: (log: number) => void): void;
 }

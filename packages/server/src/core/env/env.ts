@@ -1,24 +1,24 @@
 import type { SherdError } from "../base/index.ts";
 
-/** What every part of a node may ask for. One per node. */
+/** The services that every part of a node may use. There is one instance per node. */
 export interface Env {
-  /** Monotonic milliseconds, with fractions. Never goes back; says nothing about the date. */
+  /** Monotonic time in fractional milliseconds. It never goes back and is unrelated to the date. */
   monotonicMs(): number;
-  /** Milliseconds since 1970, as this machine believes. May jump. */
+  /** Milliseconds since 1970 on this host's clock, which may jump. */
   wallMs(): number;
   /** 32 random bits. */
   random32(): number;
-  /** CRC-32 as `base/crc32`; real nodes use zlib's. */
+  /** CRC-32, with the same result as `base/crc32`. Real nodes use zlib's implementation. */
   checksum(bytes: Uint8Array, seed?: number): number;
-  /** `base/text`'s latin1, or a faster one with the same result. */
+  /** Decodes latin1, with the same result as `base/text` but possibly faster. */
   latin1(bytes: Uint8Array): string;
-  /** Compresses (deflate, raw) off the main thread. */
+  /** Compresses with raw deflate, off the main thread. */
   deflate(bytes: Uint8Array, done: (compressed: Uint8Array) => void): void;
-  /** `undefined` for input that is damaged or would grow beyond `bytesMax`. */
+  /** Decompresses. The result is undefined if the input is corrupt or would expand beyond `bytesMax`. */
   inflate(bytes: Uint8Array, bytesMax: number, done: (plain: Uint8Array | undefined) => void): void;
-  /** Asks for one call of the node's pass soon; asking again before it runs changes nothing. */
+  /** Schedules one iteration of the node's event loop. Further calls before it runs have no effect. */
   requestPass(): void;
-  /** Ends the process (the simulated node). Does not return. */
+  /** Ends the process, or the simulated node. Does not return. */
   fatal(error: SherdError | Error): never;
   log(level: "debug" | "info" | "warn" | "error", message: string, fields?: Readonly<Record<string, unknown>>): void;
 }

@@ -1,14 +1,14 @@
 /**
- * env: the interfaces through which core reaches the outside.
+ * env: the interfaces through which core reaches the outside world.
  *
  * Invariants
- * - Core asks, env answers later: a completion is an event, delivered on the node's thread and never inside the call
- *   that asked for it. (Start-up reads are the exception: they are synchronous, see `Disk`.)
- * - A completion means success. What fails on disk is given to `Env.fatal`, which does not return: a failed write or
- *   sync is never tried again on the same file, because the kernel may have dropped the pages and cleared the error.
- * - Everything non-deterministic comes through here, so the simulator decides it from its seed.
+ * - Operations are asynchronous: a completion is an event, delivered on the node's thread and never inside the call
+ *   that started the operation. The synchronous calls of `Disk` are the exception.
+ * - A completion means success. A disk failure goes to `Env.fatal`, which does not return. A failed write or sync is
+ *   never retried on the same file, because the kernel may have dropped the pages and cleared the error.
+ * - All nondeterminism passes through these interfaces, so the simulator can derive it from its seed.
  *
- * It does not: implement anything. `src/host` does for real nodes, `packages/sim` for simulated ones.
+ * It does not: implement anything. `platform/` does for real nodes, and `packages/sim` for simulated ones.
  */
 export type { Disk, DiskFile } from "./disk.ts";
 export type {

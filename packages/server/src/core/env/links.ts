@@ -1,41 +1,44 @@
 import type { NodeId } from "../base/index.ts";
 
 /**
- * Messages between nodes, as the node sees them: by node id, best effort, whole or not at all. Messages to one peer may
- * be lost and, across a reconnection, arrive late or out of order; they are never altered.
- * `peer/` builds it on byte streams; the simulator may stand in for it to reorder and drop.
+ * Best-effort messaging between nodes, addressed by node id. Messages may be lost and, across a reconnection, arrive
+ * late or out of order, but they are never truncated or altered. `peer/` implements this on byte streams. The simulator
+ * may replace it to reorder and drop messages.
  */
 export interface PeerLinks {
   /**
-   * Copies the bytes: they are the caller's again when it returns, so views of memory that is reused are fine.
-   * Drops the message when there is no link or its queue is full. Never to the node itself.
-   * `queuedBytesMax`: for messages that may be lost but must not delay others. It is dropped, too, when something waits
-   * and there would be more than so much of it. `lasts`: the bytes never change, so they need not be copied.
+   * Queues a copy of the message, so the caller may reuse the buffer at once. Drops the message if there is no link or
+   * its queue is full. `to` must not be this node.
+   *
+   * `queuedBytesMax` is a lower queue limit for messages that may be lost but must not delay others. It applies only if
+   * the queue is not empty. With `lasts`, the caller promises never to modify the bytes, so they need not be copied.
    */
   send(to: NodeId, message: Uint8Array, queuedBytesMax?: number, lasts?: boolean): void;
-  /** The same for a large message, in parts whose bytes never change. */
+  /** Like `send`, for a large message in parts that the caller never modifies. */
   sendParts(to: NodeId, parts: readonly Uint8Array[]): void;
-  /** Of messages to the node that the network has not taken: those since the last flush, and what it was too slow for. */
+  /** Bytes queued for the node that the network has not yet accepted, including those sent since the last flush. */
   queuedBytes(to: NodeId): number;
-  /** End of a pass: what was sent leaves. */
+  /** Writes the queued messages to the network. Called at the end of an event-loop iteration. */
   flush(): void;
-  /** Both directions are usable. */
+  /** True if the link is usable in both directions. */
   isUp(node: NodeId): boolean;
 }
 
-/** None of these is called inside `send`, `flush` or `isUp`. All may call them. */
+/** These methods are never called from within `send`, `flush` or `isUp`, and may call all three. */
 export interface PeerLinksHandler {
   /**
-   * The view is valid during the call only, unless it is longer than UNSHARED_MESSAGE_BYTES_MIN. The sender's identity (cluster, directory, boot counter) was checked and is
-   * durable here. May come shortly before `onUp` and between `onDown` and `onUp`: the directions open one by one.
+   * Delivers a message. The view is valid only during the call, unless it is longer than UNSHARED_MESSAGE_BYTES_MIN.
+   * The sender's identity (cluster, directory, boot counter) has been validated and is durable on this node. Messages
+   * may arrive shortly before `onUp`, even after an `onDown`, because the two directions open separately.
    */
   onMessage(from: NodeId, message: Uint8Array): void;
-  /** Both directions are usable. A peer that restarted is reported down before it is reported up again. */
+  /** The link is usable in both directions. A peer that restarted is reported down before it is reported up again. */
   onUp(node: NodeId): void;
   /**
-   * The link is gone: `refused` is false, and messages in flight may be lost. If connecting again finds that nobody
-   * listens at the peer's address, it is called once more, with `refused` true: the peer's process is gone (or a
-   * firewall says so: act on it for speed, never for safety). Only then may followers campaign at once.
+   * The link is down, and messages in flight may be lost. The first call has `refused` false. If the peer's address
+   * then refuses a new connection, a second call follows with `refused` true: the peer's process has exited, and only
+   * then may followers campaign immediately. A firewall can cause the same signal, so rely on it for speed but never
+   * for safety.
    */
   onDown(node: NodeId, refused: boolean): void;
 }

@@ -1,45 +1,49 @@
 /**
- * Byte streams between nodes. One per node: it is bound to the node's peer address before core starts, so that an
- * address in use is an error of the start and not an event. Whether the bytes are encrypted on
- * the way, and who may connect, is the implementation's matter: nothing above it knows.
+ * Byte streams between nodes. Each node has one instance, which is bound to the peer address before core starts, so
+ * that an address in use is a startup error. Encryption and the authentication of connections are left to the
+ * implementation and are invisible to core.
  */
 export interface Network {
   /**
-   * Takes the connections that others make to this node's peer address, from now on. Called once. `accept` is called
-   * with each, already open, and returns who hears of it.
+   * Starts accepting connections on this node's peer address. Called once. `accept` receives each open connection and
+   * returns its handler.
    */
   listen(accept: (connection: Connection) => ConnectionHandler): void;
-  /** Starts a connection. Write to it after `onOpen` only. `host` is a name or an IP address. */
+  /** Starts connecting to `host`, a name or an IP address. Do not write before `onOpen`. */
   dial(host: string, port: number, handler: ConnectionHandler): Connection;
 }
 
 export interface Connection {
-  /** The other end, for messages to people. */
+  /** The remote address, for log and error messages. */
   readonly remote: string;
   /**
-   * True: the system took all of it, and the bytes are the caller's again. False: they belong to the connection until
-   * `onDrain`, and nothing may be written before it: what waits is the caller's to bound.
+   * Returns true if the operating system accepted all bytes, so the caller may reuse the buffer. If it returns false,
+   * the connection uses the buffer until `onDrain`, and nothing may be written until then. The caller must limit what
+   * it queues.
    */
   write(bytes: Uint8Array): boolean;
-  /** What was written still leaves, if the other end reads it soon. The handler hears nothing more. */
+  /**
+   * Closes the connection. Written data is still sent if the peer reads it soon. The handler receives no further
+   * events.
+   */
   close(): void;
 }
 
-/** None of these is called inside a call to the connection or the network. */
+/** These methods are never called from within a call to the connection or the network. */
 export interface ConnectionHandler {
-  /** The connection was made. Dialed ones only. */
+  /** The connection was established. Called for outgoing connections only. */
   onOpen(): void;
-  /** Valid during the call only. */
+  /** `bytes` is valid only during the call. */
   onData(bytes: Uint8Array): void;
-  /** A `write` that returned false is done. */
+  /** A `write` that returned false has completed. */
   onDrain(): void;
-  /** The last event, unless `close` was called before it. */
+  /** The last event. It is not delivered after `close`. */
   onClose(reason: CloseReason): void;
 }
 
 /**
- * - `refused`: the dialed address answered that nobody listens there.
- * - `failed`: the connection could not be made for another reason (no route, unknown name, no answer).
- * - `ended`: it was open and is no longer.
+ * - `refused`: the dialed address refused the connection, because no process listens there.
+ * - `failed`: connecting failed for another reason (no route, unknown name, timeout).
+ * - `ended`: an established connection was closed.
  */
 export type CloseReason = "refused" | "failed" | "ended";

@@ -1,45 +1,48 @@
 import { LONG_WORK_MS, NEWCOMERS_AHEAD, REMEMBERED_CLIENTS_MIN } from "./limits.ts";
 
-/** Whose costly work waits, or has its turn. */
+/** A unit of work that waits for a time slice. */
 export interface Turn {
-  /** The same for all that one client sends, which keeps its order. */
+  /** Identifies the client. The work of one client runs in order. */
   readonly client: unknown;
   /**
-   * The turn has come: the work is done, or begins, or is not wanted any more. False: it is more than `workMax` bytes, had no
-   * effect, and keeps its place.
+   * Called when the work gets its time slice, to run, start or abandon it. Returns false if the work would cost more
+   * than `workMax` bytes: it then had no effect and keeps its position in the queue.
    */
   takeTurn(workMax: number): boolean;
 }
 
 export interface Waiting {
   readonly turn: Turn;
-  /** Not only by its place behind such work. */
+  /** False for cheap work that waits only because it follows expensive work of the same client. */
   readonly isCostly: boolean;
-  /** Of a write; 0: it is none. */
+  /** The estimated cost of a write, or 0 for other work. */
   readonly bytes: number;
   isLong: boolean;
 }
 
 export interface Client {
-  /** Oldest first; empty while it is only remembered. */
+  /** Queued work, oldest first. Empty if the client is kept only to remember its virtual time. */
   waiting: Waiting[];
-  /** What its turns took, as if it had always been here; but for those of work that goes on. */
+  /**
+   * The client's virtual time: the service that it has received, excluding unfinished work, which `goesOnMs` counts.
+   */
   doneMs: number;
   goesOnMs: number;
 }
 
 /**
- * Clients whose work waits. Next is the one for whom the least was done (start-time fair queueing, Goyal, Vin and Cheng 1996):
- * nobody waits behind all that another has sent, and whoever asks for much at a time has as much as the others, in fewer turns.
+ * A fair queue of clients with waiting work. The client that has received the least service runs next (start-time fair
+ * queueing, Goyal, Vin and Cheng 1996). No client waits for another client's entire backlog, and a client with large
+ * requests gets the same share of time as the others, in fewer time slices.
  */
 export class FairQueue {
-  /** Also those for whom more was done than for who comes now: they are remembered until the others have had as much. */
+  /** All known clients. An idle client is remembered for as long as its virtual time is ahead of `#beginMs`. */
   readonly #clients: Map<unknown, Client> = new Map();
-  /** Those who wait, the next one first. */
+  /** The clients with waiting work, in the order in which they will run. */
   #queue: Client[] = [];
-  /** Where newcomers begin. */
+  /** The virtual time at which new clients start. */
   #beginMs = 0;
-  /** Whose turn it is: not in the queue meanwhile. */
+  /** The client whose time slice is running. It is not in the queue meanwhile. */
   #current: Client | undefined;
 
   get isEmpty(): boolean {
@@ -72,21 +75,22 @@ export class FairQueue {
     this.#queue = this.#queue.filter(({ waiting }) => waiting.length > 0);
   }
 
-  /** The place of the first whose oldest work may begin; -1: there is none. */
+  /** Returns the position of the first client whose oldest work may start, or -1. */
   find(mayBegin: (waiting: Waiting) => boolean): number {
     return this.#queue.findIndex(({ waiting }) => mayBegin(waiting[0] as Waiting));
   }
 
-  /** The turn of the client at this place begins. */
+  /** Starts the time slice of the client at this position. */
   begin(place: number): Client {
     const [client] = this.#queue.splice(place, 1) as [Client];
-    // Not that of one who passes others: who comes now would stand behind all that they have sent.
+    // A client that overtakes others must not advance the virtual time, or new clients would wait for their entire
+    // backlog.
     if (place === 0) this.#beginMs = Math.max(this.#beginMs, client.doneMs);
     this.#current = client;
     return client;
   }
 
-  /** So much more was done for who has the turn. */
+  /** Charges service time to the running client. */
   charge(tookMs: number): void {
     if (this.#current === undefined) return;
     this.#current.doneMs += tookMs;
@@ -94,8 +98,9 @@ export class FairQueue {
   }
 
   /**
-   * The turn is over, and took so long. Work that goes on is counted when it is done, and goes before what is due as soon: of many
-   * that take many turns each would last as long as all together.
+   * Ends the time slice. Work that continues (`goesOn`) is charged only when it finishes, and runs before other work
+   * that is equally due. Otherwise many multi-slice jobs would interleave, and each would take as long as all of them
+   * together.
    */
   end(tookMs: number, goesOn: boolean): void {
     const client = this.#current as Client;
@@ -108,7 +113,7 @@ export class FairQueue {
     if (client.waiting.length > 0) this.#enqueue(client, goesOn);
   }
 
-  /** Now and then, those for whom no more was done than for who comes now. */
+  /** Occasionally drops idle clients whose virtual time is not ahead of that of a new client. */
   forget(): void {
     if (this.#queue.length === 0 && this.#clients.size > 0) this.#clients.clear();
     if (this.#clients.size < 2 * this.#queue.length + REMEMBERED_CLIENTS_MIN) return;
@@ -116,7 +121,9 @@ export class FairQueue {
       if (waiting.length === 0 && doneMs <= this.#beginMs) this.#clients.delete(key);
   }
 
-  /** Behind all for whom no more was done, or before them; but what costs little goes before what costs much. */
+  /**
+   * Inserts the client by virtual time: after equal ones, or before them with `isBefore`. Cheap work gets a head start.
+   */
   #enqueue(client: Client, isBefore = false): void {
     const queue = this.#queue;
     const dueMs = dueOf(client);

@@ -3,7 +3,7 @@ import { FairQueue, type Turn } from "./fair-queue.ts";
 import { GATE_LIMITS, GATE_TURN_MS, type GateLimits, LONG_WORK_MS, LONG_WORK_RESTS } from "./limits.ts";
 import { Others } from "./others.ts";
 
-/** As `limits.ts` measures. */
+/** Converts estimated cost to time. See the measurements in `limits.ts`. */
 const MS_PER_BYTE = 0.5e-6;
 
 export interface GateSite {
@@ -12,30 +12,35 @@ export interface GateSite {
 }
 
 /**
- * Admits what costs much on a node: reads, writes, answers of the node itself, keys that are removed. A few bytes can ask for it, and
- * nothing else is done meanwhile, here or, for a write, on all replicas.
+ * Admission control for a node's expensive work: reads, writes, commands that the node handles itself, and key removal.
+ * A request of a few bytes can cause such work, which blocks this node's event loop and, for a write, those of all
+ * replicas.
  *
- * - What is done at once has its turns at the end of a pass, fairly between clients. What one client sent keeps its order.
- * - Of writes, so much is under way; and what would fill the memtable waits for a flush.
- * - After work that took long, the next such work rests for several times as long while others ask for something: it cannot be cut, so
- *   it is made rare.
+ * - Synchronous work runs in time slices at the end of an event-loop iteration, fairly among clients and in order for
+ *   each client.
+ * - The total cost of writes in flight is limited, and writes that would fill the memtable wait for a flush.
+ * - Long work cannot be preempted, so it is throttled: while there is foreground load, long work is followed by a
+ *   cooldown several times as long, in which no other long work starts.
  */
 export class Gate {
   readonly limits: GateLimits;
   readonly others: Others = new Others();
   readonly #site: GateSite;
   readonly #queue: FairQueue = new FairQueue();
-  /** Whose turn it is, until it has begun what it waited for. */
+  /** The work that holds the current time slice, until it calls `run` or `begin`. */
   #admitted: Turn | undefined;
-  /** Those who were refused by `run` or `begin`, and wait. */
+  /** Work that `run` or `begin` has deferred and that is still waiting. */
   readonly #refused: Set<Turn> = new Set();
-  /** Of this pass. */
+  /** Time spent on expensive work in this event-loop iteration. */
   #usedMs = 0;
   #restsUntilMs = 0;
-  /** Of writes that have begun. */
+  /** The total estimated cost of the writes in flight. */
   #underWayBytes = 0;
   #flushing = false;
-  /** The next write may begin, or others would have the memtable full again. */
+  /**
+   * True after a flush. The next write is then admitted unconditionally, even if other writes have refilled the
+   * memtable.
+   */
   #flushed = false;
 
   constructor(site: GateSite, limits: GateLimits = GATE_LIMITS) {
@@ -43,20 +48,23 @@ export class Gate {
     this.limits = limits;
   }
 
-  /** Whether something of the client waits: what it sends behind that has to wait, too. */
+  /** True if the client has waiting work. Its later requests must then wait too, to preserve their order. */
   holds(client: unknown): boolean {
     return this.#queue.holds(client);
   }
 
-  /** Among clients for whom equally much was done, what costs little is next. */
+  /** Queues work for a time slice. Among clients that have received equal service, cheap work runs first. */
   wait(turn: Turn, isCostly: boolean, bytes = 0): void {
     mark("gate: work waits for its turn");
     this.#queue.add({ turn, isCostly, bytes, isLong: bytes >= this.limits.longBytes });
-    // Also in a pass: its turns may be over.
+    // Needed even during an iteration, whose time slices may already be over.
     this.#site.env.requestPass();
   }
 
-  /** Does costly work at once. Undefined: not now, and `takeTurn` is called when it is to ask again. */
+  /**
+   * Runs expensive work now if it is admitted. Otherwise returns undefined, and calls `takeTurn` when the caller should
+   * retry.
+   */
   run<Result>(turn: Turn, work: () => Result): Result | undefined {
     if (this.#isAdmitted(turn)) return work();
     if (this.#queue.current !== undefined || this.#refused.size > 0 || this.#usedMs >= this.limits.passMs) {
@@ -69,7 +77,10 @@ export class Gate {
     return result;
   }
 
-  /** Whether a write that costs so much may begin, and is to be ended. If not, `takeTurn` is called when it is to ask again. */
+  /**
+   * Admits a write with an estimated cost of `bytes`. If this returns true, the caller must call `end` later. Otherwise
+   * `takeTurn` is called when the caller should retry.
+   */
   begin(turn: Turn, bytes: number): boolean {
     if (this.#isAdmitted(turn)) this.#queue.charge(bytes * MS_PER_BYTE);
     else if (this.#refused.size > 0 || (bytes >= this.limits.longBytes && this.#rests()) || !this.#hasRoomFor(bytes)) {
@@ -81,7 +92,7 @@ export class Gate {
     return true;
   }
 
-  /** A write is over, whatever became of it. */
+  /** Call when an admitted write has finished, whatever its outcome. */
   end(bytes: number): void {
     this.#underWayBytes -= bytes;
     this.others.costlyWrites += 1;
@@ -89,12 +100,15 @@ export class Gate {
     if (!this.#queue.isEmpty) this.#site.env.requestPass();
   }
 
-  /** They wait no more. */
+  /** Removes matching work from the queue. */
   remove(which: (turn: Turn) => boolean): void {
     this.#queue.remove(which);
   }
 
-  /** Once a pass, when everybody else was served: one turn, and more until the time is used. */
+  /**
+   * Call once per event-loop iteration, after all other work. Runs one time slice, and more until the time budget is
+   * used.
+   */
   pass(): void {
     for (let place = this.#next(); place >= 0; place = this.#next()) {
       this.#takeTurn(place);
@@ -102,7 +116,8 @@ export class Gate {
     }
     this.#usedMs = 0;
     this.#queue.forget();
-    // Those who rest, or wait for room, have their turn in a pass of others, after the next tick at the latest.
+    // Work that waits for a cooldown or for write capacity runs in a later iteration, at the latest after the next
+    // tick.
     if (this.#next() >= 0) this.#site.env.requestPass();
   }
 
@@ -118,14 +133,14 @@ export class Gate {
     this.wait(turn, bytes > 0, bytes);
   }
 
-  /** The place in the queue of who is next; -1: nobody may begin now. */
+  /** Returns the queue position of the next client to run, or -1 if none may start now. */
   #next(): number {
     if (this.#queue.isEmpty) return -1;
     const rests = this.#rests();
     let isFull = false;
     return this.#queue.find(({ bytes, isLong }) => {
       if (isLong && rests) return false;
-      // Nor may smaller ones behind it: they would never leave room for a large one.
+      // Smaller writes must not overtake a write that does not fit, or a large write would starve.
       if (bytes > 0) isFull ||= !this.#hasRoomFor(bytes);
       return bytes === 0 || !isFull;
     });
@@ -171,7 +186,7 @@ export class Gate {
     return nowMs < this.#restsUntilMs && this.others.ask(nowMs);
   }
 
-  /** Makes it, if it is the memtable's. */
+  /** True if a write of this cost fits now. Starts a flush if the memtable is what prevents it. */
   #hasRoomFor(bytes: number): boolean {
     const { env, store } = this.#site;
     if (this.#underWayBytes > 0 && this.#underWayBytes + bytes > this.limits.writesBytesMax) return false;
@@ -184,7 +199,7 @@ export class Gate {
     store.flush(() => {
       this.#flushing = false;
       this.#flushed = true;
-      // The log of everybody waited for the disk, too.
+      // The flush also delayed the shared write-ahead log, so it counts as long work.
       this.#rest(env.monotonicMs() - beganMs);
       env.requestPass();
     });

@@ -1,13 +1,13 @@
 /**
- * gate: admits costly work on a node, whoever asks for it.
+ * Admission control for a node's expensive work, whatever its source.
  *
  * Invariants
- * - Costs are counted where rows are touched (`CommandContext.walk`), or are the time that something took. No command has to say
- *   beforehand what it will cost, but for how much a write may make values grow.
- * - What one client sent keeps its order; between clients, who had less is next.
- * - Whatever waits has its turn at last.
+ * - Cost is either charged where rows are accessed (`CommandContext`) or measured as elapsed time. A command need not
+ *   declare its cost in advance, except for how much a write can grow values.
+ * - The work of one client runs in order. Among clients, the one that has received the least service runs next.
+ * - No queued work starves.
  *
- * It does not: know commands, rows or connections.
+ * It does not: know about commands, rows or connections.
  */
 export type { Turn } from "./fair-queue.ts";
 export { Gate, type GateSite } from "./gate.ts";

@@ -1,37 +1,42 @@
-/** What the gate lets through, and when. Work is measured in bytes looked at or copied (0.3 to 1.4 ns each). */
+/** The limits of admission control. Cost is measured in bytes examined or copied, which take 0.3 to 1.4 ns each. */
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Finding a row, however long it is, counts as so many bytes: about a microsecond. */
+/** The cost of looking up a row, whatever its size: about a microsecond. */
 export const ROW_WORK_BYTES: number = 2 * KIB;
 
 export interface GateLimits {
   /**
-   * A replica applies entries for about so long in a pass, at least one command, or a part of a transaction; the rest in the next. Sockets and
-   * heartbeats have their turn in between.
+   * Time that a replica spends applying entries per event-loop iteration. It applies at least one command, or one slice
+   * of a transaction, and continues in the next iteration. Sockets and heartbeats are served in between.
    */
   readonly applyMs: number;
-  /** All that is done at once has so long in a pass, or one turn. A request of anybody else waits for two or three passes. */
+  /**
+   * Time budget for synchronous expensive work per event-loop iteration; at least one time slice runs. Another client's
+   * request waits for two or three iterations.
+   */
   readonly passMs: number;
-  /** A read that does more than this waits for its turn. */
+  /** A read that costs more than this waits for a time slice. */
   readonly freeReadBytes: number;
-  /** A transaction that only reads is done in parts of so much, as long as nothing that it reads changes meanwhile. */
+  /**
+   * A read-only transaction runs in slices of this cost, as long as the data that it reads does not change in between.
+   */
   readonly partBytes: number;
-  /** What does so much may take long. */
+  /** Work of at least this cost counts as long. */
   readonly longBytes: number;
-  /** A write costs much from here on, ... */
+  /** A write of at least this cost counts as expensive. */
   readonly costlyWriteBytes: number;
   /**
-   * ... and of such writes a node has so many under way, or one: what is in the log is applied before anything behind it, so this is
-   * what others wait for.
+   * Limit on the total cost of a node's expensive writes in flight; a single write may exceed it. Entries are applied
+   * in log order, so this limit bounds how long other writes wait.
    */
   readonly writesBytesMax: number;
   /**
-   * While others ask for something, costly writes wait for a flush when the memtable holds so much. Full, it would keep everybody
-   * waiting, and a disk that does nothing but flush all logs.
+   * Under foreground load, expensive writes wait for a flush once the memtable reaches this size. A full memtable would
+   * stall all clients, and a disk that is busy with flushes would stall the write-ahead log.
    */
   readonly memtableBytesMax: number;
-  /** After work that took long the next rests for several times as long, if others ask for something, and at most for so long. */
+  /** Maximum cooldown after long work. The cooldown applies only under foreground load. */
   readonly restMsMax: number;
 }
 
@@ -47,31 +52,32 @@ export const GATE_LIMITS: GateLimits = {
   // 0.3 to 1.4 ms on every replica.
   costlyWriteBytes: 1 * MIB,
   writesBytesMax: 8 * MIB,
-  // Room for a value of 8 MiB that changes all the time.
+  // Fits a value of 8 MiB that is rewritten continuously.
   memtableBytesMax: 24 * MIB,
   restMsMax: 1_000,
 };
 
-/** Work took long from here on: a request of somebody else feels it. */
+/** Work that takes at least this long noticeably delays other requests. */
 export const LONG_WORK_MS = 5;
-/** After it the next rests for so many times as long. */
+/** The cooldown after long work, as a multiple of the work's duration. */
 export const LONG_WORK_RESTS = 3;
 /**
- * A large value that is written is copied, goes into the engine's log and then into a table, on every replica: that takes so many times as
- * long as looking at it.
+ * The cost of writing a large value, as a multiple of the cost of reading it. Every replica copies the value and writes
+ * it to the engine's log and then to an SSTable.
  */
 export const LONG_WRITE_TIMES = 4;
-/** Others ask for something: so many requests that cost little in a tick, ... */
+/** A node is under foreground load if it handles at least this many cheap requests in one tick. */
 export const SMALL_REQUESTS_MIN = 3;
-/** ... and for so long after it. */
+/** Foreground load is assumed to continue for this long after such a tick. */
 export const OTHERS_MS = 500;
 
-/** What costs little and stands behind a client's costly work goes along with it for so long. */
+/** Cheap requests queued after a client's expensive work share its time slice for up to this long. */
 export const GATE_TURN_MS = 1;
 /**
- * Newcomers go before those who had a turn already. They pass nobody for ever: the line behind which they stand moves on by the
- * time of each turn, divided by so many times the clients that wait.
+ * New clients run before clients that have already had a time slice, but cannot starve them: after each slice, the
+ * virtual time at which new clients start advances by the slice's duration, divided by this factor times the number of
+ * waiting clients.
  */
 export const NEWCOMERS_AHEAD = 16;
-/** With fewer clients remembered it is not worth looking whom to forget. */
+/** Below this number of remembered clients, a search for clients to forget is not worth its cost. */
 export const REMEMBERED_CLIENTS_MIN = 64;

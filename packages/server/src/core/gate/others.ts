@@ -1,12 +1,15 @@
 import { OTHERS_MS, SMALL_REQUESTS_MIN } from "./limits.ts";
 
-/** Whether anybody asks for little just now, and so would feel what takes long. Since the last tick: */
+/**
+ * Tracks foreground load: whether cheap requests are arriving. Expensive work is throttled only when it would delay
+ * them. The counters cover the time since the last tick.
+ */
 export class Others {
-  /** Reads that cost little. */
+  /** Cheap reads. */
   reads = 0;
-  /** Entries that were applied, of all nodes' clients, ... */
+  /** Applied entries, from the clients of any node. */
   entries = 0;
-  /** ... and writes that cost much: as many of them or fewer. */
+  /** Expensive writes. They are subtracted from `entries`, which includes them. */
   costlyWrites = 0;
   #untilMs = 0;
 
@@ -16,7 +19,7 @@ export class Others {
 
   tick(nowMs: number): void {
     const writes = Math.max(0, this.entries - this.costlyWrites);
-    // For a while: those who wait for long work ask for nothing.
+    // Keep the state for a while: clients that are delayed by long work send no new requests.
     if (this.reads + writes >= SMALL_REQUESTS_MIN) this.#untilMs = nowMs + OTHERS_MS;
     this.reads = 0;
     this.entries = 0;

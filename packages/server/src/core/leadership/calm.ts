@@ -1,31 +1,36 @@
 import { type NodeId, TICK_MS } from "../base/index.ts";
 import type { Replica } from "../replica/index.ts";
 
-/** Hints come every half second; who was not heard of for so long may hang. */
+/** Hints arrive every half second. A node that has sent none for this long may be hung. */
 export const CALM_HEARD_MS = 1_600;
-/** A follower's group rests when nothing has happened in it for so long, ... */
+/** A follower becomes quiescent after its group has been idle for this many ticks. */
 const FOLLOWER_REST_TICKS: number = 2_000 / TICK_MS;
-/** ... and a leader's later, or followers that still count would miss its heartbeats. */
+/**
+ * A leader becomes quiescent later than its followers, or followers whose election timers still run would miss its
+ * heartbeats.
+ */
 const LEADER_REST_TICKS: number = 2 * FOLLOWER_REST_TICKS;
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** What decides whether a group may rest. */
+/** The state of a replica that decides whether it may become quiescent. */
 export type RestingReplica = Pick<Replica, "leads" | "leaderHeardMs" | "heldByAll" | "applied"> & {
   readonly transfers: Pick<Replica["transfers"], "running">;
 };
 
 /**
- * Which groups may rest: without heartbeats and election time-outs as long as nothing happens in them. Nodes tell each other twice a
- * second which groups they lead, and that stands for the heartbeats of all: hundreds of idle groups cost next to nothing.
+ * Decides which idle groups may become quiescent, which means that they stop heartbeats and election timers. Twice a
+ * second, nodes tell each other which groups they lead. That one message replaces the heartbeats of all groups, so
+ * hundreds of idle groups cost almost nothing.
  *
- * A leader rests only while its followers have all that it has, and every node that has replicas is heard of, and has been for longer
- * than followers need to rest. A follower rests while its leader's node names the group. Where both are wrong, one that misses its
- * leader asks for votes, in vain, and thereby wakes it.
+ * A leader is quiescent only while its followers are fully caught up, and all nodes that host replicas have been
+ * sending hints for longer than followers need to become quiescent. A follower is quiescent while the hints from its
+ * leader's node list the group. If the two disagree, a follower that misses its leader asks for votes without success,
+ * which wakes the leader.
  */
 export class Calm {
-  /** When each node was heard of last, as of this process' clock. */
+  /** When the last hint from each node arrived, on this process's monotonic clock. */
   readonly #heardMs: Map<NodeId, number> = new Map();
-  /** Since when all nodes with replicas are heard of. */
+  /** The time since which all nodes that host replicas have been sending hints. */
   #sinceMs = NEVER;
 
   heard(node: NodeId, nowMs: number): void {
@@ -37,7 +42,7 @@ export class Calm {
     this.#sinceMs = NEVER;
   }
 
-  /** Every tick. `mayRest`: no node is of a version whose followers never rest. */
+  /** Call every tick. `mayRest` is true if all nodes run a version that supports quiescence. */
   tick(nodes: Iterable<NodeId>, self: NodeId, mayRest: boolean, nowMs: number): void {
     let all = mayRest;
     for (const node of nodes) all &&= node === self || nowMs - (this.#heardMs.get(node) ?? -NEVER) <= CALM_HEARD_MS;
@@ -45,11 +50,11 @@ export class Calm {
     else if (this.#sinceMs === NEVER) this.#sinceMs = nowMs;
   }
 
-  /** For `RaftCore.tick`. */
+  /** Returns the number of idle ticks after which the replica becomes quiescent, for `RaftCore.tick`. */
   restAfterTicks(replica: RestingReplica, nowMs: number): number {
     if (replica.transfers.running) return NEVER;
     if (!replica.leads) return nowMs - replica.leaderHeardMs <= CALM_HEARD_MS ? FOLLOWER_REST_TICKS : NEVER;
-    // With heartbeats the core sees who lacks entries, and sends them, or asks for a snapshot.
+    // The Raft core needs heartbeats to detect followers that lack entries, and to send them entries or a snapshot.
     const rests = nowMs - this.#sinceMs > LEADER_REST_TICKS * TICK_MS && replica.heldByAll >= replica.applied;
     return rests ? LEADER_REST_TICKS : NEVER;
   }

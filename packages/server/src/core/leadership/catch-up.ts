@@ -1,26 +1,30 @@
 import { type GroupId, type Index, index, NO_REPLICA } from "../base/index.ts";
 import type { Replica } from "../replica/index.ts";
 
-/** Where the log of a group's leader ended, as it said. */
+/** The last log indexes that a group's leader has reported. */
 interface Heard {
-  /** What the replica here has to reach; undefined: it was without a leader, and has not heard of one since. */
+  /**
+   * The index that the local replica must reach. Undefined if the replica lost its leader and has had no hint since.
+   */
   wanted: Index | undefined;
   latest: Index;
   beforeLatest: Index;
 }
 
 /**
- * How far the replicas of this node are behind their leaders. A follower cannot know by itself: Raft tells it no more of
- * what is committed than it holds. So leaders say with their hints where their logs end.
+ * Tracks the replication lag of this node's replicas. A follower cannot measure its own lag, because Raft never tells
+ * it a commit index beyond its own log. So leaders include their last log index in their hints.
  *
- * Under load every follower is a few entries behind at any moment. So one counts as caught up from the moment at which it
- * has what its leader had when it was heard of first, until it is without a leader; and as behind while it lacks what its
- * leader had at the last hint but one.
+ * Under load, every follower is always a few entries behind. A follower therefore counts as caught up from when it has
+ * applied the index in its leader's first hint until it loses its leader. It counts as lagging while it has not applied
+ * the index in the second-to-last hint.
  */
 export class CatchUp {
   readonly #heard: Map<GroupId, Heard> = new Map();
 
-  /** `last` undefined: the leader is of a version that does not say it, and is taken for one that has nothing. */
+  /**
+   * Records a leader's hint. `last` is undefined if the leader's version does not report it, and is then treated as 0.
+   */
   heard(group: GroupId, last: Index | undefined): void {
     const said = last ?? index(0);
     const known = this.#heard.get(group);
@@ -33,20 +37,20 @@ export class CatchUp {
     known.wanted ??= said;
   }
 
-  /** Without a leader, whoever is heard of next may be far ahead. */
+  /** Resets the target when the replica loses its leader, because the next leader may be far ahead. */
   roleChanged({ group, leader }: Pick<Replica, "group" | "leader">): void {
     const known = this.#heard.get(group);
     if (known !== undefined && leader === NO_REPLICA) known.wanted = undefined;
   }
 
   isCaughtUp(replica: Replica): boolean {
-    // A leader has all that is committed, and has applied it with the first entry of its own term.
+    // A leader has all committed entries, and has applied them once it has applied an entry of its own term.
     if (replica.leads) return replica.machine.applied.term === replica.term;
     const wanted = this.#heard.get(replica.group)?.wanted;
     return wanted !== undefined && replica.applied >= wanted;
   }
 
-  /** Entries that the replica lacks; 0 while it only is as far behind as every follower. */
+  /** Returns the number of entries that the replica lacks, or 0 if its lag is normal for a follower. */
   entriesBehind(replica: Replica): number {
     const known = this.#heard.get(replica.group);
     if (replica.leads || known === undefined) return 0;

@@ -1,25 +1,30 @@
 import { type NodeId } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 
-/** A node whose clock is further from the middle of its cluster's clocks does not lead. NTP keeps clocks within 0.1 s. */
+/**
+ * A node whose clock differs by more from the cluster's median clock gives up leadership. NTP keeps clocks within 0.1
+ * s.
+ */
 export const CLOCK_OFFSET_MS_MAX = 5_000;
-/** So many of a node's last messages are compared, to find the one that was not delayed. */
+/** Number of recent samples kept per node. The least delayed sample is used. */
 export const CLOCK_SAMPLES = 4;
 
 /**
- * How far this machine's clock is from the others'. Log time follows the leaders' clocks: a leader whose clock runs ahead
- * would end keys before their time, and log time never goes back. So a node whose clock is far from the middle of all
- * clocks does not lead. Its own counts among them: of two clocks nobody knows which one is wrong, and a majority that
- * agrees is needed to say so of the third.
+ * Measures the skew of this host's clock. Log time follows the leaders' clocks and never goes back, so a leader whose
+ * clock is ahead would expire keys early. A node whose clock is far from the median of all clocks therefore gives up
+ * leadership. The median includes the node's own clock: two nodes cannot tell whose clock is wrong, so only a majority
+ * can declare a clock skewed.
  */
 export class ClockWatch {
-  /** What each node's last messages said: its clock less ours, when they arrived. */
+  /** Recent samples for each node: its clock minus the local clock when the message arrived. */
   readonly #heard: Map<NodeId, number[]> = new Map();
   #offsetMs = 0;
-  /** As of the last `changed`: what the log says and other nodes are told. */
+  /**
+   * Whether the clock was skewed at the last call of `changed`. This is the state that is logged and reported to peers.
+   */
   saidAstray = false;
 
-  /** A node's clock as of when it sent, ours as of now. */
+  /** Records a sample: the peer's clock when it sent the message, and the local clock now. */
   heard(node: NodeId, theirWallMs: number, ownWallMs: number): void {
     const samples = this.#heard.get(node) ?? [];
     this.#heard.set(node, samples);
@@ -28,12 +33,12 @@ export class ClockWatch {
     this.#judge();
   }
 
-  /** The link is gone: what it said gets old. */
+  /** Drops the samples of a node whose link is down, because they would become stale. */
   forget(node: NodeId): void {
     if (this.#heard.delete(node)) this.#judge();
   }
 
-  /** Our clock less the middle of all; positive when ours is ahead. */
+  /** The local clock minus the median of all clocks. Positive if the local clock is ahead. */
   get offsetMs(): number {
     return this.#offsetMs;
   }
@@ -42,7 +47,7 @@ export class ClockWatch {
     return Math.abs(this.#offsetMs) > CLOCK_OFFSET_MS_MAX;
   }
 
-  /** Whether it is otherwise than when this was last asked; then it is logged. */
+  /** Returns true, and logs the change, if the clock has become skewed or has recovered since the last call. */
   changed(env: Pick<Env, "log">): boolean {
     if (this.astray === this.saidAstray) return false;
     this.saidAstray = this.astray;
@@ -54,12 +59,13 @@ export class ClockWatch {
 
   #judge(): void {
     const clocks = [0];
-    // A message that was long on its way makes its sender seem to be behind: the one that was quickest is believed.
+    // A delayed message makes its sender's clock appear to be behind, so use the least delayed sample.
     for (const samples of this.#heard.values()) clocks.push(Math.max(...samples));
     clocks.sort((left, right) => left - right);
     const upper = clocks[clocks.length >> 1] as number;
     const lower = clocks[(clocks.length - 1) >> 1] as number;
-    // Between the two in the middle of an even number nothing decides: ours is taken for right as far as it may be.
+    // With an even number of clocks, any value between the middle two is a median. Choose the one closest to the local
+    // clock.
     const middle = lower > 0 ? lower : Math.min(upper, 0);
     this.#offsetMs = middle === 0 ? 0 : -middle;
   }

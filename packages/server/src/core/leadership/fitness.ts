@@ -1,15 +1,18 @@
 import type { ClockWatch } from "./clock-watch.ts";
 
-/** After a slow write a disk has so much time to do better before others give leaderships back. */
+/** After a slow disk write, the node gives up leadership for this long. */
 const SLOW_DISK_MS = 10_000;
 
-/** Whether this node should lead anything, and why not. */
+/** Tracks whether this node is eligible to lead groups. */
 export class Fitness {
-  /** It is being stopped. */
+  /** True while the node is shutting down. */
   shuttingDown = false;
-  /** Its disk is nearly full: shards that it leads refuse writes that add data. */
+  /** True if the disk is nearly full. Shards that this node leads then reject writes that add data. */
   diskFull = false;
-  /** A write was slow not long ago. Nodes whose disks are all slow go on leading: else leaderships would only pass round. */
+  /**
+   * True if a write was slow recently. If all nodes have slow disks, they keep leading, or leadership would only
+   * circulate.
+   */
   #slowDisk = false;
   #slowUntilMs = 0;
   readonly #clock: ClockWatch;
@@ -27,7 +30,7 @@ export class Fitness {
     if (nowMs >= this.#slowUntilMs) this.#slowDisk = false;
   }
 
-  /** Others should lead instead. */
+  /** True if other nodes should lead instead of this one. */
   get yields(): boolean {
     return this.shuttingDown || this.diskFull || this.#slowDisk || this.#clock.saidAstray;
   }

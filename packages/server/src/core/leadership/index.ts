@@ -1,11 +1,11 @@
 /**
- * leadership: which node leads which group, as far as Raft leaves it open, and what nodes tell each other for it.
+ * leadership: leader placement where Raft leaves the choice open, and the hints that nodes exchange for it.
  *
  * Invariants
- * - Hints may be lost or late: none decides anything that must be right.
- * - A living leader is never disturbed: this node campaigns at once only when the leader's process is certainly gone.
+ * - Hints may be lost or delayed, so correctness never depends on them.
+ * - A live leader is never disrupted: this node campaigns early only if the leader's process has certainly exited.
  *
- * It does not: elect anybody (the Raft core does), or send requests to leaders (`routing/`).
+ * It does not: run elections (the Raft core does), or send requests to leaders (`routing/` does).
  */
 export type { CatchUp } from "./catch-up.ts";
 export type { ClockWatch } from "./clock-watch.ts";

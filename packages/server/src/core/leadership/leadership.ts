@@ -4,22 +4,22 @@ import { type PeerProgress, type RaftCore, Role } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { LeaderHints } from "./hints.ts";
 
-/** Rank of a follower times this is its delay before it campaigns for a leader whose process is gone. */
+/** When a leader's process has exited, each follower waits for its rank times this delay before it campaigns. */
 const FAILOVER_RANK_DELAY_MS = 50;
-/** How often a leader looks whether another member should lead instead. */
+/** Interval at which a leader checks whether the preferred replica should lead instead. */
 const LEADER_BALANCE_TICKS = 40;
 
-/** The node that leaderships are arranged from. */
+/** The parts of the node that `Leadership` depends on. */
 export interface LeadershipSite {
   readonly self: NodeId;
   readonly raft: RaftCore;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  /** What others say of themselves: whether they take leaderships. */
+  /** What other nodes report about their eligibility to lead. */
   readonly hints: Pick<LeaderHints, "isUp" | "isSteady" | "isYielding" | "abstains" | "fitness">;
 }
 
-/** Ticks between two attempts to take over from a leader whose process is gone. */
+/** Ticks between two campaigns to replace a leader whose process has exited. */
 const RETRY_TICKS = 3;
 const ATTEMPTS_MAX = 5;
 
@@ -30,11 +30,11 @@ interface Takeover {
 }
 
 /**
- * Who leads, beyond what Raft decides by itself: taking over at once from a process that is certainly gone, spreading
- * leaders as the map prefers, and handing them over before a shutdown or when the disk is slow.
+ * Leader placement on top of Raft: fails over immediately when a leader's process has certainly exited, moves
+ * leadership to the replicas that the map prefers, and transfers leadership before a shutdown or when the disk is slow.
  *
- * Hazard: campaigning against a leader that is alive only disturbs it. So the fast way is taken only when the leader's
- * address answered that nobody listens there any more; everything else is left to Raft's election time-out.
+ * Campaigning against a live leader only disrupts it. So fast failover is used only if the leader's address refuses
+ * connections. All other failures are left to Raft's election timeout.
  */
 export class Leadership {
   readonly #site: LeadershipSite;
@@ -44,7 +44,9 @@ export class Leadership {
     this.#site = site;
   }
 
-  /** The node's process is gone: its groups forget their leader and campaign, one rank after the other. */
+  /**
+   * Call when the node's process has exited. The groups that it led forget their leader and campaign in order of rank.
+   */
   nodeGone(node: NodeId): void {
     for (const replica of this.#site.replicas.values()) {
       if (replica.stopped !== undefined || replica.leads) continue;
@@ -61,7 +63,7 @@ export class Leadership {
     }
   }
 
-  /** The link to a node broke: what was on its way to it is lost. */
+  /** Call when the link to a node has broken, so that messages in flight to it are lost. */
   unreachable(node: NodeId): void {
     for (const replica of this.#site.replicas.values()) {
       if (!replica.leads) continue;
@@ -72,21 +74,25 @@ export class Leadership {
     }
   }
 
-  /** Rotated by group, so that one survivor does not take all leaderships. */
+  /**
+   * Returns the replica's position in the campaign order. The order is rotated by group, so that one survivor does not
+   * lead all groups.
+   */
   #rank(members: readonly ReplicaInfo[], replica: Replica, gone: NodeId): number {
     const living = members.filter(
       ({ node }) => node !== gone && this.#site.hints.isUp(node) && !this.#site.hints.abstains(node, replica.group),
     );
     const own = living.findIndex((member) => member.replica === replica.id);
     const rank = (own - (replica.group % living.length) + living.length) % living.length;
-    // Should the others not take it either, a wrong leader is better than none, and one after the other asks for votes.
+    // An ineligible node campaigns last, but does campaign: an ineligible leader is better than none.
     return this.#site.hints.fitness.yields ? living.length + rank : rank;
   }
 
   /**
-   * At the start, and when another node is found: whoever the map prefers campaigns as soon as it sees a majority, so that
-   * nobody waits for an election time-out. Harmless where there is a leader: the others refuse the pre-vote. Not while
-   * somebody asks for votes: one that was just told to lead would lose the leadership to this replica.
+   * Call at startup and when another node connects. Each preferred replica campaigns as soon as a majority of its group
+   * is reachable, which avoids waiting for an election timeout. If the group has a leader, the pre-vote fails
+   * harmlessly. The replica does not campaign during an election, because it could defeat the target of a leadership
+   * transfer.
    */
   claim(): void {
     if (this.#site.hints.fitness.yields) return;
@@ -99,11 +105,11 @@ export class Leadership {
     }
   }
 
-  /** `count`: of ticks. */
+  /** `count` is the running number of the tick. */
   tick(count: number): void {
     for (const replica of this.#site.replicas.values()) {
       this.#tickTakeover(replica);
-      // The core gives it up by itself after an election timeout; this way there is none in between.
+      // The Raft core would step down after an election timeout. A transfer avoids that period without a leader.
       if (replica.role === Role.leader && !replica.serves) this.#handOver(replica);
     }
     if (count % LEADER_BALANCE_TICKS === 0) this.#balance();
@@ -124,7 +130,7 @@ export class Leadership {
     this.#site.raft.campaign(replica.group);
   }
 
-  /** The replica that should lead a shard does, if it is up and has all entries. */
+  /** Transfers each local leadership to the group's preferred replica, if that replica is up and caught up. */
   #balance(): void {
     for (const replica of this.#site.replicas.values()) {
       if (!replica.leads) continue;
@@ -140,8 +146,8 @@ export class Leadership {
   }
 
   /**
-   * Asks the most advanced member of each group that is led here to take over. Returns how many could be: a group whose
-   * other members are gone has nobody to wait for.
+   * Starts a leadership transfer to the most up-to-date eligible member of each group that this node leads. Returns the
+   * number of transfers started, which excludes groups without an eligible member.
    */
   handOver(): number {
     let led = 0;
@@ -151,7 +157,7 @@ export class Leadership {
     return led;
   }
 
-  /** False: there is nobody who could take over. */
+  /** Returns false if no member can take over. */
   #handOver(replica: Replica): boolean {
     const heir = this.#heir(replica);
     if (heir === undefined) return false;

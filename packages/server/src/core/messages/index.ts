@@ -1,4 +1,2 @@
-/**
- * messages: what nodes say to each other, as bytes (docs/formats/messages.md). It knows no connections (`peer/`).
- */
+/** messages: the encoding of messages between nodes (docs/formats/messages.md). `peer/` transports them. */
 export * from "./messages.ts";

@@ -38,10 +38,13 @@ import {
   slotField,
 } from "../machine/index.ts";
 
-/** A published message: it goes to other nodes in one frame. */
+/** The maximum size of a Pub/Sub message, which is sent to other nodes in one frame. */
 const PUBLISHED_BYTES_MAX = VALUE_BYTES_MAX;
 
-/** What nodes say to each other, one kind a message (docs/formats/messages.md). Tags are on the wire: never reuse one. */
+/**
+ * The kinds of messages between nodes (docs/formats/messages.md). The values are part of the wire format: never reuse
+ * one.
+ */
 export const MessageTag = {
   raft: 1,
   transfer: 2,
@@ -54,93 +57,99 @@ export const MessageTag = {
   members: 9,
 } as const;
 
-/** Between the node that leads the map and those that lead groups: how these are, and what they shall do. */
+/**
+ * Exchanged between the controller, on the meta group's leader, and group leaders: reports one way, and steps the
+ * other.
+ */
 export interface MembersMessage {
   readonly reports?: readonly GroupReport[];
   readonly step?: GroupStep;
-  /** Replicas at the sender whose rows are damaged. */
+  /** The sender's replicas whose rows are corrupt. */
   readonly damaged?: readonly ReplicaId[];
 }
 
-/** A command on its way to the leader's node. */
+/** A command that is forwarded to the leader's node. */
 export interface Forward {
-  /** Of this attempt: the answer carries it. */
+  /** Identifies this attempt. The reply carries the same id. */
   readonly id: number;
   readonly group: GroupId;
   readonly opcode: number;
   readonly slot: Slot;
   readonly origin: CommandOrigin | undefined;
-  /** Of a read: its client, as the sender numbers them. */
+  /** For a read: the sender's number for the client. */
   readonly client?: number | undefined;
   readonly args: readonly Uint8Array[];
-  /** The answer should carry the commands that scripts call, for MONITOR. */
+  /** Requests that the reply include the commands that scripts call, for MONITOR. */
   readonly traced?: boolean | undefined;
 }
 
-/** `reply` undefined: given back, this attempt had no effect. */
+/**
+ * The reply to a forwarded command. If `reply` is undefined, the command was not executed and the attempt had no
+ * effect.
+ */
 export interface Answer {
   readonly id: number;
   readonly reply: Reply | undefined;
-  /** A read that may have happened later than what was sent after it. */
+  /** True if the read may have been executed after commands that were sent later. */
   readonly late?: boolean;
-  /** With no reply: the read has one of about so many bytes, which the leader cannot hold for the link now. */
+  /** Set instead of `reply`: the approximate size of a read's reply that the leader cannot buffer for the link now. */
   readonly tooLargeBytes?: number;
-  /** For a traced command. After decoding they are attached to the reply instead. */
+  /** Set for a traced command. After decoding, the calls are attached to the reply instead. */
   readonly scriptCalls?: ScriptCalls;
 }
 
 const NO_CLIENT = 0;
-/** Clients' numbers on the wire: two that meet by chance take turns as one. */
+/** Client numbers wrap around on the wire. Two clients whose numbers collide merely share their time slices. */
 const CLIENTS_MAX = 2 ** 32;
 
-/** Tag, id, kind, and what a reply's own fields may take beyond `replyBytes`. */
+/** The tag, id and kind, plus the bytes that an encoded reply may need beyond `replyBytes`. */
 const ANSWER_OVERHEAD_BYTES = 32;
 
-/** How an answer goes on. On the wire: never reuse one. */
+/** The kinds of replies to forwarded commands. The values are part of the wire format: never reuse one. */
 const AnswerKind = { givenBack: 0, reply: 1, lateReply: 2, tooLarge: 3 } as const;
 
-/** The keys that a shard has in one database. */
+/** A shard's key counts in one database. */
 export interface DatabaseHint {
   readonly database: number;
   readonly keys: number;
-  /** Of them, those with a TTL. */
+  /** The number of keys with a TTL. */
   readonly expiring: number;
 }
 
-/** What a leader tells everybody about a group. */
+/** What a leader reports to all nodes about its group. */
 export interface GroupHint {
   readonly group: GroupId;
   readonly term: Term;
   readonly leader: ReplicaId;
   readonly heldByAll: Index;
   readonly keys: number;
-  /** Where the leader's log ends; undefined from a node that does not tell. */
+  /** The leader's last log index. Undefined if the sender's version does not report it. */
   readonly last: Index | undefined;
-  /** The databases that have keys. Undefined from a node that does not tell. */
+  /** The databases that have keys. Undefined if the sender's version does not report them. */
   readonly databases?: readonly DatabaseHint[];
 }
 
 export interface Hints {
   readonly mapVersion: number;
-  /** Shutting down: give it no leadership. */
+  /** True if the sender should not be given leadership, for example because it is shutting down. */
   readonly draining: boolean;
   readonly groups: readonly GroupHint[];
-  /** The sender's clock when it sent this; undefined from a node that does not tell. */
+  /** The sender's clock at the time of sending. Undefined if the sender's version does not report it. */
   readonly wallMs: number | undefined;
-  /** Groups whose replicas at the sender never lead, because their rows are damaged. */
+  /** Groups whose replica on the sender only votes and never leads, because its rows are corrupt. */
   readonly abstains?: readonly GroupId[];
-  /** Undefined from a version that knows of no levels. */
+  /** Undefined if the sender predates format levels. */
   readonly levels?: NodeLevels | undefined;
 }
 
-/** A message of a channel. Channels and shard channels of the same name are different ones. */
+/** A Pub/Sub message. Channels and shard channels have separate namespaces. */
 export interface Published {
   readonly sharded: boolean;
   readonly channel: Uint8Array;
   readonly message: Uint8Array;
 }
 
-/** A message taken apart. */
+/** A decoded message. */
 export type PeerMessage =
   | { readonly tag: typeof MessageTag.raft; readonly group: GroupId; readonly message: Uint8Array }
   | {
@@ -159,8 +168,8 @@ export type PeerMessage =
   | { readonly tag: typeof MessageTag.members; readonly members: MembersMessage };
 
 /**
- * Changes nothing, so that whatever it throws is the message's fault. Raft messages, parts and what was published are
- * views of the input.
+ * Decodes a message without side effects, so any error that it throws means that the message is malformed. Raft
+ * messages, snapshot transfer parts and Pub/Sub messages are returned as views of the input.
  */
 export function decodeMessage(bytes: Uint8Array): PeerMessage {
   const input = new ByteReader(bytes);
@@ -209,11 +218,13 @@ export function encodeTransferMessage(group: GroupId, from: ReplicaId, to: Repli
   return out.view();
 }
 
-/** Commands and their answers up to this size are written with one writer: one for each would cost more than the command. */
+/**
+ * Commands and replies up to this size share one writer, because allocating a writer would cost more than the command.
+ */
 const SHORT_BYTES_MAX = 8 * 1024;
 const short = new ByteWriter(SHORT_BYTES_MAX);
 
-/** For a message of about so many bytes, which `written` gives. */
+/** Returns a writer for a message of about this size. Pass the writer to `written` to get the message. */
 function writerFor(bytes: number): ByteWriter {
   if (bytes > SHORT_BYTES_MAX) return new ByteWriter(bytes);
   short.reset();
@@ -222,10 +233,10 @@ function writerFor(bytes: number): ByteWriter {
 
 const written = (out: ByteWriter): Uint8Array => (out === short ? smallCopy(out.view()) : out.view());
 
-/** A bit in the flags that may end a forwarded command. */
+/** A bit in the optional flags byte at the end of a forwarded command. */
 const FORWARD_TRACED = 1;
 
-/** All fields but the arguments. */
+/** The size of all fields except the arguments. */
 const FORWARD_OVERHEAD_BYTES = 48;
 
 export function encodeForward(forward: Forward): Uint8Array {
@@ -250,7 +261,7 @@ const copyOf = (bytes: Uint8Array): Uint8Array =>
   bytes.length > UNSHARED_MESSAGE_BYTES_MIN ? bytes : smallCopy(bytes);
 const copiesOf = (input: ByteReader): Uint8Array[] => decodeCommandArgs(input).map(copyOf);
 
-/** Arguments outlive the frame. */
+/** The decoded arguments stay valid after the frame's buffer is reused. */
 export function decodeForward(input: ByteReader): Forward {
   const forward = decodeForwardedCommand(input);
   return input.remaining > 0 && (input.u8() & FORWARD_TRACED) !== 0 ? { ...forward, traced: true } : forward;
@@ -291,7 +302,10 @@ export function encodeAnswer(answer: Answer): Uint8Array {
   return written(out);
 }
 
-/** So does the reply: it may have to wait for earlier replies of its connection, longer than the frame lives. */
+/**
+ * The decoded reply stays valid after the frame's buffer is reused, because it may have to wait for earlier replies on
+ * its connection.
+ */
 export function decodeAnswer(input: ByteReader): Answer {
   const id = input.u64();
   const kind = input.u8();
@@ -331,7 +345,7 @@ export function encodeHints(hints: Hints): Uint8Array {
   }
   if (hints.wallMs === undefined) return out.view();
   out.u64(Math.max(0, Math.floor(hints.wallMs)));
-  // Behind what earlier versions read: they pass it over.
+  // These fields follow those that older versions read, so older versions ignore them.
   for (const { last } of hints.groups) if (last !== undefined) out.u64(last);
   const { abstains = [], levels } = hints;
   if (abstains.length === 0 && levels === undefined) return out.view();
@@ -411,7 +425,7 @@ export function encodeMapMessage(map: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** JSON, as the map itself: rare, and read by people who look for what happened. */
+/** Encoded as JSON, like the map: these messages are rare, and people read them when debugging. */
 export function encodeMembers(message: MembersMessage): Uint8Array {
   const json = utf8Bytes(JSON.stringify(message));
   const bytes = new Uint8Array(1 + json.length);
@@ -441,7 +455,7 @@ export function encodePublished({ sharded, channel, message }: Published): Uint8
   return out.view();
 }
 
-/** Views of the input. */
+/** Returns views of the input. */
 function decodePublished(input: ByteReader): Published {
   const space = input.u8();
   if (space > 1) throw new RangeError(`a message of channels of kind ${space}`);

@@ -7,13 +7,14 @@ import type { PeersMap } from "./types.ts";
 type Refused = { readonly code: ErrorCode; readonly detail: string };
 
 /**
- * Who is of this cluster. The first change of members gives it another id; nodes that have not heard of it still say the first, and
- * are let in as long as they are members. Whoever else says that was started from the cluster's file after others had its place.
+ * Checks the cluster id that a peer presents. The first membership change gives the cluster a new id. Nodes that have
+ * not yet learned of the change still present the original id, and are accepted as long as they are members. Any other
+ * node with the original id was started from the cluster file after it had been removed or replaced.
  */
 export class Admission {
   #current: ClusterId;
   #first: ClusterId;
-  /** Where the new id was not understood, as `host:port`. */
+  /** Addresses (`host:port`) of the peers that rejected the new cluster id. */
   readonly #behind: Set<string> = new Set();
   #former: ReadonlySet<NodeId>;
 
@@ -29,23 +30,26 @@ export class Admission {
     this.#former = new Set(map.membership?.former);
   }
 
-  /** Members were changed, and with them the cluster's id. */
+  /** True once a membership change has given the cluster a new id. */
   get changed(): boolean {
     return this.#current !== this.#first;
   }
 
-  /** What the other side of the stream understands: an answer says what the dialer did. */
+  /**
+   * The cluster id to present on a stream: the one that the peer knows. On an accepted stream, the dialer's hello
+   * decides.
+   */
   saidOn({ target, heard }: PeerStream): ClusterId {
     if (target === undefined) return this.answerTo(heard);
     return this.#behind.has(text(target)) ? this.#first : this.#current;
   }
 
-  /** What the other side calls this cluster; this node's own word for it, if the other is of another one. */
+  /** The cluster id to reply with: the original id if the peer presented it, otherwise the current id. */
   answerTo(cluster: ClusterId | undefined): ClusterId {
     return cluster === this.#first ? cluster : this.#current;
   }
 
-  /** Why the sender must not be let in, if so. */
+  /** Returns the reason to refuse the sender, or undefined if its cluster id is acceptable. */
   judge({ cluster, sender }: Hello, isMember: boolean): Refused | undefined {
     if (cluster === this.#current || (cluster === this.#first && isMember)) return undefined;
     const who = `node ${sender.name} (${sender.id})`;
@@ -55,20 +59,26 @@ export class Admission {
     return { code: "SHERD_PEER_OTHER_CLUSTER", detail: `${who} is of cluster ${cluster}, this is ${this.#current}.` };
   }
 
-  /** Also asked about nodes that were let in. */
+  /**
+   * Returns the reason to refuse a node that was removed from the cluster. Also called for nodes that are already
+   * connected.
+   */
   judgeFormer({ id, name }: NodeInfo): Refused | undefined {
     if (!this.#former.has(id)) return undefined;
     return { code: "SHERD_NODE_REMOVED", detail: `Node ${name} (${id}) was removed from the cluster.` };
   }
 
-  /** Whoever was dialed there goes by the first id, and is greeted with that the next time; undefined: it is another's refusal. */
+  /**
+   * Handles a refusal from a peer that knows only the original cluster id: the next hello to that address uses the
+   * original id. Returns the address to dial again, or undefined if the refusal has another cause.
+   */
   misunderstood({ code, cluster }: Refusal, { target, said }: PeerStream): DialTarget | undefined {
     if (code !== "SHERD_PEER_OTHER_CLUSTER" || cluster !== this.#first || said === this.#first) return undefined;
     if (target !== undefined) this.#behind.add(text(target));
     return target;
   }
 
-  /** From now on it hears of the new id. */
+  /** Call when a handshake with the address has succeeded. Later hellos to it use the current cluster id again. */
   reached(address: PeerAddress): void {
     this.#behind.delete(text(address));
   }

@@ -20,27 +20,33 @@ const FILE_MAGIC: Uint8Array = utf8Bytes("SHERDPRS");
 const FILE_VERSION = 1;
 const FILE_HEADER_BYTES = 16;
 
-/** What a piece of news about a node led to. `conflict`: it names another directory than the one known. */
+/**
+ * The result of recording information about a node. `conflict`: it names a different data directory than the known one.
+ */
 export type Learned = "nothing" | "news" | "conflict";
 
 /**
- * All other nodes that were heard of: where each was at its newest start, and on which directory it lives.
+ * The peer registry: for every other node ever heard of, its addresses at its latest start and the id of its data
+ * directory.
  *
- * The addresses are hints: wrong ones cost time. The directory ids and boot counters are not: they keep a node that
- * lost its disk, or runs on an old copy of it, from voting a second time under its old id. Therefore what a peer says
- * of itself is durable (`meet`) before anything it sends is delivered.
+ * Addresses are only hints: a wrong one costs time. Directory ids and boot counters matter for safety: they keep a node
+ * that lost its disk, or runs on an old copy of it, from voting twice under the same id. So a peer's identity is made
+ * durable (`recordHandshake`) before any of its messages is delivered.
  */
 export class Book {
   readonly #env: Env;
   readonly #disk: PeersDisk;
   readonly #self: PeerIdentity;
   readonly #nodes = new Map<NodeId, NodeInfo>();
-  /** Counts the changes; `#changedAt` says which was a node's last. Links gossip what is newer than they told. */
+  /**
+   * Counts changes; `#changedAt` holds the version of each node's last change. Links gossip the changes that they have
+   * not yet sent.
+   */
   #version = 0;
   readonly #changedAt = new Map<NodeId, number>();
-  /** Changed since the file was written. */
+  /** True if there are changes since the file was last written. */
   #unsaved = false;
-  /** Nodes that may not be forgotten when the book is full. */
+  /** Returns true for nodes that must not be evicted when the registry is full. */
   readonly #pinned: (node: NodeId) => boolean;
 
   /** Throws SHERD_PEERS_DAMAGED, SHERD_DATA_FORMAT or SHERD_DATA_OTHER_CLUSTER. */
@@ -73,13 +79,13 @@ export class Book {
     return changed;
   }
 
-  /** This start of this node itself. */
+  /** True if the info describes the current start of this node. */
   isSelf({ id, directory, bootCounter }: NodeInfo): boolean {
     const self = this.#self;
     return id === self.nodeId && directory === self.directoryId && bootCounter === self.bootCounter;
   }
 
-  /** Why this node of the same cluster must not be let in, if so. */
+  /** Returns the reason to refuse a node of the same cluster, or undefined if its identity matches what is known. */
   judge({ sender }: Hello): { code: ErrorCode; detail: string } | undefined {
     const who = `node ${sender.name} (${sender.id})`;
     if (sender.id === this.#self.nodeId) {
@@ -90,7 +96,10 @@ export class Book {
     return contradiction(known.directory, known.bootCounter, sender.directory, sender.bootCounter, who);
   }
 
-  /** Which nodes the sender knows by another directory than this node does: itself, this node, and how many in all. */
+  /**
+   * Compares the directory ids in a hello with the known ones. Returns whether they differ for the sender, whether they
+   * differ for this node, and for how many nodes they differ in total.
+   */
   contradictions({ sender, gossip }: Hello): { ofSender: boolean; ofSelf: boolean; count: number } {
     const { nodeId, directoryId } = this.#self;
     const contradicted = [sender, ...gossip].filter(({ id, directory }) => {
@@ -101,14 +110,14 @@ export class Book {
     return { ofSender: has(sender.id), ofSelf: has(nodeId), count: contradicted.length };
   }
 
-  /** What a node says of itself, after `judge` let it pass. Durable when this returns. */
+  /** Records the identity of a sender that has passed validation. The record is durable when this method returns. */
   meet(sender: NodeInfo): Learned {
     const learned = this.learn(sender);
     this.save();
     return learned;
   }
 
-  /** What others say of a node. */
+  /** Records information about a node, such as gossip. The record becomes durable with the next `save`. */
   learn(news: NodeInfo): Learned {
     const known = this.#nodes.get(news.id);
     if (known === undefined) {
@@ -130,7 +139,7 @@ export class Book {
     return "nothing";
   }
 
-  /** What the cluster map says, on which a majority agreed: it may also move a node to another directory. */
+  /** Records a node from the cluster map. A quorum agreed on the map, so it may also change the node's directory id. */
   learnFromMap(news: NodeInfo): Learned {
     const learned = this.learn(news);
     if (learned !== "conflict") return learned;
@@ -138,7 +147,7 @@ export class Book {
     return "news";
   }
 
-  /** What others know about this node itself: why it must end, if so. */
+  /** Checks what a peer knows about this node. Returns the reason why this node must shut down, if there is one. */
   judgeSelf(gossip: readonly NodeInfo[]): { code: ErrorCode; detail: string } | undefined {
     const { directoryId, bootCounter, nodeId } = this.#self;
     const news = gossip.find(({ id }) => id === nodeId);
@@ -159,7 +168,10 @@ export class Book {
     this.#unsaved = true;
   }
 
-  /** A full book forgets a node that is no member and not connected: such a node has no vote. */
+  /**
+   * If the registry is full, evicts a node that is neither a member nor connected. That is safe because such a node has
+   * no vote.
+   */
   #makeRoom(): boolean {
     if (this.#nodes.size < NODES_MAX) return true;
     for (const id of this.#nodes.keys()) {
@@ -215,7 +227,7 @@ export class Book {
   }
 }
 
-/** Compares what is known of a node with what it presents. */
+/** Compares the known directory id and boot counter of a node with those it presents. Returns the conflict, if any. */
 function contradiction(
   knownDirectory: DirectoryId | undefined,
   knownCounter: BootCounter,

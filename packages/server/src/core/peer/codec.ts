@@ -20,23 +20,24 @@ import {
 } from "../base/index.ts";
 import type { NodeInfo } from "../cluster/index.ts";
 
-/** UTF-8 bytes of a node's name and of its host: one length byte in peer frames. */
+/** Maximum length of a node's name in UTF-8 bytes: peer frames store the length in one byte. */
 const NODE_NAME_BYTES_MAX = 255;
 
-/** The bytes of docs/formats/peer.md. What is read comes from outside: it throws `MalformedPeerBytes`, nothing else. */
+/** The only error that the decoders of the peer protocol (docs/formats/peer.md) throw. Their input is untrusted. */
 export class MalformedPeerBytes extends Error {
   override readonly name = "MalformedPeerBytes";
 }
 
 /**
- * Raised with every change of a frame or a message, and of what an entry does when it is applied (machine/limits.test.ts): two
- * builds in one shard would have other data. The preamble never changes: it tells two versions apart.
+ * Nodes with different protocol versions refuse to connect, so raising this number rules out a rolling upgrade:
+ * introduce new frames, messages and entry semantics with a format level instead. The layout of the preamble never
+ * changes, so any two versions can detect a mismatch.
  */
 export const PEER_PROTOCOL_VERSION = 2;
 const MAGIC: Uint8Array = utf8Bytes("SHERDPR\n");
 export const PREAMBLE_BYTES: number = MAGIC.length + 4;
 
-/** First byte of a frame's body. */
+/** Frame kinds: the first byte of a frame's body. */
 export const FRAME_HELLO = 1;
 export const FRAME_REFUSE = 2;
 export const FRAME_MESSAGES = 3;
@@ -48,25 +49,25 @@ export const FRAME_VERDICT = 8;
 
 export interface Hello {
   readonly cluster: ClusterId;
-  /** Whom the dialer means to reach; undefined: whoever is there (a seed). */
+  /** The node that the dialer expects to reach. Undefined when it dials a seed, where any node may reply. */
   readonly expected: NodeId | undefined;
   readonly sender: NodeInfo & { readonly directory: DirectoryId };
   readonly gossip: readonly NodeInfo[];
-  /** Undefined from a version that knows of no levels: it speaks the first. */
+  /** Undefined if the sender predates format levels (release 0.1.0), and so supports only level 1. */
   readonly levels: HelloLevels | undefined;
 }
 
-/** The highest level that the sender speaks, and the lowest that it wants the other side to speak. */
+/** The highest format level that the sender supports, and the lowest that it requires of its peers. */
 export interface HelloLevels {
   readonly newest: Level;
   readonly least: Level;
-  /** So many nodes have met the sender's directory that its replicas may have promised something. */
+  /** True if the sender has passed the bootstrap barrier, so its replicas may have voted or acknowledged entries. */
   readonly begun: boolean;
 }
 
 export interface Refusal {
   readonly code: ErrorCode;
-  /** Who refuses: the advice of another cluster is not taken. */
+  /** The cluster of the refusing node. A refusal from another cluster never shuts this node down. */
   readonly cluster: ClusterId;
   readonly node: NodeId;
   readonly detail: string;
@@ -81,7 +82,7 @@ const REFUSAL_CODES: readonly ErrorCode[] = [
   "SHERD_NODE_REMOVED",
   "SHERD_DATA_OUTLIVED",
 ];
-/** Of refusals: a node that is told so must end. */
+/** A node that is refused with one of these codes must shut down. */
 export const ENDING_REFUSALS: ReadonlySet<ErrorCode> = new Set([
   "SHERD_DATA_EMPTIED",
   "SHERD_DATA_OLDER_COPY",
@@ -119,7 +120,10 @@ function writeShortText(out: ByteWriter, text: string, bytesMax: number): void {
   out.bytes(bytes);
 }
 
-/** `ByteReader.u64` asserts; a number from outside that is too large is a malformed frame, not a broken invariant. */
+/**
+ * Reads a u64 without `ByteReader.u64`, which asserts: a peer's out-of-range number is a malformed frame, not a broken
+ * invariant.
+ */
 function readCounter(input: ByteReader): BootCounter {
   const low = input.u32();
   const high = input.u32();
@@ -127,7 +131,7 @@ function readCounter(input: ByteReader): BootCounter {
   return bootCounter(high * 0x1_0000_0000 + low);
 }
 
-/** What a name or an IP address consists of: nothing else is ever given to a resolver. */
+/** The characters of host names and IP addresses. No other text is ever passed to a resolver. */
 const HOST = /^[0-9A-Za-z._:%-]*$/;
 
 export const isHost = (text: string): boolean => HOST.test(text) && text.length <= NODE_HOST_BYTES_MAX;
@@ -181,7 +185,7 @@ export function readNodes(input: ByteReader): NodeInfo[] {
   return nodes;
 }
 
-/** Runs a reader over a whole input: fields that end early or bytes that are left over are both malformed. */
+/** Runs `read` over the entire input. Both truncated fields and trailing bytes throw `MalformedPeerBytes`. */
 export function readWhole<T>(bytes: Uint8Array, read: (input: ByteReader) => T): T {
   const input = new ByteReader(bytes);
   try {
@@ -199,15 +203,16 @@ export function writePreamble(out: ByteWriter): void {
   out.u32(PEER_PROTOCOL_VERSION);
 }
 
-/** The version, or undefined when whoever is there does not speak this protocol at all. */
+/** Returns the protocol version, or undefined if the peer does not speak sherd's peer protocol. */
 export function readPreamble(bytes: Uint8Array): number | undefined {
   for (let i = 0; i < MAGIC.length; i += 1) if (bytes[i] !== MAGIC[i]) return undefined;
   return new ByteReader(bytes, MAGIC.length).u32();
 }
 
 /**
- * The sender once more, behind the gossip, as of no start at all: versions that know of no levels pass it over, because
- * they have just read a newer start of the same node. Two of its ports are levels, and one says whether it has begun.
+ * Encodes the format levels as an extra gossip record for the sender, with boot counter 0. Release 0.1.0 ignores the
+ * record because it has just read a newer start of the same node. Two port fields hold the levels, and a third holds
+ * the bootstrap flag.
  */
 function levelsAsNode({ id }: NodeInfo, { newest, least, begun }: HelloLevels): NodeInfo {
   const ports = { peerPort: newest, respPort: least, clusterPort: Number(begun), grpcPort: 0, httpPort: 0 };
@@ -221,12 +226,13 @@ export function writeHello(out: ByteWriter, hello: Hello): void {
   if (hello.expected === undefined) out.bytes(NO_ID);
   else writeId(out, hello.expected);
   writeNode(out, hello.sender);
-  // A full list has no room for it. The cluster map tells of whoever is left out, if that is a member.
+  // If the list is full, the last node is dropped to fit the levels. If that node is a member, the cluster map lists
+  // it.
   const levels = hello.levels === undefined ? [] : [levelsAsNode(hello.sender, hello.levels)];
   writeNodes(out, [...hello.gossip.slice(0, NODES_MAX - levels.length), ...levels]);
 }
 
-/** `body` without the kind, as in all readers below. */
+/** `body` excludes the frame kind, here and in all decoders below. */
 export function readHello(body: Uint8Array): Hello {
   return readWhole(body, (input) => {
     const cluster = clusterId(readId(input));

@@ -1,4 +1,4 @@
-/** Since the start of the process, for metrics: their names are part of those. */
+/** Counters since the process started. The property names become part of metric names. */
 export const newCounts = (): Record<CountName, number> => ({
   peerMessagesSent: 0,
   peerMessagesReceived: 0,

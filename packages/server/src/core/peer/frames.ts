@@ -15,20 +15,26 @@ import { PEER_FRAME_BYTES_MAX } from "./limits.ts";
 const FRAME_HEADER_BYTES = 8;
 const FRAME_START = FRAME_HEADER_BYTES + 1;
 const MESSAGE_HEADER_BYTES = 4;
-/** A buffer that a single huge message made grow is not kept: whoever has read it may go on using it. */
+/**
+ * Larger buffers, grown for a single huge message, are not reused: the receiver of such a message may keep a reference
+ * to it.
+ */
 const BUFFER_BYTES_KEPT = UNSHARED_MESSAGE_BYTES_MIN;
 const BUFFER_BYTES_FIRST = 16 * 1024;
-/** From this size on a message that lasts is given to the connection as it is. */
+/** Immutable messages of at least this size are passed to the connection without copying. */
 const UNCOPIED_BYTES_MIN = 256 * 1024;
 
 type Checksummer = Pick<Env, "checksum">;
 
 export interface FrameSink {
-  /** False: the bytes are lent until `FrameQueue.drained`, and nothing may be written before it. */
+  /**
+   * If this returns false, the connection still uses the bytes until `FrameQueue.drained`, and nothing may be written
+   * until then.
+   */
   writeFrame(frame: Uint8Array): boolean;
 }
 
-/** Starts a frame in `out`; `endFrame` with the result completes it. */
+/** Starts a frame in `out`. Pass the result to `endFrame` to complete the frame. */
 export function beginFrame(out: ByteWriter): number {
   return out.skip(FRAME_HEADER_BYTES);
 }
@@ -41,17 +47,17 @@ export function endFrame(out: ByteWriter, start: number, env: Checksummer): void
 }
 
 /**
- * Messages on their way to one peer. A message is copied once at most, into the frame that leaves with the next flush; a
- * connection that takes everything at once gives the buffer back, so a link at rest allocates nothing.
+ * The send queue for one peer. A message is copied at most once, into the frame that the next flush sends. If the
+ * connection accepts the whole frame at once, the buffer is reused, so a link that keeps up allocates nothing.
  */
 export class FrameQueue {
   readonly #env: Checksummer;
-  /** The frame being gathered: header and kind, then messages. */
+  /** The frame being built: header, kind, then messages. */
   #open: ByteWriter = emptyFrame();
-  /** Complete frames that the connection could not take yet; of large ones the parts. */
+  /** Complete frames that the connection could not accept yet. A large frame is stored as its separate parts. */
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
-  /** Lent to the connection until it has drained. */
+  /** The buffer that the connection uses until it has drained. */
   #lent: ByteWriter | undefined;
   #spare: ByteWriter | undefined;
 
@@ -63,7 +69,10 @@ export class FrameQueue {
     return this.#waitingBytes + this.#open.length - FRAME_START;
   }
 
-  /** False: so much waits already that the message was not taken. `lasts`: its bytes never change, nor do those of parts. */
+  /**
+   * Queues a message. Returns false, and drops the message, if the queue is full. With `lasts`, the caller promises
+   * never to modify the message, so it need not be copied. A message given as parts must never be modified.
+   */
   push(
     message: Uint8Array | readonly Uint8Array[],
     queuedBytesMax: number = PEER_QUEUE_BYTES_MAX,
@@ -81,7 +90,7 @@ export class FrameQueue {
     return true;
   }
 
-  /** In a frame of its own: what stands before it, and then the message. */
+  /** Queues the message without copying, in a frame of its own: first the headers, then the parts. */
   #pushUncopied(parts: readonly Uint8Array[], length: number): void {
     if (this.#open.length > FRAME_START) this.#setAside();
     const start = emptyFrame(FRAME_START + MESSAGE_HEADER_BYTES);
@@ -94,7 +103,7 @@ export class FrameQueue {
     for (const part of parts) this.#wait(part);
   }
 
-  /** Writes until nothing is left or the stream can take no more. */
+  /** Writes until the queue is empty or the stream applies backpressure. */
   pump(stream: FrameSink): void {
     while (this.#waiting.length > 0) {
       const frame = this.#waiting.shift() as Uint8Array;
@@ -113,7 +122,7 @@ export class FrameQueue {
     }
   }
 
-  /** The connection is done with what it held. */
+  /** Call when the connection has drained and no longer uses the last frame's buffer. */
   drained(): void {
     const lent = this.#lent;
     this.#lent = undefined;
@@ -122,7 +131,7 @@ export class FrameQueue {
     this.#spare = lent;
   }
 
-  /** The connection is gone, and with it everything that waited for it. */
+  /** Drops everything queued. Call when the connection is closed. */
   clear(): void {
     this.#waiting = [];
     this.#waitingBytes = 0;
@@ -161,12 +170,12 @@ function resetFrame(frame: ByteWriter): void {
 }
 
 /**
- * Cuts a byte stream into frame bodies. A frame that lies within one chunk is handed out as a view of it; one that
- * does not is gathered in a buffer that is used again. Bodies are valid during the callback only.
+ * Splits a byte stream into frame bodies. A frame within one chunk is passed on as a view of that chunk; a frame that
+ * spans chunks is assembled in a reused buffer. A body is valid only during the callback.
  */
 export class FrameReader {
   readonly #env: Checksummer;
-  /** Raised when the peer has said who it is. */
+  /** The owner raises this limit once the handshake has identified the peer. */
   bodyBytesMax: number;
   #held: Uint8Array = EMPTY_BYTES;
   #heldLength = 0;
@@ -177,8 +186,8 @@ export class FrameReader {
   }
 
   /**
-   * Throws `MalformedPeerBytes`; the stream is then of no more use. `onBody` returns false to end the reading: the
-   * connection was closed.
+   * Calls `onBody` for each complete frame. `onBody` returns false to stop reading because the connection was closed.
+   * Throws `MalformedPeerBytes`, after which the stream is unusable.
    */
   push(chunk: Uint8Array, onBody: (body: Uint8Array) => boolean): void {
     let at = 0;
@@ -203,7 +212,10 @@ export class FrameReader {
     }
   }
 
-  /** Length of the frame that begins at `at`, header included, once its length field is there. */
+  /**
+   * Returns the length, including the header, of the frame that starts at `at`, or undefined if the header is
+   * incomplete.
+   */
   #frameLength(bytes: Uint8Array, at: number, end: number): number | undefined {
     if (end - at < FRAME_HEADER_BYTES) return undefined;
     const length = u32At(bytes, at);
@@ -228,7 +240,9 @@ export class FrameReader {
     this.#heldLength = rest;
   }
 
-  /** Takes from the chunk what completes the held frame (first its header), and returns where it stopped. */
+  /**
+   * Copies from the chunk the bytes that the partial frame lacks, header first. Returns the new offset in the chunk.
+   */
   #fill(chunk: Uint8Array, from: number): number {
     let at = from;
     if (this.#heldLength < FRAME_HEADER_BYTES) at = this.#take(chunk, at, FRAME_HEADER_BYTES);
@@ -253,8 +267,8 @@ export class FrameReader {
 }
 
 /**
- * Calls `onMessage` with a view of each message of a messages body (its kind included). Throws `MalformedPeerBytes`
- * before the first call when the lengths do not add up: all of a frame or nothing.
+ * Calls `onMessage` with a view of each message in a frame body, which includes the kind byte. If the lengths are
+ * inconsistent, throws `MalformedPeerBytes` before the first call, so no part of a malformed frame is delivered.
  */
 export function eachMessage(body: Uint8Array, onMessage: (message: Uint8Array) => boolean): void {
   let at = 1;

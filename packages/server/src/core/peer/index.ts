@@ -1,18 +1,19 @@
 /**
- * peer: messages between nodes, over byte streams, and who is where.
+ * peer: the transport for messages between nodes, and peer discovery.
  *
- * Each node dials every other, so that a link that is up is known to work in both directions; of the two connections
- * the one dialed by the node with the lower id carries the messages of both. Handshakes name the cluster, the node, its data directory and its start, and tell of all other
- * nodes; changes are gossiped on. docs/formats/peer.md describes every byte.
+ * Each node dials every other node, so a link that is up is known to work in both directions. Of the two connections,
+ * the one dialed by the node with the lower id carries the messages of both nodes. A handshake identifies the cluster,
+ * the node, its data directory and its boot counter, and lists all other known nodes. Later changes spread by gossip.
+ * docs/formats/peer.md describes the wire format.
  *
  * Invariants
- * - Nothing is delivered from a node before its directory id and boot counter are durable here.
- * - A node that presents another directory than the one known, or an older start, is refused and told why.
- * - Whatever bytes arrive, the worst that happens is that their connection is closed.
- * - Time is the count of ticks: when this process stalls, its peers do not look silent.
- * - Messages gather in one frame a pass, in a queue with a limit; what does not fit is dropped and counted.
+ * - No message from a node is delivered before its directory id and boot counter are durable on this node.
+ * - A node that presents an unexpected directory id or an older boot counter is refused and told why.
+ * - Malformed input can do no more than close its connection.
+ * - Time is counted in ticks, so a stall of this process does not make its peers look silent.
+ * - Messages are batched per event-loop iteration in a bounded queue. Those that do not fit are dropped and counted.
  *
- * It does not: know what a message means, repeat a lost one, decide who is a member, or encrypt.
+ * It does not: interpret messages, retransmit lost ones, decide membership, or encrypt.
  */
 export { Knocking } from "./knocking.ts";
 export { openPeers } from "./peers.ts";

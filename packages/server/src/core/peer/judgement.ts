@@ -12,8 +12,8 @@ interface Verdict {
 }
 
 /**
- * What a hello leads to. `hear`: the sender may hear of this node, and nothing else passes between the two. `end`: this node has no
- * place in the cluster.
+ * The result of validating a hello. `hear`: the sender may receive this node's hello, but nothing else is exchanged.
+ * `end`: this node no longer belongs to the cluster and must shut down.
  */
 export type Judgement =
   | { readonly kind: "let in" }
@@ -24,22 +24,27 @@ const OTHER_LIFE = "the cluster was begun anew, and one of the two has data from
 const TOO_NEW = "it wants a newer version of sherd here";
 
 /**
- * Judges who says hello, by what he calls the cluster and by the data directories that each side knows.
+ * Validates a hello by its cluster id and by the data directory ids that each side knows.
  *
- * Whoever begins a cluster anew from its file makes one with the same id and the same nodes, on other directories. A machine that was
- * forgotten comes with its old one, and contradicts all others as they contradict it. If one side has not begun, that gives way: it has
- * promised nothing. If both have, more directories were emptied than a majority can bear, and the cluster has had two lives. Nothing that
- * the two know tells which is over, so whoever meets more than half of the nodes in the other life ends.
+ * Bootstrapping again from the same cluster file creates a cluster with the same cluster id and node ids, but new
+ * directory ids. A host that was left out returns with its old directory, and its directory ids conflict with those of
+ * all other nodes. If one side has not passed the bootstrap barrier, that side yields, because it has neither voted nor
+ * acknowledged anything. If both sides have passed it, more than a minority of directories was wiped, and the cluster
+ * has two incarnations. Two nodes cannot tell which incarnation is current, so a node shuts down once it has seen a
+ * majority of the nodes in the other incarnation.
  */
 export class Judge {
   readonly #admission: Admission;
   readonly #book: Book;
   readonly #levels: DirectoryLevels;
   readonly #hasBegun: () => boolean;
-  /** Names of the nodes that were met in the other life. */
+  /** Names of the nodes that were seen in the other incarnation. */
   readonly #apart: Map<NodeId, string> = new Map();
 
-  /** `hasBegun`: so many others have met this node's directory that its replicas may promise something. */
+  /**
+   * `hasBegun` returns true once this node has passed the bootstrap barrier: enough peers know its directory id for its
+   * replicas to vote.
+   */
   constructor(admission: Admission, book: Book, levels: DirectoryLevels, hasBegun: () => boolean) {
     this.#admission = admission;
     this.#book = book;
@@ -51,7 +56,7 @@ export class Judge {
     return toldLevels(this.#levels, this.#hasBegun());
   }
 
-  /** `members`: how many nodes the cluster has. */
+  /** `members` is the number of nodes in the cluster. */
   judge(stream: PeerStream, hello: Hello, isMember: boolean, members: number): Judgement {
     const { sender, gossip } = hello;
     const stranger = this.#admission.judge(hello, isMember);
@@ -63,7 +68,8 @@ export class Judge {
     if (contradicted !== undefined) return { kind: "refuse", ...contradicted };
     if (life !== "same")
       return changed ? { kind: "refuse", ...staysBehind(sender) } : { kind: "hear", why: OTHER_LIFE };
-    // Before the sender is written down: this directory may be used again, and the sender's may be emptied until then.
+    // Check before recording the sender: this directory may be used again later, and the sender's may have been wiped
+    // by then.
     const emptied = this.#book.judgeSelf(gossip);
     if (emptied !== undefined) return { kind: "end", ...emptied };
     if (greetLevels(this.#levels, hello) === "refuses us" && stream.target === undefined) {
@@ -73,7 +79,10 @@ export class Judge {
     return objection === undefined ? { kind: "let in" } : { kind: "refuse", ...objection };
   }
 
-  /** Why the node at the other side must go, if so; also one that was let in before. */
+  /**
+   * Returns the reason to refuse the peer because it was removed or is too old, if any. Also called for connected
+   * peers.
+   */
   objection(stream: PeerStream, node: NodeInfo): Verdict | undefined {
     return this.#admission.judgeFormer(node) ?? tooOld(this.#levels, stream, node.name);
   }
@@ -87,7 +96,8 @@ export class Judge {
     const begun = this.#hasBegun();
     if (begun && hello.levels?.begun === true) {
       if (!many) return "same";
-      // Others than the first nodes are of a cluster that has gone on, and know what to say.
+      // Only members count. Any other sender belongs to a cluster whose membership has changed, and refuses this node
+      // itself.
       if (isMember) this.#apart.set(sender.id, sender.name);
       return this.#apart.size > members / 2 ? "later" : "other";
     }
@@ -107,7 +117,7 @@ export class Judge {
   }
 }
 
-/** The cluster that has other members by now is the one that lives, and the sender has not heard of them. */
+/** The incarnation whose membership has changed is the current one, and the sender does not know of that change. */
 const staysBehind = ({ name }: NodeInfo): Verdict => ({
   code: "SHERD_DATA_OUTLIVED",
   detail: `Node ${name} knows the others by data directories that they had before.`,

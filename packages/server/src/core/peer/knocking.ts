@@ -4,7 +4,7 @@ import type { Env, Network } from "../env/index.ts";
 import { parseSeed } from "./seeds.ts";
 import { type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
 
-/** Asks at several addresses whether a new directory has a place in their cluster. */
+/** Sends a join request for a new data directory to several addresses, and collects the replies. */
 export class Knocking implements StreamOwner {
   readonly #knock: Knock;
   readonly #done: (verdicts: readonly Verdict[]) => void;
@@ -13,7 +13,7 @@ export class Knocking implements StreamOwner {
   #nowMs = 0;
   #over = false;
 
-  /** `done` gets what was answered within the time of a handshake, and is not called inside the constructor. */
+  /** `done` receives the replies that arrived before the handshake timeout. It is never called from the constructor. */
   constructor(
     env: Env,
     network: Pick<Network, "dial">,
@@ -32,7 +32,7 @@ export class Knocking implements StreamOwner {
     stream.attach(network.dial(host, port, stream));
   }
 
-  /** Every TICK_MS. */
+  /** Call every TICK_MS. */
   tick(): void {
     this.#nowMs += TICK_MS;
     for (const stream of this.#streams) if (stream.overdue(this.#nowMs) !== undefined) this.#end(stream);
@@ -53,7 +53,7 @@ export class Knocking implements StreamOwner {
     this.#end(stream);
   }
 
-  /** It does not speak this protocol, or an older version of it: it has nothing to say. */
+  /** The peer speaks another protocol, or another version of this one, so it contributes no reply. */
   onBroken(stream: PeerStream): void {
     this.#end(stream);
   }

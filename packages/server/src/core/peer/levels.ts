@@ -3,14 +3,15 @@ import type { DirectoryLevels } from "../cluster/index.ts";
 import type { Hello } from "./codec.ts";
 import type { PeerStream } from "./stream.ts";
 
-/** What this node says in its hello; a version that speaks the first level alone says nothing. */
+/** The format levels that this node advertises in its hello. A version that supports only level 1 advertises none. */
 export const toldLevels = ({ newest, marks: { least } }: DirectoryLevels, begun: boolean): Hello["levels"] =>
   newest === LEVEL_FIRST ? undefined : { newest, least, begun };
 
 /**
- * Whether this node and the sender understand each other. `refuses us`: the sender wants more than this node speaks, and says
- * so itself as soon as it knows. What the sender asks for and this node speaks is in force here, durably, when this returns:
- * nothing of a higher level may reach a directory that an older version would open.
+ * Checks that this node supports the format level that the sender requires. `refuses us`: it does not, and the sender
+ * will send a refusal once it has this node's hello. Otherwise the data directory is durably marked with the required
+ * level before this function returns: data of a higher level must never reach a directory that an older version would
+ * open.
  */
 export function greetLevels(own: DirectoryLevels, { levels }: Hello): "fits" | "refuses us" {
   const least = levels?.least ?? LEVEL_FIRST;
@@ -19,7 +20,7 @@ export function greetLevels(own: DirectoryLevels, { levels }: Hello): "fits" | "
   return "fits";
 }
 
-/** Why the node `name` at the other side of a stream must go, if so. */
+/** Returns the reason to refuse the peer `name` if it does not support the format level that this node requires. */
 export function tooOld(
   own: DirectoryLevels,
   { newest }: PeerStream,
@@ -29,7 +30,8 @@ export function tooOld(
   if (newest >= least) return undefined;
   const detail = `the cluster was upgraded to level ${least}, and node ${name} runs a version of sherd that speaks level ${newest} only.`;
   if (newest > LEVEL_FIRST) return { code: "SHERD_LEVEL_TOO_LOW", detail };
-  // The first version knows no code for this, ends over the one below, and adds advice for another case.
+  // Release 0.1.0 lacks SHERD_LEVEL_TOO_LOW. It shuts down on the code below, but appends advice that does not apply
+  // here.
   const advice =
     "Its data is sound: start the version that the other nodes run on the same directory. Pay no heed to what follows.";
   return { code: "SHERD_DATA_OLDER_COPY", detail: `${detail} ${advice}` };

@@ -1,12 +1,13 @@
-/** What several files here share of limits. Sizes in bytes, times in milliseconds. */
+/** Limits shared by several files of this folder. Sizes are in bytes, times in milliseconds. */
 
 const MIB = 1024 * 1024;
-/** The largest frame, and so the largest message, between nodes: an entry of the largest size fits with room. */
+/** Maximum size of a frame, and so of a message, between nodes. The largest log entry fits with a margin. */
 export const PEER_FRAME_BYTES_MAX: number = 32 * MIB;
-/** A connection over which no messages went to and fro for so long is asked for a sign of life. */
+/** A connection is pinged if messages have not flowed in both directions during this interval. */
 export const PEER_PING_MS = 1_000;
 /**
- * A connection is closed when nothing was heard for so long. Much longer than an election, which does not wait for it: it
- * only has to clear away connections to hosts that vanished, and must outlast a large frame on a slow network.
+ * A connection is closed when nothing was received for this long. Elections do not wait for this timeout, so it can be
+ * much longer than theirs: it only cleans up connections to hosts that vanished, and must allow for a large frame on a
+ * slow network.
  */
 export const PEER_SILENCE_MS = 5_000;

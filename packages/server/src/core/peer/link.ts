@@ -6,10 +6,13 @@ import type { PeerAddress, PeerStream } from "./stream.ts";
 
 const PEER_REDIAL_MS_MIN = 50;
 const PEER_REDIAL_MS_MAX = 1_000;
-/** Attempts without a pause after a link broke: a dying process may take the first and only then refuse. */
+/**
+ * Immediate redials after a link breaks. A dying process may still accept the first connection and refuse only the
+ * next.
+ */
 const PEER_REDIALS_AT_ONCE = 3;
 
-/** When to try an address again: pauses that double, with jitter, so that nodes which lost each other do not march in step. */
+/** Exponential backoff for redialing, with jitter so that nodes that lost each other do not retry in lockstep. */
 export class Backoff {
   readonly #env: Env;
   #pauseMs = PEER_REDIAL_MS_MIN;
@@ -19,7 +22,7 @@ export class Backoff {
     this.#env = env;
   }
 
-  /** Something changed for the better: the next attempt may come at once, and pauses begin short again. */
+  /** Allows the next attempt immediately and returns to the shortest delay. */
   reset(): void {
     this.#pauseMs = PEER_REDIAL_MS_MIN;
     this.atMs = 0;
@@ -31,36 +34,36 @@ export class Backoff {
     this.#pauseMs = Math.min(this.#pauseMs * 2, PEER_REDIAL_MS_MAX);
   }
 
-  /** Nothing to gain from trying soon. */
+  /** Delays the next attempt by a fixed time. */
   pause(nowMs: number, pauseMs: number): void {
     this.atMs = nowMs + pauseMs;
   }
 }
 
-/** What this node has with one other: the stream it dialed, the one the other dialed, and what waits to be sent. */
+/** The link to one peer: the outgoing stream, the incoming stream and the send queue. */
 export class Link {
   readonly node: NodeId;
   readonly queue: FrameQueue;
   readonly backoff: Backoff;
-  /** Dialed by this node: connecting, or ready when its `peer` is set. */
+  /** The stream that this node dialed. It is ready once its `peer` is set. */
   outgoing: PeerStream | undefined;
-  /** Dialed by the other node, and let in. */
+  /** The stream that the peer dialed, once its handshake has been accepted. */
   incoming: PeerStream | undefined;
-  /** As last reported. */
+  /** The state last reported to the handler. */
   up = false;
-  /** It was up, and that the peer's process is gone has not been reported since. */
+  /** True if the link has been up and the exit of the peer's process has not been reported since. */
   #mayBeGone = false;
-  /** Nobody listened where the last ready stream led. */
+  /** True if a connection to `#provenAddress` was refused. */
   refused = false;
-  /** Where the last ready stream led. */
+  /** The address of the last outgoing stream that completed its handshake. */
   #provenAddress: PeerAddress | undefined;
-  /** Attempts left that need no pause. */
+  /** Remaining redials that skip the backoff. */
   #redialsAtOnce: number = PEER_REDIALS_AT_ONCE;
   pingedMs = 0;
-  /** Has messages for the next flush. */
+  /** True if the link has messages for the next flush. */
   dirty = false;
   droppedMessages = 0;
-  /** Where to dial, best first; at most two: what the node says of itself, and where it was met. */
+  /** At most two addresses to dial, best first: the one that the peer advertises and the one where it was reached. */
   #addresses: PeerAddress[] = [];
 
   readonly #carriedByOutgoing: boolean;
@@ -72,7 +75,7 @@ export class Link {
     this.backoff = new Backoff(env);
   }
 
-  /** Messages did not fit into the queue since this was asked last. */
+  /** Logs a warning if the queue has dropped messages since the last call. */
   tellDropped(complaints: Complaints, nowMs: number, peer: string | undefined): void {
     if (this.droppedMessages === 0) return;
     const fields = { peer, queuedBytes: this.queue.bytes, messages: this.droppedMessages };
@@ -85,22 +88,22 @@ export class Link {
     return this.#addresses[0];
   }
 
-  /** The outgoing stream reached the node. */
+  /** True if the outgoing stream has completed its handshake. */
   get ready(): boolean {
     return this.outgoing?.peer !== undefined;
   }
 
   /**
-   * The stream that carries the messages, of both directions: the one that the node with the lower id dialed, so both
-   * ends agree. Each direction on a stream of its own would double the packets: answers could not carry the
-   * acknowledgements of what they answer.
+   * The stream that carries the messages of both directions. It is the one dialed by the node with the lower id, so
+   * both ends agree. One stream per direction would double the number of packets, because TCP acknowledgements could
+   * not piggyback on replies.
    */
   get carrier(): PeerStream | undefined {
     const stream = this.#carriedByOutgoing ? this.outgoing : this.incoming;
     return stream?.peer === undefined ? undefined : stream;
   }
 
-  /** A stream is gone. What waited for it is, too. */
+  /** Removes a closed stream. If it carried the messages, the send queue is dropped too. */
   remove(stream: PeerStream): void {
     const outgoing = this.outgoing === stream;
     assert(outgoing || this.incoming === stream, "a link removes a stream that it has");
@@ -109,14 +112,14 @@ export class Link {
     if (outgoing === this.#carriedByOutgoing) this.queue.clear();
   }
 
-  /** Both directions, with the same start of the peer. */
+  /** True if both streams are ready and lead to the same start of the peer. */
   get usable(): boolean {
     const there = this.outgoing?.peer;
     const back = this.incoming?.peer;
     return there !== undefined && back !== undefined && there.bootCounter === back.bootCounter;
   }
 
-  /** The outgoing stream reached the node at `address`. */
+  /** Call when the outgoing stream has completed its handshake with the peer at `address`. */
   arrived(address: PeerAddress, nowMs: number): void {
     this.#provenAddress = { host: address.host, port: address.port };
     this.prefer(this.#provenAddress);
@@ -124,7 +127,7 @@ export class Link {
     this.pingedMs = nowMs;
   }
 
-  /** Removes the outgoing stream, which ended. True: dial again at once. */
+  /** Removes the closed outgoing stream. Returns true if the caller should redial immediately. */
   outgoingEnded(reason: CloseReason, nowMs: number): boolean {
     const stream = this.outgoing as PeerStream;
     const wasReady = stream.peer !== undefined;
@@ -143,7 +146,10 @@ export class Link {
     return false;
   }
 
-  /** The node started again, perhaps elsewhere. Returns the streams that belong to its earlier start. */
+  /**
+   * Call when the peer has restarted, possibly at a new address. Returns the stale streams, which the caller must
+   * close.
+   */
   follow(info: NodeInfo): PeerStream[] {
     const address = peerAddress(info);
     this.prefer(address);
@@ -161,7 +167,7 @@ export class Link {
     return stale;
   }
 
-  /** Tells what changed since the last report. Every change of the streams ends with it. */
+  /** Reports state changes since the last call to the handler. Must be called after every change to the streams. */
   report(handler: PeerLinksHandler): void {
     if (this.usable !== this.up) {
       this.up = !this.up;
@@ -180,7 +186,7 @@ export class Link {
   }
 
   prefer(address: PeerAddress): void {
-    // A bootstrap plan may not know yet where a node will be.
+    // A bootstrap plan may not know a node's address yet.
     if (address.host === "" || address.port === 0) return;
     this.#addresses = [address, ...this.#addresses.filter((other) => !sameAddress(other, address))].slice(0, 2);
   }
@@ -191,7 +197,7 @@ export class Link {
     else this.#addresses = [first, address];
   }
 
-  /** The first address led nowhere. */
+  /** Moves the first address, which failed, to the end of the list. */
   #rotate(): void {
     const first = this.#addresses.shift();
     if (first !== undefined) this.#addresses.push(first);

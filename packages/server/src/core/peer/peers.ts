@@ -13,13 +13,14 @@ import { Seeds } from "./seeds.ts";
 import { type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
 import type { NodeAddressBook, PeerIdentity, Peers, PeersDisk, PeersHandler, PeersMap, PeersOptions } from "./types.ts";
 
-/** Accepted connections that have not yet said who they are; beyond it new ones are closed. */
+/** Maximum number of accepted connections that have not completed their handshake. Further connections are closed. */
 export const PEER_HANDSHAKES_MAX = 256;
 
 /**
- * Connects this node with all others, and keeps it so.
- * Throws SHERD_PEERS_DAMAGED, SHERD_DATA_FORMAT, SHERD_DATA_OTHER_CLUSTER (the file of known peers) or
- * SHERD_CONFIG_INVALID (a seed).
+ * Connects this node to all other nodes and reconnects when links break.
+ *
+ * Throws SHERD_PEERS_DAMAGED, SHERD_DATA_FORMAT or SHERD_DATA_OTHER_CLUSTER for a bad `peers` file, and
+ * SHERD_CONFIG_INVALID for a bad seed.
  */
 export function openPeers(
   env: Env,
@@ -43,11 +44,11 @@ class PeerNetwork implements Peers, StreamOwner {
   readonly #seeds: Seeds;
   #members: ReadonlySet<NodeId> = new Set();
   readonly #links = new Map<NodeId, Link>();
-  /** All that are not closed: connecting, greeting, and those of links. */
+  /** All open streams: connecting, handshaking, or part of a link. */
   readonly #streams = new Set<PeerStream>();
   /** Links with messages for the next flush. */
   #dirty: Link[] = [];
-  /** Ticks times their length: a stall of this process makes no peer look silent. */
+  /** Time counted in ticks, so a stall of this process does not make peers look silent. */
   #nowMs = 0;
   #closed = false;
   readonly #complaints: Complaints;
@@ -72,7 +73,7 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#dialMissing();
   }
 
-  // --- what the node asks for
+  // --- the `Peers` interface
 
   sendParts(to: NodeId, parts: readonly Uint8Array[]): void {
     this.send(to, parts);
@@ -153,7 +154,7 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#book.save();
   }
 
-  // --- time
+  // --- timers
 
   #checkStream(stream: PeerStream): void {
     if (stream.peer !== undefined && this.#refuseNow(stream, stream.peer)) return;
@@ -187,12 +188,12 @@ class PeerNetwork implements Peers, StreamOwner {
 
   // --- dialing
 
-  /** Members, and whoever connected to this node: it waits for answers. */
+  /** A link is kept to every member, and to any other node that is connected to this one and expects replies. */
   #wanted(link: Link): boolean {
     return this.#isMember(link.node) || link.incoming !== undefined;
   }
 
-  /** A node that has no map yet takes everyone it has heard of for a member. */
+  /** A node that has no cluster map yet treats every known node as a member. */
   #isMember(node: NodeId): boolean {
     return this.#members.has(node) || (this.#members.size === 0 && this.#book.nodes.has(node));
   }
@@ -225,7 +226,7 @@ class PeerNetwork implements Peers, StreamOwner {
     return stream;
   }
 
-  /** Closes a stream and draws the same conclusions as if it had ended by itself. */
+  /** Closes a stream and handles that like a close by the peer. */
   #drop(stream: PeerStream, reason: CloseReason): void {
     if (!this.#streams.has(stream)) return;
     stream.close();
@@ -250,7 +251,7 @@ class PeerNetwork implements Peers, StreamOwner {
     if (carrier !== undefined && !carrier.blocked) link.queue.pump(carrier);
   }
 
-  // --- what streams report
+  // --- stream events
 
   #accept(connection: Connection): ConnectionHandler {
     const stream = new PeerStream(this.#env, this, this.#nowMs, undefined);
@@ -289,7 +290,10 @@ class PeerNetwork implements Peers, StreamOwner {
     else this.#arrivedElsewhere(stream, stream.target, sender);
   }
 
-  /** A seed or an old address led back here. The accepted end answers, and the dialing end draws the conclusion. */
+  /**
+   * A seed or a stale address led back to this node. The accepting end replies with a hello, and the dialing end closes
+   * the stream.
+   */
   #metSelf(stream: PeerStream): void {
     if (stream.target === undefined) {
       this.#sayHello(stream, undefined);
@@ -306,14 +310,14 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#drop(stream, "failed");
   }
 
-  /** Also of a node that was let in, and is too old or no member since. */
+  /** Refuses a connected peer that has since become too old or was removed. Returns true if the peer was refused. */
   #refuseNow(stream: PeerStream, node: NodeInfo): boolean {
     const why = this.#judge.objection(stream, node);
     if (why !== undefined) this.#refuse(stream, why.code, why.detail);
     return why !== undefined;
   }
 
-  /** The sender draws the conclusion, and closes the stream. */
+  /** Sends this node's hello without accepting the sender. The sender validates the hello and closes the stream. */
   #beHeard(stream: PeerStream, { id, name }: NodeInfo, why: string): void {
     const fields = { node: name, remote: stream.remote };
     this.#complaints.log(this.#nowMs, "warn", `apart ${id}`, `a node is kept away: ${why}`, fields);
@@ -321,11 +325,11 @@ class PeerNetwork implements Peers, StreamOwner {
     else this.#drop(stream, "failed");
   }
 
-  /** An accepted stream said hello, and may stay. */
+  /** Completes the handshake of an incoming stream whose hello was valid. */
   #admit(stream: PeerStream, hello: Hello): void {
     const { sender } = hello;
     this.#sayHello(stream, sender.id);
-    // Meant for another node, or only asking who is here: it was told, and closes.
+    // The dialer wanted another node, or was probing a seed. It has this node's hello now, and closes the stream.
     if (hello.expected !== this.#self.nodeId) return;
     const link = this.#link(sender.id);
     const before = link.incoming;
@@ -338,7 +342,7 @@ class PeerNetwork implements Peers, StreamOwner {
     link.report(this.#handler);
   }
 
-  /** A dialed stream reached the node that it was meant for. */
+  /** Completes the handshake of an outgoing stream that reached the expected node. */
   #arrived(stream: PeerStream, sender: NodeInfo): void {
     const link = this.#link(sender.id);
     this.#admission.reached(stream.target as PeerAddress);
@@ -348,7 +352,10 @@ class PeerNetwork implements Peers, StreamOwner {
     link.report(this.#handler);
   }
 
-  /** A seed answered, or another node has the address now. Its own addresses are known from its hello. */
+  /**
+   * A seed replied, or the address now belongs to another node. The sender's own addresses were recorded from its
+   * hello.
+   */
   #arrivedElsewhere(stream: PeerStream, target: PeerAddress, sender: NodeInfo): void {
     if (this.#isMember(sender.id)) {
       const link = this.#link(sender.id);
@@ -370,7 +377,7 @@ class PeerNetwork implements Peers, StreamOwner {
     });
   }
 
-  /** Not asked for: this node has its place. */
+  /** A join reply is unexpected here: this node is already a member and sends no join requests. */
   onVerdict(stream: PeerStream): void {
     this.#drop(stream, "failed");
   }
@@ -380,7 +387,7 @@ class PeerNetwork implements Peers, StreamOwner {
     const again = this.#admission.misunderstood(refusal, stream);
     if (again === undefined) this.#complain(code, stream, refusal.detail);
     this.#drop(stream, "failed");
-    // A link dials again by itself.
+    // Only seeds are redialed here. A link redials by itself.
     if (again !== undefined && again.expected === undefined) this.#dialStream(again, undefined);
     if (cluster !== (stream.said ?? this.#admission.answerTo(undefined))) return;
     const who = this.#book.get(node)?.name ?? node;
@@ -428,7 +435,7 @@ class PeerNetwork implements Peers, StreamOwner {
     }
   }
 
-  // --- what is known of nodes
+  // --- membership and gossip
 
   #setMembers({ nodes }: PeersMap): void {
     assert(nodes.size <= NODES_MAX, "a cluster has a bounded number of nodes");
@@ -462,7 +469,7 @@ class PeerNetwork implements Peers, StreamOwner {
     }
   }
 
-  /** A node started again, perhaps elsewhere: leaves what belongs to its earlier start, and dials. */
+  /** Handles the restart of a node, possibly at a new address: closes the streams to its earlier start and redials. */
   #follow(node: NodeId): void {
     const link = this.#links.get(node);
     const info = this.#book.get(node);
@@ -472,14 +479,17 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#dial(link);
   }
 
-  /** Nothing more leaves or arrives: this node's past on another directory has the right to its id. */
+  /**
+   * Closes all connections and tells the handler that this node must shut down, because it may no longer act under its
+   * id.
+   */
   #mustEnd(code: ErrorCode, detail: string): void {
     if (this.#closed) return;
     this.close();
     this.#handler.onRefused(code, detail);
   }
 
-  // --- complaints
+  // --- rate-limited logging
 
   #complain(code: ErrorCode, stream: PeerStream, detail: string): void {
     this.#complaints.log(this.#nowMs, "error", `${code} ${stream.remote}`, new SherdError(code, detail).message, {

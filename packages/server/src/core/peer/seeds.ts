@@ -4,18 +4,18 @@ import { isHost } from "./codec.ts";
 import { Backoff } from "./link.ts";
 import type { PeerAddress, PeerStream } from "./stream.ts";
 
-/** A seed that led to a node already connected is asked again so much later, while some node is missing. */
+/** While a node is missing, a seed that has replied is dialed again after this interval. */
 const PEER_SEED_REDIAL_MS = 5_000;
 
 interface Seed {
   readonly address: PeerAddress;
   readonly backoff: Backoff;
   stream: PeerStream | undefined;
-  /** It led to this node itself. */
+  /** True if the address leads to this node. */
   self: boolean;
 }
 
-/** Addresses where somebody may know the others. They are asked while a node is missing, and then left alone. */
+/** Seed addresses for discovering other nodes. Seeds are dialed only while some node is not connected. */
 export class Seeds {
   readonly #seeds: readonly Seed[];
 
@@ -38,13 +38,13 @@ export class Seeds {
     }
   }
 
-  /** The stream led to this node itself: never again. */
+  /** Call when the stream led to this node. Its seed is never dialed again. */
   wasSelf(stream: PeerStream): void {
     const seed = this.#of(stream);
     if (seed !== undefined) seed.self = true;
   }
 
-  /** The stream led to another node, which told what it knows. */
+  /** Call when the stream led to another node, which sent its list of known nodes. */
   answered(stream: PeerStream, nowMs: number): void {
     const seed = this.#of(stream);
     if (seed === undefined) return;

@@ -40,7 +40,10 @@ import { PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
 
 const KIB = 1024;
 
-/** What a connection may send before it has said who it is: all nodes with the longest names and hosts fit. */
+/**
+ * Maximum frame size before the handshake completes. A hello that lists all nodes with the longest names and hosts
+ * fits.
+ */
 const PEER_HELLO_BYTES_MAX = 256 * KIB;
 const PEER_DIAL_MS = 1_000;
 const PEER_HANDSHAKE_MS = 2_000;
@@ -54,64 +57,65 @@ export interface DialTarget extends PeerAddress {
   readonly expected: NodeId | undefined;
 }
 
-/** Who hears what a stream brings. None is called after `close`. */
+/** Receives the events of a stream. No method is called after `close`. */
 export interface StreamOwner {
-  /** A dialed stream was connected: say hello. */
+  /** An outgoing stream has connected. The owner must send a hello or a join request. */
   onOpen(stream: PeerStream): void;
-  /** Once per stream. The owner answers `accept`, or refuses and closes. */
+  /** Called at most once per stream. The owner calls `accept`, or refuses the peer and closes the stream. */
   onHello(stream: PeerStream, hello: Hello): void;
   onRefusal(stream: PeerStream, refusal: Refusal): void;
-  /** Instead of a hello, of an accepted stream: the owner answers with a verdict, or closes. */
+  /** An incoming stream sent a join request instead of a hello. The owner sends a join reply or closes the stream. */
   onKnock(stream: PeerStream, knock: Knock): void;
   onVerdict(stream: PeerStream, verdict: Verdict): void;
   onGossip(stream: PeerStream, nodes: readonly NodeInfo[]): void;
   onMessage(stream: PeerStream, message: Uint8Array): void;
   onDrain(stream: PeerStream): void;
-  /** It ended by itself: the other side closed it, or it could not be made. */
+  /** The peer closed the stream, or the connection could not be established. */
   onEnd(stream: PeerStream, reason: CloseReason): void;
-  /** What came is not this protocol, or not this version of it. The stream is closed already. */
+  /** The peer sent malformed data or uses another protocol version. The stream is already closed. */
   onBroken(stream: PeerStream, code: ErrorCode, detail: string): void;
 }
 
 /**
- * One byte stream with a peer, in the protocol of docs/formats/peer.md: preamble, hello both ways, then frames.
- * Both sides send messages; the side that dialed sends gossip and pings; the other answers the pings.
+ * One connection to a peer, in the protocol of docs/formats/peer.md: a preamble and a hello in each direction, then
+ * frames. Both sides send messages. The dialing side also sends gossip and pings, and the accepting side replies to the
+ * pings.
  *
- * Whatever bytes arrive, the worst that happens is `onBroken`.
+ * Malformed input can cause nothing worse than `onBroken`.
  */
 export class PeerStream implements ConnectionHandler {
-  /** Of a dialed stream: where to, and whom it should reach there; undefined for a seed. */
+  /** For an outgoing stream, the address and the expected node (none for a seed). Undefined for an incoming stream. */
   readonly target: DialTarget | undefined;
-  /** Who the other side is, once it was let in. */
+  /** The peer's identity, once the handshake has been accepted. */
   peer: NodeInfo | undefined;
-  /** What each side called its cluster when it said hello. */
+  /** The cluster ids in the hello that this node sent and in the hello that it received. */
   said: ClusterId | undefined;
   heard: ClusterId | undefined;
-  /** The highest level that the other side speaks. */
+  /** The highest format level that the peer supports. */
   newest: Level = LEVEL_FIRST;
-  /** In the owner's time: when it was made, and from then on when it was connected. */
+  /** Start of the current timeout, on the owner's clock: when the stream was created, and later when it connected. */
   bornMs: number;
-  /** The connection holds what was written: nothing may be written now. */
+  /** True while the connection applies backpressure. Nothing may be written until it drains. */
   blocked = false;
   closed = false;
-  /** Version of the book up to which the peer was told. */
+  /** The version of the peer registry up to which changes were sent to the peer. */
   toldVersion = 0;
 
   readonly #env: Env;
   readonly #owner: StreamOwner;
   readonly #reader: FrameReader;
   #connection: Connection | undefined;
-  /** The preamble as it comes in. */
+  /** The bytes of the peer's preamble received so far. */
   readonly #preamble = new Uint8Array(PREAMBLE_BYTES);
   #preambleLength = 0;
   #preambleSent = false;
   #helloSeen = false;
-  /** Dialed and not yet connected. */
+  /** True while an outgoing stream is not yet connected. */
   #connecting: boolean;
   #heardMs: number;
-  /** Something was heard since the last tick. */
+  /** True if the peer has shown activity since the last tick. */
   #heard = false;
-  /** Messages came, and left, since `takeQuiet`. */
+  /** Whether messages were received, and whether messages were sent, since the last `takeQuiet`. */
   #brought = false;
   #took = false;
   readonly #onBody = (body: Uint8Array): boolean => this.#frame(body);
@@ -130,7 +134,7 @@ export class PeerStream implements ConnectionHandler {
     this.#reader = new FrameReader(env, PEER_HELLO_BYTES_MAX);
   }
 
-  /** A dialed stream gets its connection right after it was made, an accepted one before it hears anything. */
+  /** Call right after constructing an outgoing stream, and before an incoming stream receives any data. */
   attach(connection: Connection): void {
     this.#connection = connection;
   }
@@ -143,7 +147,7 @@ export class PeerStream implements ConnectionHandler {
     return (this.#connection as Connection).remote;
   }
 
-  /** The other side was let in as `peer`. Frames of full size may come. */
+  /** Completes the handshake with `peer`, and allows frames of full size. */
   accept(peer: NodeInfo): void {
     this.peer = peer;
     this.#reader.bodyBytesMax = PEER_FRAME_BYTES_MAX;
@@ -155,7 +159,10 @@ export class PeerStream implements ConnectionHandler {
     this.#connection?.close();
   }
 
-  /** Called every tick: whether this stream has had its time. */
+  /**
+   * Call every tick. Returns "late" if connecting or the handshake timed out, and "silent" if an accepted peer timed
+   * out.
+   */
   overdue(nowMs: number): "late" | "silent" | undefined {
     if (this.#heard) this.#heardMs = nowMs;
     this.#heard = false;
@@ -163,7 +170,7 @@ export class PeerStream implements ConnectionHandler {
     return nowMs - this.bornMs > (this.#connecting ? PEER_DIAL_MS : PEER_HANDSHAKE_MS) ? "late" : undefined;
   }
 
-  /** Whether in one direction, or in both, no message went since it was asked last. */
+  /** Returns true if at least one direction has carried no message since the last call. */
   takeQuiet(): boolean {
     const quiet = !this.#brought || !this.#took;
     this.#brought = false;
@@ -173,7 +180,7 @@ export class PeerStream implements ConnectionHandler {
 
   // --- writing
 
-  /** A complete frame of messages, of the caller's. Returns as `Connection.write`. */
+  /** Writes a complete frame of messages from the caller's buffer. The result is that of `Connection.write`. */
   writeFrame(frame: Uint8Array): boolean {
     this.#took = true;
     return this.#write(frame);
@@ -221,7 +228,10 @@ export class PeerStream implements ConnectionHandler {
     this.#send((out) => out.bytes(PING_BODY));
   }
 
-  /** Rare, small frames: each in bytes of its own. Dropped when the connection is still busy with others. */
+  /**
+   * Sends a small, infrequent control frame from a new buffer. The frame is dropped if the connection applies
+   * backpressure.
+   */
   #send(write: (out: ByteWriter) => void): void {
     if (this.blocked) return;
     const out = new ByteWriter();
@@ -233,7 +243,7 @@ export class PeerStream implements ConnectionHandler {
     this.#write(out.view());
   }
 
-  // --- the connection's events
+  // --- connection events
 
   onOpen(): void {
     this.#connecting = false;
@@ -265,7 +275,7 @@ export class PeerStream implements ConnectionHandler {
     try {
       this.#reader.push(rest, this.#onBody);
     } catch (error) {
-      // Only this: an invariant that breaks while a message is handled must end the process.
+      // Catch nothing else: an invariant violation while a message is handled must end the process.
       if (!(error instanceof MalformedPeerBytes)) throw error;
       this.#break("SHERD_PEER_FRAME", `${error.message}.`);
     }
@@ -283,7 +293,7 @@ export class PeerStream implements ConnectionHandler {
     return false;
   }
 
-  /** To a dialer of another version: so that it learns why. */
+  /** Sends the preamble to a dialer of another protocol version, so that it can report the mismatch. */
   #sendPreamble(): void {
     if (this.#preambleSent) return;
     const out = new ByteWriter();
@@ -298,7 +308,7 @@ export class PeerStream implements ConnectionHandler {
     this.#owner.onBroken(this, code, detail);
   }
 
-  /** False when the stream was closed over it. */
+  /** Handles one frame. Returns false if the stream was closed as a result. */
   #frame(body: Uint8Array): boolean {
     const kind = body[0] as number;
     if (kind === FRAME_MESSAGES && this.peer !== undefined) {

@@ -2,21 +2,21 @@ import type { BootCounter, ClusterId, DirectoryId, ErrorCode, NodeId } from "../
 import type { ClusterMap, DirectoryLevels, Knock, NodeAddresses, NodeInfo, Verdict } from "../cluster/index.ts";
 import type { Disk, PeerLinks, PeerLinksHandler } from "../env/index.ts";
 
-/** Who this node is, as it tells its peers. */
+/** The identity that this node presents to its peers. */
 export interface PeerIdentity {
   readonly nodeId: NodeId;
-  /** By which its data directory knows the cluster. */
+  /** The cluster id stored in the node's data directory. */
   readonly clusterId: ClusterId;
   readonly directoryId: DirectoryId;
-  /** Durable, and higher than at any earlier start on this directory. */
+  /** Durable, and higher than at any earlier start with this data directory. */
   readonly bootCounter: BootCounter;
   readonly name: string;
   readonly addresses: NodeAddresses;
 }
 
 /**
- * What peers go by of a cluster map: the members, of whom this node may be one, and the nodes that were removed for good, which are
- * told so and must end.
+ * The part of the cluster map that the transport needs: the members, which may include this node, and the permanently
+ * removed nodes, which are refused and must shut down.
  */
 export type PeersMap = Pick<ClusterMap, "clusterId" | "nodes" | "membership">;
 
@@ -24,42 +24,51 @@ export interface PeersOptions {
   readonly self: PeerIdentity;
   /** The cluster map, or the bootstrap plan. */
   readonly map: PeersMap;
-  /** `host:port` of peers to ask for the others, at most `SEEDS_MAX`. */
+  /** Addresses (`host:port`) of peers from which to discover the others. At most `SEEDS_MAX`. */
   readonly seeds: readonly string[];
-  /** Says who is let in; rises when a peer asks for more. */
+  /** Determines the format level that peers must support. It is raised when a peer requires a higher level. */
   readonly levels: DirectoryLevels;
 }
 
-/** All that is needed of the data directory: the file `peers`. */
+/** Access to the data directory, used only for the file `peers`. */
 export type PeersDisk = Pick<Disk, "readFile" | "writeFile">;
 
 export type NodeAddressBook = ReadonlyMap<NodeId, NodeInfo>;
 
 export interface Peers extends PeerLinks {
-  /** So many of TICK_MS have `passed`, those of a stall not counted: what peers sent meanwhile is read first. */
+  /**
+   * Advances time by `passed` ticks. The caller excludes stalls, so that data sent during a stall is read before any
+   * timeout.
+   */
   tick(passed: number): void;
-  /** A new cluster map. Its directory ids override what was heard from the nodes themselves. */
+  /** Installs a new cluster map. Its directory ids override those that the nodes presented. */
   update(map: PeersMap): void;
-  /** All other nodes that were ever heard of, with the newest addresses known. A live view. */
+  /** A live view of all other nodes ever heard of, with their latest known addresses. */
   known(): NodeAddressBook;
   /** Counters since the start, for metrics. */
   numbers(): Readonly<Record<string, number>>;
-  /** Closes all connections. No event comes after it. */
+  /** Closes all connections. No events are delivered afterwards. */
   close(): void;
 }
 
 export interface PeersHandler extends PeerLinksHandler {
-  /** A node was heard of for the first time, or started again (perhaps elsewhere). */
+  /** A node was discovered, or has restarted, possibly at a new address. */
   onAddresses?(info: NodeInfo): void;
-  /** So many others have met the node's directory that its replicas may begin. Undefined: it is not known here. */
+  /**
+   * Returns true once this node has passed the bootstrap barrier. Without this method, the result is taken to be false.
+   */
   hasBegun?(): boolean;
-  /** A new directory asks for a place. `answer` is called once, perhaps within the call. */
+  /** A node with a new data directory asks to join. The handler calls `answer` once, possibly synchronously. */
   onKnock?(knock: Knock, answer: (verdict: Verdict) => void): void;
   /**
-   * The cluster does not let this node in: it has an emptied directory (SHERD_DATA_EMPTIED) or an old copy
-   * (SHERD_DATA_OLDER_COPY), its version is too old (SHERD_LEVEL_TOO_LOW), others have its place (SHERD_NODE_REMOVED), or the cluster was begun anew without it
-   * (SHERD_DATA_OUTLIVED). The node
-   * must end: under its old id it could vote twice, or misread what it is sent.
+   * The cluster refuses this node, for one of these reasons:
+   * - SHERD_DATA_EMPTIED: its data directory was wiped.
+   * - SHERD_DATA_OLDER_COPY: it runs on an old copy of its data directory.
+   * - SHERD_LEVEL_TOO_LOW: its version is too old.
+   * - SHERD_NODE_REMOVED: it was removed or replaced.
+   * - SHERD_DATA_OUTLIVED: the cluster was bootstrapped again without it.
+   *
+   * The node must shut down: it could otherwise vote twice under its id, or misread what it receives.
    */
   onRefused(code: ErrorCode, detail: string): void;
 }

@@ -2,17 +2,19 @@ import { EMPTY_BYTES, u32At } from "../base/index.ts";
 import { putU16 } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 
-/** A small change of a value's head row, which is made where the row stands (docs/formats/values.md). One object serves all. */
+/**
+ * A small in-place change to a collection's head row (docs/formats/values.md). One instance is reused for all changes.
+ */
 export class HeadEdit {
-  /** How long the row's payload was, and how long it is with the change. */
+  /** The length of the row's payload before and after the change. */
   before = 0;
   after = 0;
-  /** Where each tree begins. */
+  /** The offset of each changed tree in the payload. */
   readonly #starts: number[] = [];
   readonly #edits: (PageEdit | undefined)[] = [];
   readonly #deltas: number[] = [];
   #count = 0;
-  /** Of what the value's type adds: where it changes, and to what. */
+  /** The offset and the new bytes of a change to the type-specific data. */
   #addedAt = 0;
   #added: Uint8Array = EMPTY_BYTES;
 
@@ -23,18 +25,18 @@ export class HeadEdit {
     this.#added = EMPTY_BYTES;
   }
 
-  /** Behind all trees other bytes take the place of as many that stand there. */
+  /** Overwrites type-specific data, which follows the trees, without changing its length. */
   replace(at: number, bytes: Uint8Array): void {
     this.#addedAt = at;
     this.#added = bytes;
   }
 
-  /** Of a tree whose root is a page: it has so many more members. */
+  /** Adds `delta` to the element count of a tree whose root is a separate page. */
   count(start: number, delta: number): void {
     this.#put(start, undefined, delta);
   }
 
-  /** Of a tree whose root stands here. */
+  /** Edits a root leaf that is stored inline in the head row. */
   root(start: number, edit: PageEdit): void {
     this.#put(start, edit, 0);
     this.after += edit.after - edit.before;
@@ -47,18 +49,18 @@ export class HeadEdit {
     this.#count += 1;
   }
 
-  /** What is written, as commands pay for it. */
+  /** The number of bytes written, which is charged to the command. */
   get bytes(): number {
     let bytes = this.#added.length;
     for (let i = 0; i < this.#count; i += 1) bytes += this.#edits[i]?.bytes ?? 4;
     return bytes;
   }
 
-  /** `room` begins with the payload, and has room for what it becomes. */
+  /** Applies the change in place. `room` must start with the payload and be large enough for the result. */
   makeIn(room: Uint8Array): void {
     let length = this.before;
     if (this.#added.length > 0) room.set(this.#added, this.#addedAt);
-    // From the last one on, so that those before stand where they did.
+    // Go from last to first, so that the offsets of earlier trees stay valid.
     for (let i = this.#count - 1; i >= 0; i -= 1) {
       const start = this.#starts[i] as number;
       const edit = this.#edits[i];
@@ -77,7 +79,7 @@ function putCount(room: Uint8Array, at: number, delta: number): void {
   putU16(room, at + 2, count >>> 16);
 }
 
-/** The root that begins with its length at `start`, in a payload of `length` bytes. */
+/** Edits the inline root whose length field is at `start`, in a payload of `length` bytes. */
 function makeRoot(room: Uint8Array, start: number, edit: PageEdit, length: number): void {
   const { before, after } = edit;
   const from = start + 2;

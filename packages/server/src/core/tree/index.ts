@@ -1,14 +1,15 @@
 /**
- * tree: what hashes, lists, sets, sorted sets and streams are made of: an ordered, counted tree of small pages.
+ * The counted B+tree of small pages from which hashes, lists, sets, sorted sets and streams are built.
  *
  * Invariants
- * - A page that a reply may point to never changes: a change makes another one. Others are changed where they stand, by `PageEdit`.
- * - Where pages split and join, and what stands in them, is part of what entries mean: replicas must agree on the pages
- *   that a command touches.
- * - No step depends on the size of what it does not touch: ranges are cut off unread, and cleared later.
- * - Nothing is changed before `TreeValue.save`, or `StoredValue.changePages`, which leaves the same bytes.
+ * - A page that a reply may reference is copied on write. Other pages are edited in place, by `PageEdit`.
+ * - Page contents, splits and merges are part of the replicated semantics: all replicas must agree on the pages that a
+ *   command touches.
+ * - No operation's cost depends on data that it does not touch. Removed subtrees are unlinked without being read, and
+ *   garbage-collected later.
+ * - Nothing changes before `TreeValue.save` or `StoredValue.changePages`. Both produce the same bytes.
  *
- * It does not: know rows, commands, or what a member means.
+ * It does not: know about rows, commands, or the meaning of elements.
  */
 
 export type { HeadEdit } from "./head-edit.ts";

@@ -1,24 +1,24 @@
 import { compareBytes } from "../base/index.ts";
 import { belowAt, bodyAt, childAt, entriesOf, levelOf, restPageAt, slotAt, tailHere, tailLengthAt } from "./page.ts";
 
-/** An entry's key, and what stands in its page of its tail. */
+/** An entry's key and the inline part of its tail. */
 export interface EntryPlace {
   readonly key: Uint8Array;
   readonly tail: Uint8Array;
-  /** The rest of the tail is in another page. */
+  /** True if the tail continues in an overflow page. */
   readonly isCut: boolean;
 }
 
-/** What a page says of itself and of those below it, for who checks that a tree is whole. */
+/** The decoded structure of a page, for integrity checks. */
 export interface PageContent {
-  /** 0: a leaf. */
+  /** The height above the leaves; 0 for a leaf. */
   readonly level: number;
   readonly entries: number;
-  /** Of an inner page: its children, and how many members it says that each has. */
+  /** For an inner page: its children and the element count that it records for each. */
   readonly children: readonly { readonly page: number; readonly members: number }[];
-  /** Pages with the rest of entries. */
+  /** The overflow pages of its entries. */
   readonly rests: readonly number[];
-  /** The first entry of an inner page means nothing. */
+  /** The sort keys of the entries. In an inner page, the first one is meaningless. */
   readonly places: readonly EntryPlace[];
 }
 
@@ -41,7 +41,10 @@ export function inspectPage(page: Uint8Array): PageContent {
   };
 }
 
-/** Whether an entry may stand behind another. Those of a list have neither keys nor tails; of long tails the beginning is compared. */
+/**
+ * True if `one` may follow `before` in a page. List entries have no key or tail. Long tails are compared by their
+ * inline prefix.
+ */
 export function isBehind(one: EntryPlace, before: EntryPlace): boolean {
   const byKey = compareBytes(one.key, before.key);
   if (byKey !== 0) return byKey > 0;

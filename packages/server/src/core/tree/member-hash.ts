@@ -4,8 +4,9 @@ const T0 = 0x6c79_6765;
 const T1 = 0x7465_6462;
 
 /**
- * HalfSipHash-1-3 with a result of 64 bits, of which the first 48 are written: the order of hashes and sets, and the cursor of
- * HSCAN. Keyed, because members that a client chose to be equal in it would make HSCAN give all of them at once.
+ * Writes the first 48 bits of the 64-bit HalfSipHash-1-3 of a field or member. The hash orders hashes and sets, and
+ * serves as the cursor of HSCAN. It is keyed because a client could otherwise choose colliding fields, which HSCAN must
+ * return all at once.
  */
 export function hashMember(member: Uint8Array, to: Uint8Array, seeds: readonly [number, number]): void {
   const seed0 = seeds[0];
@@ -16,7 +17,7 @@ export function hashMember(member: Uint8Array, to: Uint8Array, seeds: readonly [
   let v3 = T1 ^ seed1;
   const { length } = member;
   const full = length >> 2;
-  // Behind the words come the rest with the length, and two steps that give the result.
+  // After the full words come the remaining bytes with the length, and then two finalization steps.
   for (let i = 0; i <= full + 2; i += 1) {
     let word = 0;
     if (i < full) word = u32At(member, i * 4) | 0;

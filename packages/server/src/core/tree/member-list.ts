@@ -1,22 +1,22 @@
-/** Fewer are sorted by comparing them. */
+/** Runs up to this length are sorted by insertion sort. */
 const SMALL_RUN = 24;
-/** For a member that has ended, and for each byte. */
+/** One bucket for elements that have no more bytes, and one for each byte value. */
 const BUCKETS = 257;
-/** Of a member beyond its key, as a first guess. */
+/** The initial estimate of an element's tail length. */
 const TAIL_BYTES = 24;
 
 /**
- * Members that are put into a tree, or taken out of it, together, so that each page is written once. They are bytes one behind the
- * other: objects for hundreds of thousands of them would cost more than all the rest.
+ * A batch of elements to insert into a tree or remove from it, so that each page is written once. The elements are
+ * packed into byte arrays, because one object each would dominate the cost for hundreds of thousands of them.
  */
 export class MemberList {
   readonly keyBytes: number;
-  /** Each has one of this length. */
+  /** The fixed length of every element's value. */
   readonly valueBytes: number;
   count = 0;
-  /** Key and tail of each. */
+  /** The key and tail of each element, concatenated. */
   #bytes: Uint8Array;
-  /** Where each begins, and behind the last one where that ends. */
+  /** The offset of each element in `#bytes`, followed by the end offset of the last one. */
   #starts: Uint32Array;
   #values: Uint8Array;
 
@@ -28,7 +28,7 @@ export class MemberList {
     this.#values = new Uint8Array(valueBytes * (expected + 1));
   }
 
-  /** Copies all of it. */
+  /** Appends a copy of the element. */
   add(key: Uint8Array, tail: Uint8Array, value?: Uint8Array): void {
     const { count, keyBytes, valueBytes } = this;
     const start = this.#starts[count] as number;
@@ -45,7 +45,7 @@ export class MemberList {
     this.#starts[count + 1] = end;
   }
 
-  /** A view, as all that follow. */
+  /** Returns a view, as do `tailOf` and `valueOf`. */
   keyOf(member: number): Uint8Array {
     const start = this.#starts[member] as number;
     return this.#bytes.subarray(start, start + this.keyBytes);
@@ -79,7 +79,7 @@ export class MemberList {
     for (let i = 0; i < this.valueBytes; i += 1) to[at + i] = this.#values[start + i] as number;
   }
 
-  /** Of the bytes of key and tail, how many two members have in common from their start. */
+  /** Returns the length of the common prefix of two elements, over key and tail. */
   commonBytes(one: number, other: number): number {
     const bytes = this.#bytes;
     const [from, otherFrom] = [this.#starts[one] as number, this.#starts[other] as number];
@@ -89,14 +89,14 @@ export class MemberList {
     return at - from;
   }
 
-  /** The members' numbers, for those that came in the tree's order. */
+  /** Returns the element indexes in insertion order, for elements that were added in tree order. */
   asGiven(): Uint32Array {
     const order = new Uint32Array(this.count);
     for (let i = 0; i < order.length; i += 1) order[i] = i;
     return order;
   }
 
-  /** Their numbers in the order that a tree has: by the bytes of key and tail. Each byte that tells them apart is looked at once. */
+  /** Returns the element indexes in tree order, which is bytewise by key and tail. Uses MSD radix sort. */
   sorted(): Uint32Array {
     const order = this.asGiven();
     const spare = new Uint32Array(this.count);
@@ -112,7 +112,7 @@ export class MemberList {
       }
       const at = this.#differAt(order, from, to, known);
       this.#divide(order, spare, from, to, at, ends);
-      // What has ended is equal as a whole.
+      // Skip bucket 0: elements that have no more bytes are equal.
       for (let bucket = 1; bucket < BUCKETS; bucket += 1) {
         const first = ends[bucket - 1] as number;
         const end = ends[bucket] as number;
@@ -122,7 +122,7 @@ export class MemberList {
     return order;
   }
 
-  /** Puts a run in the order of one byte. `ends`: gets where those of each byte end. */
+  /** Sorts a run by the byte at offset `at` (counting sort). Stores the end of each bucket in `ends`. */
   #divide(order: Uint32Array, spare: Uint32Array, from: number, to: number, at: number, ends: Uint32Array): void {
     ends.fill(0);
     for (let i = from; i < to; i += 1) {
@@ -144,13 +144,13 @@ export class MemberList {
     for (let i = from; i < to; i += 1) order[i] = spare[i] as number;
   }
 
-  /** 0: the member has ended; else its byte there and one more. */
+  /** Returns the bucket of the element's byte at `at`: the byte plus 1, or 0 past the element's end. */
   #byteAt(member: number, at: number): number {
     const place = (this.#starts[member] as number) + at;
     return place < (this.#starts[member + 1] as number) ? (this.#bytes[place] as number) + 1 : 0;
   }
 
-  /** The first place where some of them differ, or where all have ended. */
+  /** Returns the length of the common prefix of a run, whose first `known` bytes are known to be equal. */
   #differAt(order: Uint32Array, from: number, to: number, known: number): number {
     const first = order[from] as number;
     let common = this.keyBytes + this.tailBytesOf(first);

@@ -3,40 +3,43 @@ import { addBelow, belowAt, CHILD_BYTES, entryBytesAt, type NewEntry, valueLengt
 import { giveValueIn, insertChildIn, insertIn, removeIn } from "./page-splice.ts";
 import { copyOf, roomFor } from "./room.ts";
 
-/** Of finding the place, and of what moves. */
+/** The fixed cost of an edit, for locating the entry and moving bytes. */
 const EDIT_BYTES = 16;
 
-/** What happens to an entry of a leaf; or it is a change of an inner page. */
+/** The operation on a leaf's entry, or `inner` for any change to an inner page. */
 type Kind = "insert" | "remove" | "move" | "value" | "inner";
 
 /**
- * A small change of a page that can be made where the page stands: most commands change one entry of a leaf, and count above it. So nobody
- * copies a page for it. Nor is what it writes copied: that has to stay as it is until the change is made, or `keep` is called.
+ * A small change that can be applied to a page in place, without copying the page. Most commands change only one entry
+ * of a leaf and the counts above it. The edit does not copy its key, tail and value either: the caller must leave them
+ * unchanged until the edit is applied, or call `keep`.
  */
 export class PageEdit {
   readonly number: number;
-  /** As the command has seen it. */
+  /** The page as the command read it. */
   readonly page: Uint8Array;
-  /** How long the page was, and how long it is with the change. */
+  /** The length of the page before and after the edit. */
   readonly before: number;
   readonly after: number;
-  /** What is written, as commands pay for it. */
+  /** The number of bytes written, which is charged to the command. */
   readonly bytes: number;
-  /** Of an inner page: entries as it has them, each with how many more members there are below it. */
+  /**
+   * For an inner page: pairs of an entry index, as of before the edit, and the change to that entry's element count.
+   */
   counts: number[] | undefined = undefined;
   readonly #kind: Kind;
-  /** The entry that changes or goes, or before which another one comes. */
+  /** The entry that is changed or removed, or before which the new entry is inserted. */
   readonly at: number;
-  /** Before this one the entry comes back that moves. */
+  /** For a move: the index at which the entry is reinserted. */
   #to = 0;
-  /** What the entry has from now on; of one that stays, only the value is given. */
+  /** The entry's new contents. An edit that replaces the value sets only `value`. */
   key: Uint8Array = EMPTY_BYTES;
   tail: Uint8Array = EMPTY_BYTES;
   value: Uint8Array = EMPTY_BYTES;
-  /** The entry that an inner page gets. */
+  /** The entry to insert into an inner page. */
   child: NewEntry | undefined = undefined;
 
-  /** `growth`: of the page; `written`: bytes that come to it. */
+  /** `growth` is the change in the page's length, and `written` is the number of new bytes. */
   private constructor(kind: Kind, number: number, page: Uint8Array, at: number, growth: number, written: number) {
     this.number = number;
     this.page = page;
@@ -47,7 +50,7 @@ export class PageEdit {
     this.at = at;
   }
 
-  /** Of a leaf: with a new entry before one of its own. */
+  /** Inserts a new entry into a leaf, before `entry`. */
   static ofNew(
     number: number,
     page: Uint8Array,
@@ -64,12 +67,12 @@ export class PageEdit {
     return edit;
   }
 
-  /** Of a leaf: without one of its entries. */
+  /** Removes an entry from a leaf. */
   static ofGone(number: number, page: Uint8Array, entry: number): PageEdit {
     return new PageEdit("remove", number, page, entry, -entryBytesAt(page, entry), 0);
   }
 
-  /** Of a leaf: the entry, which has this tail and no value, comes to stand before another one, with another key. */
+  /** Gives a leaf's entry a new key and moves it before entry `to`. The entry must have this tail and no value. */
   static ofMove(
     number: number,
     page: Uint8Array,
@@ -85,21 +88,21 @@ export class PageEdit {
     return edit;
   }
 
-  /** Of a leaf: an entry that is wholly there has another value. */
+  /** Replaces the value of a leaf's entry, which must not have an overflow page. */
   static ofValue(number: number, page: Uint8Array, entry: number, value: Uint8Array): PageEdit {
     const edit = new PageEdit("value", number, page, entry, value.length - valueLengthAt(page, entry), value.length);
     edit.value = value;
     return edit;
   }
 
-  /** Of an inner page: so many more members below an entry. */
+  /** Adds to the element count of an inner page's entry. */
   static ofCount(number: number, page: Uint8Array, entry: number, members: number): PageEdit {
     const edit = new PageEdit("inner", number, page, entry, 0, 0);
     edit.counts = [entry, members];
     return edit;
   }
 
-  /** Of an inner page: an entry keeps so many members, and another one comes behind it. */
+  /** Records a child's split in an inner page: `entry` keeps `kept` elements, and `added` is inserted after it. */
   static ofSplit(number: number, page: Uint8Array, entry: number, added: NewEntry, kept: number): PageEdit {
     const written = added.key.length + CHILD_BYTES + added.body.length;
     const edit = new PageEdit("inner", number, page, entry + 1, written + 2, written);
@@ -108,14 +111,17 @@ export class PageEdit {
     return edit;
   }
 
-  /** It is made later, when what it was given may be something else. */
+  /** Copies the key, tail and value, so that the caller may reuse its buffers before the edit is applied. */
   keep(): void {
     if (this.key.length > 0) this.key = copyOf(this.key);
     if (this.tail.length > 0) this.tail = copyOf(this.tail);
     if (this.value.length > 0) this.value = copyOf(this.value);
   }
 
-  /** Changes the page where it stands: `room` has its bytes, those of a leaf perhaps from `start` on, and room for what it becomes. */
+  /**
+   * Applies the edit in place. `room` holds the page at offset `start`, which must be 0 for an inner page, and must be
+   * large enough for the result.
+   */
   makeIn(room: Uint8Array, start = 0): void {
     const { before, at, counts } = this;
     switch (this.#kind) {
@@ -134,7 +140,7 @@ export class PageEdit {
     }
   }
 
-  /** A copy of the page with the change. */
+  /** Returns a copy of the page with the edit applied. */
   madeOf(page: Uint8Array): Uint8Array {
     const { after } = this;
     const out = roomFor(Math.max(page.length, after));

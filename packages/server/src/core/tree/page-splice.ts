@@ -2,14 +2,14 @@ import { u16At } from "../base/index.ts";
 import { CHILD_BYTES, HEAD_BYTES, type NewEntry, putU16, putU32, shiftStarts } from "./page.ts";
 
 /**
- * Changes of one entry of a page, where the page stands: from `start` on in `room`, with `length` bytes, and with room behind it for what it
- * becomes.
+ * The functions in this file change one entry of a page in place. The page occupies `length` bytes from offset `start`
+ * of the buffer, which must be large enough for the result.
  */
 
 const slotBytesIn = (room: Uint8Array, start: number): number =>
   (room[start + 1] as number) + (room[start] === 0 ? 2 : 2 + CHILD_BYTES);
 
-/** Of a leaf: an entry that is wholly there comes before one of its own. */
+/** Inserts an entry without an overflow page into a leaf, before entry `at`. */
 export function insertIn(
   room: Uint8Array,
   start: number,
@@ -25,7 +25,7 @@ export function insertIn(
   if (value.length > 0) room.set(value, body + 2 + tail.length);
 }
 
-/** The same of an inner page, with which `room` begins. */
+/** Inserts an entry into an inner page, which must be at offset 0 of the buffer. */
 export function insertChildIn(
   room: Uint8Array,
   length: number,
@@ -38,7 +38,7 @@ export function insertChildIn(
   putU32(room, childAt + 4, below);
 }
 
-/** Gives a new entry its slot, with its key, and answers where its body is to stand. */
+/** Opens gaps for a new entry's slot and body, and writes the slot's key. Returns the offset of the body. */
 function makeWay(
   room: Uint8Array,
   start: number,
@@ -63,7 +63,7 @@ function makeWay(
   return body + slotBytes;
 }
 
-/** Answers how long the page is without the entry. */
+/** Removes an entry and returns the page's new length. */
 export function removeIn(room: Uint8Array, start: number, length: number, at: number): number {
   const keyBytes = room[start + 1] as number;
   const slotBytes = slotBytesIn(room, start);
@@ -80,7 +80,7 @@ export function removeIn(room: Uint8Array, start: number, length: number, at: nu
   return length - slotBytes - (behind - body);
 }
 
-/** Of a leaf: an entry that is wholly there gets another value. */
+/** Replaces the value of a leaf's entry, which must not have an overflow page. */
 export function giveValueIn(room: Uint8Array, start: number, length: number, at: number, value: Uint8Array): void {
   const keyBytes = room[start + 1] as number;
   const slotBytes = keyBytes + 2;

@@ -2,24 +2,24 @@ import { EMPTY_BYTES, u16At, u32At } from "../base/index.ts";
 import { roomFor } from "./room.ts";
 
 /**
- * A page of a tree as bytes; integers are little-endian (docs/formats/values.md):
+ * The layout of a B+tree page, which is a slotted page. Integers are little-endian (docs/formats/values.md):
  *
- *   page   u8 level (0: leaf) | u8 bytes of a key | u16 entries | slots | bodies
- *   slot   key | u16 where its body starts | inner pages: u32 child, u32 members below
- *   body   u16 length of the tail | tail | value
- *   or     u16 length of what is here of the tail, with LONG | u32 length of the tail | u32 length of the value |
- *          u32 the page that has the rest | what is here of the tail | the value's first bytes
+ *   page   u8 height (0: leaf) | u8 key length | u16 number of entries | slots | bodies
+ *   slot   key | u16 offset of the body | in inner pages: u32 child, u32 number of elements in the subtree
+ *   body   u16 tail length | tail | value
+ *   or     u16 inline tail length, with the LONG flag | u32 tail length | u32 value length |
+ *          u32 overflow page | inline part of the tail | first bytes of the value
  *
- * Functions that change a page give another one: bytes that a row or a reply may point to never change.
+ * Functions that add or remove entries return a new page, because a row or a reply may reference the old one.
  */
 export const HEAD_BYTES = 4;
-/** What a slot of an inner page has more than one of a leaf. */
+/** The extra bytes in a slot of an inner page: the child's page number and element count. */
 export const CHILD_BYTES = 8;
 const LONG = 0x8000;
 const LONG_HEAD_BYTES = 14;
-/** Of a long tail so much stands in its page: nearly always enough to tell it from others. */
+/** The length of the inline prefix of a long tail. It is nearly always enough to decide a comparison. */
 const LONG_TAIL_BYTES = 64;
-/** An entry that would take more than this part of a page has its rest in a page of its own. */
+/** An entry larger than the page limit divided by this number gets an overflow page. */
 const LONG_PART = 4;
 
 export function putU16(page: Uint8Array, at: number, value: number): void {
@@ -32,7 +32,8 @@ export function putU32(page: Uint8Array, at: number, value: number): void {
   putU16(page, at + 2, value >>> 16);
 }
 
-// These are asked many times in each command, so they call each other little: V8 puts only so much code into one caller.
+// These run many times per command, so they avoid calling each other: V8 limits how much code it inlines into one
+// caller.
 
 export const levelOf = (page: Uint8Array): number => page[0] as number;
 export const entriesOf = (page: Uint8Array): number => (page[2] as number) | ((page[3] as number) << 8);
@@ -48,18 +49,18 @@ export function bodyAt(page: Uint8Array, entry: number): number {
   return HEAD_BYTES + entries * slotBytes + u16At(page, HEAD_BYTES + entry * slotBytes + (page[1] as number));
 }
 
-/** Of its slot and its body. */
+/** The total size of an entry's slot and body. */
 export const entryBytesAt = (page: Uint8Array, entry: number): number =>
   slotBytesOf(page) + bodyAt(page, entry + 1) - bodyAt(page, entry);
 
-/** Of an inner page. */
+/** The end offset of a slot in an inner page. */
 const slotEndAt = (page: Uint8Array, entry: number): number =>
   HEAD_BYTES + (entry + 1) * ((page[1] as number) + 2 + CHILD_BYTES);
 
 export const childAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - CHILD_BYTES);
 export const belowAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - 4);
 
-/** Where the page stands: no reply points to a count. */
+/** Sets an entry's element count in place. That is safe because replies never reference counts. */
 export const setBelow = (page: Uint8Array, entry: number, members: number): void =>
   putU32(page, slotEndAt(page, entry) - 4, members);
 
@@ -76,7 +77,7 @@ export function membersOf(page: Uint8Array): number {
   return members;
 }
 
-/** How many are below the entries before this one of an inner page. */
+/** Returns the number of elements in the subtrees before this entry of an inner page. */
 export function membersBefore(page: Uint8Array, entry: number): number {
   const slotBytes = slotBytesOf(page);
   const first = HEAD_BYTES + keyBytesOf(page) + 6;
@@ -92,7 +93,7 @@ export function emptyPage(level: number, keyBytes: number): Uint8Array {
   return page;
 }
 
-/** An entry to be put into a page. Child and members: of inner pages. */
+/** An entry to insert into a page. `child` and `below` apply to inner pages only. */
 export interface NewEntry {
   readonly key: Uint8Array;
   readonly body: Uint8Array;
@@ -100,7 +101,7 @@ export interface NewEntry {
   readonly below: number;
 }
 
-/** The page without `removed` entries from `at` on, and with a new one there if one is given. */
+/** Returns a copy of the page in which `removed` entries from `at` are replaced by `entry`, if one is given. */
 export function splice(page: Uint8Array, at: number, removed: number, entry: NewEntry | undefined): Uint8Array {
   const slotBytes = slotBytesOf(page);
   const bodies = bodiesAt(page);
@@ -138,12 +139,12 @@ function shiftBodies(page: Uint8Array, from: number, to: number, by: number): vo
   shiftStarts(page, slotAt(page, from) + keyBytesOf(page), slotAt(page, to), slotBytesOf(page), by);
 }
 
-/** Of the slots from one place up to another, in which it stands where their bodies begin. */
+/** Adds `by` to the body offsets of consecutive slots. `from` is the position of the first slot's offset field. */
 export function shiftStarts(room: Uint8Array, from: number, to: number, slotBytes: number, by: number): void {
   for (let at = from; at < to; at += slotBytes) putU16(room, at, u16At(room, at) + by);
 }
 
-/** `slots` and `bodies` as they stand in a page. */
+/** Builds a page from slots and bodies that are already in page layout. */
 export function pageOfEntries(
   level: number,
   keyBytes: number,
@@ -160,7 +161,7 @@ export function pageOfEntries(
   return out;
 }
 
-/** The page without these entries, which are in ascending order. */
+/** Returns a copy of the page without the given entries, whose indexes must be ascending. */
 export function without(page: Uint8Array, removed: readonly number[]): Uint8Array {
   const slotBytes = slotBytesOf(page);
   const entries = entriesOf(page) - removed.length;
@@ -175,7 +176,7 @@ export function without(page: Uint8Array, removed: readonly number[]): Uint8Arra
   let body = HEAD_BYTES + entries * slotBytes;
   const start = body;
   for (let at = 0, kept = 0; at <= removed.length; at += 1) {
-    // Those up to the next one that is removed.
+    // Copy the entries up to the next removed one.
     const end = removed[at] ?? entriesOf(page);
     const from = bodyAt(page, kept);
     const to = bodyAt(page, end);
@@ -190,7 +191,7 @@ export function without(page: Uint8Array, removed: readonly number[]): Uint8Arra
   return out;
 }
 
-/** These entries as a page of their own. */
+/** Returns a new page with the entries from `first` up to, but excluding, `end`. */
 export function part(page: Uint8Array, first: number, end: number): Uint8Array {
   const from = bodyAt(page, first);
   const to = bodyAt(page, end);
@@ -205,7 +206,7 @@ export function part(page: Uint8Array, first: number, end: number): Uint8Array {
   return out;
 }
 
-/** The entries of both. */
+/** Returns a new page with the entries of both pages. */
 export function join(left: Uint8Array, right: Uint8Array): Uint8Array {
   const first = entriesOf(left);
   const entries = first + entriesOf(right);
@@ -225,19 +226,19 @@ export function join(left: Uint8Array, right: Uint8Array): Uint8Array {
 
 // --- bodies
 
-/** What entries have. */
+/** The layout of a tree's entries. */
 export interface EntryShape {
-  /** Of the part of a key that all members have, and by which they are ordered first; 0: they are ordered by position. */
+  /** The length of the fixed-size key by which elements are ordered first. If 0, elements are ordered by position. */
   readonly keyBytes: number;
-  /** So many bytes of each value are known without the pages of long members; not given: 0. */
+  /** The number of leading bytes of each value that are readable without its overflow page. Defaults to 0. */
   readonly firstBytes?: number;
 }
 
-/** Whether the rest of an entry goes to a page of its own, when it would stand in one of up to `limit` bytes. */
+/** True if an entry needs an overflow page when it is stored in a page of at most `limit` bytes. */
 export const isLong = ({ keyBytes }: EntryShape, tailBytes: number, valueBytes: number, limit: number): boolean =>
   keyBytes + tailBytes + valueBytes > limit / LONG_PART;
 
-/** How long the body of an entry is in such a page. */
+/** The length of an entry's body in a page of at most `limit` bytes. */
 export const bodyBytes = (shape: EntryShape, tailBytes: number, valueBytes: number, limit: number): number =>
   isLong(shape, tailBytes, valueBytes, limit)
     ? LONG_HEAD_BYTES + Math.min(tailBytes, LONG_TAIL_BYTES) + Math.min(valueBytes, shape.firstBytes ?? 0)
@@ -252,8 +253,8 @@ export function shortBody(tail: Uint8Array, value: Uint8Array): Uint8Array {
 }
 
 /**
- * The body of an entry in a page of up to `limit` bytes; `rests` keeps what has to stand in another page, and gives its number. The
- * value's first bytes are in both then.
+ * Encodes an entry's body for a page of at most `limit` bytes. If the entry is too long, `rests` stores its overflow
+ * page and returns that page's number. The first bytes of the value are then stored in both pages.
  */
 export function bodyOf(
   shape: EntryShape,
@@ -278,13 +279,13 @@ export function bodyOf(
   return body;
 }
 
-/** The page that has the rest of the entry; 0: there is none. */
+/** Returns the number of the entry's overflow page, or 0 if it has none. */
 export function restPageAt(page: Uint8Array, entry: number): number {
   const body = bodyAt(page, entry);
   return (u16At(page, body) & LONG) === 0 ? 0 : u32At(page, body + 10);
 }
 
-/** What the pages with the rest of its entries have. */
+/** Returns the total size of the overflow pages of the page's entries. */
 export function restBytesOf(page: Uint8Array): number {
   let bytes = 0;
   for (let entry = 0, entries = entriesOf(page); entry < entries; entry += 1) {
@@ -295,33 +296,33 @@ export function restBytesOf(page: Uint8Array): number {
   return bytes;
 }
 
-/** Length of the whole tail. */
+/** Returns the length of the tail, including any part in the overflow page. */
 export function tailLengthAt(page: Uint8Array, body: number): number {
   const length = u16At(page, body);
   return (length & LONG) === 0 ? length : u32At(page, body + 2);
 }
 
-/** What stands here of the tail. */
+/** Returns the inline part of the tail. */
 export function tailHere(page: Uint8Array, body: number): Uint8Array {
   const length = u16At(page, body);
   if ((length & LONG) === 0) return page.subarray(body + 2, body + 2 + length);
   return page.subarray(body + LONG_HEAD_BYTES, body + LONG_HEAD_BYTES + (length & ~LONG));
 }
 
-/** Length of the tail of an entry that is wholly here; below 0: it is not. */
+/** Returns the length of the tail, or -1 if the entry has an overflow page. */
 export function tailBytesHere(page: Uint8Array, body: number): number {
   const length = u16At(page, body);
   return (length & LONG) === 0 ? length : -1;
 }
 
-/** Length of the value. */
+/** Returns the length of the value, even if the value is in an overflow page. */
 export function valueLengthAt(page: Uint8Array, entry: number): number {
   const body = bodyAt(page, entry);
   const length = u16At(page, body);
   return (length & LONG) === 0 ? bodyAt(page, entry + 1) - body - 2 - length : u32At(page, body + 6);
 }
 
-/** What stands here of the value: its first bytes (`Shape.firstBytes`), or all of it. */
+/** Returns the inline part of the value: all of it, or its first bytes (`Shape.firstBytes`). */
 export function valueStart(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
   const length = u16At(page, body);
@@ -329,15 +330,15 @@ export function valueStart(page: Uint8Array, entry: number): Uint8Array {
   return page.subarray(body + tail, bodyAt(page, entry + 1));
 }
 
-/** Of an entry that is wholly here. */
+/** Returns the value of an entry that has no overflow page. */
 export function valueHere(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
   return page.subarray(body + 2 + u16At(page, body), bodyAt(page, entry + 1));
 }
 
 /**
- * How what stands here of an entry's tail compares with a tail: below 0, 0 or above. Undefined: it is equal as far as it is
- * here, and the rest decides.
+ * Compares the inline part of an entry's tail with `tail`, and returns a negative number, 0 or a positive number.
+ * Returns undefined if the result depends on the overflow page.
  */
 export function compareHere(page: Uint8Array, body: number, tail: Uint8Array): number | undefined {
   const length = u16At(page, body);
@@ -353,12 +354,12 @@ export function compareHere(page: Uint8Array, body: number, tail: Uint8Array): n
   return isLong && u32At(page, body + 2) > here ? undefined : here - tail.length;
 }
 
-/** A page in memory, and the rest of long entries, by their numbers. */
+/** Reads overflow pages by number. */
 export interface RestPages {
   read(page: number): Uint8Array;
 }
 
-/** The whole tail. */
+/** Returns the complete tail, reading the overflow page if necessary. */
 export function tailAt(page: Uint8Array, entry: number, pages: RestPages): Uint8Array {
   const body = bodyAt(page, entry);
   const here = tailHere(page, body);
@@ -377,7 +378,10 @@ export function valueAt(page: Uint8Array, entry: number, pages: RestPages): Uint
   return bytes.subarray(bytes.length - valueLengthAt(page, entry));
 }
 
-/** The shortest key that is above the entry before this one, and not above this one. */
+/**
+ * Returns the shortest separator that is greater than the previous entry and not greater than this one (suffix
+ * truncation).
+ */
 export function separatorAt(page: Uint8Array, entry: number, pages: RestPages): { key: Uint8Array; tail: Uint8Array } {
   const keyBytes = keyBytesOf(page);
   const before = slotAt(page, entry - 1);

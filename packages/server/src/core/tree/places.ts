@@ -22,52 +22,54 @@ import {
 } from "./page.ts";
 import { copyOf } from "./room.ts";
 
-/** What finding members takes of a value's pages. */
+/** The access to a collection's pages that a cursor needs. */
 export interface Pages {
-  /** Whether it is in memory; else it is noted as needed. */
+  /** True if the page is in memory. Otherwise the page is queued for fetching. */
   has(number: number): boolean;
-  /** Ends the command if it is not in memory. */
+  /** Throws `PageMissing`, which aborts the command, if the page is not in memory. */
   read(number: number): Uint8Array;
   missing(): never;
 }
 
-/** Part of what entries mean: replicas must agree on which pages a command touches. */
+/**
+ * The layout of a tree. It is part of the replicated semantics: replicas must agree on which pages a command touches.
+ */
 export interface Shape extends EntryShape {
-  /** The largest leaf. */
+  /** The maximum size of a leaf. */
   readonly leafBytes: number;
 }
 
-/** The largest inner page. */
+/** The maximum size of an inner page. */
 export const INNER_BYTES = 4096;
 
 const LEAVES_AHEAD_MIN = 4;
 
-/**
- * Finds members in a tree. `seek` and `seekAt` go to a place; what follows is about that place, until something is changed.
- */
+/** A cursor over a B+tree. The `seek` methods position the cursor. A change to the tree invalidates the position. */
 export abstract class Places<From extends Pages = Pages> {
   protected readonly pages: From;
   protected readonly shape: Shape;
-  /** The root keeps its number for ever. While it is a leaf it stands in the value's head row. */
+  /**
+   * The root's page number never changes. While the root is a leaf, it is stored inline in the collection's head row.
+   */
   protected readonly rootNumber: number;
   root: Uint8Array;
   count: number;
-  /** The way from the root to the place: pages' numbers, pages, and entries in them. */
+  /** The path from the root to the cursor's position: the page number, the page and the entry index at each depth. */
   protected readonly numbers: number[] = [0, 0, 0, 0];
   protected readonly path: Uint8Array[] = [EMPTY_BYTES, EMPTY_BYTES, EMPTY_BYTES, EMPTY_BYTES];
   protected readonly at: number[] = [0, 0, 0, 0];
   protected depth = 0;
-  /** The last `seek` found an equal member. */
+  /** True if the last `seek` found an exact match. */
   found = false;
-  /** See `locate`. */
+  /** Set by `locate`. */
   page: Uint8Array = EMPTY_BYTES;
   keyFrom = 0;
   tailFrom = 0;
   valueFrom = 0;
   end = 0;
-  /** That `next`, `previous` and `follow` have come to. */
+  /** The number of leaves that `next`, `previous` and `follow` have visited. It determines how far to read ahead. */
   #leaves = 0;
-  /** `follow` goes to another leaf. */
+  /** True while `follow` seeks to another leaf, which enables read-ahead. */
   #isAhead = false;
 
   constructor(pages: From, shape: Shape, rootNumber: number, root: Uint8Array, count: number) {
@@ -78,7 +80,7 @@ export abstract class Places<From extends Pages = Pages> {
     this.count = count;
   }
 
-  /** Begins with another tree of the same shape. */
+  /** Reuses the cursor for another tree of the same shape. */
   protected begin(root: Uint8Array, count: number): void {
     this.root = root;
     this.count = count;
@@ -89,17 +91,17 @@ export abstract class Places<From extends Pages = Pages> {
     return number === this.rootNumber ? this.root : this.pages.read(number);
   }
 
-  /** The same for who does not look at the numbers of members below: they may be older. */
+  /** Like `pageOf`, for searches by key, which do not need current element counts. */
   protected searched(number: number): Uint8Array {
     return this.pageOf(number);
   }
 
-  /** The page on the way to the place, with numbers of members below that were changed since. */
+  /** Returns the page at this depth of the path, with any later changes to its element counts. */
   protected pageAt(depth: number): Uint8Array {
     return this.path[depth] as Uint8Array;
   }
 
-  /** How an entry compares with a member: below 0, 0 or above. */
+  /** Compares an entry with a key and tail. Returns a negative number, 0 or a positive number. */
   protected compare(page: Uint8Array, entry: number, key: Uint8Array, tail: Uint8Array): number {
     const slot = slotAt(page, entry);
     for (let i = 0; i < this.shape.keyBytes; i += 1) {
@@ -109,7 +111,7 @@ export abstract class Places<From extends Pages = Pages> {
     return this.#compareTail(page, entry, tail);
   }
 
-  /** How the key of the member at the place compares with another one. */
+  /** Compares the current element's key with `key`. */
   compareKey(key: Uint8Array): number {
     const page = this.path[this.depth] as Uint8Array;
     const slot = slotAt(page, this.at[this.depth] as number);
@@ -120,7 +122,7 @@ export abstract class Places<From extends Pages = Pages> {
     return 0;
   }
 
-  /** How the member at the place compares with the one at the place of another tree with the same keys. */
+  /** Compares the current element with that of another cursor, whose tree must have the same ordering. */
   compareWith(other: Places): number {
     return this.#compareWith(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, other);
   }
@@ -136,7 +138,9 @@ export abstract class Places<From extends Pages = Pages> {
     return this.#compareTail(page, entry, other.tail);
   }
 
-  /** The first entry not below the member; `found` says whether it is equal. */
+  /**
+   * Binary search: returns the first entry that is not less than the key and tail. Sets `found` if the entry is equal.
+   */
   protected lower(page: Uint8Array, key: Uint8Array, tail: Uint8Array): number {
     const { keyBytes } = this.shape;
     const slotBytes = slotBytesOf(page);
@@ -171,7 +175,7 @@ export abstract class Places<From extends Pages = Pages> {
     return whole.length - tail.length;
   }
 
-  /** Goes to the first member not below the key; true if it is equal. */
+  /** Moves to the first element that is not less than the key and tail. Returns true if the element is equal. */
   seek(key: Uint8Array, tail: Uint8Array): boolean {
     let number = this.rootNumber;
     for (let depth = 0; ; depth += 1) {
@@ -187,8 +191,9 @@ export abstract class Places<From extends Pages = Pages> {
   }
 
   /**
-   * Goes on to the first member that is not below the one where another tree stands, which has the same keys; true if it is equal.
-   * Nothing may have changed since the last place.
+   * Advances to the first element that is not less than the current element of `other`, whose tree must have the same
+   * ordering. Returns true if the elements are equal. The tree must not have changed since the cursor was last
+   * positioned.
    */
   follow(other: Places): boolean {
     const leaf = this.path[this.depth];
@@ -207,7 +212,9 @@ export abstract class Places<From extends Pages = Pages> {
     return order === 0;
   }
 
-  /** In a tree of one page: goes to the member with this tail, whatever its key; false: there is none. */
+  /**
+   * Moves to the element with this tail, whatever its key, in a tree of a single page. Returns false if there is none.
+   */
   seekTail(tail: Uint8Array): boolean {
     const { root } = this;
     const entries = entriesOf(root);
@@ -217,7 +224,7 @@ export abstract class Places<From extends Pages = Pages> {
     return entry < entries;
   }
 
-  /** Members often begin alike, so they are compared from their ends. */
+  /** Compares from the last byte, because elements often share a prefix. */
   #hasTail(page: Uint8Array, entry: number, tail: Uint8Array): boolean {
     const body = bodyAt(page, entry);
     const length = tailBytesHere(page, body);
@@ -227,7 +234,7 @@ export abstract class Places<From extends Pages = Pages> {
     return true;
   }
 
-  /** Goes to the member at an index, or behind the last one: then it is false. */
+  /** Moves to the element at `index`. Returns false if the position is past the last element. */
   seekAt(index: number): boolean {
     let left = index;
     let number = this.rootNumber;
@@ -238,7 +245,7 @@ export abstract class Places<From extends Pages = Pages> {
         this.#enter(depth, number, page, left);
         return left < entriesOf(page);
       }
-      // From the nearer end: lists and streams are read at both.
+      // Scan from the nearer end, because lists and streams are read at both ends.
       let entry = 0;
       if (left < members / 2) {
         for (let below = belowAt(page, 0); left >= below; below = belowAt(page, entry)) {
@@ -264,7 +271,7 @@ export abstract class Places<From extends Pages = Pages> {
     this.depth = depth;
   }
 
-  /** The index of the place. */
+  /** Returns the index of the current position. */
   rank(): number {
     let sum = this.at[this.depth] as number;
     for (let depth = 0; depth < this.depth; depth += 1)
@@ -272,25 +279,27 @@ export abstract class Places<From extends Pages = Pages> {
     return sum;
   }
 
-  /** Goes to the last member that is below the key, or equal to it; false: there is none. */
+  /** Moves to the last element that is not greater than the key and tail. Returns false if there is none. */
   seekLast(key: Uint8Array, tail: Uint8Array): boolean {
     return this.seek(key, tail) || this.previous();
   }
 
-  /** Whether there is a member at the place; behind the last one of a leaf it goes to the next leaf first. */
+  /**
+   * If the cursor is past the end of a leaf, moves to the next leaf. Returns true if the cursor is then on an element.
+   */
   settle(): boolean {
     const page = this.path[this.depth] as Uint8Array;
     return (this.at[this.depth] as number) < entriesOf(page) || this.#toLeaf(1);
   }
 
-  /** Goes to the next member; false: there is none. */
+  /** Moves to the next element. Returns false if there is none. */
   next(): boolean {
     const entry = (this.at[this.depth] as number) + 1;
     this.at[this.depth] = entry;
     return entry < entriesOf(this.path[this.depth] as Uint8Array) || this.#toLeaf(1);
   }
 
-  /** Goes so many members on; false: there are not so many. */
+  /** Advances by the given number of elements. Returns false if that is past the end. */
   skip(members: number): boolean {
     const entry = (this.at[this.depth] as number) + members;
     if (entry >= entriesOf(this.path[this.depth] as Uint8Array)) return this.seekAt(this.rank() + members);
@@ -298,7 +307,7 @@ export abstract class Places<From extends Pages = Pages> {
     return true;
   }
 
-  /** Goes to the member before; false: there is none. */
+  /** Moves to the previous element. Returns false if there is none. */
   previous(): boolean {
     const entry = (this.at[this.depth] as number) - 1;
     if (entry < 0) return this.#toLeaf(-1);
@@ -306,7 +315,7 @@ export abstract class Places<From extends Pages = Pages> {
     return true;
   }
 
-  /** Goes to the first member of the next leaf, or to the last one of the leaf before. */
+  /** Moves to the first element of the next leaf, or to the last element of the previous leaf. */
   #toLeaf(step: 1 | -1): boolean {
     let depth = this.depth - 1;
     for (; depth >= 0; depth -= 1) {
@@ -330,8 +339,9 @@ export abstract class Places<From extends Pages = Pages> {
   }
 
   /**
-   * Who walks from leaf to leaf wants those behind this one, too: as many as it has walked over are fetched with it, wherever they
-   * hang. A fresh start for each, or for each page above them, would take quadratic time.
+   * Handles a missing page during a scan: also queues as many following leaves as the scan has visited, under any
+   * parent, and aborts the command. Restarting the command for each leaf, or for each parent, would take quadratic
+   * time.
    */
   #missAhead(depth: number, step: 1 | -1): never {
     let left = Math.max(LEAVES_AHEAD_MIN, this.#leaves);
@@ -340,7 +350,10 @@ export abstract class Places<From extends Pages = Pages> {
     return this.pages.missing();
   }
 
-  /** Looks for so many pages below an inner one, from an entry on, and answers how many of them it has not. */
+  /**
+   * Requests up to `pages` pages below an inner page, starting at entry `from`. Returns how many remain to be
+   * requested.
+   */
   #lookBelow(page: Uint8Array, from: number, step: 1 | -1, pages: number): number {
     const entries = entriesOf(page);
     let left = pages;
@@ -356,23 +369,24 @@ export abstract class Places<From extends Pages = Pages> {
     return left;
   }
 
-  /** The leaf at the place: how many members it has, its bytes, and those that long members have in pages of their own. */
+  /** The current leaf's element count, its size, and the total size of its overflow pages. */
   get leaf(): { readonly members: number; readonly bytes: number; readonly restBytes: number } {
     const page = this.path[this.depth] as Uint8Array;
     return { members: entriesOf(page), bytes: page.length, restBytes: restBytesOf(page) };
   }
 
-  // --- the member at the place
+  // --- the current element
 
   /**
-   * Says where in `page` the member's key, tail and value stand, for who copies them from there: `keyFrom`, `tailFrom`, `valueFrom` and
-   * `end`. False: tail and value are long, and have their rest in another page.
+   * Sets `page`, `keyFrom`, `tailFrom`, `valueFrom` and `end` to the location of the current element, so that the
+   * caller can copy it without allocating views. Returns false if the element has an overflow page; only `page` and
+   * `keyFrom` are then set.
    */
   locate(): boolean {
     const page = this.path[this.depth] as Uint8Array;
     const entry = this.at[this.depth] as number;
     this.page = page;
-    // As `slotAt` and `bodyAt`, which would read the page's head again and again for each member of a reply.
+    // Inlines `slotAt` and `bodyAt`, which would read the page header repeatedly for each element of a reply.
     const { keyBytes } = this.shape;
     const slotBytes = keyBytes + 2;
     const slot = HEAD_BYTES + entry * slotBytes;
@@ -387,7 +401,7 @@ export abstract class Places<From extends Pages = Pages> {
     return true;
   }
 
-  /** A view of its key. */
+  /** A view of the current element's key. */
   get key(): Uint8Array {
     const page = this.path[this.depth] as Uint8Array;
     const slot = slotAt(page, this.at[this.depth] as number);
@@ -402,19 +416,19 @@ export abstract class Places<From extends Pages = Pages> {
     return valueAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, this.pages);
   }
 
-  /** The value for who keeps it while the page changes where it stands. */
+  /** The value, in bytes that stay valid when the page is edited in place. */
   get valueToKeep(): Uint8Array {
     const page = this.path[this.depth] as Uint8Array;
     const entry = this.at[this.depth] as number;
     return restPageAt(page, entry) === 0 ? copyOf(valueHere(page, entry)) : this.value;
   }
 
-  /** At least its first bytes (`Shape.firstBytes`). Known without the pages of long members. */
+  /** At least the first bytes of the value (`Shape.firstBytes`). Never reads an overflow page. */
   get valueStart(): Uint8Array {
     return valueStart(this.path[this.depth] as Uint8Array, this.at[this.depth] as number);
   }
 
-  /** The same of its length. */
+  /** The length of the value. Never reads an overflow page. */
   get valueLength(): number {
     return valueLengthAt(this.path[this.depth] as Uint8Array, this.at[this.depth] as number);
   }

@@ -19,15 +19,18 @@ import { copyOf } from "./room.ts";
 import { areJoined, removing, SMALL_PART } from "./small-edits.ts";
 import { PageMissing, type ValuePages } from "./value-pages.ts";
 
-/** Further ones make copies of their pages: to look through them all for each page would take quadratic time. */
+/**
+ * Beyond this number of pending edits, pages are copied instead, because searching the edits for each page is
+ * quadratic.
+ */
 const EDITS_MAX = 8;
 
-/** Of a page from which members were removed. */
+/** How full a page is after elements were removed from it. */
 type Left = "nothing" | "little" | "enough";
 
-/** Takes members out of a tree: one, a range, or many together. */
+/** The removal operations of a B+tree: one element, a range, or a batch. */
 export abstract class Removing extends Places<ValuePages> {
-  /** The root was made by this command. */
+  /** True if this command created the current root page, and so may modify it in place. */
   #ownsRoot = false;
 
   constructor(pages: ValuePages, shape: Shape, rootNumber: number, root: Uint8Array | undefined, count: number) {
@@ -38,7 +41,7 @@ export abstract class Removing extends Places<ValuePages> {
     return this.#ownsRoot;
   }
 
-  /** One page has all members. */
+  /** True if the tree consists of a single leaf. */
   get isLeaf(): boolean {
     return levelOf(this.root) === 0;
   }
@@ -82,7 +85,7 @@ export abstract class Removing extends Places<ValuePages> {
     return this.root;
   }
 
-  /** The same for an edit by which an inner page gets another entry: who searches wants to see it. */
+  /** Like `edit`, for an edit that adds an entry to an inner page. Later searches must see that entry. */
   protected editEntries(edit: PageEdit): void {
     this.pages.hasNewEntries = true;
     this.edit(edit);
@@ -98,7 +101,7 @@ export abstract class Removing extends Places<ValuePages> {
     return this.path[depth] as Uint8Array;
   }
 
-  /** Removes the member at the place. */
+  /** Removes the current element. */
   remove(): void {
     const depth = this.depth;
     const page = this.path[depth] as Uint8Array;
@@ -121,12 +124,15 @@ export abstract class Removing extends Places<ValuePages> {
     this.edit(edit);
   }
 
-  /** There are more members below the page on the path. */
+  /** Adds `delta` to the element count of the path's entry at this depth. */
   protected recount(depth: number, delta: number): void {
     this.changeBelow(this.numbers[depth] as number, this.path[depth] as Uint8Array, this.at[depth] as number, delta);
   }
 
-  /** Removes the members from one index up to another: subtrees between them are cut off unread. */
+  /**
+   * Removes the elements with indexes from `from` up to, but excluding, `to`. Subtrees within the range are unlinked
+   * unread.
+   */
   removeRange(from: number, to: number): void {
     const end = Math.min(to, this.count);
     if (from >= end) return;
@@ -136,19 +142,22 @@ export abstract class Removing extends Places<ValuePages> {
     this.#shrinkRoot();
   }
 
-  /** A root with one child: that takes its place. */
+  /** While the root has a single child, replaces the root with that child. */
   #shrinkRoot(): void {
     while (levelOf(this.root) > 0 && entriesOf(this.root) === 1) {
       const number = childAt(this.root, 0);
       const child = this.pages.read(number);
       this.pages.deleteRests(this.root, 0, 1);
-      // A copy: what the store has never changes, and a root of our own may.
+      // Copy the child: the store's page must not change, but a root that this command owns may.
       this.put(this.rootNumber, copyOf(child));
       this.pages.delete(number);
     }
   }
 
-  /** Removes members that are all there, each once; `order`: their numbers in the tree's order. Pages without any are not read. */
+  /**
+   * Removes a batch of distinct elements, which must all exist. `order` lists their indexes in tree order. Only
+   * affected pages are read.
+   */
   removeAll(members: MemberList, order: Uint32Array): void {
     if (order.length === 0) return;
     if (order.length === this.count) return this.clear();
@@ -186,7 +195,7 @@ export abstract class Removing extends Places<ValuePages> {
       try {
         left[entry] = this.#removeBelow(number, members, order.subarray(from, to));
       } catch (error) {
-        // The others are looked for as well, so that all that are missing are fetched together.
+        // Continue with the other children, so that all missing pages are fetched together.
         if (!(error instanceof PageMissing)) throw error;
         missing = error;
       }
@@ -206,13 +215,13 @@ export abstract class Removing extends Places<ValuePages> {
     return this.pageOf(number).length < INNER_BYTES / SMALL_PART ? "little" : "enough";
   }
 
-  /** The entry of an inner page below which a member is. */
+  /** Returns the entry of an inner page whose subtree contains the element. */
   #childWith(page: Uint8Array, members: MemberList, member: number): number {
     const entry = this.lower(page, members.keyOf(member), members.tailOf(member));
     return this.found || entry === 0 ? entry : entry - 1;
   }
 
-  /** Where the members begin that are not below an entry. */
+  /** Returns the first position in `order`, starting at `from`, whose element is not less than the entry. */
   #firstFrom(page: Uint8Array, entry: number, members: MemberList, order: Uint32Array, from: number): number {
     let low = from;
     let high = order.length;
@@ -234,7 +243,9 @@ export abstract class Removing extends Places<ValuePages> {
     this.count = 0;
   }
 
-  /** Removes members of a page, never all; true: it has become small. */
+  /**
+   * Removes a range of elements from a subtree, but never all of them. Returns true if the page has become underfull.
+   */
   #cut(number: number, from: number, to: number): boolean {
     const page = this.pageOf(number);
     if (levelOf(page) === 0) {
@@ -254,10 +265,10 @@ export abstract class Removing extends Places<ValuePages> {
     return this.#cutChildren(number, page, entry, start, end);
   }
 
-  /** The range begins in the child of this entry; indexes count from its first member. */
+  /** Removes a range that starts in the child of `entry`. The indexes are relative to that child's first element. */
   #cutChildren(number: number, page: Uint8Array, entry: number, from: number, to: number): boolean {
     const below = belowAt(page, entry);
-    // A part of the first child stays.
+    // True if part of the first child remains.
     const staysPartly = from > 0 || to < below;
     const first = staysPartly ? entry + 1 : entry;
     let isSmall = false;
@@ -289,7 +300,7 @@ export abstract class Removing extends Places<ValuePages> {
     return this.pageOf(number).length < INNER_BYTES / SMALL_PART;
   }
 
-  /** Joins a child and the one behind it, if one is nearly empty and both fit well into a page. */
+  /** Merges a child with its right sibling if one of them is underfull and both fit comfortably in one page. */
   #merge(number: number, entry: number): void {
     const page = this.pageOf(number);
     if (entry + 1 >= entriesOf(page)) return;
@@ -299,7 +310,7 @@ export abstract class Removing extends Places<ValuePages> {
     if (!areJoined(first.length, second.length, this.limit(first))) return;
     let moved = 0;
     if (levelOf(second) > 0) {
-      // Its first key will mean something: it is the bound that the parent had.
+      // The right page's first key becomes significant after the merge, so replace it with the parent's separator.
       const slot = slotAt(page, entry + 1);
       const key = page.slice(slot, slot + this.shape.keyBytes);
       const body = page.slice(bodyAt(page, entry + 1), bodyAt(page, entry + 2));

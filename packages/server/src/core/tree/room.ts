@@ -1,10 +1,10 @@
 import { Pieces } from "../base/index.ts";
 
-/** Many pages share a buffer: one for each would cost more than what is written to it. */
+/** Pages share buffers, because allocating a buffer for each page would cost more than filling it. */
 const pieces = new Pieces(64 * 1024);
 
-/** Zeroes for a page that is about to be written. No byte is given out twice, so whoever has a view of a page may keep it. */
+/** Allocates a zeroed page. Memory is never reused, so a view of a page stays valid. */
 export const roomFor = (bytes: number): Uint8Array => pieces.take(bytes);
 
-/** The same bytes, to be changed. */
+/** Returns a copy of the page that the caller may modify. */
 export const copyOf = (page: Uint8Array): Uint8Array => pieces.copy(page);

@@ -2,18 +2,18 @@ import { bodyAt, entriesOf, isLong, restPageAt, tailBytesHere } from "./page.ts"
 import { PageEdit } from "./page-edit.ts";
 import type { Shape } from "./places.ts";
 
-/** A leaf that keeps less than this part of what it may have is joined with a neighbour. */
+/** A page is underfull, and may be merged with a sibling, below its maximum size divided by this number. */
 export const SMALL_PART = 4;
-/** Both together fit into this part of a page then. */
+/** Two pages are merged only if the result fits in this fraction of the maximum size. */
 const JOINED_PART = 0.8;
 
-/** Whether neighbours of these lengths become one page of up to `limit` bytes. */
+/** True if siblings of these sizes should be merged into one page of at most `limit` bytes. */
 export const areJoined = (first: number, second: number, limit: number): boolean =>
   Math.min(first, second) <= limit / SMALL_PART && first + second <= limit * JOINED_PART;
 
 /**
- * The changes of one member that concern its leaf alone: they are made where that stands. Each is undefined if it takes more: another page, because
- * the entry is long, or the neighbours, because the leaf becomes too large or too small.
+ * This function and the following two build an in-place edit for a change to one element that affects only its leaf.
+ * They return undefined if the change needs an overflow page, a split or a merge.
  */
 
 export function replacing(
@@ -43,7 +43,7 @@ export function inserting(
   return edit.after > shape.leafBytes ? undefined : edit;
 }
 
-/** `isRoot`: the leaf has no neighbours. It may become small, but not empty. */
+/** With `isRoot`, the leaf has no siblings, so it may become underfull, but not empty. */
 export function removing(
   shape: Shape,
   number: number,

@@ -7,7 +7,7 @@ import { areJoined, inserting, removing, replacing, SMALL_PART } from "./small-e
 import { HAS_ENDS, HAS_PAGES, ID_BYTES, rootNumber } from "./tree-value.ts";
 import { missPage } from "./value-pages.ts";
 
-/** Of an inner page that is to be changed already. */
+/** Returns the count changes of the pending edit of an inner page, if the page has one. */
 function countsOf(page: number, edits: readonly PageEdit[]): number[] | undefined {
   for (let i = 0; i < edits.length; i += 1) {
     const { number, counts } = edits[i] as PageEdit;
@@ -16,16 +16,17 @@ function countsOf(page: number, edits: readonly PageEdit[]): number[] | undefine
   return undefined;
 }
 
-/** Where the pages of all values are. */
+/** The store that holds the pages of all collections. */
 export interface StoredPages {
-  /** Undefined: not in memory; it is noted that it is needed. */
+  /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
   page(slot: Slot, value: number, page: number): Uint8Array | undefined;
-  /** Makes a small change of a page that was found. */
+  /** Applies an edit to a page that `page` has returned. */
   editPage(slot: Slot, value: number, edit: PageEdit): void;
 }
 
 /**
- * A tree that is read, and changed as far as small changes go. Its root is read when somebody looks for a member: many ask for the count alone.
+ * A tree for reads and small in-place edits. A root page is read lazily, because many commands need only the element
+ * count.
  */
 export class StoredTree extends Places {
   #isUnread = false;
@@ -37,7 +38,7 @@ export class StoredTree extends Places {
     this.#empty = empty;
   }
 
-  /** `root` undefined: it is a page. */
+  /** `root` is undefined if the root is a separate page. */
   open(root: Uint8Array | undefined, count: number): void {
     this.begin(root ?? EMPTY_BYTES, count);
     this.#isUnread = root === undefined;
@@ -47,12 +48,12 @@ export class StoredTree extends Places {
     this.open(this.#empty, 0);
   }
 
-  /** One page has all members. */
+  /** True if the tree consists of a single leaf. */
   get isLeaf(): boolean {
     return !this.#isUnread && (this.root[0] as number) === 0;
   }
 
-  // --- small changes of the member at the place, as `small-edits.ts` says; nothing is done before `StoredValue.changePages`
+  // --- edits at the cursor (see `small-edits.ts`), which take effect only with `StoredValue.changePages`
 
   replacing(value: Uint8Array): PageEdit | undefined {
     const { depth } = this;
@@ -65,14 +66,14 @@ export class StoredTree extends Places {
     );
   }
 
-  /** Before the place. */
+  /** Builds an edit that inserts before the current position. */
   inserting(key: Uint8Array, tail: Uint8Array, value: Uint8Array): PageEdit | undefined {
     const { depth } = this;
     const page = this.path[depth] as Uint8Array;
     return inserting(this.shape, this.numbers[depth] as number, page, this.at[depth] as number, key, tail, value);
   }
 
-  /** Undefined also for the last one. */
+  /** Builds an edit that removes the current element. Also returns undefined for the last element of a leaf. */
   removing(): PageEdit | undefined {
     const { depth } = this;
     const page = this.path[depth] as Uint8Array;
@@ -80,12 +81,13 @@ export class StoredTree extends Places {
     const entry = this.at[depth] as number;
     const edit = removing(this.shape, number, page, entry, depth === 0);
     if (edit !== undefined || depth === 0) return edit;
-    // The last page of a list that is taken from there becomes small again and again, beside a full one.
+    // Popping from a list keeps making its end leaf underfull next to a full one. No merge follows, so an edit is
+    // enough.
     const small = removing(this.shape, number, page, entry, true);
     return small !== undefined && this.#staysAlone(small.after) ? small : undefined;
   }
 
-  /** Whether a leaf that becomes so small brings no pages together: `Removing` looks at the same ones. */
+  /** True if shrinking the leaf to `bytes` causes no merge. Checks the same siblings as the general removal code. */
   #staysAlone(bytes: number): boolean {
     const above = this.depth - 1;
     for (let depth = above; depth > 0; depth -= 1)
@@ -99,12 +101,18 @@ export class StoredTree extends Places {
     return true;
   }
 
-  /** The member, which could be removed and has no value, goes to before another entry of its leaf, with another key. */
+  /**
+   * Builds an edit that gives the current element a new key and moves it before entry `to` of its leaf. The element
+   * must be removable in place and have no value.
+   */
   moving(to: number, key: Uint8Array, tail: Uint8Array): PageEdit {
     return PageEdit.ofMove(this.leafNumber, this.path[this.depth] as Uint8Array, this.entry, to, key, tail);
   }
 
-  /** What a change at the place takes, which gives the tree so many more members: of its leaf, and of the numbers above it. */
+  /**
+   * Appends to `to` the leaf edit and the count edits of the pages above it. `delta` is the change in the element
+   * count.
+   */
   gather(edit: PageEdit, delta: number, to: PageEdit[]): void {
     to.push(edit);
     if (delta === 0) return;
@@ -117,7 +125,7 @@ export class StoredTree extends Places {
     }
   }
 
-  /** Of the place: its leaf, and the entry in it. */
+  /** The page number of the current leaf. */
   get leafNumber(): number {
     return this.numbers[this.depth] as number;
   }
@@ -137,21 +145,21 @@ export class StoredTree extends Places {
 }
 
 /**
- * A value for commands that read it, or make small changes: one object serves all values of a type, one after the other, so that they make none.
- * `TreeValue` is for those that change more.
+ * A collection opened for reads and small in-place edits. One instance is reused for all collections of a type, so that
+ * such commands need not allocate one. Larger changes use `TreeValue`.
  */
 export class StoredValue implements Pages {
   readonly trees: readonly StoredTree[];
   head: Uint8Array = EMPTY_BYTES;
-  /** When the next of its members ends that do so, in log time; 0: none does. */
+  /** The earliest expiry of any element, in log time, or 0 if no element has a TTL. */
   nextEndMs = 0;
-  /** Where in `head` stands what its type adds. */
+  /** The offset of the type-specific data in `head`. */
   addedAt = 0;
-  /** What is about to change in the head row. */
+  /** The pending change to the head row. */
   readonly headEdit: HeadEdit = new HeadEdit();
-  /** Of pages, what is about to change. */
+  /** The pending changes to pages. */
   readonly #edits: PageEdit[] = [];
-  /** Where each tree begins in `head`. */
+  /** The offset of each tree in `head`. */
   readonly #starts: number[] = [0, 0];
   #id = 0;
   #slot: Slot | undefined;
@@ -197,14 +205,14 @@ export class StoredValue implements Pages {
     this.addedAt = at;
   }
 
-  /** A small change begins. */
+  /** Starts a change by discarding all pending edits. */
   beginChange(): void {
     this.headEdit.begin(this.head.length);
-    // Giving the array another length would leave compiled code.
+    // Setting the array's length would call from compiled code into V8's runtime.
     while (this.#edits.length > 0) this.#edits.pop();
   }
 
-  /** Notes a change at the place of a tree, which then has so many more members. */
+  /** Records an edit at the cursor of tree `number`. `delta` is the change in that tree's element count. */
   note(number: number, edit: PageEdit, delta: number): void {
     const tree = this.trees[number] as StoredTree;
     const start = this.#starts[number] as number;
@@ -213,14 +221,14 @@ export class StoredValue implements Pages {
     if (delta !== 0) this.headEdit.count(start, delta);
   }
 
-  /** What all that was noted writes, as commands pay for it. */
+  /** The number of bytes that the pending edits write, which is charged to the command. */
   get changedBytes(): number {
     let { bytes } = this.headEdit;
     for (let i = 0; i < this.#edits.length; i += 1) bytes += (this.#edits[i] as PageEdit).bytes;
     return bytes;
   }
 
-  /** Makes the changes of pages; `headEdit` is left. */
+  /** Applies the pending page edits. The caller must apply `headEdit`. */
   changePages(): void {
     const pages = this.#pages as StoredPages;
     for (let i = 0; i < this.#edits.length; i += 1)

@@ -1,11 +1,11 @@
 import type { Places } from "./places.ts";
 
 /**
- * Goes over the members of several trees that have one order, from the first to the last. `give` is called for each with the numbers
- * of the trees that have it, in ascending order; these stand at it.
+ * Iterates in order over the union of trees that have the same ordering (a k-way merge). For each distinct element,
+ * `give` receives the ascending indexes of the trees that contain it. Their cursors are positioned on that element.
  */
 export function eachTogether(trees: readonly Places[], give: (having: readonly number[]) => void): void {
-  // A heap: below each tree are two that are not before it.
+  // A binary min-heap of tree indexes, ordered by current element.
   const heap: number[] = [];
   const isBefore = (one: number, other: number): boolean => {
     const order = (trees[one] as Places).compareWith(trees[other] as Places);

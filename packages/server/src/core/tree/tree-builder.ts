@@ -4,11 +4,11 @@ import { bodyBytes, type EntryShape, isLong, pageOfEntries } from "./page.ts";
 import { INNER_BYTES, type Shape } from "./places.ts";
 import type { ValuePages } from "./value-pages.ts";
 
-/** So much of each page is filled: members that come later find room. */
+/** The fill factor of new pages, which leaves space for later inserts. */
 const FILLED_PART = 0.8;
 const U16_BYTES = 2;
 
-/** A page that takes entries. */
+/** A page that is being filled. */
 class OpenPage {
   readonly #level: number;
   readonly #shape: EntryShape;
@@ -19,9 +19,9 @@ class OpenPage {
   readonly #bodies: Uint8Array;
   #bodyBytes = 0;
   entries = 0;
-  /** In it, or below it. */
+  /** The number of elements in the page's subtree. */
   members = 0;
-  /** No member in it or below it is lower. */
+  /** The lower bound of the elements in the page's subtree. */
   boundKey: Uint8Array;
   boundTail: Uint8Array = EMPTY_BYTES;
 
@@ -37,7 +37,7 @@ class OpenPage {
     this.boundKey = new Uint8Array(keyBytes);
   }
 
-  /** For an entry with a body of so many bytes. */
+  /** True if an entry with a body of this size fits. */
   hasRoomFor(bytes: number): boolean {
     return (this.entries + 1) * this.#slotBytes + this.#bodyBytes + bytes <= this.#bytesMax;
   }
@@ -69,7 +69,7 @@ class OpenPage {
     this.#addBody(body);
   }
 
-  /** Where its slot is. */
+  /** Starts a new entry and returns the offset of its slot. */
   #beginEntry(): number {
     const at = this.entries * this.#slotBytes;
     this.#slots[at + this.#keyBytes] = this.#bodyBytes;
@@ -83,7 +83,7 @@ class OpenPage {
     this.#bodyBytes += body.length;
   }
 
-  /** As it is now. */
+  /** Encodes the entries added so far as a page. */
   page(): Uint8Array {
     const slots = this.#slots.subarray(0, this.entries * this.#slotBytes);
     return pageOfEntries(this.#level, this.#keyBytes, this.entries, slots, this.#bodies.subarray(0, this.#bodyBytes));
@@ -98,11 +98,11 @@ class OpenPage {
   }
 }
 
-/** Makes a tree of members: each page once, from left to right. */
+/** Bulk-loads a B+tree from sorted elements, writing each page once, from left to right. */
 export class TreeBuilder {
   readonly #pages: ValuePages;
   readonly #shape: Shape;
-  /** One of each level. */
+  /** The page being filled at each height, starting with the leaf. */
   readonly #open: OpenPage[];
 
   constructor(pages: ValuePages, shape: Shape) {
@@ -111,7 +111,7 @@ export class TreeBuilder {
     this.#open = [new OpenPage(0, shape, shape.leafBytes)];
   }
 
-  /** `order`: the members' numbers in the tree's order. Returns its root. */
+  /** Builds the tree and returns its root. `order` lists the element indexes in tree order. */
   build(list: MemberList, order: Uint32Array): Uint8Array {
     const { keyBytes, leafBytes } = this.#shape;
     const [leaf] = this.#open as [OpenPage];
@@ -119,7 +119,7 @@ export class TreeBuilder {
       const member = order[i] as number;
       if (!leaf.hasRoomFor(bodyBytes(this.#shape, list.tailBytesOf(member), list.valueBytes, leafBytes))) {
         this.#close(leaf);
-        // The shortest one that tells it from the member before.
+        // The separator is the shortest prefix that distinguishes the element from its predecessor.
         const length = list.commonBytes(member, order[i - 1] as number) + 1 - keyBytes;
         leaf.begin(list.keyOf(member), length > 0 ? list.tailOf(member).subarray(0, length) : EMPTY_BYTES);
       }
@@ -129,7 +129,7 @@ export class TreeBuilder {
     return (this.#open.at(-1) as OpenPage).page();
   }
 
-  /** The page is full: it goes to the one above it. */
+  /** Stores a finished page and adds it to its parent. */
   #close(open: OpenPage): void {
     const { boundKey, boundTail, members } = open;
     const child = this.#pages.add(open.page());
@@ -143,7 +143,7 @@ export class TreeBuilder {
       this.#close(parent);
       parent.begin(boundKey, boundTail);
     }
-    // The bound of a page's first entry stands above it.
+    // The first entry of a page needs no separator, because the parent holds that bound.
     const tail = parent.entries === 0 ? EMPTY_BYTES : boundTail;
     parent.addChild(boundKey, this.#pages.bodyOf(this.#shape, tail, EMPTY_BYTES, INNER_BYTES), child, members);
   }

@@ -6,33 +6,36 @@ import { Tree } from "./tree.ts";
 import { type CutPage, type PageStore, pagesBelow, ValuePages } from "./value-pages.ts";
 
 /**
- * A value as its head row has it (docs/formats/values.md):
+ * The layout of a collection's head row (docs/formats/values.md):
  *
- *   u8 flags | [HAS_PAGES: u64 id | u32 number of the next page] | [HAS_ENDS: u64 next end] | u8 trees | trees |
- *   what its type adds
- *   tree   u16 length of its root, a leaf | the root      or     u16 0 | u32 members: the root is a page
+ *   u8 flags | [if it has pages: u64 id | u32 next page number] | [if elements have TTLs: u64 earliest expiry] |
+ *   u8 number of trees | trees | type-specific data
+ *   tree   u16 length of the root leaf | the root leaf     or, if the root is a page:     u16 0 | u32 element count
  *
- * The root of tree n is page n + 1. Empty trees behind the others are left out.
+ * The root of tree n is page n + 1. Trailing empty trees are omitted.
  */
 export const HAS_PAGES = 1;
 const HAS_RESTS = 2;
 export const HAS_ENDS = 4;
-/** No other value of the slot has pages under this id. `TreeValue.save` does not write this flag: see `value-id.ts`. */
+/**
+ * No other collection in the slot has pages under this id. `TreeValue.save` does not write this flag: see
+ * `value-id.ts`.
+ */
 export const HAS_EXCLUSIVE_ID = 8;
-/** Of a value's id and the number of its next page. */
+/** The combined size of the id and the next page number. */
 export const ID_BYTES = 12;
-/** Pages behind those of all roots. */
+/** The first page number after those reserved for roots. */
 const FIRST_PAGE = 16;
 
-/** What a saved value is made of beside its head row. */
+/** The result of saving a collection: its head row and the changes to its pages. */
 export interface Saved {
-  /** Valid until the next value is saved. */
+  /** The head row. Valid until the next collection is saved. */
   readonly payload: Uint8Array;
-  /** 0: the head row is all of it. */
+  /** The collection's id, or 0 if it has no pages. */
   readonly id: number;
-  /** Null: deleted. */
+  /** New and rewritten pages. Null marks a deleted page. */
   readonly pages: ReadonlyMap<number, Uint8Array | null>;
-  /** Of pages that are not among these. */
+  /** In-place edits of pages that are not in `pages`. */
   readonly edits: readonly PageEdit[];
   readonly cut: readonly CutPage[];
 }
@@ -40,25 +43,25 @@ export interface Saved {
 export const rootNumber = (tree: number): number => tree + 1;
 const out = new ByteWriter(4096);
 
-/** A value while a command works on it. Nothing of it is kept before what `save` says is. */
+/** A collection that a command is modifying. Changes take effect only when the caller stores the result of `save`. */
 export class TreeValue {
-  /** 0: it has no pages. */
+  /** The collection's id, or 0 if it has no pages. */
   readonly id: number;
   readonly pages: ValuePages;
-  /** When the next of its members ends that do so, in log time; 0: none does. */
+  /** The earliest expiry of any element, in log time, or 0 if no element has a TTL. */
   nextEndMs = 0;
-  /** What its type adds. */
+  /** The type-specific data. */
   added: Uint8Array = EMPTY_BYTES;
   readonly #store: PageStore;
   readonly #shapes: readonly Shape[];
   readonly #payload: Uint8Array;
-  /** Where each tree begins that the head row has, and behind the last one where that ends. */
+  /** The offset of each tree in the head row, followed by the end offset of the last one. */
   readonly #starts: number[] = [0, 0, 0];
   readonly #stored: number;
-  /** Those that somebody has looked at. */
+  /** The trees that have been opened. */
   readonly #trees: (Tree | undefined)[] = [undefined, undefined];
 
-  /** `payload` undefined: a new one. */
+  /** `payload` is the head row, or undefined for a new collection. */
   constructor(shapes: readonly Shape[], payload: Uint8Array | undefined, store: PageStore, slot: Slot) {
     this.#shapes = shapes;
     this.#store = store;
@@ -121,7 +124,7 @@ export class TreeValue {
     return new Tree(this.pages, shape, rootNumber(number), root, entriesOf(root));
   }
 
-  /** How many members a tree has. */
+  /** Returns the number of elements in a tree, without reading a page. */
   countOf(number: number): number {
     const tree = this.#trees[number];
     if (tree !== undefined) return tree.count;
@@ -134,7 +137,7 @@ export class TreeValue {
     return number < this.#stored && u16At(this.#payload, this.#starts[number] as number) === 0;
   }
 
-  /** The value as it is after the command. */
+  /** Encodes the collection's new state. */
   save(): Saved {
     const { pages } = this;
     for (let i = 0; i < this.#shapes.length; i += 1) {
@@ -156,7 +159,8 @@ export class TreeValue {
     out.u8(trees);
     for (let i = 0; i < trees; i += 1) this.#writeTree(i);
     out.bytes(this.added);
-    // One that fills its buffer would be taken for a value that has it to itself.
+    // Copy a payload that fills `out` exactly: a view of an entire buffer would be assumed to own it, and be kept
+    // without a copy.
     const payload = out.length === out.raw.length ? out.copy() : out.view();
     return { payload, id, pages: pages.changes, edits: pages.edits, cut: pages.cut };
   }
@@ -174,18 +178,18 @@ export class TreeValue {
   }
 }
 
-/** The id of a value by its head row; 0: it has no pages. */
+/** Returns the collection id in a head row, or 0 if the collection has no pages. */
 export const idOf = (payload: Uint8Array): number =>
   ((payload[0] as number) & HAS_PAGES) === 0 ? 0 : u64At(payload, 1);
 
-/** When the next member of a value ends, by its head row; 0: none does. */
+/** Returns the earliest element expiry in a head row, or 0 if no element has a TTL. */
 export function nextEndOf(payload: Uint8Array): number {
   const flags = payload[0] as number;
   if ((flags & HAS_ENDS) === 0) return 0;
   return u64At(payload, (flags & HAS_PAGES) === 0 ? 1 : 1 + ID_BYTES);
 }
 
-/** The head row of another value that is made of the same pages. */
+/** Returns a copy of the head row with another collection id. */
 export function withId(payload: Uint8Array, id: number): Uint8Array {
   // The payload may be a view of `out`, so it is copied first.
   const copy = payload.slice();
@@ -195,10 +199,10 @@ export function withId(payload: Uint8Array, id: number): Uint8Array {
   return copy;
 }
 
-/** The root of one of a value's trees. */
+/** The root of one of a collection's trees. */
 export interface Root {
   readonly page: number;
-  /** It stands in the head row. */
+  /** The root itself, if it is stored inline in the head row. */
   readonly leaf: Uint8Array | undefined;
   readonly members: number;
 }
@@ -217,7 +221,7 @@ export function rootsOf(payload: Uint8Array): Root[] {
   return roots;
 }
 
-/** The pages of a value that its head row names: all others hang on them. */
+/** Returns the pages that a head row references directly. All other pages of the collection are reachable from them. */
 export function valuePages(payload: Uint8Array): CutPage[] {
   const flags = payload[0] as number;
   if ((flags & HAS_PAGES) === 0) return [];

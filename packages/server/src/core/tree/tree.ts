@@ -21,12 +21,12 @@ import { inserting, replacing } from "./small-edits.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 
 /**
- * An ordered, counted tree of pages. A member has a key of a fixed length, a tail of any length (both compared as bytes) and a
- * value. An inner entry's key is a lower bound of all that is below it; only the first one's means nothing: its parent has the
- * bound, so that children can be cut off.
+ * A counted B+tree. An element has a fixed-length key, a variable-length tail and a value, and is ordered bytewise by
+ * key and tail. The key of an inner entry is a lower bound of its subtree. The first entry's key is ignored, because
+ * the parent holds that bound; leading children can therefore be unlinked without updating a key.
  */
 export class Tree extends Removing {
-  /** Gives the member at the place another value. */
+  /** Replaces the value of the current element. */
   replace(value: Uint8Array): void {
     const depth = this.depth;
     const page = this.path[depth] as Uint8Array;
@@ -40,7 +40,7 @@ export class Tree extends Removing {
     this.#commit(depth, page, changed, 0);
   }
 
-  /** Puts a member at the place. */
+  /** Inserts an element at the current position. */
   insert(key: Uint8Array, tail: Uint8Array, value: Uint8Array): void {
     const depth = this.depth;
     const page = this.path[depth] as Uint8Array;
@@ -56,19 +56,19 @@ export class Tree extends Removing {
     this.#commit(depth, page, splice(page, entry, 0, { key, body, child: 0, below: 0 }), 1);
   }
 
-  /** Fills the tree, which is empty. `order`: the members' numbers in its order. */
+  /** Bulk-loads the tree, which must be empty. `order` lists the element indexes in tree order. */
   fill(members: MemberList, order: Uint32Array): void {
     assert(this.count === 0, "only an empty tree is filled");
     this.put(this.rootNumber, new TreeBuilder(this.pages, this.shape).build(members, order));
     this.count = members.count;
   }
 
-  /** Puts a changed page in its place on the path, splits it if it has become too large, and goes up with the counts. */
+  /** Stores a changed page of the path, splits it and its ancestors as needed, and updates the counts above it. */
   #commit(from: number, before: Uint8Array, changed: Uint8Array, delta: number): void {
     let depth = from;
     let old = before;
     let page = changed;
-    // A page may be larger than the limit because a long separator stands in it: only growth splits.
+    // A long separator can leave a page above the limit, so split only a page that has grown.
     while (page.length > this.limit(page) && page.length > old.length) {
       const middle = this.#middle(page, depth);
       const left = part(page, 0, middle);
@@ -99,7 +99,7 @@ export class Tree extends Removing {
     for (let depth = below - 1; depth >= 0; depth -= 1) this.recount(depth, delta);
   }
 
-  /** Its entries move down. */
+  /** Splits the root: its two halves become the children of a new root. */
   #growRoot(left: Uint8Array, other: number, right: Uint8Array, separator: Separator): void {
     const id = this.pages.add(left);
     const first = { key: new Uint8Array(this.shape.keyBytes), body: shortBody(EMPTY_BYTES, EMPTY_BYTES) };
@@ -108,7 +108,10 @@ export class Tree extends Removing {
     this.put(this.rootNumber, splice(one, 1, 0, entryFor(separator, other, right)));
   }
 
-  /** Where to split: in the middle by bytes; at the tree's own ends so that the page behind stays full. */
+  /**
+   * Chooses the split point: the middle by bytes, except that an insert at either end of the tree leaves the old page
+   * full.
+   */
   #middle(page: Uint8Array, depth: number): number {
     const entries = entriesOf(page);
     const at = this.at[depth] as number;
@@ -135,13 +138,13 @@ export class Tree extends Removing {
   }
 }
 
-/** Key and body of an inner page's entry. */
+/** The key and body of an inner page's entry. */
 interface Separator {
   readonly key: Uint8Array;
   readonly body: Uint8Array;
 }
 
-/** Spreading the separator would cost as much as all else that a new page takes. */
+/** Lists the fields explicitly, because an object spread would cost as much as all other work for a new page. */
 const entryFor = ({ key, body }: Separator, child: number, page: Uint8Array): NewEntry => ({
   key,
   body,

@@ -2,31 +2,38 @@ import { assert, type Slot } from "../base/index.ts";
 import { bodyOf, childAt, type EntryShape, entriesOf, levelOf, restPageAt } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 
-/** Where the pages of values are kept. */
+/** The store that holds the pages of all collections. */
 export interface PageStore {
-  /** Undefined: not in memory; it is noted that it is needed. */
+  /** Returns undefined, and queues the page for fetching, if the page is not in memory. */
   page(slot: Slot, value: number, page: number): Uint8Array | undefined;
-  /** An id that no value has had. */
+  /** Returns a collection id that has never been used. */
   newValue(): number;
 }
 
-/** Of a value that is never saved. */
+/** The store for temporary collections, which are never saved. */
 export const NO_STORE: PageStore = { page: () => undefined, newValue: () => 0 };
 
-/** A page is needed that is not in memory: whoever works on trees ends without effect, and begins again when it is there. */
+/**
+ * Thrown when a required page is not in memory. The command aborts without effect, and restarts once the page is
+ * fetched.
+ */
 export class PageMissing extends Error {
   override readonly name = "PageMissing";
 }
 
-/** Made once: where it is thrown says nothing, and a trace would cost more than the look-up. */
+/**
+ * A single instance is reused, because capturing a stack trace would cost more than the lookup and would not be useful.
+ */
 const MISSING = new PageMissing("a page is not in memory");
 
-/** Pages that belong to no tree any more. They are deleted later, because finding those below one takes reading it. */
+/**
+ * The root of an unlinked subtree. It is garbage-collected later, because finding its descendants requires reading it.
+ */
 export interface CutPage {
   readonly page: number;
-  /** It has pages below it, or entries whose rest is in others: it has to be read before it is deleted. */
+  /** True if the page may reference children or overflow pages, so that it must be read before it is deleted. */
   readonly hasMore: boolean;
-  /** Leaves below it have such entries. */
+  /** True if leaves of the subtree may have overflow pages. */
   readonly hasRests: boolean;
 }
 
@@ -37,21 +44,26 @@ export function missPage(): never {
 const NO_PAGES: readonly CutPage[] = [];
 const NO_CHANGES: ReadonlyMap<number, Uint8Array | null> = new Map();
 
-/** What a command sees of a value's pages: those of the store, under what it has changed. Nothing is kept before `changes` and `edits` are. */
+/**
+ * A command's view of a collection's pages: its own changes, overlaid on the store. Nothing takes effect until the
+ * caller stores `changes` and `edits`.
+ */
 export class ValuePages {
   readonly #store: PageStore;
   readonly #slot: Slot;
-  /** Of the value. */
+  /** The collection's id. */
   readonly #id: number;
-  /** The next new page gets this number. */
+  /** The number of the next new page. */
   next: number;
-  /** Entries of some leaves have their rest in pages of their own: leaves cannot be deleted unread. */
+  /** True if some leaves may have overflow pages, so that leaves must be read before they are deleted. */
   hasRests: boolean;
   #changes: Map<number, Uint8Array | null> | undefined = undefined;
   cut: readonly CutPage[] = NO_PAGES;
-  /** Of pages that are not among `changes`. Who reads such a page again gets a copy with its edits. */
+  /**
+   * Pending edits of pages that are not in `changes`. Reading such a page again yields a copy with the edits applied.
+   */
   edits: PageEdit[] = [];
-  /** Some of them bring entries to inner pages. */
+  /** True if a pending edit adds an entry to an inner page. */
   hasNewEntries = false;
 
   constructor(store: PageStore, slot: Slot, id: number, next: number, hasRests: boolean) {
@@ -62,12 +74,14 @@ export class ValuePages {
     this.hasRests = hasRests;
   }
 
-  /** Null: deleted. */
+  /** New and rewritten pages. Null marks a deleted page. */
   get changes(): ReadonlyMap<number, Uint8Array | null> {
     return this.#changes ?? NO_CHANGES;
   }
 
-  /** Whether it is in memory; else it is noted as needed, so that several are fetched together. */
+  /**
+   * True if the page is in memory. Otherwise the page is queued, so that several missing pages are fetched together.
+   */
   has(number: number): boolean {
     return this.isOwn(number) || this.#stored(number) !== undefined;
   }
@@ -81,7 +95,7 @@ export class ValuePages {
     return this.edits.length === 0 ? page : this.#whole(number, page);
   }
 
-  /** The same for who does not look at the numbers of members below: they may be older. */
+  /** Like `read`, for searches by key: the element counts of an inner page may be out of date. */
   readEntries(number: number): Uint8Array {
     const page = this.#read(number);
     return levelOf(page) > 0 || this.edits.length === 0 ? page : this.#whole(number, page);
@@ -103,7 +117,7 @@ export class ValuePages {
     return this.#stored(number) ?? this.missing();
   }
 
-  /** A copy of the page with its edits; undefined: it has none. */
+  /** Returns a copy of the page with its pending edits applied, or undefined if it has none. */
   edited(number: number, page: Uint8Array): Uint8Array | undefined {
     let changed: Uint8Array | undefined;
     for (const edit of this.edits) if (edit.number === number) changed = edit.madeOf(changed ?? page);
@@ -114,7 +128,7 @@ export class ValuePages {
     return missPage();
   }
 
-  /** Whether the page was made by this command, so that nobody else has seen it. */
+  /** True if this command wrote the page, so that nothing else references it. */
   isOwn(number: number): boolean {
     return this.#changes !== undefined && this.#changes.has(number);
   }
@@ -131,7 +145,7 @@ export class ValuePages {
     return this.add(rest);
   }
 
-  /** Of an entry of a page of up to `limit` bytes. What is too long for it goes to a page of its own. */
+  /** Encodes an entry's body for a page of at most `limit` bytes, and adds an overflow page if the entry needs one. */
   bodyOf(shape: EntryShape, tail: Uint8Array, value: Uint8Array, limit: number): Uint8Array {
     return bodyOf(shape, tail, value, limit, this);
   }
@@ -150,19 +164,19 @@ export class ValuePages {
     this.#changes.set(number, page);
   }
 
-  /** They are in the page that takes its place, or it is gone. */
+  /** Drops the pending edits of a page that is being replaced or deleted. */
   forgetEdits(number: number): void {
     this.edits = this.edits.filter((edit) => edit.number !== number);
   }
 
-  /** A subtree, given by its root. */
+  /** Unlinks the subtree with this root, for later garbage collection. */
   cutOff(number: number, level: number): void {
     const { hasRests } = this;
     if (this.cut === NO_PAGES) this.cut = [];
     (this.cut as CutPage[]).push({ page: number, hasMore: level > 0 || hasRests, hasRests });
   }
 
-  /** Deletes the rests of these entries, which leave their page. */
+  /** Deletes the overflow pages of a range of entries that are being removed. */
   deleteRests(page: Uint8Array, first: number, end: number): void {
     if (!this.hasRests) return;
     for (let i = first; i < end; i += 1) {
@@ -172,7 +186,7 @@ export class ValuePages {
   }
 }
 
-/** What hangs on a page that belongs to no tree any more: pages to be deleted at once, and others that have to be read first. */
+/** Returns the children and overflow pages that an unlinked page references, for garbage collection. */
 export function pagesBelow(page: Uint8Array, hasRests: boolean): CutPage[] {
   const level = levelOf(page);
   const below: CutPage[] = [];

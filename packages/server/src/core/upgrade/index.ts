@@ -1,10 +1,13 @@
 /**
- * upgrade: nodes of two versions side by side, and the moment from which on none goes back.
+ * upgrade: rolling upgrades, from nodes of two versions running side by side to the point after which no node can be
+ * downgraded.
  *
  * Invariants
- * - A group's level rises only when every node's directory is marked, or the node was declared dead by the operator.
- * - Nothing is ever lowered, and everything can be asked for again.
+ * - A group's format level rises only when each node has marked its data directory or was declared dead by the
+ *   operator.
+ * - Levels never decrease, and every step is idempotent.
  *
- * It does not: change what an entry means (`machine/` goes by its group's level), or judge connections (`peer/`).
+ * It does not: change how entries are applied (the state machine follows its group's level), or validate connections
+ * (`peer/` does).
  */
 export { Upgrade } from "./upgrade.ts";

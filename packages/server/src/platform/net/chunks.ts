@@ -2,29 +2,33 @@ import type { Socket } from "node:net";
 import { smallCopy } from "../../core/base/index.ts";
 
 const KIB = 1024;
-/** What one read of a socket brings at most. */
+/** The maximum size of one socket read. */
 const READ_BYTES = 64 * KIB;
 
-/** All sockets are read into this buffer: Node would allocate 64 KiB for each read, and most bring a short command. */
+/**
+ * All sockets read into this buffer. Node would allocate 64 KiB per read, although most reads bring one short command.
+ */
 const arrivals = new ArrayBuffer(READ_BYTES);
 
 /**
- * Gives what the socket receives to `take`, for the time of the call, and as plain views: core relies on `slice` being a copy, and making views
- * of them is twice as fast as of a Buffer. With TLS, what was read before a pause still comes: up to READ_BYTES.
+ * Passes received data to `take`; a chunk is valid only during the call. Chunks are plain Uint8Arrays, because core
+ * relies on `slice` copying, and creating views of them is twice as fast as for a Buffer. With TLS, up to READ_BYTES
+ * may still be delivered after the socket is paused.
  */
 export function onLentChunk(socket: Socket, take: (chunk: Uint8Array) => void): void {
   if (readInto(Buffer.from(arrivals), socket, (count) => take(new Uint8Array(arrivals, 0, count)))) socket.resume();
   else socket.on("data", (chunk) => take(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)));
 }
 
-/** The same for keeps. */
+/** Like `onLentChunk`, but passes copies that the receiver may keep. */
 export function onChunk(socket: Socket, take: (chunk: Uint8Array) => void): void {
   onLentChunk(socket, (chunk) => take(smallCopy(chunk)));
 }
 
 /**
- * What `onread` of `net.connect` does, for any socket: accepted ones can not be given this option, so its fields are set
- * here. False on a version of Node that does not have them, or for a socket that has already received something.
+ * Emulates the `onread` option of `net.connect` by setting the socket's internal fields, because accepted sockets
+ * cannot be given that option. Returns false if this version of Node lacks the fields, or if the socket has already
+ * buffered data.
  */
 function readInto(buffer: Buffer, socket: Socket, onRead: (count: number) => void): boolean {
   const fields = new Map(Object.getOwnPropertySymbols(socket).map((symbol) => [symbol.description, symbol]));

@@ -1,13 +1,13 @@
 /**
- * platform/net: byte streams between nodes on node:net, or, given a certificate, on node:tls with both sides verified.
+ * platform/net: byte streams between nodes, over node:net or, given a certificate, over mutual TLS.
  *
  * Invariants
- * - The address is bound before core starts; one that is in use is an error of the start.
- * - A connection's failure is an event of that connection, never an exception.
- * - After `close` nothing is reported, and the socket is gone within `LINGER_MS`.
- * - With TLS nothing of core is read or written before both sides have shown a certificate of the cluster's authority.
+ * - The address is bound before core starts, so an address in use is a startup error.
+ * - A connection's failure is reported as an event of that connection, never as an exception.
+ * - After `close`, no events are delivered, and the socket is destroyed within `LINGER_MS`.
+ * - With TLS, no application data is exchanged before both sides have presented a certificate from the cluster's CA.
  *
- * It does not: frame, or know who is a peer.
+ * It does not: frame messages, or identify peers.
  */
 export { onChunk } from "./chunks.ts";
 export { bindNetwork, type PlatformNetwork, type PlatformNetworkOptions } from "./network.ts";

@@ -7,21 +7,21 @@ import { SocketWriter } from "./socket-writer.ts";
 
 export interface PlatformNetworkOptions {
   readonly host: string;
-  /** 0: the system chooses, see `PlatformNetwork.port`. */
+  /** With 0, the operating system chooses the port: see `PlatformNetwork.port`. */
   readonly port: number;
   readonly log: Env["log"];
-  /** Connections in both directions speak TLS, and both sides show certificates. Undefined: plain text. */
+  /** If set, incoming and outgoing connections use mutual TLS. Otherwise they are unencrypted. */
   readonly tls?: TlsIdentity | undefined;
 }
 
 export interface PlatformNetwork extends Network {
   /** The port that was bound. */
   readonly port: number;
-  /** No more connections are accepted or dialed, and all are closed. */
+  /** Stops listening and closes all connections. */
   close(): Promise<void>;
 }
 
-/** What was written before a `close` has so long to leave. */
+/** How long data written before `close` may take to be sent. */
 const LINGER_MS = 1_000;
 
 /** Binds a node's peer address. Rejects with SHERD_ADDRESS_IN_USE or SHERD_CONFIG_INVALID. */
@@ -43,10 +43,10 @@ class NodeNetwork implements PlatformNetwork {
   constructor(log: Env["log"], tls: TlsIdentity | undefined) {
     this.#tls = tls;
     this.#failures = new Complaints({ log });
-    // Half-open sockets are of no use here: the end of one direction ends the connection.
+    // Half-open sockets stay disabled: closing one direction closes the connection.
     const options = { noDelay: true };
     const onSocket = (socket: Socket): void => {
-      // Core is not ready (recovering, say). Whoever dialed sees that this process lives, and tries again.
+      // Core is not ready, for example during recovery. The dialer sees that this process is alive, and retries.
       if (this.#accept === undefined) socket.destroy();
       else this.#open(socket, "accepted", this.#accept);
     };
@@ -121,7 +121,7 @@ class NodeNetwork implements PlatformNetwork {
   }
 }
 
-/** When a connection is open: from the beginning, or with this event of its socket. */
+/** When a connection counts as open: immediately if it was accepted, otherwise on this socket event. */
 type Opening = "accepted" | "connect" | "secureConnect";
 
 class NodeConnection implements Connection {
@@ -131,7 +131,7 @@ class NodeConnection implements Connection {
   readonly #handler: ConnectionHandler;
   #reason: CloseReason;
   #isOpen: boolean;
-  /** The handler hears nothing any more. */
+  /** True once the handler must receive no more events. */
   #done = false;
   #full = false;
   readonly #written = (): void => {
@@ -163,14 +163,15 @@ class NodeConnection implements Connection {
       if (!this.#done) this.#handler.onData(chunk);
     });
     socket.on("error", (error: NodeJS.ErrnoException) => {
-      // TLS 1.3 opens before the other side has verified our certificate: its refusal comes a moment later.
+      // With TLS 1.3, the connection opens before the peer has verified this node's certificate, so a rejection arrives
+      // later.
       if (this.#isOpen && isTlsFailure(error)) this.#reason = "failed";
       if (this.#reason !== "failed") return;
       if (isRefused(error)) this.#reason = "refused";
-      // Reset before this process saw it open: the other end was just being closed.
+      // A reset before the open event means that the peer accepted the connection and was just closing.
       else if (error.code === "ECONNRESET") this.#reason = "ended";
     });
-    // At once, not when what waits to be written has failed as well: whoever waits for this peer should know.
+    // Report the peer's close at once, without waiting for pending writes to fail, so that failover can start.
     socket.on("end", () => this.#ended());
     socket.on("close", () => this.#ended());
   }
@@ -201,13 +202,16 @@ class NodeConnection implements Connection {
   }
 }
 
-/** A name with several addresses fails with the errors of all of them: it is refused only if each one is. */
+/**
+ * Connecting to a name with several addresses fails with one error per address. It counts as refused only if all
+ * refused.
+ */
 function isRefused(error: NodeJS.ErrnoException): boolean {
   if (error instanceof AggregateError) return error.errors.length > 0 && error.errors.every(isRefused);
   return error.code === "ECONNREFUSED";
 }
 
-/** Certificates or protocols that do not fit, in contrast to a network that fails, whose errors name a system call or its code. */
+/** True for certificate and protocol errors. Network errors differ in having a system call or an errno code. */
 function isTlsFailure({ code, syscall }: NodeJS.ErrnoException): boolean {
   return code !== undefined && syscall === undefined && !/^E[A-Z]+$/.test(code);
 }

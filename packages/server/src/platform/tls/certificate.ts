@@ -4,19 +4,19 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import { TLS_FILE_BYTES_MAX } from "./limits.ts";
 import { pemOf, unusable } from "./pem.ts";
 
-/** PEM files. */
+/** Paths of PEM files. */
 export interface TlsFiles {
-  /** The certificate, followed by those between it and the authority, if there are any. */
+  /** The certificate, followed by any intermediate certificates. */
   readonly cert: string;
-  /** Its private key, not encrypted. */
+  /** The unencrypted private key. */
   readonly key: string;
-  /** The authorities by which the other side is verified; without it those that Node brings. */
+  /** The certificate authorities (CAs) that verify the other side. Defaults to Node's built-in CAs. */
   readonly ca?: string | undefined;
 }
 
-/** A certificate that can be used: it parses, its key fits and it is valid now. */
+/** A validated certificate: it parses, matches its key, and is currently valid. */
 export interface Certificate {
-  /** What a server is built from, or changed to. */
+  /** The options for creating a server or replacing its secure context. */
   readonly options: SecureContextOptions;
   readonly context: SecureContext;
   readonly subject: string;
@@ -25,16 +25,16 @@ export interface Certificate {
   readonly notAfterMs: number;
 }
 
-/** What a certificate is shown for: to clients that connect, or to other nodes in both directions. */
+/** `server`: presented to clients. `node`: presented to other nodes, as both TLS server and TLS client. */
 export type CertificateUse = "server" | "node";
 
-/** Extended key usages. */
+/** The OIDs of extended key usages. */
 export const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 
 /**
- * Throws SHERD_TLS_CERTIFICATE, naming the file and what is wrong with it: also what only the other side would notice,
- * because there it is far from whoever can put it right.
+ * Reads and validates a certificate. Throws SHERD_TLS_CERTIFICATE with the file and the problem. It also checks for
+ * problems that only the other side would notice, because an error there would not reach the person who can fix it.
  */
 export async function readCertificate(files: TlsFiles, use: CertificateUse, nowMs: number): Promise<Certificate> {
   const [cert, key, ca] = await Promise.all([
@@ -79,11 +79,13 @@ function checkUsage(file: string, leaf: X509Certificate, use: CertificateUse): v
   }
 }
 
-/** Undefined: it may be used for anything. */
+/** Returns the extended key usages, or undefined if the certificate's use is unrestricted. */
 export const usagesOf = (certificate: X509Certificate): readonly string[] | undefined =>
   certificate.keyUsage as string[] | undefined;
 
-/** Nodes have the same authorities: what ours do not vouch for, the others' will not either. */
+/**
+ * Checks the chain against this node's CAs. All nodes use the same CAs, so peers would reject a chain that fails here.
+ */
 function checkIssuer(
   file: string,
   chain: readonly X509Certificate[],
@@ -91,7 +93,7 @@ function checkIssuer(
   caFile: string,
 ): void {
   let current = chain[0] as X509Certificate;
-  // Each step uses one certificate of the chain up.
+  // Each step consumes one certificate of the chain.
   for (const _ of chain) {
     const issued = (by: X509Certificate): boolean => current.checkIssued(by) && current.verify(by.publicKey);
     if (authorities.some((by) => issued(by) || by.fingerprint256 === current.fingerprint256)) return;
@@ -110,7 +112,9 @@ const parseAuthorities = (file: string, pem: Buffer): X509Certificate[] => {
   return authorities;
 };
 
-/** OpenSSL passes over what it cannot read, and then nobody is trusted, or fewer than were meant. */
+/**
+ * Parses every certificate strictly. OpenSSL skips what it cannot read, and would then trust fewer CAs than intended.
+ */
 function certificatesIn(file: string, pem: Buffer): X509Certificate[] {
   const text = pem.toString("latin1");
   const blocks = text.match(CERTIFICATE) ?? [];

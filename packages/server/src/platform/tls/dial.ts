@@ -2,8 +2,8 @@ import { connect, type TLSSocket } from "node:tls";
 import type { TlsIdentity } from "./identity.ts";
 
 /**
- * Begins a connection to another node. Its certificate must come from our authority; the name in it is not compared with
- * the address, which may change at every start (docs/inside/nodes.md).
+ * Starts a TLS connection to another node. The peer's certificate must be signed by the cluster's CA. Its name is not
+ * checked against the address, which may change at every start (docs/inside/nodes.md).
  */
 export function dialTls(identity: TlsIdentity, host: string, port: number): TLSSocket {
   const socket = connect({

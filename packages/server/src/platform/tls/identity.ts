@@ -8,40 +8,40 @@ export type TlsLog = (level: "info" | "warn" | "error", message: string, fields:
 export interface TlsIdentityOptions {
   readonly files: TlsFiles;
   readonly use: CertificateUse;
-  /** Who uses it, for the log: `client ports`, `peer port`. */
+  /** What uses the certificate, for log messages: `client ports` or `peer port`. */
   readonly name: string;
   readonly log: TlsLog;
-  /** Default: TLS_CHECK_MS. */
+  /** The interval between checks for changed files. Defaults to TLS_CHECK_MS. */
   readonly checkMs?: number;
-  /** Wall time: certificates are judged by it. */
+  /** The wall clock against which validity periods are checked. */
   readonly nowMs?: () => number;
 }
 
-/** For metrics. */
+/** The state of a certificate, for metrics. */
 export interface CertificateFacts {
   readonly subject: string;
   readonly fingerprint: string;
   readonly notAfterMs: number;
-  /** Since the start. */
+  /** Successful reloads since the process started. */
   readonly reloads: number;
-  /** Times that files changed, or were told to be read, and could not be used. */
+  /** Reloads that failed because the files were unusable. */
   readonly failedReloads: number;
   readonly handshakes: number;
   readonly failedHandshakes: number;
   readonly handshakesUnderWay: number;
 }
 
-/** One certificate that this node presents, with what it verifies others by. Read again when its files change. */
+/** A certificate that this node presents, with the CAs that verify others. It is reloaded when its files change. */
 export class TlsIdentity {
   readonly name: string;
   readonly log: TlsLog;
-  /** Counted by the servers that use it; all of them together are bounded by TLS_HANDSHAKES_MAX. */
+  /** Updated by the servers that use this identity. Their handshakes in flight share the limit TLS_HANDSHAKES_MAX. */
   readonly counts: { handshakes: number; failedHandshakes: number; handshakesUnderWay: number } = {
     handshakes: 0,
     failedHandshakes: 0,
     handshakesUnderWay: 0,
   };
-  /** Handshakes under way by where they come from; bounded by TLS_HANDSHAKES_PER_ADDRESS_MAX each. */
+  /** Handshakes in flight by remote address, each limited to TLS_HANDSHAKES_PER_ADDRESS_MAX. */
   readonly underWayFrom: Map<string, number> = new Map();
   readonly #files: TlsFiles;
   readonly #use: CertificateUse;
@@ -49,7 +49,7 @@ export class TlsIdentity {
   readonly #listeners = new Set<(certificate: Certificate) => void>();
   readonly #timer: NodeJS.Timeout;
   #certificate: Certificate;
-  /** Of the files as they were when they were last read, whether or not they could be used. */
+  /** The signature of the files at the last attempt to read them, successful or not. */
   #signature: string;
   #reading: Promise<void> | undefined;
   #warnedMs = Number.NEGATIVE_INFINITY;
@@ -73,11 +73,11 @@ export class TlsIdentity {
     this.#signature = signature;
     this.#say("TLS certificate loaded");
     this.#warnOfExpiry();
-    // Looking is the only way that works wherever files come from: mounted volumes replace a directory behind a link.
+    // Only polling works for every source of files: mounted volumes, for example, swap a directory behind a symlink.
     this.#timer = setInterval(() => void this.check(), options.checkMs ?? TLS_CHECK_MS).unref();
   }
 
-  /** What is in force. */
+  /** The current certificate. */
   get certificate(): Certificate {
     return this.#certificate;
   }
@@ -94,21 +94,21 @@ export class TlsIdentity {
     };
   }
 
-  /** `listener` is told of every certificate that comes into force. Returns how to be told no more. */
+  /** Calls `listener` with each newly loaded certificate. Returns a function that unsubscribes. */
   onChange(listener: (certificate: Certificate) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Reads the files if they are not what they were. */
+  /** Reloads the files if they have changed. */
   async check(): Promise<void> {
     this.#warnOfExpiry();
     if ((await signatureOf(this.#files)) !== this.#signature) await this.reload();
   }
 
-  /** Reads the files. What cannot be used is logged and changes nothing. */
+  /** Reloads the files. If they are unusable, the error is logged and the current certificate stays. */
   reload(): Promise<void> {
-    // A second wish during a reading is for what the files hold after it.
+    // Queue behind a reload in progress, which may have read the files before the latest change.
     const before = this.#reading ?? Promise.resolve();
     const reading = before.then(() => this.#read());
     this.#reading = reading;
@@ -121,7 +121,7 @@ export class TlsIdentity {
   }
 
   async #read(): Promise<void> {
-    // Taken before the reading: what changes meanwhile is seen as a change at the next look.
+    // Take the signature first, so that the next check detects a change made during the read.
     this.#signature = await signatureOf(this.#files);
     let certificate: Certificate;
     try {
@@ -163,7 +163,7 @@ export class TlsIdentity {
   }
 }
 
-/** Changes when a file is written, replaced, removed or linked to another one. */
+/** Returns a signature that changes when a file is written, replaced, removed or relinked. */
 async function signatureOf({ cert, key, ca }: TlsFiles): Promise<string> {
   const files = ca === undefined ? [cert, key] : [cert, key, ca];
   const parts = await Promise.all(
@@ -172,7 +172,7 @@ async function signatureOf({ cert, key, ca }: TlsFiles): Promise<string> {
         const { ino, size, mtimeNs } = await stat(file, { bigint: true });
         return `${ino}:${size}:${mtimeNs}`;
       } catch (error) {
-        // Reading it says so in words.
+        // The attempt to read the file reports the error.
         return `${(error as NodeJS.ErrnoException).code}`;
       }
     }),

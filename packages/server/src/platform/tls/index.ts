@@ -1,17 +1,16 @@
 /**
- * platform/tls: certificates, and servers that speak TLS with them.
+ * platform/tls: certificates, and TLS servers that use them.
  *
- * A `TlsIdentity` is a certificate with its key and authorities, read from files and read again when these change. Servers and
- * dialed connections ask it for what is in force; so a new certificate holds for every handshake that begins after it was
- * read, and for no connection that is open.
+ * A `TlsIdentity` is a certificate with its key and CAs, loaded from files and reloaded when they change. A new
+ * certificate applies to every handshake that starts after it was loaded, and does not affect open connections.
  *
  * Invariants
- * - Files that cannot be used never replace a certificate that is in force; at the start they refuse the start.
- * - No connection is handed on before its handshake is done and, where that is asked for, its certificate verified.
- * - Handshakes under way are bounded in number and time; what becomes of one never touches another.
- * - Failures are logged at a bounded rate, whoever causes them.
+ * - Unusable files never replace the current certificate. At startup, they are an error.
+ * - A connection is passed on only after its handshake has completed and any required certificate has been verified.
+ * - Handshakes in flight are limited in number and duration, and the failure of one never affects another.
+ * - Failures are logged at a limited rate.
  *
- * It does not: know what is said over a connection, nor who may say what.
+ * It does not: know the application protocol, or authorize requests.
  */
 export { type Certificate, type CertificateUse, readCertificate, type TlsFiles } from "./certificate.ts";
 export { dialTls } from "./dial.ts";

@@ -1,22 +1,23 @@
-/** Bounds of TLS, with their reasons. Milliseconds unless the name says otherwise. */
+/** Limits for TLS. Times are in milliseconds. */
 
-/** How often the files are looked at for a change: three `stat` calls. A rotation is in force this much later. */
+/** Interval between checks of the files, which cost three `stat` calls. A rotation takes effect within this time. */
 export const TLS_CHECK_MS = 10_000;
-/** The longest certificate file that is read. Bundles of all public authorities are a quarter of it. */
+/** Maximum size of a certificate file. A bundle of all public CAs is about a quarter of this. */
 export const TLS_FILE_BYTES_MAX: number = 1024 * 1024;
-/** A handshake takes three packets each way at most; who needs longer is not coming. */
+/** The handshake timeout. A handshake needs at most three round trips, so a slower client is considered gone. */
 export const TLS_HANDSHAKE_MS_MAX = 10_000;
 /**
- * Handshakes under way, of all ports that share a certificate. As many as the system keeps ready while the node is busy, so
- * that clients that all come back at once are served. Each holds about 60 KiB.
+ * Maximum number of handshakes in flight over all ports that share a certificate. It matches the number of connections
+ * that the kernel queues while the node is busy, so that clients that reconnect all at once are served. Each holds
+ * about 60 KiB.
  */
 export const TLS_HANDSHAKES_MAX = 1_024;
 /**
- * Of those, from one address: half of them, since behind an address, loopback included, may be many clients that all come
- * back at once, and whoever sits there for no good leaves the other half to all others.
+ * Maximum number of handshakes in flight from one address. Many clients may share an address, including loopback, and
+ * reconnect at once, while an abusive address must leave half of the capacity to others.
  */
 export const TLS_HANDSHAKES_PER_ADDRESS_MAX: number = TLS_HANDSHAKES_MAX / 2;
-/** A certificate that ends this soon is warned about at load, ... */
+/** A warning is logged for a certificate that expires within this time. */
 export const TLS_EXPIRY_WARN_MS: number = 14 * 86_400_000;
-/** ... and again so often. */
+/** The interval at which the expiry warning is repeated. */
 export const TLS_EXPIRY_WARN_AGAIN_MS: number = 86_400_000;

@@ -1,14 +1,17 @@
 import { SherdError } from "../../core/base/index.ts";
 import { textOf } from "../text-file.ts";
 
-/** Beside the blocks anything may stand, and in them OpenSSL says what it cannot read. */
+/** Any text is allowed outside the PEM blocks, and OpenSSL reports invalid content inside them. */
 const ANY_LINE = /(?:)/;
-/** Certificates, keys and PKCS #12 begin with the mark of a sequence, which is also the digit 0, and have zero bytes. */
+/**
+ * DER certificates, keys and PKCS #12 files start with the SEQUENCE tag, which is also the digit 0, and contain zero
+ * bytes.
+ */
 const isBinary = (bytes: Uint8Array): boolean => bytes[0] === 0x30 && bytes.includes(0);
 
 /**
- * What a PEM file holds, as OpenSSL wants it: that takes lines for lines of PEM only in one byte a letter, with the line
- * ends of Unix or Windows, and without blanks around them. Throws SHERD_TLS_CERTIFICATE.
+ * Normalizes a PEM file for OpenSSL, which requires one byte per character, Unix or Windows line endings, and no
+ * whitespace around lines. Throws SHERD_TLS_CERTIFICATE.
  */
 export function pemOf(bytes: Uint8Array, file: string): Buffer {
   if (isBinary(bytes)) {

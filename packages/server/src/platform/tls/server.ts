@@ -6,12 +6,15 @@ import type { TlsIdentity } from "./identity.ts";
 import { TLS_HANDSHAKE_MS_MAX, TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_ADDRESS_MAX } from "./limits.ts";
 
 /**
- * Whether who connects shows a certificate: `no`: it is not asked for one; `optional`: one that is shown must be good;
- * `require`: it must show a good one; `peer`: as `require`, and it must be one for servers as well, because nodes are both.
+ * The policy for client certificates.
+ * - `no`: none is requested.
+ * - `optional`: a certificate is not required, but one that is presented must be valid.
+ * - `require`: a valid certificate is required.
+ * - `peer`: like `require`, and the certificate must also be valid for servers, because nodes act in both roles.
  */
 export type ClientAuth = "no" | "optional" | "require" | "peer";
 
-/** How a port speaks TLS. */
+/** The TLS configuration of a port. */
 export interface TlsPort {
   readonly identity: TlsIdentity;
   readonly clientAuth: ClientAuth;
@@ -19,14 +22,14 @@ export interface TlsPort {
 
 export interface TlsServer {
   readonly server: Server;
-  /** Ends the handshakes under way, which would keep a server that closes open. */
+  /** Aborts the handshakes in flight, which would otherwise keep a closing server open. */
   endHandshakes(): void;
 }
 
-/** What a client speaks that does not know of TLS: OpenSSL's names for it. */
+/** OpenSSL's error codes for a client that sent plain text to a TLS port. */
 const PLAIN_TEXT = new Set(["ERR_SSL_WRONG_VERSION_NUMBER", "ERR_SSL_HTTP_REQUEST", "ERR_SSL_PACKET_LENGTH_TOO_LONG"]);
 
-/** For servers that take these options themselves, such as HTTPS. They must be given to `guardTlsServer`. */
+/** Options for servers that set up TLS themselves, such as HTTPS. Such a server must be passed to `guardTlsServer`. */
 export function tlsServerOptions({ identity, clientAuth }: TlsPort): TlsOptions {
   return {
     ...identity.certificate.options,
@@ -36,7 +39,10 @@ export function tlsServerOptions({ identity, clientAuth }: TlsPort): TlsOptions 
   };
 }
 
-/** A server whose connections are handed on when their handshake is done. `what` names the port in the log. */
+/**
+ * Creates a server that passes on connections once their handshake has completed. `what` names the port in log
+ * messages.
+ */
 export function createTlsServer(
   port: TlsPort,
   what: string,
@@ -47,9 +53,10 @@ export function createTlsServer(
   const server = createServer({ ...rest, ...tlsServerOptions(port) });
   const endHandshakes = guardTlsServer(server, port, what);
   server.on("secureConnection", (socket) => {
-    // Turned away by the guard, or gone already.
+    // `guardTlsServer` rejected the connection, or the client has already left.
     if (socket.destroyed) return;
-    // Not before: whoever closes its side during the handshake has left, and would count until the time is over.
+    // Set only now: a client that half-closes during the handshake would otherwise count as in flight until the
+    // timeout.
     socket.allowHalfOpen = allowHalfOpen;
     onSecure(socket);
   });
@@ -57,13 +64,17 @@ export function createTlsServer(
 }
 
 /**
- * Bounds the handshakes of a server, logs those that fail, verifies what Node does not, and keeps its certificate the
- * newest. Returns `TlsServer.endHandshakes`. Other listeners of `secureConnection` may be told of a socket that was destroyed.
+ * Limits a server's handshakes, logs failed ones, performs the certificate checks that Node omits, and installs
+ * reloaded certificates. Returns `TlsServer.endHandshakes`. Other `secureConnection` listeners may receive a destroyed
+ * socket.
  */
 export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort, what: string): () => void {
   const { counts, underWayFrom } = identity;
   const complaints = new Complaints(identity);
-  /** Under way, by both ends' addresses: the socket that is told secure is another one than that which connected. */
+  /**
+   * Handshakes in flight, keyed by both addresses, because `secureConnection` reports another socket object than
+   * `connection`.
+   */
   const underWay = new Map<string, Socket>();
   const ended = (key: string, address: string): void => {
     if (!underWay.delete(key)) return;
@@ -82,7 +93,7 @@ export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort
     const ofAddress = underWayFrom.get(address) ?? 0;
     const tooMany = tooManyUnderWay(counts.handshakesUnderWay, ofAddress);
     if (tooMany !== undefined) {
-      // Counted as failed when its end is told.
+      // The `tlsClientError` event counts this handshake as failed.
       complain("TOO_MANY", `a connection was closed, ${tooMany}`, socket.remoteAddress);
       socket.destroy();
       return;
@@ -95,7 +106,7 @@ export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort
   });
   server.prependListener("secureConnection", (socket: TLSSocket) => {
     ended(ends(socket), addressOf(socket));
-    // A client may go away at any moment; whoever uses the socket hears of its end.
+    // A client may disconnect at any time. The socket's user learns of that from the `close` event.
     socket.on("error", () => {});
     const refusal = refusalOf(socket, clientAuth);
     if (refusal === undefined) {
@@ -124,11 +135,11 @@ function tooManyUnderWay(all: number, ofAddress: number): string | undefined {
   return `${TLS_HANDSHAKES_PER_ADDRESS_MAX} TLS handshakes from its address are under way`;
 }
 
-/** Of a socket that is gone already there is none. */
+/** A socket that is already closed has no address. */
 const addressOf = ({ remoteAddress = "?" }: Socket): string => remoteAddress;
 const ends = (socket: Socket): string => `${socket.localAddress} ${socket.remoteAddress} ${socket.remotePort}`;
 
-/** Why a verified handshake is not enough; undefined: it is. */
+/** Returns the reason to reject a client certificate that passed Node's own checks, if there is one. */
 function refusalOf(socket: TLSSocket, clientAuth: ClientAuth): string | undefined {
   if (clientAuth === "no" || clientAuth === "require") return undefined;
   const shown = socket.getPeerX509Certificate();
@@ -149,8 +160,8 @@ function describe(error: NodeJS.ErrnoException, socket: TLSSocket): { kind: stri
       why: "a client spoke plain text, and this port speaks TLS; its connection was closed",
     };
   }
-  // Node ends it itself, and then tells only of the end.
-  // An error by its type, a code in truth; null: none.
+  // Node closes the connection for an invalid certificate and reports only the close. The cause is in
+  // `authorizationError`, which is typed as an Error but holds a code, or null.
   const refusal = socket.authorizationError as unknown;
   if (typeof refusal === "string") {
     return { kind: "CERTIFICATE", why: `the certificate of a client is refused: ${refusal}` };
@@ -163,6 +174,6 @@ function describe(error: NodeJS.ErrnoException, socket: TLSSocket): { kind: stri
   return { kind: "PROTOCOL", why: `a TLS handshake failed: ${tlsFailureText(error)}` };
 }
 
-/** OpenSSL's errors have a reason in a few words; their message is a line of its innards. */
+/** Prefers OpenSSL's short `reason`, because its `message` is full of internal details. */
 export const tlsFailureText = (error: Error & { readonly reason?: unknown }): string =>
   typeof error.reason === "string" ? error.reason : error.message;
