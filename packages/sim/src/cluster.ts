@@ -1,11 +1,12 @@
 import { readFileSync } from "node:fs";
 import { latin1 } from "sherd/core/base";
 import { type ClusterMap, emptyMap, type LevelMarks, NEW_MARKS, type NodeInfo } from "sherd/core/cluster";
+import { KEY_WAIT } from "sherd/core/machine";
 import { ScriptEngine } from "sherd/core/script";
 import { Agreement } from "./checkers/index.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type NetworkOptions, SimNetwork } from "./network/index.ts";
-import { Machine, type Sabotage, type Sizes } from "./node/index.ts";
+import { Machine, type NodeWatcher, type Sabotage, type Sizes } from "./node/index.ts";
 import { makePlan, nodeInfo, shardOf } from "./plan.ts";
 import { Recorder } from "./workload/index.ts";
 import { World } from "./world/index.ts";
@@ -79,7 +80,7 @@ export class Cluster {
         engineKind: options.engine ?? "memory",
         engineMs: options.engineMs,
         newMarks: options.newMarks ?? NEW_MARKS,
-        watcher: agreement.watch(info.name, () => this.#machine(info.name).unsound),
+        watcher: this.#withKeyWaits(agreement.watch(info.name, () => this.#machine(info.name).unsound)),
         sabotage: options.sabotage,
       });
     this.machines = planned.map((info) => machine(info, this.plan));
@@ -89,6 +90,16 @@ export class Cluster {
       spare.seeds = planned.map(({ addresses }) => `${addresses.host}:${addresses.peerPort}`);
       return spare;
     });
+  }
+
+  /** The order of blocked clients depends on when their nodes ask the leader. */
+  #withKeyWaits(watcher: NodeWatcher): NodeWatcher {
+    const onRead = watcher.onRead.bind(watcher);
+    watcher.onRead = (slot, what) => {
+      if (what === KEY_WAIT.name) this.recorder.addKeyWait(slot);
+      return onRead(slot, what);
+    };
+    return watcher;
   }
 
   #machine(name: string): Machine {

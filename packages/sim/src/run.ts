@@ -25,6 +25,7 @@ import {
   call,
   IMPROVISED_KEYS,
   judge,
+  ModelledClients,
   makeClients,
   Recorder,
   STREAM_KEY,
@@ -111,6 +112,7 @@ class Run {
   readonly #machines: readonly Machine[];
   readonly #recorder: Recorder;
   readonly #clients: ReturnType<typeof makeClients>;
+  readonly #modelled: ModelledClients;
   readonly #faults: Faults;
   /** Undefined: the cluster is new. */
   readonly #upgrade: RollingUpgrade | undefined;
@@ -141,6 +143,14 @@ class Run {
     this.#clients = makeClients(this.#world, this.#machines, this.#recorder, {
       ...this.#profile,
       words: options.words,
+    });
+    this.#modelled = new ModelledClients(this.#world, {
+      machines: this.#machines,
+      recorder: this.#recorder,
+      shardOf: (at) => shardOf(this.#plan, at),
+      isLimited: this.#profile.sizes.command !== undefined,
+      words: options.words,
+      others: this.#clients,
     });
     this.#faults = new Faults({
       world: this.#world,
@@ -187,6 +197,7 @@ class Run {
     const world = this.#world;
     this.#cluster.start();
     for (const client of this.#clients) client.start();
+    this.#modelled.start();
     this.#faults.start();
     this.#upgrade?.start();
     this.#members?.start();
@@ -197,12 +208,14 @@ class Run {
     this.#faults.stop();
     world.run(world.nowMs + SETTLE_MS);
     for (const client of this.#clients) client.stop();
+    this.#modelled.stop();
     if (this.#faults.budget.budgetExceeded) return this.#checkHistories();
     if (this.#members !== undefined) this.#restartMembers(this.#members);
     this.#awaitService();
     this.#awaitNewestLevel();
     this.#awaitRebuilt();
     this.#readEverything();
+    this.#modelled.finish(this.#sound);
     this.#awaitEqualReplicas();
     this.#checkReplicas();
     this.#surveyEverything();
@@ -384,7 +397,10 @@ class Run {
   #checkReplicas(): void {
     const states: ReplicaState[] = [];
     for (const machine of this.#sound) {
-      for (const space of machine.store?.spaces ?? []) states.push(this.#stateOf(machine, space));
+      for (const space of machine.store?.spaces ?? []) {
+        // Time passes while a replica is read, so the next one may have been removed.
+        if (machine.store?.spaces.includes(space) === true) states.push(this.#stateOf(machine, space));
+      }
     }
     compareStates(states);
   }

@@ -18,6 +18,7 @@ import {
   voteForgotten,
 } from "./log-bugs.ts";
 import { memberBugs } from "./member-bugs.ts";
+import { modelBugs } from "./model-bugs.ts";
 import {
   entriesReused,
   followerReads,
@@ -483,6 +484,7 @@ export const bugs: readonly Bug[] = [
     foundBySeed: 1n,
   },
   ...memberBugs,
+  ...modelBugs,
 ];
 
 export const bugByName = (name: string): Bug | undefined => bugs.find((bug) => bug.name === name);

@@ -72,6 +72,7 @@ export abstract class Caller {
     const commands = this.choose();
     this.#open = commands.length;
     this.#recorder.addUnjudged(commands.length);
+    this.#recorder.hasScriptFlush ||= commands.some(([name, word]) => name === "script" && word === "flush");
     this.#connection.send(
       concatBytes(commands.map(([name, ...args]) => encodeCommand([name, ...args.map(latin1Bytes)]))),
     );

@@ -7,10 +7,11 @@
  * - The bytes given with a request are overwritten when the call returns.
  * - Clients speak RESP to production connections (`core/client`), over streams that come in pieces.
  *
- * It does not: judge what it records.
+ * It does not: decide what is right. It hands what it sees to the checkers.
  */
 export { call, judge, slotOf } from "./call.ts";
 export { type Load, makeClients } from "./clients.ts";
+export { ModelledClients } from "./modelled-clients.ts";
 export { Recorder } from "./recorder.ts";
 export { STREAM_KEY, StreamUser } from "./stream-user.ts";
 export { Surveyor } from "./surveyor.ts";

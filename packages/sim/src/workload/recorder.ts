@@ -1,3 +1,4 @@
+import { hashSlotOf, type Slot } from "sherd/core/base";
 import {
   Histories,
   isRead,
@@ -18,6 +19,9 @@ export class Recorder {
   readonly surveys: Survey[] = [];
   /** Of the one stream that is judged. */
   readonly stream: StreamHistory = new StreamHistory();
+  /** A client has sent SCRIPT FLUSH. */
+  hasScriptFlush = false;
+  readonly #keyWaitsMs: Map<Slot, number> = new Map();
   #unjudged = 0;
 
   constructor(world: World) {
@@ -68,6 +72,16 @@ export class Recorder {
   addUnjudged(commands: number): void {
     this.#unjudged += commands;
     this.#world.coverage.count("commands without a model", commands);
+  }
+
+  /** A node asks a shard's leader, for a blocked client, to tell when a key of this slot has an element. */
+  addKeyWait(slot: Slot): void {
+    this.#keyWaitsMs.set(hashSlotOf(slot), this.#world.nowMs);
+  }
+
+  /** When that last happened; 0: never. */
+  keyWaitMs(slot: Slot): number {
+    return this.#keyWaitsMs.get(slot) ?? 0;
   }
 
   addSurvey(survey: Survey): void {

@@ -27,11 +27,12 @@ type Asked = { readonly scan: Walk } | { readonly sizeSince: number } | { readon
 /** A client of the forwarding port that is interested in all keys: SCAN, DBSIZE and, in some runs, FLUSHALL. */
 export class Surveyor {
   readonly name: string;
+  /** It sends FLUSHALL now and then. */
+  readonly flushes: boolean;
   readonly #world: World;
   readonly #random: Random;
   readonly #recorder: Recorder;
   readonly #machines: readonly Machine[];
-  readonly #flushes: boolean;
   #connection: ClientConnection | undefined;
   #walk: Walk | undefined;
   #asked: Asked | undefined;
@@ -45,7 +46,7 @@ export class Surveyor {
     this.#random = world.random.stream(`surveyor ${name}`);
     this.#machines = machines;
     this.#recorder = recorder;
-    this.#flushes = flushes;
+    this.flushes = flushes;
     this.heardMs = world.nowMs;
   }
 
@@ -89,7 +90,7 @@ export class Surveyor {
   }
 
   #choose(): Asked {
-    if (this.#flushes && this.#random.chance(FLUSH_PROBABILITY)) {
+    if (this.flushes && this.#random.chance(FLUSH_PROBABILITY)) {
       return { flush: this.#recorder.beginFlush(this.name) };
     }
     if (this.#random.chance(0.2)) return { sizeSince: this.#world.moment() };

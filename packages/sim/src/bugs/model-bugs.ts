@@ -1,0 +1,112 @@
+import { latin1, latin1Bytes } from "sherd/core/base";
+import { type CommandSpec, NIL_ARRAY, NOT_RESIDENT, type ValueRows } from "sherd/core/command";
+import { decodeKeyTold, KEY_WAIT } from "sherd/core/machine";
+import type { Request } from "sherd/core/node";
+import { RowKind } from "sherd/core/store";
+import { idOf } from "sherd/core/tree";
+import { replaceMethods, type Sabotage } from "../node/index.ts";
+import type { Bug } from "./bug.ts";
+
+type Run = NonNullable<CommandSpec["run"]>;
+
+/** The named commands are run by what `change` makes of them. */
+const commands = (names: readonly string[], change: (run: Run) => Run): Sabotage => ({
+  commands: (commandOf) => (opcode) => {
+    const spec = commandOf(opcode);
+    return spec?.run === undefined || !names.includes(spec.name) ? spec : { ...spec, run: change(spec.run) };
+  },
+});
+
+/** `change` rewrites the requests by which a node asks the leader to wake a blocked client. */
+const keyWaits = (change: (request: Request) => Partial<Request>): Sabotage => ({
+  node: (node) =>
+    replaceMethods(node, {
+      execute: (request) =>
+        node.execute(request.spec === KEY_WAIT ? replaceMethods(request, change(request)) : request),
+    }),
+});
+
+const trimKeepsOneMore = commands(["ltrim"], (run) => (context, slot, args) => {
+  const [key, start, stop] = args as [Uint8Array, Uint8Array, Uint8Array];
+  const row = context.get(slot, key);
+  const first = Number(latin1(start));
+  const isHit = row?.kind === RowKind.list && idOf(row.payload) !== 0 && first > 0;
+  return run(context, slot, isHit ? [key, latin1Bytes(`${first - 1}`), stop] : args);
+});
+
+const failedScriptUndone = commands(["eval", "evalsha"], (run) => (context, slot, args) => {
+  const writes: (() => unknown)[] = [];
+  const values = replaceMethods<ValueRows>(context.values, {
+    putPage: (...page) => void writes.push(() => context.values.putPage(...page)),
+    cut: (...cut) => void writes.push(() => context.values.cut(...cut)),
+  });
+  const deferring = replaceMethods(context, { values, change: (rows) => void writes.push(() => context.change(rows)) });
+  const reply = run(deferring, slot, args);
+  if (reply !== NOT_RESIDENT && reply.type !== "error") for (const write of writes) write();
+  return reply;
+});
+
+/** Versions are places in the log, so every replica drops the same replies. */
+const poppedForNobody = commands(["blpop", "bzpopmin"], (run) => (context, slot, args) => {
+  const reply = run(context, slot, args);
+  return reply !== NOT_RESIDENT && reply.type === "array" && context.version % 3 === 0 ? NIL_ARRAY : reply;
+});
+
+/** The first argument begins with u8 kind and u32 milliseconds waited. */
+const waitedTimeForgotten = keyWaits(({ args: [first, ...keys] }) => ({
+  args: [(first as Uint8Array).slice().fill(0, 1, 5), ...keys],
+}));
+
+const waitNotRenewed = keyWaits((request) => ({
+  complete(reply) {
+    if (decodeKeyTold(reply) !== undefined) request.complete(reply);
+  },
+}));
+
+/** LMOVE and BLPOP bring the clients that are checked against the model (`workload/modelled-clients.ts`). */
+const COLLECTIONS = ["lmove", "rpush"];
+const QUEUES = ["blpop", "rpush"];
+
+/** All replicas make these mistakes alike, so only the model notices them. */
+export const modelBugs: readonly Bug[] = [
+  {
+    name: "trim-keeps-one-more",
+    what: "LTRIM keeps one element too many of a list that has pages",
+    make: () => trimKeepsOneMore,
+    profile: "crashes",
+    words: COLLECTIONS,
+    foundBySeed: 3n,
+  },
+  {
+    name: "failed-script-undone",
+    what: "a script that fails midway loses what it has written",
+    make: () => failedScriptUndone,
+    profile: "crashes",
+    words: COLLECTIONS,
+    foundBySeed: 3n,
+  },
+  {
+    name: "popped-for-nobody",
+    what: "some blocking pops take an element and report none",
+    make: () => poppedForNobody,
+    profile: "crashes",
+    words: QUEUES,
+    foundBySeed: 3n,
+  },
+  {
+    name: "waited-time-forgotten",
+    what: "a blocked client goes to the end of the queue when its node asks the leader again",
+    make: () => waitedTimeForgotten,
+    profile: "calm",
+    words: QUEUES,
+    foundBySeed: 3n,
+  },
+  {
+    name: "wait-not-renewed",
+    what: "a node does not ask the leader again for a client that is still blocked",
+    make: () => waitNotRenewed,
+    profile: "calm",
+    words: QUEUES,
+    foundBySeed: 3n,
+  },
+];

@@ -1,0 +1,63 @@
+import { HASH_COMMANDS } from "./hashes.ts";
+import { KEY_COMMANDS } from "./keys.ts";
+import type { Command, Commands, Keyspace } from "./keyspace.ts";
+import { LIST_COMMANDS } from "./lists.ts";
+import { type Expected, Failure, showReply } from "./replies.ts";
+import { SCRIPTS } from "./scripts.ts";
+import { SET_COMMANDS } from "./sets.ts";
+import { SORTED_SET_COMMANDS } from "./sorted-sets.ts";
+
+/** A command with its arguments. Names and options are in lower case. */
+export type Words = readonly string[];
+/** One atomic step: a single command, or several between MULTI and EXEC. */
+export type Request = readonly Words[];
+
+const scriptOf = (textOrSha: string | undefined) =>
+  Object.entries(SCRIPTS).find(([, { lua, sha }]) => textOrSha === lua || textOrSha === sha);
+
+/** What a script has written before an error stays. Its SELECT ends with it. */
+const evaluate: Command = (keys, textOrSha, _keyCount, ...args) => {
+  const [, script] = scriptOf(textOrSha) ?? [];
+  if (script === undefined) throw new RangeError(`The model does not know the script ${textOrSha}.`);
+  const { database } = keys;
+  try {
+    return script.run({ call: (...words) => call(keys, words), pcall: (...words) => pcall(keys, words) }, ...args);
+  } finally {
+    keys.database = database;
+  }
+};
+
+const COMMANDS: Commands = {
+  ...KEY_COMMANDS,
+  ...LIST_COMMANDS,
+  ...HASH_COMMANDS,
+  ...SET_COMMANDS,
+  ...SORTED_SET_COMMANDS,
+  eval: evaluate,
+  evalsha: evaluate,
+};
+
+function call(keys: Keyspace, [name = "", ...args]: Words): Expected {
+  const command = COMMANDS[name];
+  if (command === undefined) throw new RangeError(`The model does not know the command ${name}.`);
+  return command(keys, ...args);
+}
+
+function pcall(keys: Keyspace, words: Words): Expected {
+  try {
+    return call(keys, words);
+  } catch (error) {
+    if (error instanceof Failure) return error;
+    throw error;
+  }
+}
+
+/** Applies a request and returns its reply. In a transaction, the commands after a failed one still run. */
+export function execute(keys: Keyspace, request: Request): Expected {
+  const replies = request.map((words) => pcall(keys, words));
+  return request.length === 1 ? (replies[0] as Expected) : replies;
+}
+
+/** For reports: scripts appear by their names. */
+export const show = (request: Request): string =>
+  request.map((words) => words.map((word) => scriptOf(word)?.[0] ?? showReply(word)).join(" ")).join("; ");

@@ -1,0 +1,226 @@
+import { type Place, PossibleStates } from "../checkers/index.ts";
+import {
+  type Collection,
+  Failure,
+  Keyspace,
+  membersOf,
+  type Request,
+  SCRIPTS,
+  showReply,
+  type Words,
+} from "../checkers/model/index.ts";
+import { type Random, Violation } from "../world/index.ts";
+import { AWAY_DATABASE, CollectionRequests, HOME_DATABASE, type KeyNames } from "./collection-requests.ts";
+import { type Outcome, Requester, type Site } from "./requester.ts";
+
+const THINK_MS = [1, 30] as const;
+const AGAIN_MS = [20, 200] as const;
+const PIPELINE_MAX = 3;
+const AUDIT_PROBABILITY = 0.02;
+
+/** Renames KEYS[2] to KEYS[3] and so on, once for each generation: KEYS[1] holds the last one. */
+const FENCE = `if tonumber(redis.call('get', KEYS[1]) or 0) >= tonumber(ARGV[1]) then return 0 end
+  redis.call('set', KEYS[1], ARGV[1])
+  for at = 2, #KEYS, 2 do redis.pcall('rename', KEYS[at], KEYS[at + 1]) end
+  redis.call('select', ${AWAY_DATABASE})
+  redis.pcall('rename', KEYS[2], KEYS[3])
+  return 1`;
+
+/** What a user of collections needs to know about the run. */
+export interface CollectionOptions {
+  /** Hash tags of two slots in one shard. */
+  readonly tags: readonly [string, string];
+  /** Whether it may send new requests now, and whether they may copy values. */
+  readonly maySend: () => boolean;
+  readonly mayCopy: () => boolean;
+  /** Somebody has sent SCRIPT FLUSH. */
+  readonly mayLoseScripts: () => boolean;
+}
+
+const inAway = (words: Words): Request => [["select", `${AWAY_DATABASE}`], words, ["select", `${HOME_DATABASE}`]];
+
+/**
+ * The only client of a few collections, so the model predicts each of its replies.
+ *
+ * A request with an unknown outcome may take effect at any later time. The client then renames all its keys in one step, so that a
+ * late request only meets the old names, and reads them until one possible state is left. The values keep their pages.
+ */
+export class CollectionUser {
+  readonly name: string;
+  /** Requests that it has drawn. */
+  drawn = 0;
+  /** When a request of it last got a reply. */
+  heardMs = 0;
+  readonly #site: Site;
+  readonly #options: CollectionOptions;
+  readonly #random: Random;
+  readonly #requester: Requester;
+  readonly #requests: CollectionRequests;
+  readonly #states: PossibleStates;
+  /** The SHA-1 of each script that the shard has acknowledged, by its text. */
+  readonly #cached: Map<string, string> = new Map();
+  #generation = 0;
+  /** An attempt at the current fence has an unknown outcome. */
+  #mayBeFenced = false;
+  /** Reads that are due before anything else. */
+  #reads: readonly Request[] = [];
+  #phase: "runs" | "stopped" | "finishing" | "last reads" | "finished" = "runs";
+
+  constructor(name: string, site: Site, options: CollectionOptions) {
+    this.name = name;
+    this.#site = site;
+    this.#options = options;
+    this.#random = site.world.random.stream(`collection user ${name}`);
+    this.#requester = new Requester(site, this.#random, HOME_DATABASE);
+    this.#requests = new CollectionRequests(this.#random.stream("requests"), site.isLimited);
+    this.#states = new PossibleStates(name, new Keyspace(HOME_DATABASE));
+  }
+
+  start(): void {
+    this.#later(THINK_MS);
+  }
+
+  stop(): void {
+    this.#phase = "stopped";
+  }
+
+  /** Sends the requests that it still may (level 1 has no collections), and then reads all that its keys hold. */
+  finish(): void {
+    this.#phase = "finishing";
+  }
+
+  get isFinished(): boolean {
+    return this.#phase === "finished";
+  }
+
+  #later(delayMs: readonly [number, number]): void {
+    this.#site.world.after(this.#random.between(...delayMs), () => this.#turn());
+  }
+
+  #names(generation: number = this.#generation): KeyNames {
+    const [near, far] = this.#options.tags;
+    return {
+      near: [`${near}a${generation}`, `${near}b${generation}`, `${near}c${generation}`],
+      far: `${far}d${generation}`,
+    };
+  }
+
+  get #places(): Place[] {
+    const { near, far } = this.#names();
+    return [
+      ...[...near, far].map((key) => ({ key, database: HOME_DATABASE })),
+      { key: near[0], database: AWAY_DATABASE },
+    ];
+  }
+
+  #turn(): void {
+    if (this.#phase === "stopped") return this.#later(AGAIN_MS);
+    if (this.#states.hasPending) return this.#fence();
+    if (this.#reads.length === 0) this.#reads = this.#readsOf(this.#states.uncertain(this.#places));
+    if (this.#reads.length > 0) return this.#read();
+    if (this.#phase === "last reads") {
+      this.#phase = "finished";
+      return this.#requester.close();
+    }
+    if (this.#phase === "finishing" && !this.#options.maySend()) {
+      this.#phase = "last reads";
+      this.#reads = this.#readsOf(this.#places);
+      return this.#read();
+    }
+    if (!this.#options.maySend()) return this.#later(AGAIN_MS);
+    if (this.#random.chance(AUDIT_PROBABILITY)) this.#reads = this.#readsOf([this.#random.pick(this.#places)]);
+    this.#sendDrawn();
+  }
+
+  #sendDrawn(): void {
+    const situation = { state: this.#states.some, names: this.#names(), mayCopy: this.#options.mayCopy() };
+    const length = 1 + this.#random.below(PIPELINE_MAX);
+    const requests = Array.from({ length }, () => this.#bySha(this.#requests.next(situation)));
+    this.drawn += length;
+    this.#requester.send(requests, (outcomes) => {
+      for (const [at, request] of requests.entries()) this.#judge(request, outcomes[at] as Outcome);
+      this.#later(outcomes.includes("refused") && !this.#site.isLimited ? AGAIN_MS : THINK_MS);
+    });
+  }
+
+  /** A script that was acknowledged once is mostly called by EVALSHA, whatever has restarted since. */
+  #bySha(request: Request): Request {
+    const [name, lua = "", ...args] = request[0] as Words;
+    const sha = request.length === 1 && name === "eval" ? this.#cached.get(lua) : undefined;
+    return sha !== undefined && this.#random.chance(0.9) ? [["evalsha", sha, ...args]] : request;
+  }
+
+  #judge(request: Request, outcome: Outcome): void {
+    const { coverage } = this.#site.world;
+    coverage.count(`model: request ${typeof outcome === "string" ? outcome : "checked"}`);
+    if (outcome === "unknown") return this.#states.unknown(request);
+    if (outcome === "refused") return;
+    const { reply } = outcome;
+    if (reply instanceof Failure && reply.kind === "NOSCRIPT" && this.#options.mayLoseScripts())
+      return this.#cached.clear();
+    this.heardMs = this.#site.world.nowMs;
+    this.#states.answered(request, reply);
+    for (const { lua, sha } of Object.values(SCRIPTS)) if (request[0]?.[1] === lua) this.#cached.set(lua, sha);
+  }
+
+  /** Reads have no effect, so those without a reply are simply sent again. */
+  #read(): void {
+    const reads = this.#reads.slice(0, 2 * PIPELINE_MAX);
+    this.#requester.send(reads, (outcomes) => {
+      const again = reads.filter((_, at) => typeof outcomes[at] === "string");
+      for (const [at, read] of reads.entries()) if (!again.includes(read)) this.#judge(read, outcomes[at] as Outcome);
+      this.#reads = [...again, ...this.#reads.slice(reads.length)];
+      this.#later(again.length > 0 ? AGAIN_MS : [0, 1]);
+    });
+  }
+
+  /** Reads whose replies, together, fit no other contents of these keys than those in one of the possible states. */
+  #readsOf(places: readonly Place[]): Request[] {
+    const partSize = this.#site.isLimited ? 3 : 100;
+    return places.flatMap(({ key, database }) =>
+      readsOf(key, this.#states.some.get(key, database), partSize).map((words) =>
+        database === HOME_DATABASE ? [words] : inAway(words),
+      ),
+    );
+  }
+
+  #fence(): void {
+    const generation = this.#generation + 1;
+    const [before, after] = [this.#names(), this.#names(generation)].map(({ near, far }) => [...near, far]);
+    const pairs = (before as Words).map((key, at) => [key, after?.[at] as string]);
+    const keys = [`${this.#options.tags[0]}generation`, ...pairs.flat()];
+    this.#requester.send([[["eval", FENCE, `${keys.length}`, ...keys, `${generation}`]]], ([outcome = "unknown"]) => {
+      this.#mayBeFenced ||= outcome === "unknown";
+      if (typeof outcome === "string") return this.#later(AGAIN_MS);
+      if (outcome.reply !== 1 && !(outcome.reply === 0 && this.#mayBeFenced)) {
+        const detail = `${this.name}: the script for generation ${generation} returned ${showReply(outcome.reply)}`;
+        throw new Violation("collections and scripts behave as in Redis", detail);
+      }
+      const renames = pairs.map((pair) => ["rename", ...pair]);
+      this.#states.fence([...renames, ...inAway(renames[0] as Words)]);
+      this.#site.world.coverage.count("model: keys renamed after an unknown outcome");
+      this.#generation = generation;
+      this.#mayBeFenced = false;
+      this.#reads = [];
+      this.#later(THINK_MS);
+    });
+  }
+}
+
+const SIZE_COMMANDS = { list: "llen", hash: "hlen", set: "scard", zset: "zcard" } as const;
+
+/** The size of a value, and all its members in parts. A sorted set is read through both of its trees. */
+function readsOf(key: string, value: Collection | undefined, partSize: number): Words[] {
+  if (value === undefined) return [["exists", key]];
+  const members = membersOf(value);
+  const reads: Words[] = [[SIZE_COMMANDS[value.kind], key]];
+  for (let from = 0; from < members.length; from += partSize) {
+    const range = [`${from}`, `${from + partSize - 1}`];
+    const part = members.slice(from, from + partSize);
+    if (value.kind === "list") reads.push(["lrange", key, ...range]);
+    else if (value.kind === "hash") reads.push(["hmget", key, ...part]);
+    else if (value.kind === "set") reads.push(["smismember", key, ...part]);
+    else reads.push(["zrange", key, ...range, "withscores"], ["zmscore", key, ...part]);
+  }
+  return reads;
+}

@@ -1,0 +1,175 @@
+import { type GroupId, LEVEL_2, LEVEL_3, LEVEL_FIRST, type Level, type Slot } from "sherd/core/base";
+import type { Machine } from "../node/index.ts";
+import { Violation, type World } from "../world/index.ts";
+import { slotOf } from "./call.ts";
+import { CollectionUser } from "./collection-user.ts";
+import { QueueRound } from "./queue-round.ts";
+import type { Recorder } from "./recorder.ts";
+import type { Site } from "./requester.ts";
+import { Surveyor } from "./surveyor.ts";
+
+const COLLECTION_USERS = 2;
+/** Requests that a user of collections may draw for each operation of the other clients: this bounds the cost of the model. */
+const REQUESTS_PER_OPERATION = 0.1;
+const NEXT_ROUND_MS = 300;
+const QUIET_ROUNDS = 4;
+const CLOCK_DRIFT_MAX = 0.03;
+/** After the faults, clients get their next reply, and a round ends, within this time. */
+const LIVENESS_MS = 30_000;
+
+export interface ModelledOptions {
+  readonly machines: readonly Machine[];
+  readonly recorder: Recorder;
+  readonly shardOf: (slot: Slot) => GroupId;
+  /** Commands have tiny limits. */
+  readonly isLimited: boolean;
+  /** See `Load`. */
+  readonly words: readonly string[] | undefined;
+  /** The other clients. If one of them sends FLUSHALL, which the model does not know, there are no modelled ones. */
+  readonly others: readonly object[];
+}
+
+/**
+ * The clients whose replies are checked against the model of `checkers/model`. Their requests do not count as steps of the run.
+ * A run with words of its own has users of collections if these include LMOVE, and blocked clients if they include BLPOP.
+ */
+export class ModelledClients {
+  readonly #site: Site;
+  readonly #options: ModelledOptions;
+  readonly #users: readonly CollectionUser[];
+  readonly #hasQueues: boolean;
+  /** The highest that any replica has reached, by shard: later commands are applied at this level or above. */
+  readonly #levels: Map<GroupId, Level> = new Map();
+  #rounds = 0;
+  #round: QueueRound | undefined;
+  #isStopped = false;
+
+  constructor(world: World, options: ModelledOptions) {
+    const { machines, isLimited, words, others } = options;
+    const isFlushed = others.some((client) => client instanceof Surveyor && client.flushes);
+    this.#site = { world, machines, isLimited };
+    this.#options = options;
+    const has = (word: string, probability: number): boolean =>
+      !isFlushed && (words?.includes(word) ?? world.random.stream(`modelled ${word}`).chance(probability));
+    this.#users = Array.from({ length: has("lmove", 1) ? COLLECTION_USERS : 0 }, (_, at) => this.#user(`m${at + 1}`));
+    this.#hasQueues = has("blpop", 0.5);
+  }
+
+  #user(name: string): CollectionUser {
+    const { recorder } = this.#options;
+    const number = this.#site.world.random.stream(`tags of ${name}`).below(100);
+    const near = `{${name}:${number}}`;
+    let far = near;
+    for (let at = 0; slotOf(far) === slotOf(near) || this.#shardOf(far) !== this.#shardOf(near); at += 1) {
+      far = `{${name}:${number}:${at}}`;
+    }
+    const user: CollectionUser = new CollectionUser(name, this.#site, {
+      tags: [near, far],
+      maySend: () => user.drawn < recorder.operations * REQUESTS_PER_OPERATION && this.#hasLevel(near, LEVEL_2),
+      // At level 2 the copy of a collection that has shrunk may share its pages with another one.
+      mayCopy: () => this.#hasLevel(near, LEVEL_3),
+      mayLoseScripts: () => recorder.hasScriptFlush,
+    });
+    return user;
+  }
+
+  #shardOf(key: string): GroupId {
+    return this.#options.shardOf(slotOf(key));
+  }
+
+  /** Of the replicas that run. */
+  #replicasOf(key: string): { readonly level: Level; readonly term: number }[] {
+    const shard = this.#shardOf(key);
+    return this.#options.machines.flatMap(
+      ({ node }) => node?.status().groups.filter(({ group }) => group === shard) ?? [],
+    );
+  }
+
+  #hasLevel(key: string, wanted: Level): boolean {
+    const shard = this.#shardOf(key);
+    const known = this.#levels.get(shard) ?? LEVEL_FIRST;
+    if (known >= wanted) return true;
+    const reached = Math.max(known, ...this.#replicasOf(key).map(({ level }) => level));
+    this.#levels.set(shard, reached);
+    return reached >= wanted;
+  }
+
+  start(): void {
+    for (const user of this.#users) user.start();
+    if (this.#hasQueues) this.#playRounds();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const user of this.#users) user.stop();
+  }
+
+  get #nextTag(): string {
+    return `{queue:${this.#rounds}}`;
+  }
+
+  #playRounds(): void {
+    if (this.#isStopped) return;
+    if (this.#round?.isOver !== false && this.#hasLevel(this.#nextTag, LEVEL_2)) {
+      this.#round = new QueueRound(this.#nextTag, this.#site);
+      this.#rounds += 1;
+      this.#round.start();
+    }
+    this.#site.world.after(NEXT_ROUND_MS, () => this.#playRounds());
+  }
+
+  /**
+   * When the cluster serves again through the `sound` machines: reads all collections, lets the last round end, and checks the
+   * order of blocked clients in the idle cluster.
+   */
+  finish(sound: readonly Machine[]): void {
+    this.#site.machines = sound;
+    this.#finishUsers();
+    if (!this.#hasQueues) return;
+    if (this.#round !== undefined) this.#await([this.#round]);
+    // Each node measures by its own clock how long its clients have waited.
+    if (sound.some(({ clocks }) => Math.abs(clocks.steadyRate - 1) > CLOCK_DRIFT_MAX)) return;
+    this.#await(Array.from({ length: QUIET_ROUNDS }, () => this.#startQuietRound()));
+  }
+
+  #finishUsers(): void {
+    const { world } = this.#site;
+    const sinceMs = world.nowMs;
+    for (const user of this.#users) user.finish();
+    for (const user of this.#users) {
+      while (!user.isFinished) {
+        const untilMs = Math.max(sinceMs, user.heardMs) + LIVENESS_MS;
+        if (world.nowMs >= untilMs) {
+          throw new Violation("the cluster serves again", `${user.name} got no reply within ${LIVENESS_MS} ms`);
+        }
+        world.run(untilMs, () => user.isFinished);
+      }
+    }
+  }
+
+  #startQuietRound(): QueueRound {
+    const tag = this.#nextTag;
+    this.#rounds += 1;
+    const terms = (): string =>
+      this.#replicasOf(tag)
+        .map(({ term }) => term)
+        .join();
+    const termsBefore = terms();
+    const round = new QueueRound(tag, this.#site, {
+      askedMs: () => this.#options.recorder.keyWaitMs(slotOf(tag)),
+      hasSameLeader: () => terms() === termsBefore,
+    });
+    round.start();
+    return round;
+  }
+
+  #await(rounds: readonly QueueRound[]): void {
+    const { world } = this.#site;
+    const untilMs = world.nowMs + LIVENESS_MS;
+    for (const round of rounds) {
+      round.leaveOtherMachines();
+      world.run(untilMs, () => round.isOver);
+      if (!round.isOver) throw new Violation("no client stays blocked while its key has an element", round.situation);
+    }
+  }
+}

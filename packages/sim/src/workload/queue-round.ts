@@ -1,0 +1,220 @@
+import { checkQueue, checkServingOrder, type Push, type Take } from "../checkers/index.ts";
+import { Failure, type Request, SCRIPTS, type Seen, show, showReply, type Words } from "../checkers/model/index.ts";
+import { type Random, Violation } from "../world/index.ts";
+import { type Outcome, Requester, type Site } from "./requester.ts";
+
+/** No other clients use it. */
+const DATABASE = 6;
+const AGAIN_MS = [20, 300] as const;
+const POLL_MS = 20;
+/** Between the beginnings of two clients, and between two pushes, while faults come. */
+const BUSY_GAP_MS = [0, 400] as const;
+/** Far more than nodes misjudge how long a client has waited, and about the second after which they ask the leader again. */
+const QUIET_GAP_MS = [850, 1_350] as const;
+/** In an idle cluster without faults, a node's question reaches the leader within this time, and so does the answer the node. */
+const DELIVERY_MS = 350;
+/** It looks no longer for a moment at which no node asks again. */
+const PATIENCE_MS = 2_500;
+
+/** What shows, in an idle cluster, whether the manual promises an order for a push. */
+export interface Quiet {
+  /** When a node last asked the leader about the queue. */
+  readonly askedMs: () => number;
+  /** The queue's shard has had the same leader since the round began. */
+  readonly hasSameLeader: () => boolean;
+}
+
+interface Consumer extends Take {
+  readonly command: Words;
+  readonly requester: Requester;
+  readonly hasTimeout: boolean;
+  elements: readonly string[] | undefined;
+  outcome: Outcome | undefined;
+}
+
+const ELEMENT = /^e\d+$/;
+const elementsIn = (reply: Seen): string[] => {
+  if (Array.isArray(reply)) return reply.flatMap(elementsIn);
+  return typeof reply === "string" && ELEMENT.test(reply) ? [reply] : [];
+};
+
+/**
+ * A few clients block on a new list or sorted set, and a producer pushes until there is enough for all of them. So each must get
+ * a reply, or the round never ends. Then the producer reads what is left, and every element must be accounted for.
+ *
+ * In a quiet round the clients begin far apart and one request pushes all elements, so the order is checked too.
+ */
+export class QueueRound {
+  readonly key: string;
+  isOver = false;
+  readonly #site: Site;
+  readonly #random: Random;
+  readonly #quiet: Quiet | undefined;
+  readonly #isList: boolean;
+  readonly #producer: Requester;
+  readonly #consumers: readonly Consumer[];
+  readonly #pushes: Push[] = [];
+  #elements = 0;
+  /** Of a quiet round: its push, and when that was sent. */
+  #onlyPush: { readonly writes: readonly Words[]; readonly sentMs: number } | undefined;
+
+  /** `tag`: a hash tag that no other round has. */
+  constructor(tag: string, site: Site, quiet?: Quiet) {
+    this.key = `${tag}queue`;
+    this.#site = site;
+    this.#quiet = quiet;
+    const random = site.world.random.stream(`queue ${tag}`);
+    this.#random = random;
+    this.#isList = random.chance(0.7);
+    this.#producer = new Requester(site, random, DATABASE);
+    this.#consumers = Array.from({ length: 2 + random.below(2) }, () => this.#drawConsumer());
+  }
+
+  get #target(): string {
+    return `${this.key}:target`;
+  }
+
+  #drawConsumer(): Consumer {
+    const random = this.#random;
+    const hasTimeout = this.#quiet === undefined && random.chance(0.3);
+    const timeout = hasTimeout ? random.pick(["0.05", "0.3"]) : "0";
+    const keys = random.chance(0.3) ? [`${this.key}:empty`, this.key] : [this.key];
+    const [usual, rare] = this.#isList ? ["left", "right"] : ["min", "max"];
+    const end = random.chance(0.85) ? usual : rare;
+    const most = random.chance(0.25) ? 2 : 1;
+    const moves = this.#isList && most === 1 && random.chance(0.3);
+    let command = [this.#isList ? `b${end.charAt(0)}pop` : `bzpop${end}`, ...keys, timeout];
+    if (moves) command = ["blmove", this.key, this.#target, end, "right", timeout];
+    if (most > 1)
+      command = [this.#isList ? "blmpop" : "bzmpop", timeout, `${keys.length}`, ...keys, end, "count", `${most}`];
+    const requester = new Requester(this.#site, random, DATABASE);
+    return { command, most, moves, hasTimeout, requester, elements: undefined, outcome: undefined };
+  }
+
+  start(): void {
+    const { world } = this.#site;
+    const [leastMs, mostMs] = this.#quiet === undefined ? BUSY_GAP_MS : QUIET_GAP_MS;
+    let delayMs = 0;
+    for (const [at, consumer] of this.#consumers.entries()) {
+      if (at > 0) delayMs += this.#random.between(leastMs, mostMs);
+      world.after(delayMs, () => this.#block(consumer));
+    }
+    const quiet = this.#quiet;
+    if (quiet === undefined) this.#later(BUSY_GAP_MS, () => this.#produce());
+    else world.after(delayMs + DELIVERY_MS, () => this.#pushAll(quiet, world.nowMs + PATIENCE_MS));
+  }
+
+  /** Clients of nodes that may never serve again give up. */
+  leaveOtherMachines(): void {
+    for (const { requester } of this.#consumers) {
+      if (requester.machine !== undefined && !this.#site.machines.includes(requester.machine)) requester.close();
+    }
+  }
+
+  /** For a report. */
+  get situation(): string {
+    const blocked = this.#consumers.filter(({ outcome }) => outcome === undefined);
+    const clients = blocked.map(({ command, requester }) => `${show([command])} at ${requester.machine?.name}`);
+    return `${this.key}: ${this.#acknowledged} elements were pushed; still blocked: ${clients.join(", ")}`;
+  }
+
+  #later(delayMs: readonly [number, number], step: () => void): void {
+    this.#site.world.after(this.#random.between(...delayMs), step);
+  }
+
+  #block(consumer: Consumer): void {
+    consumer.requester.send([[consumer.command]], ([outcome = "unknown"]) => {
+      consumer.outcome = outcome;
+      consumer.requester.close();
+      if (outcome === "refused") consumer.elements = [];
+      if (typeof outcome === "string") return;
+      const elements = elementsIn(outcome.reply);
+      const fits =
+        outcome.reply === null ? consumer.hasTimeout : elements.length > 0 && elements.length <= consumer.most;
+      if (!fits) throw unfit([consumer.command], outcome.reply);
+      this.#site.world.coverage.count(`model: blocked client ${outcome.reply === null ? "timed out" : "served"}`);
+      consumer.elements = elements;
+    });
+  }
+
+  get #demand(): number {
+    return this.#consumers.reduce((sum, { most }) => sum + most, 0);
+  }
+
+  get #acknowledged(): number {
+    return this.#pushes.flatMap(({ elements, outcome }) => (outcome === "done" ? elements : [])).length;
+  }
+
+  /** Waits until all clients are known to the leader, and none is about to be replaced in its queue. */
+  #pushAll(quiet: Quiet, untilMs: number): void {
+    const { world } = this.#site;
+    if (world.nowMs - quiet.askedMs() <= DELIVERY_MS && world.nowMs < untilMs) {
+      return world.after(POLL_MS, () => this.#pushAll(quiet, untilMs));
+    }
+    this.#onlyPush = { writes: this.#push(this.#demand), sentMs: world.nowMs };
+  }
+
+  #produce(): void {
+    const isBlocked = this.#consumers.some(({ outcome }) => outcome === undefined);
+    if (isBlocked && this.#acknowledged < this.#demand) this.#push(1 + this.#random.below(3));
+    else if (isBlocked) this.#later(AGAIN_MS, () => this.#produce());
+    else if (this.#quiet === undefined) this.#readRest();
+    else this.#judgeOrder(this.#quiet);
+  }
+
+  /** By one command, a transaction or a script. Returns the commands. */
+  #push(count: number): readonly Words[] {
+    const random = this.#random;
+    const elements = Array.from({ length: count }, (_, at) => `e${this.#elements + at}`);
+    this.#elements += count;
+    const write = (some: readonly string[]): Words =>
+      this.#isList
+        ? [random.pick(["lpush", "rpush"]), this.key, ...some]
+        : ["zadd", this.key, ...some.flatMap((element) => [`${random.below(5)}`, element])];
+    const writes =
+      count > 1 && random.chance(0.5) ? [write(elements.slice(0, 1)), write(elements.slice(1))] : [write(elements)];
+    const calls = writes.flatMap((words) => ["call", `${words.length}`, ...words]);
+    const request = random.chance(0.3) ? [["eval", SCRIPTS.sequence.lua, "1", this.key, ...calls]] : writes;
+    this.#producer.send([request], ([outcome = "unknown"]) => {
+      if (typeof outcome !== "string" && [outcome.reply].flat().some((reply) => typeof reply !== "number")) {
+        throw unfit(request, outcome.reply);
+      }
+      this.#pushes.push({ elements, outcome: typeof outcome === "string" ? outcome : "done" });
+      this.#later(this.#quiet === undefined ? BUSY_GAP_MS : [0, POLL_MS], () => this.#produce());
+    });
+    return writes;
+  }
+
+  /** The manual promises no order while a node asks the leader again, or when the leader changes. */
+  #judgeOrder(quiet: Quiet): void {
+    const { writes = [], sentMs = 0 } = this.#onlyPush ?? {};
+    const served = this.#consumers.flatMap(({ command, outcome }) =>
+      typeof outcome === "object" ? [{ command, reply: outcome.reply }] : [],
+    );
+    const isUndisturbed =
+      served.length === this.#consumers.length && this.#pushes.length === 1 && quiet.hasSameLeader();
+    // A client that was out of the leader's queue when it was due has asked again before it was served.
+    const isPromised = isUndisturbed && quiet.askedMs() < sentMs - DELIVERY_MS;
+    this.#site.world.coverage.count(`model: order of blocked clients ${isPromised ? "checked" : "not promised"}`);
+    if (isPromised) checkServingOrder(writes, served);
+    this.#readRest();
+  }
+
+  #readRest(): void {
+    const request = [
+      [this.#isList ? "lrange" : "zrange", this.key, "0", "-1"],
+      ["lrange", this.#target, "0", "-1"],
+    ];
+    this.#producer.send([request], ([outcome = "unknown"]) => {
+      if (typeof outcome === "string") return this.#later(AGAIN_MS, () => this.#readRest());
+      if (outcome.reply instanceof Failure) throw unfit(request, outcome.reply);
+      const [left, target] = outcome.reply as [string[], string[]];
+      checkQueue({ key: this.key, pushes: this.#pushes, takes: this.#consumers, left, target });
+      this.#producer.close();
+      this.isOver = true;
+    });
+  }
+}
+
+const unfit = (request: Request, reply: Seen): Violation =>
+  new Violation("replies fit their commands", `${show(request)}: ${showReply(reply)}`);

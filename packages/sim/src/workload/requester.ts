@@ -1,0 +1,140 @@
+import { encodeCommand } from "@sherd/client/protocol";
+import { concatBytes, latin1, latin1Bytes } from "sherd/core/base";
+import type { Reply } from "sherd/core/command";
+import { Failure, type Request, type Seen, show, showReply, type Words } from "../checkers/model/index.ts";
+import type { Machine } from "../node/index.ts";
+import { type Random, Violation, type World } from "../world/index.ts";
+import { ClientConnection } from "./connection.ts";
+
+const MOVE_PROBABILITY = 0.03;
+/** A node that has just refused a request may be cut off for a long time. */
+const MOVE_AFTER_REFUSAL_PROBABILITY = 0.5;
+const REFUSALS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "TRYAGAIN", "MISCONF", "LOADING"]);
+/** The simulator gives scripts few instructions. */
+const REFUSED_IN_ANY_RUN = /SHERD_LEVEL_NOT_YET|instructions, and nothing was done/;
+const OVER_LIMITS = /SHERD_TRANSACTION_TOO_COSTLY|SHERD_VALUES_TOO_LARGE/;
+
+/** "refused": the request had no effect and never will. "unknown": it may take effect at any later time, or never. */
+export type Outcome = "refused" | "unknown" | { readonly reply: Seen };
+
+/** What the clients that are checked against the model have in common. */
+export interface Site {
+  readonly world: World;
+  /** Those to which clients connect. */
+  machines: readonly Machine[];
+  /** The run has tiny limits for a command, so nodes may refuse one for its size. */
+  readonly isLimited: boolean;
+}
+
+interface Batch {
+  readonly requests: readonly Request[];
+  readonly outcomes: Outcome[];
+  /** Of the request that is being answered. */
+  replies: Seen[];
+  isSent: boolean;
+  readonly done: (outcomes: readonly Outcome[]) => void;
+}
+
+const commandsOf = (request: Request): readonly Words[] =>
+  request.length === 1 ? request : [["multi"], ...request, ["exec"]];
+
+const encode = ([name = "", ...args]: Words): Uint8Array => encodeCommand([name, ...args.map(latin1Bytes)]);
+
+/** Sends pipelines of requests to one database on the forwarding port, one pipeline at a time, and reports their outcomes. */
+export class Requester {
+  readonly #site: Site;
+  readonly #random: Random;
+  readonly #database: number;
+  #connection: ClientConnection | undefined;
+  #machine: Machine | undefined;
+  #batch: Batch | undefined;
+  #wasRefused = false;
+
+  constructor(site: Site, random: Random, database: number) {
+    this.#site = site;
+    this.#random = random;
+    this.#database = database;
+  }
+
+  /** The machine to which it last connected. */
+  get machine(): Machine | undefined {
+    return this.#machine;
+  }
+
+  /** `done` is never called within this call. */
+  send(requests: readonly Request[], done: Batch["done"]): void {
+    if (this.#random.chance(this.#wasRefused ? MOVE_AFTER_REFUSAL_PROBABILITY : MOVE_PROBABILITY)) this.close();
+    const batch: Batch = { requests, outcomes: [], replies: [], isSent: false, done };
+    this.#batch = batch;
+    if (this.#connection !== undefined) return this.#write(batch);
+    const { world, machines } = this.#site;
+    this.#machine = this.#random.pick(machines);
+    this.#connection = ClientConnection.open(world, this.#random, this.#machine, false, {
+      onReply: (reply) => this.#onReply(seenOf(reply)),
+      onBroken: () => this.close(),
+    });
+    if (this.#connection === undefined) this.close();
+    else this.#connection.send(encode(["select", `${this.#database}`]));
+  }
+
+  /** Requests in flight get an unknown outcome. */
+  close(): void {
+    this.#connection?.close();
+    this.#connection = undefined;
+    const batch = this.#batch;
+    if (batch === undefined) return;
+    this.#batch = undefined;
+    const outcomes = batch.requests.map((_, at) => batch.outcomes[at] ?? (batch.isSent ? "unknown" : "refused"));
+    this.#site.world.after(0, () => batch.done(outcomes));
+  }
+
+  #write(batch: Batch): void {
+    batch.isSent = true;
+    this.#connection?.send(concatBytes(batch.requests.flatMap(commandsOf).map(encode)));
+  }
+
+  #onReply(reply: Seen): void {
+    const batch = this.#batch;
+    if (batch === undefined) throw new Violation("a request is answered once", `one reply more: ${showReply(reply)}`);
+    if (!batch.isSent) {
+      if (reply === "OK") return this.#write(batch);
+      if (this.#isRefusal(reply)) return this.close();
+      throw new Violation("known errors only", `SELECT: ${showReply(reply)}`);
+    }
+    const request = batch.requests[batch.outcomes.length] as Request;
+    batch.replies.push(reply);
+    if (batch.replies.length < commandsOf(request).length) return;
+    batch.outcomes.push(this.#outcomeOf(request, batch.replies.slice(0, -1), reply));
+    batch.replies = [];
+    if (batch.outcomes.length < batch.requests.length) return;
+    this.#batch = undefined;
+    this.#wasRefused = batch.outcomes.some((outcome) => typeof outcome === "string");
+    batch.done(batch.outcomes);
+  }
+
+  /** `queued`: the replies to MULTI and to the commands that it queued. */
+  #outcomeOf(request: Request, queued: readonly Seen[], reply: Seen): Outcome {
+    const failure = queued.find((one) => one instanceof Failure);
+    if (failure !== undefined) {
+      if (this.#isRefusal(failure) && reply instanceof Failure && reply.kind === "EXECABORT") return "refused";
+      throw new Violation("known errors only", `${show(request)}: ${showReply([...queued, reply])}`);
+    }
+    if (reply instanceof Failure && reply.kind === "INDETERMINATE") return "unknown";
+    return this.#isRefusal(reply) ? "refused" : { reply };
+  }
+
+  #isRefusal(reply: Seen): boolean {
+    if (!(reply instanceof Failure)) return false;
+    if (REFUSALS.has(reply.kind) || REFUSED_IN_ANY_RUN.test(reply.message)) return true;
+    return this.#site.isLimited && OVER_LIMITS.test(reply.message);
+  }
+}
+
+function seenOf(reply: Reply): Seen {
+  if (reply.type === "simple") return reply.text;
+  if (reply.type === "bulk") return latin1(reply.bytes);
+  if (reply.type === "integer") return Number(reply.value);
+  if (reply.type === "error") return new Failure(reply.kind, reply.text);
+  // Connections speak RESP2, which has no other types but nil.
+  return reply.type === "array" ? reply.items.map(seenOf) : null;
+}
