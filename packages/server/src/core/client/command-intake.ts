@@ -1,14 +1,10 @@
 import type { User } from "../access/index.ts";
-import { LEVEL_NEWEST } from "../base/index.ts";
 import {
-  admit,
   arityFits,
   type CommandSpec,
   type ErrorReply,
   err,
   findCommand,
-  isCrossing,
-  isDivisible,
   isWrite,
   once,
   type Reply,
@@ -17,6 +13,7 @@ import {
   shardCommandOf,
   wrongArity,
 } from "../command/index.ts";
+import { type Dispatcher, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
 import type { Turn } from "../gate/index.ts";
 import type { CommandOrigin } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
@@ -32,14 +29,7 @@ import {
   requestRefusalOf,
   unknownOrRefused,
 } from "./refusals/index.ts";
-import {
-  LateReply,
-  OpenRequest,
-  type ReplyQueue,
-  ScriptRequest,
-  SessionRequest,
-  type ShardOrder,
-} from "./requests/index.ts";
+import { LateReply, OpenRequest, type ReplyQueue, RewrittenRequest, type ShardOrder } from "./requests/index.ts";
 import { NOT_ONCE, originOf, shardSessionCommand } from "./sessions.ts";
 import { type Client, isCostly, type Shared } from "./state/index.ts";
 import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts";
@@ -79,10 +69,11 @@ export class CommandIntake {
   readonly #shared: Shared;
   readonly #answers: LocalAnswers;
   readonly #node: NodeApi;
+  readonly #dispatcher: Dispatcher;
   readonly #parser: RequestParser;
   readonly #replies: ReplyQueue;
   readonly #order: ShardOrder;
-  readonly #reach: ShardOf | undefined;
+  readonly #shardOf: ShardOf | undefined;
   /** The oldest command that has not begun. */
   #held: OpenRequest | HeldLocal | undefined;
   /** The user by whose rules the held command was checked: other rules make another object. */
@@ -99,10 +90,11 @@ export class CommandIntake {
     this.#shared = shared;
     this.#answers = answers;
     this.#node = shared.node;
+    this.#dispatcher = shared.dispatcher;
     this.#parser = client.parser;
     this.#replies = client.replies;
     this.#order = client.order;
-    this.#reach = shared.reachOf(client);
+    this.#shardOf = shared.dispatcher.shardLookupFor(client);
   }
 
   /** A command was taken from the input and has not begun. */
@@ -151,7 +143,7 @@ export class CommandIntake {
   /** A request has its reply. */
   answered(request: OpenRequest): void {
     this.#order.answered(request);
-    if (request.work > 0) this.#node.gate.end(request.work);
+    this.#dispatcher.release(request);
   }
 
   /** The client has gone. What is open goes on, unheard. */
@@ -246,23 +238,28 @@ export class CommandIntake {
         return queued.type === "error" ? this.#reject(spec, args, queued) : this.#answer(queued);
     }
     if (spec === undefined) return this.#reject(spec, args, unknownOrRefused(parser.arg(at), args));
-    if (spec.opcode === 0) return this.#local(spec, args, origin);
-    const admitted = admit(spec, args, this.#reach, LEVEL_NEWEST);
-    if (typeof admitted !== "number") {
-      // A session is one shard's, and so is what it makes happen once.
-      const isDivided = this.#reach !== undefined && origin === undefined && isCrossing(admitted) && isDivisible(spec);
-      return isDivided ? this.#local(spec, args, undefined) : this.#reject(spec, args, admitted);
+    return spec.opcode === 0 ? this.#local(spec, args, origin) : this.#route(spec, args, origin);
+  }
+
+  /** Starts a command on keys. Returns false if the command must wait. */
+  #route(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
+    const client = this.#client;
+    // A session belongs to one shard, so a command in a session is never split.
+    const route =
+      origin === undefined
+        ? this.#dispatcher.route(spec, args, client.database, this.#shardOf, true)
+        : this.#dispatcher.routeToOneShard(spec, args, client.database, this.#shardOf);
+    if (typeof route !== "number") {
+      return route === USE_HANDLER ? this.#local(spec, args, undefined) : this.#reject(spec, args, route);
     }
-    if (origin === undefined && spec.blocks?.(args) !== undefined) return this.#local(spec, args, undefined);
-    const slot = client.slotFor(admitted);
-    const group = this.#node.shardOf(slot);
+    const group = this.#node.shardOf(route);
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
     const arrivedUs = this.#shared.timer.arrivalUs();
-    const { user } = client;
+    const script = withAclRules(client.user, spec, args);
     const request =
-      user?.unrestricted === false && spec.hidesKeys === true
-        ? new ScriptRequest(client, user, spec, args, slot, group, arrivedUs)
-        : new OpenRequest(client, spec, args, slot, group, isWrite(spec), arrivedUs);
+      script === undefined
+        ? new OpenRequest(client, spec, args, route, group, isWrite(spec), arrivedUs)
+        : new RewrittenRequest(client, spec, script, route, group, arrivedUs, client.user);
     if (request.write) request.origin = origin;
     return this.#start(request);
   }
@@ -313,11 +310,7 @@ export class CommandIntake {
 
   #start(request: OpenRequest): boolean {
     if (this.#shared.pause.holds(request.write) || !this.#order.mayBegin(request)) return this.#hold(request);
-    if (request.write) {
-      // Of thousands of commands it takes a while, and what was refused comes again.
-      if (request.work === 0) request.work = this.#node.costOf(request);
-      if (request.work > 0 && !this.#node.gate.begin(this.#client, request.work)) return this.#hold(request);
-    }
+    if (request.write && !this.#dispatcher.admitWrite(request, this.#client)) return this.#hold(request);
     this.#order.began(request);
     this.#shared.openRequests += 1;
     this.#replies.place(request);
@@ -345,14 +338,14 @@ export class CommandIntake {
 
   /** A session is its shard's: opening and ending it are writes there. */
   #changeSession(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
-    const slot = admit(spec, args);
+    const slot = this.#dispatcher.routeToOneShard(spec, args, 0, undefined);
     if (typeof slot !== "number") return this.#reject(spec, args, slot);
     const group = this.#node.shardOf(slot);
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
     const run = shardSessionCommand(spec, args);
     if ("kind" in run) return this.#reject(spec, args, run);
     const arrivedUs = this.#shared.timer.arrivalUs();
-    return this.#start(new SessionRequest(this.#client, spec, run.spec, run.args, slot, group, arrivedUs));
+    return this.#start(new RewrittenRequest(this.#client, spec, run, slot, group, arrivedUs));
   }
 
   #answerLocally(spec: CommandSpec, args: readonly Uint8Array[]): boolean {

@@ -13,7 +13,6 @@ import {
 import { RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { blockingAnswers } from "./blocking.ts";
-import { dividedAnswers } from "./divided.ts";
 import { KeysCommand, keysInSlot } from "./keys.ts";
 import { scan } from "./scan.ts";
 import { scriptAnswers } from "./scripts.ts";
@@ -97,7 +96,6 @@ function countInSlot(args: readonly Uint8Array[], client: Asking, node: NodeApi)
 export function keyspaceAnswers(node: NodeApi, uptimeMs: () => number, randomBytes: RandomBytes): Answers<Asking> {
   const keys = new KeysCommand(node, uptimeMs);
   return {
-    ...dividedAnswers(node),
     ...blockingAnswers(node),
     "cluster|countkeysinslot": (args, client) => countInSlot(args, client, node),
     "cluster|getkeysinslot": (args, client) => keysInSlot(args, client, node),

@@ -10,4 +10,5 @@
  * It does not: know where keys lie (the replica reads them) or judge when they have ended.
  */
 export { keyspaceAnswers } from "./answers.ts";
-export type { Asking } from "./shards.ts";
+export { failureOf } from "./failure.ts";
+export { type Asking, askShard } from "./shards.ts";

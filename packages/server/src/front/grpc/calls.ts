@@ -4,10 +4,10 @@ import type { CommandSpec, Reply } from "../../core/command/index.ts";
 import type { NodeApi } from "../../core/node/index.ts";
 import { userFor } from "../credentials.ts";
 import { DeadlineCall, type Work } from "./call.ts";
+import { type Command, CommandWork } from "./command-work.ts";
 import { Inflight } from "./inflight.ts";
 import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, INFLIGHT_DEFAULT } from "./limits.ts";
 import { strangerStatus } from "./stranger-status.ts";
-import { type Command, Works } from "./work.ts";
 
 export interface CallOptions {
   /** For calls that bring no deadline of their own. Leader changes and unreachable nodes are waited out within it. */
@@ -50,19 +50,19 @@ export interface Asker {
 export class Calls {
   readonly #node: NodeApi;
   readonly #options: CallOptions;
-  readonly #works: Works;
+  readonly #commandWork: CommandWork;
   readonly #inflight: Inflight;
 
   constructor(node: NodeApi, options: CallOptions) {
     this.#node = node;
     this.#options = options;
-    this.#works = new Works(node);
+    this.#commandWork = new CommandWork(node);
     this.#inflight = new Inflight(options.inflightMax ?? INFLIGHT_DEFAULT);
   }
 
   /** Undefined: it is over already. */
   run(call: AnyCall, command: Command, asker: Asker): DeadlineCall | undefined {
-    return this.do(call, command, (user) => this.#works.of(command, call.getPeer(), user), asker);
+    return this.do(call, command, (user) => this.#commandWork.of(command, call.getPeer(), user), asker);
   }
 
   /** Does anything that users may do if they may run this command. `user`: who does, at the time; undefined: there are none. */

@@ -9,7 +9,6 @@ import {
   isDivisible,
   type Reply,
 } from "../../command/index.ts";
-import { keyspaceAnswers } from "../../keyspace/index.ts";
 import { pubsubAnswers } from "../../pubsub/index.ts";
 import { misnamed } from "../refusals/index.ts";
 import { LateReply } from "../requests/index.ts";
@@ -27,11 +26,7 @@ export class LocalAnswers {
   constructor(shared: Shared, clients: ClientFigures) {
     const { node, facts, access, settings, slow, sinceReset, pubsub } = shared;
     const admin = adminAnswers({ node, facts, access, settings, slow, sinceReset, pubsub, clients });
-    const keyspace = keyspaceAnswers(
-      node,
-      () => facts.uptimeMs(),
-      (count) => facts.secrets.randomBytes(count),
-    );
+    const keyspace = shared.dispatcher.handlers;
     this.#shared = shared;
     this.#answers = bySpec({
       ...connectionAnswers(shared),

@@ -12,6 +12,5 @@ export type { ClientSocket } from "./client-socket.ts";
 export { LateReply } from "./late-reply.ts";
 export { OpenRequest, type RequestOwner } from "./open-request.ts";
 export { CONNECTION_OUTPUT_BYTES_PAUSE, ReplyQueue } from "./reply-queue.ts";
-export { ScriptRequest } from "./script-request.ts";
-export { SessionRequest } from "./session-request.ts";
+export { RewrittenRequest } from "./rewritten-request.ts";
 export { ShardOrder } from "./shard-order.ts";

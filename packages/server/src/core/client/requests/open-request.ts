@@ -1,8 +1,8 @@
 import type { User } from "../../access/index.ts";
 import { assert, type GroupId, type Slot } from "../../base/index.ts";
 import { type CommandSpec, type Reply, replyBytes } from "../../command/index.ts";
+import type { CostedRequest } from "../../dispatch/index.ts";
 import type { CommandOrigin } from "../../machine/index.ts";
-import type { Request } from "../../node/index.ts";
 import { type CommandStatistics, recordReply, type Sender, type TimedRequest } from "../../statistics/index.ts";
 
 /** A reply's place in the order of its connection. */
@@ -34,7 +34,7 @@ export interface RequestOwner extends Sender {
 }
 
 /** A command on its way through the node. One small object a command: everything else on the way is reused. */
-export class OpenRequest extends ReplyPlace implements Request, TimedRequest {
+export class OpenRequest extends ReplyPlace implements CostedRequest, TimedRequest {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
   readonly slot: Slot;
@@ -47,7 +47,7 @@ export class OpenRequest extends ReplyPlace implements Request, TimedRequest {
   /** When the command arrived, as `CommandTimer` tells it. */
   readonly arrivedUs: number;
   /** What it costs, if it is a write that costs much: see `NodeApi.costOf`. */
-  work = 0;
+  cost = 0;
   /** The command is in the statistics, or will be with the end of this pass. */
   counted = false;
   /** An earlier read of the shard may happen later than this one's reply, which is therefore not good: see `drop`. */

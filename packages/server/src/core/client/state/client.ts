@@ -1,5 +1,5 @@
 import type { User } from "../../access/index.ts";
-import { type GroupId, inDatabase, type Slot } from "../../base/index.ts";
+import type { GroupId } from "../../base/index.ts";
 import type { CommandSpec, Later, Reply } from "../../command/index.ts";
 import type { Listener, PushedMessage, Subscriber } from "../../pubsub/index.ts";
 import { type Admission, type InputBudget, RequestParser, type RespVersion } from "../../resp/index.ts";
@@ -134,11 +134,6 @@ export abstract class Client implements RequestOwner, Listener {
   /** It waits for something that may take for ever, and may be ended: CLIENT UNBLOCK. */
   get blockedBy(): Later | undefined {
     return this.late?.unblock === undefined ? undefined : this.late;
-  }
-
-  /** Where keys of this slot are for the client. */
-  slotFor(slot: Slot): Slot {
-    return this.database === 0 ? slot : inDatabase(this.database, slot);
   }
 
   wrote(group: GroupId): void {

@@ -1,7 +1,8 @@
 import { Access } from "../../access/index.ts";
 import { type ServerFacts, Settings } from "../../admin/index.ts";
 import { INPUT_BYTES_MAX } from "../../base/index.ts";
-import type { CommandSpec, Reply, ShardOf } from "../../command/index.ts";
+import type { CommandSpec, Reply } from "../../command/index.ts";
+import { Dispatcher } from "../../dispatch/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { PubSub } from "../../pubsub/index.ts";
 import type { InputBudget } from "../../resp/index.ts";
@@ -35,6 +36,7 @@ class SharedInput implements InputBudget {
 /** What all clients of a node share: the node, the users, limits on what they hold together, and what is counted. */
 export class Shared {
   readonly node: NodeApi;
+  readonly dispatcher: Dispatcher;
   readonly facts: ServerFacts;
   readonly access: Access;
   readonly settings: Settings;
@@ -49,7 +51,6 @@ export class Shared {
   readonly pause: ClientPause = new ClientPause();
   readonly waits: ReplicaWaits;
   readonly turn: IntakeTurn;
-  readonly #shardOf: ShardOf;
   /** Since the start of the process. */
   accepted = 0;
   rejected = 0;
@@ -75,12 +76,11 @@ export class Shared {
     this.timer = new CommandTimer(this.statistics, this.slow, () => facts.uptimeMs());
     this.waits = new ReplicaWaits(node);
     this.turn = new IntakeTurn(() => facts.uptimeMs());
-    this.#shardOf = (slot) => node.shardOf(slot);
-  }
-
-  /** How far apart the keys of one command may lie: see `ShardOf`. */
-  reachOf({ redirect }: Pick<Client, "redirect">): ShardOf | undefined {
-    return redirect ? undefined : this.#shardOf;
+    this.dispatcher = new Dispatcher(
+      node,
+      () => facts.uptimeMs(),
+      (count) => facts.secrets.randomBytes(count),
+    );
   }
 
   /** Monotonic. */

@@ -63,18 +63,18 @@ export class Multi {
   /** What EXEC answers when the keys are too far apart. */
   crossing: Reply | undefined;
   readonly #input: InputBudget;
-  readonly #reach: ShardOf | undefined;
+  readonly #shardOf: ShardOf | undefined;
 
-  /** `reach`: how far apart the keys may lie. `nowMs`: a monotonic clock. */
+  /** `shardOf`: how far apart the keys may lie. `nowMs`: a monotonic clock. */
   constructor(
     { user, database }: { readonly user: User | undefined; readonly database: number },
     input: InputBudget,
-    reach: ShardOf | undefined,
+    shardOf: ShardOf | undefined,
     nowMs: () => number,
   ) {
     this.user = user;
     this.database = database;
-    this.#reach = reach;
+    this.#shardOf = shardOf;
     this.#input = input;
     this.costly = new CostlyAnswers(nowMs);
   }
@@ -118,7 +118,7 @@ export class Multi {
     if (at?.key === undefined) this.at = place;
     if (at?.key === undefined || place.key === undefined) return;
     if (hashSlotOf(place.slot) === hashSlotOf(at.slot) && !saysAnySlots(place.slot)) return;
-    this.crossing ??= apart({ key: at.key, slot: at.slot }, { key: place.key, slot: place.slot }, this.#reach);
+    this.crossing ??= apart({ key: at.key, slot: at.slot }, { key: place.key, slot: place.slot }, this.#shardOf);
     this.at = { ...at, slot: inAnySlots(at.slot) };
   }
 

@@ -1,7 +1,5 @@
-import { rightsOf } from "../../access/index.ts";
-import { assert, inDatabase, LEVEL_NEWEST, TRANSACTION_BYTES_MAX } from "../../base/index.ts";
+import { assert, LEVEL_NEWEST, TRANSACTION_BYTES_MAX } from "../../base/index.ts";
 import {
-  admit,
   arityFits,
   type CommandSpec,
   checkArguments,
@@ -12,12 +10,12 @@ import {
   keysOf,
   OK,
   type Reply,
-  restrictedScript,
   type ShardOf,
   SLOT_NOT_SERVED,
   transactions,
   wrongArity,
 } from "../../command/index.ts";
+import { withAclRules } from "../../dispatch/index.ts";
 import { movedTo } from "../../node/index.ts";
 import type { LocalAnswers } from "../answers/index.ts";
 import {
@@ -65,7 +63,7 @@ export class Transactions implements HeldTransaction {
   readonly #client: Client;
   readonly #shared: Shared;
   readonly #answers: LocalAnswers;
-  readonly #reach: ShardOf | undefined;
+  readonly #shardOf: ShardOf | undefined;
   readonly #watches: Watches;
   #multi: Multi | undefined;
   /** What was queued or watched is forgotten, and the client does not know. */
@@ -75,8 +73,8 @@ export class Transactions implements HeldTransaction {
     this.#client = client;
     this.#shared = shared;
     this.#answers = answers;
-    this.#reach = shared.reachOf(client);
-    this.#watches = new Watches(shared.input, this.#reach);
+    this.#shardOf = shared.dispatcher.shardLookupFor(client);
+    this.#watches = new Watches(shared.input, this.#shardOf);
   }
 
   /** Forgets what is queued and watched: DISCARD, UNWATCH, RESET, the end of the connection. */
@@ -133,7 +131,7 @@ export class Transactions implements HeldTransaction {
     switch (spec.name) {
       case "multi":
         if (this.#multi !== undefined) return err("MULTI calls can not be nested");
-        this.#multi = new Multi(this.#client, this.#shared.input, this.#reach, () => this.#shared.facts.uptimeMs());
+        this.#multi = new Multi(this.#client, this.#shared.input, this.#shardOf, () => this.#shared.facts.uptimeMs());
         return OK;
       case "discard":
         if (this.#multi === undefined) return err("DISCARD without MULTI");
@@ -200,10 +198,9 @@ export class Transactions implements HeldTransaction {
     // No state could make it valid, but in Redis that is found out by EXEC, and the other commands are run.
     const refused = checkArguments(spec, args, LEVEL_NEWEST);
     if (refused !== undefined) return multi.addHere(args, () => this.#shared.refused(spec, refused));
-    const admitted = admit(spec, args, this.#reach);
-    if (typeof admitted !== "number") return admitted;
-    const slot = inDatabase(multi.database, admitted);
-    const { node } = this.#shared;
+    const { node, dispatcher } = this.#shared;
+    const slot = dispatcher.routeToOneShard(spec, args, multi.database, this.#shardOf);
+    if (typeof slot !== "number") return slot;
     const group = node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;
     const { redirect, stale, user } = this.#client;
@@ -211,16 +208,15 @@ export class Transactions implements HeldTransaction {
     const moved = redirect && !(stale && !isWrite(spec)) ? movedTo(node, slot, group) : undefined;
     if (moved !== undefined) return moved;
     const place = { key: keysOf(spec, args)[0], slot, group };
-    if (spec.hidesKeys !== true || user === undefined || user.unrestricted) return multi.add(spec, args, place);
-    const script = restrictedScript(spec, args, rightsOf(user));
-    return multi.add(script.spec, script.args, place);
+    const script = withAclRules(user, spec, args);
+    return multi.add(script?.spec ?? spec, script?.args ?? args, place);
   }
 
   #watch(args: readonly Uint8Array[]): Reply | OpenRequest | undefined {
     if (this.#multi !== undefined) return err("WATCH inside MULTI is not allowed");
-    const admitted = admit(transactions.watch, args, this.#reach);
-    if (typeof admitted !== "number") return admitted;
-    const slot = this.#client.slotFor(admitted);
+    const { database } = this.#client;
+    const slot = this.#shared.dispatcher.routeToOneShard(transactions.watch, args, database, this.#shardOf);
+    if (typeof slot !== "number") return slot;
     const refusal = this.#watches.conflict(args, slot);
     // An earlier WATCH that turns out to be refused leaves nothing behind that this one could be in conflict with.
     if (refusal !== undefined) return this.#watches.awaited ? undefined : refusal;

@@ -72,13 +72,13 @@ export class WatchRequest extends OpenRequest {
 /** What one client watches. It is no further apart than the keys of one command, because EXEC is one. */
 export class Watches {
   readonly #input: InputBudget;
-  readonly #reach: ShardOf | undefined;
+  readonly #shardOf: ShardOf | undefined;
   /** One for each WATCH that was not answered with an error. */
   #requests: WatchRequest[] = [];
 
-  constructor(input: InputBudget, reach: ShardOf | undefined) {
+  constructor(input: InputBudget, shardOf: ShardOf | undefined) {
     this.#input = input;
-    this.#reach = reach;
+    this.#shardOf = shardOf;
   }
 
   /** The oldest WATCH; undefined when nothing is watched. */
@@ -119,7 +119,7 @@ export class Watches {
   conflict(args: readonly Uint8Array[], slot: Slot): Reply | undefined {
     const { first } = this;
     const place = { key: args[0] as Uint8Array, slot };
-    const refusal = first && apart({ key: first.args[0] as Uint8Array, slot: first.slot }, place, this.#reach);
+    const refusal = first && apart({ key: first.args[0] as Uint8Array, slot: first.slot }, place, this.#shardOf);
     if (refusal !== undefined) return refusal;
     return this.keys + args.length > TRANSACTION_WATCHED_MAX ? TOO_MANY_WATCHED : undefined;
   }

@@ -7,8 +7,8 @@ import {
   shardCommandOf,
   unknownCommand,
 } from "../../../core/command/index.ts";
+import type { Command } from "../command-work.ts";
 import { DEL, GET, INCRBY, SET } from "../commands.ts";
-import type { Command } from "../work.ts";
 import { type Once, originOf } from "./sessions.ts";
 import { type Value, valueOf } from "./value.ts";
 

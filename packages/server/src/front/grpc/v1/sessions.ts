@@ -17,7 +17,7 @@ import {
 } from "../../../core/machine/index.ts";
 import type { NodeApi } from "../../../core/node/index.ts";
 import type { Work } from "../call.ts";
-import type { Command } from "../work.ts";
+import type { Command } from "../command-work.ts";
 import { drawBase, encodeToken, NUMBER_MAX, Token } from "./session-token.ts";
 
 /** `sherd.v1.Once`. */

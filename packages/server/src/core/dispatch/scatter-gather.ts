@@ -17,9 +17,8 @@ import {
   SLOT_NOT_SERVED,
   slotOfKey,
 } from "../command/index.ts";
+import { type Asking, askShard, failureOf } from "../keyspace/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import { failureOf } from "./failure.ts";
-import { type Asking, askShard } from "./shards.ts";
 
 /** What one shard does of a command. */
 interface Part {
@@ -106,7 +105,7 @@ function ask(spec: CommandSpec, join: Join, args: readonly Uint8Array[], client:
 }
 
 /** Commands that shards answer, where their keys lie in several. */
-export const dividedAnswers = (node: NodeApi): Answers<Asking> =>
+export const scatterGatherHandlers = (node: NodeApi): Answers<Asking> =>
   Object.fromEntries(
     Object.entries(JOINS).map(([name, join]) => {
       const spec = commandByName(utf8Bytes(name)) as CommandSpec;

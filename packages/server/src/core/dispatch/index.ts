@@ -1,0 +1,14 @@
+/**
+ * dispatch: decides how a client's command is executed, for RESP and gRPC alike. The dispatcher validates the command,
+ * finds its slot, splits it across shards if necessary, attaches ACL rules to scripts, and applies admission control.
+ *
+ * Invariants
+ * - A command that the dispatcher rejects has had no effect.
+ * - A script of a restricted user always carries that user's ACL rules to the shard.
+ * - Routing a single-key command allocates nothing.
+ *
+ * It does not: parse a protocol, authenticate clients, keep a connection's commands in order (`client` does), or find a
+ * shard's leader (`routing` does).
+ */
+export { type ShardCommand, withAclRules } from "./acl-rules.ts";
+export { type CostedRequest, Dispatcher, USE_HANDLER } from "./dispatcher.ts";

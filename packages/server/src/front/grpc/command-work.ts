@@ -1,0 +1,91 @@
+import { randomBytes } from "node:crypto";
+import type { User } from "../../core/access/index.ts";
+import type { GroupId, Slot } from "../../core/base/index.ts";
+import {
+  arityFits,
+  type CommandSpec,
+  type ErrorReply,
+  err,
+  type Reply,
+  SLOT_NOT_SERVED,
+  wrongArity,
+} from "../../core/command/index.ts";
+import { Dispatcher, USE_HANDLER, withAclRules } from "../../core/dispatch/index.ts";
+import type { CommandOrigin } from "../../core/machine/index.ts";
+import type { NodeApi, Request } from "../../core/node/index.ts";
+import type { Work } from "./call.ts";
+
+/** A command, as a gRPC call requests it. */
+export interface Command {
+  readonly spec: CommandSpec;
+  /** The arguments, without the command name. */
+  readonly args: readonly Uint8Array[];
+  /** An additional check of the arguments, which the service requires. */
+  readonly check?: ((args: readonly Uint8Array[]) => ErrorReply | undefined) | undefined;
+  /** Returns the command's sequence number in the client's session with a shard. */
+  readonly originIn?: ((shard: GroupId) => CommandOrigin | ErrorReply) | undefined;
+}
+
+/** gRPC clients are never redirected, read only from leaders, and use database 0. */
+const GRPC_CLIENT = { redirect: false, stale: false, database: 0 } as const;
+const NOT_ONCE = err("the keys lie in several shards, and only a write of one shard can take effect once");
+
+/** Routes the commands of gRPC calls with the dispatcher, and wraps each as `Work` that a call can retry. */
+export class CommandWork {
+  readonly #node: NodeApi;
+  readonly #dispatcher: Dispatcher;
+
+  constructor(node: NodeApi) {
+    this.#node = node;
+    this.#dispatcher = new Dispatcher(node, () => performance.now(), randomBytes);
+  }
+
+  /**
+   * Returns an error reply if the command is invalid. `client` identifies the caller to admission control. `user` is
+   * called before each attempt, because the user's ACL rules may change.
+   */
+  of(command: Command, client: string, user: () => User | undefined): Work | Reply {
+    const { spec, args, check } = command;
+    const refusal = check?.(args);
+    if (refusal !== undefined) return refusal;
+    if (spec.opcode === 0) return arityFits(spec, args.length) ? this.#withHandler(command) : wrongArity(spec.name);
+    const shardOf = this.#dispatcher.shardLookupFor(GRPC_CLIENT);
+    const route = this.#dispatcher.route(spec, args, GRPC_CLIENT.database, shardOf, false);
+    if (typeof route === "number") return this.#onShard(command, route, client, user);
+    return route === USE_HANDLER ? this.#withHandler(command) : route;
+  }
+
+  #onShard({ spec, args, originIn }: Command, slot: Slot, client: string, user: () => User | undefined): Work | Reply {
+    const isWrite = spec.flags.includes("write");
+    let origin: CommandOrigin | undefined;
+    if (isWrite && originIn !== undefined) {
+      const shard = this.#node.shardOf(slot);
+      const found = shard === undefined ? SLOT_NOT_SERVED : originIn(shard);
+      if ("type" in found) return found;
+      origin = found;
+    }
+    const run: Work["run"] = (complete) => {
+      const sent = withAclRules(user(), spec, args) ?? { spec, args };
+      const request: Request = { ...sent, slot, origin, redirect: false, stale: false, complete };
+      if (isWrite) this.#dispatcher.executeWhenAdmitted(request, client);
+      else this.#node.execute(request);
+    };
+    return { bytes: bytesOf(args), isWrite, isNumbered: origin !== undefined, run };
+  }
+
+  #withHandler({ spec, args, originIn }: Command): Work | Reply {
+    const handler = this.#dispatcher.handlers[spec.name];
+    if (handler === undefined) return err(`'${spec.name}' is a command of Redis connections, which calls have none of`);
+    const isWrite = spec.flags.includes("write");
+    if (isWrite && originIn !== undefined) return NOT_ONCE;
+    const run: Work["run"] = (complete) => {
+      const result = handler(args, GRPC_CLIENT);
+      if ("type" in result) complete(result);
+      else if (result.reply !== undefined) complete(result.reply);
+      else result.await(complete);
+    };
+    return { bytes: bytesOf(args), isWrite, isNumbered: false, run };
+  }
+}
+
+const bytesOf = (args: readonly Uint8Array[]): number => args.reduce((sum, arg) => sum + arg.length, 0);
