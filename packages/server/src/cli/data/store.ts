@@ -24,7 +24,7 @@ import { type Command, fieldsOf, textOf } from "./replies.ts";
  * - `cluster`: a Redis Cluster, in which each master scans its own keys.
  * - `single`: one server with all keys.
  */
-export type StoreKind = "sherd" | "cluster" | "single";
+type StoreKind = "sherd" | "cluster" | "single";
 
 interface Topology {
   readonly kind: StoreKind;
