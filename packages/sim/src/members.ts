@@ -10,19 +10,19 @@ import {
 } from "sherd/core/cluster";
 import type { ChangeMembers } from "sherd/core/node";
 import type { Machine } from "./node/index.ts";
+import { AGAIN_MS, Operator } from "./operator.ts";
+import { RivalOperators } from "./rival-operators.ts";
 import type { Random, World } from "./world/index.ts";
 
 /** Between two things that the operator wants. */
 const STEP_MS = [300, 4_000] as const;
-/** Between two times that he says the same, until he gets an answer. */
-const AGAIN_MS = 700;
 /** In some runs: after how long nodes are given up of which nobody says that they are lost. */
 const REPLACE_AFTER_MS = 3_000;
 /** In some runs: until a disk loses rows, and between two looks at what became of its node. */
 const DAMAGE_MS = [500, 5_000] as const;
 const LOOK_MS = 100;
 /** Replicas of each group: fewer nodes than that are never left. */
-const COPIES = 3;
+export const COPIES = 3;
 const CLAIM = { certified: true, tokenHash: undefined, nowMs: 0 };
 
 /** Said again after it was done, it must not mean whoever has the name by then. */
@@ -43,16 +43,19 @@ export class Members {
   readonly #spares: Machine[];
   /** Who should be there in the end. */
   readonly #members: Set<Machine>;
-  /** Said, and not answered yet. */
-  #open = 0;
+  readonly #operator: Operator;
+  readonly #rivals: RivalOperators | undefined;
   #over = false;
   readonly #heals: boolean;
 
-  constructor(world: World, machines: readonly Machine[], spares: readonly Machine[]) {
+  /** `hasRivals`: other operators change the membership at the same time. */
+  constructor(world: World, machines: readonly Machine[], spares: readonly Machine[], hasRivals: boolean) {
     this.#world = world;
     this.#random = world.random.stream("members");
     this.#members = new Set(machines);
     this.#spares = [...spares];
+    this.#operator = new Operator(world, this.#random, () => this.present);
+    this.#rivals = hasRivals ? new RivalOperators(world, () => this.present) : undefined;
     this.#heals = this.#random.chance(0.4);
   }
 
@@ -63,17 +66,28 @@ export class Members {
 
   start(): void {
     if (this.#heals)
-      this.#say(
+      this.#operator.say(
         "heal",
         (draft) => this.#promise(draft),
         () => {},
       );
     this.#next();
+    const rivals = this.#rivals;
+    if (rivals !== undefined) this.#world.after(LOOK_MS, () => this.#startRivals(rivals));
     const random = this.#world.random.stream("damage of members");
     if (!random.chance(0.3)) return;
     // Kept for the case that the node cannot go on.
     const spare = this.#spares.pop() as Machine;
     this.#world.after(random.between(...DAMAGE_MS), () => this.#damage(random, spare));
+  }
+
+  /** One more machine joins first, so that they can drain a node. */
+  #startRivals(rivals: RivalOperators): void {
+    if (this.#over) return;
+    if (!this.present.every(({ begun }) => begun)) return this.#world.after(LOOK_MS, () => this.#startRivals(rivals));
+    const spare = this.#spares.shift();
+    if (spare !== undefined) this.#join(spare, spare.name);
+    rivals.start();
   }
 
   /** Of a cluster that is whole. */
@@ -110,13 +124,14 @@ export class Members {
     this.#world.after(this.#random.between(...STEP_MS), () => {
       if (this.#over) return;
       // One thing at a time, mostly.
-      if (this.#open === 0 || this.#random.chance(0.2)) this.#step();
+      if (this.#operator.open === 0 || this.#random.chance(0.2)) this.#step();
       this.#next();
     });
   }
 
   end(): void {
     this.#over = true;
+    this.#rivals?.end();
   }
 
   #step(): void {
@@ -140,7 +155,7 @@ export class Members {
 
   #remove(machine: Machine): void {
     this.#members.delete(machine);
-    this.#say(
+    this.#operator.say(
       `remove ${machine.name}`,
       once(machine, (draft) => emptyNode(draft, machine.label, "removed")),
       () => {},
@@ -162,7 +177,7 @@ export class Members {
 
   #replace(lost: Machine, spare: Machine): void {
     this.#lose(lost);
-    this.#say(
+    this.#operator.say(
       `replace ${lost.name}`,
       once(lost, (draft) => replaceNode(draft, lost.label, () => false)),
       () => this.#join(spare, lost.label),
@@ -172,7 +187,7 @@ export class Members {
   #join(spare: Machine, label: string): void {
     spare.label = label;
     this.#members.add(spare);
-    this.#say(
+    this.#operator.say(
       `let ${spare.name} in as ${label}`,
       (draft) => letIn(draft, { ...spare.info, name: label }, CLAIM),
       () => this.#enter(spare),
@@ -189,49 +204,20 @@ export class Members {
     spare.start();
   }
 
-  #say(what: string, make: ChangeMembers, done: () => void): void {
-    this.#open += 1;
-    this.#world.trace.event(`operator: ${what}`);
-    this.#world.coverage.count(`members: ${what.split(" ")[0]}`);
-    let over = false;
-    const again = (): void => {
-      if (over) return;
-      this.#world.after(AGAIN_MS, again);
-      const at = this.#random.pick(this.present);
-      let attempts = 0;
-      const attempt: ChangeMembers = (draft) => {
-        attempts += 1;
-        if (attempts > 1) this.#world.coverage.count("members: change made again after a conflict");
-        return make(draft);
-      };
-      at.process?.run(() =>
-        at.node?.changeMembers(attempt, (reply) => {
-          if (reply.type === "error") this.#world.trace.event(`operator hears ${reply.kind} ${reply.text}`);
-          if (over || reply.type === "error") return;
-          over = true;
-          this.#open -= 1;
-          // Not within the process that answered.
-          this.#world.after(0, done);
-        }),
-      );
-    };
-    again();
-  }
-
   /** For people who look for what is missing. */
   get situation(): string {
     const map = this.present.find(({ node }) => node !== undefined)?.node?.map;
     if (map === undefined) return "nobody has a map";
     const names = this.present.map(({ name }) => name);
     const groups = placementsOf(map).map(({ group, replicas }) => `${group}: ${JSON.stringify(replicas)}`);
-    return `${names.join(", ")} shall be there, ${this.#open} wishes open; ${JSON.stringify(map.membership)} ${groups.join("; ")}`;
+    return `${names.join(", ")} shall be there, ${this.#operator.open} wishes open; ${JSON.stringify(map.membership)} ${groups.join("; ")}`;
   }
 
   /** Nothing is under way, and every group's replicas run where the map says, and vote. */
   get settled(): boolean {
     const machines = this.present;
     const map = machines[0]?.node?.map;
-    if (this.#open > 0 || map === undefined) return false;
+    if (this.#operator.open > 0 || this.#rivals?.settled === false || map === undefined) return false;
     const there = new Set(machines.map(({ info }) => info.id));
     // Those that were given up keep their names until somebody takes them.
     if (membershipOf(map).leaving.some(({ node, elsewhere }) => there.has(node) || elsewhere === undefined))

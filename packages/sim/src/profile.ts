@@ -4,7 +4,7 @@ import type { EngineKind } from "./engine/index.ts";
 import type { FaultPlan } from "./faults/index.ts";
 import type { NetworkOptions } from "./network/index.ts";
 import type { Sizes } from "./node/index.ts";
-import { PROFILES, type ProfileKind } from "./profiles.ts";
+import { PROFILES, type ProfileKind, WITH_MEMBERS } from "./profiles.ts";
 import type { Random } from "./world/index.ts";
 
 /**
@@ -18,6 +18,10 @@ export interface Profile {
   readonly calm: boolean;
   /** Nodes come, go, and die for good. */
   readonly members: boolean;
+  /** Several operators change the membership at the same time. */
+  readonly rivals: boolean;
+  /** Clients and faults go on for at least this long, however many commands got through. */
+  readonly faultsMsMin: number;
   readonly sizes: Sizes;
   /** Shortest and longest time of one write to the disk. */
   readonly diskWriteMs: readonly [number, number];
@@ -36,6 +40,10 @@ export interface Profile {
 }
 
 const KIB = 1024;
+/** Between two aimed faults. */
+const AIMED_EVERY_MS = [500, 3_000] as const;
+/** Time for a change of members, for a node to fall behind the log, and for its return. */
+const COMPACTING_MS = 18_000;
 
 /** `name`: one of PROFILES. */
 export function drawProfile(random: Random, name = "default"): Profile {
@@ -44,24 +52,30 @@ export function drawProfile(random: Random, name = "default"): Profile {
     throw new RangeError(`There is no profile "${name}", but there are ${Object.keys(PROFILES).join(", ")}.`);
   }
   // Nodes that are away for long, beside a log that soon drops what they lack: they come back by snapshot.
-  const compacting = random.chance(0.3);
+  const compacting = random.chance(0.3) || kind.compacting === true;
+  const members = random.stream("members").chance(kind.members ?? 0);
+  const faults = members ? kind.faults.filter((fault) => WITH_MEMBERS.includes(fault)) : kind.faults;
+  const { share = 0, count = 0 } = kind.repeaters ?? {};
+  const repeaters = random.stream("repeaters").chance(share) ? count : 0;
   const limits = random.stream("limits");
   const calm = kind.faults.length === 0;
   const profile: Profile = {
     network: drawNetwork(random, kind.network),
-    faults: drawFaults(random, kind, compacting),
+    faults: drawFaults(random, { ...kind, faults }, compacting),
     calm,
-    members: kind.members === true,
+    members,
+    rivals: kind.rivals === true,
+    faultsMsMin: kind.compacting === true ? COMPACTING_MS : 0,
     sizes: {
       ...drawSizes(random, compacting),
       ...(limits.chance(0.4) && drawTinyLimits(limits, calm)),
-      ...(kind.repeaters === true && { clientSessions: drawSessionLimits(random.stream("sessions")) }),
+      ...(repeaters > 0 && { clientSessions: drawSessionLimits(random.stream("sessions")) }),
     },
     diskWriteMs: random.chance(0.3) ? [2, 30] : [0.1, 1],
     engine: random.stream("engine").chance(kind.leveldb) ? "leveldb" : "memory",
     engineMs: random.chance(0.3) ? [0.1, 120] : [0.02, 1.5],
     clients: 3 + random.below(8),
-    repeaters: kind.repeaters === true ? 3 : 0,
+    repeaters,
     hotKeys: 1 + random.below(6),
     wideKeys: 50 + random.below(300),
     // All that clients may have under way at once must fit into the smallest frame of the log.
@@ -188,7 +202,7 @@ const RARE = { "crash all": 0.25, "readdress all": 0.25, "partition all": 0.25, 
 
 function drawFaults(
   random: Random,
-  { faults, share, everyMs, beyondBudget }: ProfileKind,
+  { faults, share, everyMs, beyondBudget, aimed = {} }: ProfileKind,
   compacting: boolean,
 ): FaultPlan {
   const weights: Record<string, number> = {};
@@ -201,8 +215,13 @@ function drawFaults(
   if (compacting && faults.includes("crash")) weights["crash"] = 1;
   if (faults.length > 0 && Object.values(weights).every((weight) => weight === 0)) weights[random.pick(faults)] = 1;
   const fast = random.chance(0.5);
+  const aimedWeights = Object.entries(aimed).map(([kind, probability]): [string, number] => [
+    kind,
+    random.stream(kind).chance(probability) ? 1 : 0,
+  ]);
   return {
     weights,
+    aimed: { weights: Object.fromEntries(aimedWeights), everyMs: AIMED_EVERY_MS },
     everyMs: everyMs ?? (fast ? [60, 800] : [200, 4_000]),
     awayMs: random.chance(0.5) ? [10, 300] : [10, 2_500],
     longAwayProbability: compacting ? 0.7 : random.pick([0, 0.2]),

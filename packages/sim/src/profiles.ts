@@ -20,25 +20,38 @@ export interface ProfileKind {
   readonly network: "good" | "any" | "bad";
   /** Shortest and longest time between two faults; not given: drawn. */
   readonly everyMs?: readonly [number, number];
-  /** Nodes come, go, and die for good. */
-  readonly members?: true;
+  /** The share of the runs in which nodes come, go, and die for good. These runs have only the faults of `WITH_MEMBERS`. */
+  readonly members?: number;
+  /** In these runs several operators change the membership at the same time. */
+  readonly rivals?: true;
+  /** Kinds of aimed faults, and the probability that a kind comes in a run. */
+  readonly aimed?: Readonly<Record<string, number>>;
+  /** Clients write so much and for so long that a node which is away for some seconds needs a snapshot. */
+  readonly compacting?: true;
   /** Every limit of a node is tiny. */
   readonly tight?: true;
   /** Disks of majorities become unsound, too. */
   readonly beyondBudget?: true;
-  /** Clients that send a write again until they know what became of it. */
-  readonly repeaters?: true;
+  /** Clients that send a write again until they know what became of it: the share of the runs that have them, and how many. */
+  readonly repeaters?: { readonly share: number; readonly count: number };
 }
 
 const DAMAGE = ["bit flips in the log", "bit flips in rows", "write misdirected"];
+const OF_MEMBERS = [...PROCESS_FAULTS, ...NETWORK_FAULTS, "transfer leader", "shutdown"];
+/** The budget of unsound disks knows the first members only, and nodes that join are told the first addresses. */
+export const WITH_MEMBERS: readonly string[] = [...OF_MEMBERS, ...CLOCK_FAULTS, "disk hangs", "disk slow"];
 
 export const PROFILES: Readonly<Record<string, ProfileKind>> = {
   default: {
-    what: "every kind of fault in about half of the runs",
+    what: "every kind of fault in about half of the runs; retries, restarted leaders, competing changes of members",
     faults: FAULT_KINDS,
     share: 0.5,
     network: "any",
     leveldb: 0.5,
+    members: 0.3,
+    rivals: true,
+    aimed: { "answers lost": 0.7, "restart to lead": 0.7 },
+    repeaters: { share: 0.7, count: 1 },
   },
   calm: { what: "no faults", faults: [], share: 0, network: "good", leveldb: 0.5 },
   swarm: { what: "a few kinds, each at its own rate", faults: FAULT_KINDS, share: 0.12, network: "any", leveldb: 0.5 },
@@ -85,15 +98,27 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     share: 0.6,
     network: "any",
     leveldb: 0.5,
-    repeaters: true,
+    repeaters: { share: 1, count: 3 },
   },
   members: {
     what: "nodes come, go, die for good and lose rows, with ends of processes and bad links",
-    faults: [...PROCESS_FAULTS, ...NETWORK_FAULTS, "transfer leader", "shutdown"],
+    faults: OF_MEMBERS,
     share: 0.3,
     network: "any",
     leveldb: 0.3,
-    members: true,
+    members: 1,
+  },
+  stragglers: {
+    what: "competing changes of members, and followers that get a snapshot while they replay a membership entry",
+    faults: ["cut", "transfer leader"],
+    share: 0.5,
+    network: "good",
+    leveldb: 0.3,
+    everyMs: [2_000, 10_000],
+    members: 1,
+    rivals: true,
+    aimed: { straggler: 1 },
+    compacting: true,
   },
   "beyond-budget": {
     what: "damage to any number of disks: all that is promised is that nothing wrong is served",

@@ -16,7 +16,7 @@ import {
 import { Cluster } from "./cluster.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type FaultStep, Faults } from "./faults/index.ts";
-import { Members } from "./members.ts";
+import { COPIES, Members } from "./members.ts";
 import type { Machine, Sabotage } from "./node/index.ts";
 import { shardOf } from "./plan.ts";
 import { drawProfile, type Profile } from "./profile.ts";
@@ -126,7 +126,7 @@ class Run {
     this.#world = new World(options.seed, options.print);
     this.#profile = drawProfile(this.#world.random.stream("profile"), options.profile);
     const { nodes, shards, sabotage, engine = this.#profile.engine } = options;
-    const { members } = this.#profile;
+    const members = this.#profile.members && nodes >= COPIES;
     // Members change from the newest level on.
     const newMarks = members ? NEW_MARKS : RollingUpgrade.marksOf(this.#world.random);
     const spares = members ? SPARES : 0;
@@ -134,7 +134,9 @@ class Run {
     this.#world.coverage.count(`run with engine: ${engine}`);
     this.#plan = this.#cluster.plan;
     this.#machines = [...this.#cluster.machines, ...this.#cluster.spares];
-    this.#members = members ? new Members(this.#world, this.#cluster.machines, this.#cluster.spares) : undefined;
+    this.#members = members
+      ? new Members(this.#world, this.#cluster.machines, this.#cluster.spares, this.#profile.rivals)
+      : undefined;
     this.#recorder = this.#cluster.recorder;
     const isOlder = newMarks.marked < LEVEL_NEWEST;
     this.#upgrade = isOlder
@@ -202,7 +204,7 @@ class Run {
     this.#upgrade?.start();
     this.#members?.start();
     const { steps } = this.#options;
-    world.run(FAULTS_MS_MAX, () => this.#recorder.operations >= steps);
+    world.run(FAULTS_MS_MAX, () => this.#recorder.operations >= steps && world.nowMs >= this.#profile.faultsMsMin);
     this.#upgrade?.end();
     this.#members?.end();
     this.#faults.stop();

@@ -29,6 +29,7 @@ import {
   refusedAfterPropose,
   someAppendedEarly,
 } from "./raft-bugs.ts";
+import { retryBugs } from "./retry-bugs.ts";
 import { keysInMemory, scriptsByLocalClock, scriptsOfProcess } from "./script-bugs.ts";
 import {
   answersLost,
@@ -485,6 +486,7 @@ export const bugs: readonly Bug[] = [
   },
   ...memberBugs,
   ...modelBugs,
+  ...retryBugs,
 ];
 
 export const bugByName = (name: string): Bug | undefined => bugs.find((bug) => bug.name === name);

@@ -1,7 +1,7 @@
-import { META_GROUP, utf8, utf8Bytes } from "sherd/core/base";
-import type { MembersChange } from "sherd/core/cluster";
-import { decodeMessage, encodeMembers, MessageTag } from "sherd/core/messages";
-import { decodeConfChange, type Entry, encodeConfChange } from "sherd/core/raft";
+import { type GroupId, META_GROUP, utf8, utf8Bytes } from "sherd/core/base";
+import { MAP_CONFLICT, type MembersChange } from "sherd/core/cluster";
+import { decodeMessage, encodeAnswer, encodeMembers, MessageTag } from "sherd/core/messages";
+import { decodeConfChange, type Entry, EntryKind, encodeConfChange } from "sherd/core/raft";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 
@@ -138,6 +138,52 @@ const damagedKept: Sabotage = changesAltered((change) => ({
   })),
 }));
 
+/** Membership entries that were queued when the Raft core accepted a snapshot are applied all the same. */
+const staleMembership: Sabotage = {
+  raft(core) {
+    const queued = new Map<GroupId, Entry[]>();
+    return replaceMethods(core, {
+      open(start) {
+        queued.delete(start.group);
+        core.open(start);
+      },
+      applyConfChange(group, entry) {
+        queued.get(group)?.shift();
+        core.applyConfChange(group, entry);
+      },
+      exec: (events) =>
+        core.exec(
+          replaceMethods(events, {
+            onCommitted(group, entries) {
+              const changes = entries.filter(({ kind }) => kind !== EntryKind.normal);
+              queued.set(group, [...(queued.get(group) ?? []), ...changes]);
+              events.onCommitted(group, entries);
+            },
+            onReady(ready) {
+              events.onReady(ready);
+              if (ready.snapshot === undefined) return;
+              for (const entry of queued.get(ready.group)?.splice(0) ?? []) core.applyConfChange(ready.group, entry);
+            },
+          }),
+        ),
+    });
+  },
+};
+
+/** A node whose change lost against a competing one is told that it took effect. */
+const conflictAcknowledged: Sabotage = {
+  links: (links) =>
+    replaceMethods(links, {
+      send(to, bytes, ...rest) {
+        const message = bytes[0] === MessageTag.answer ? decodeMessage(bytes) : undefined;
+        const answer = message?.tag === MessageTag.answer ? message.answer : undefined;
+        if (answer?.reply?.type !== "error" || answer.reply.kind !== MAP_CONFLICT)
+          return links.send(to, bytes, ...rest);
+        links.send(to, encodeAnswer({ ...answer, reply: { type: "integer", value: Number(answer.reply.text) } }));
+      },
+    }),
+};
+
 export const memberBugs: readonly Bug[] = [
   {
     name: "replicas-cleared",
@@ -194,5 +240,19 @@ export const memberBugs: readonly Bug[] = [
     make: () => wishTaken,
     profile: "members",
     foundBySeed: 3n,
+  },
+  {
+    name: "stale-membership",
+    what: "a queued membership entry is applied on top of a newer snapshot",
+    make: () => staleMembership,
+    profile: "stragglers",
+    foundBySeed: 1n,
+  },
+  {
+    name: "conflict-acknowledged",
+    what: "a change of members that lost against a competing one is acknowledged",
+    make: () => conflictAcknowledged,
+    profile: "default",
+    foundBySeed: 1n,
   },
 ];

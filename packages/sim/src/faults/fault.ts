@@ -5,12 +5,18 @@ import type { Budget } from "./budget.ts";
 import type { Launcher } from "./launcher.ts";
 import type { FaultStep } from "./step.ts";
 
-/** How a run draws its faults. */
-export interface FaultPlan {
+/** Faults that follow each other. */
+export interface FaultSeries {
   /** How often each kind of fault comes, relative to the others. Kinds that are not named never come. */
   readonly weights: Readonly<Record<string, number>>;
   /** Shortest and longest time between two faults. */
   readonly everyMs: readonly [number, number];
+}
+
+/** How a run draws its faults. */
+export interface FaultPlan extends FaultSeries {
+  /** A second series, of `aimed-faults.ts`. It runs beside the first, which it leaves as it is. */
+  readonly aimed?: FaultSeries;
   /** How long a node that ended is away: mostly short; sometimes long enough for others to drop what it lacks. */
   readonly awayMs: readonly [number, number];
   readonly longAwayProbability: number;

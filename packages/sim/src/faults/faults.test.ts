@@ -34,6 +34,15 @@ test("what comes earlier decides nothing about what comes later", () => {
   expect(times).toEqual(draw(1n, 60_000).map(({ atMs }) => atMs));
 });
 
+test("aimed faults come beside the others, and change none of them", () => {
+  const aimed = { weights: { "answers lost": 1, "restart to lead": 1 }, everyMs: [100, 500] as const };
+  const steps = drawSchedule(new Random(1n), { nodes: NODES, plan: { ...everything, aimed } }, 10_000);
+  const blind = steps.filter(({ kind }) => FAULT_KINDS.includes(kind));
+  expect(blind).toEqual(draw(1n, 10_000));
+  expect(steps.length).toBeGreaterThan(blind.length);
+  expect(new Set(steps.map(({ ordinal }) => ordinal)).size).toBe(steps.length);
+});
+
 test("steps that are left out do not come, and the others come as they were drawn", () => {
   const inject = (only?: ReadonlySet<number>): { faults: Faults; crashes: number } => {
     const world = new World(3n);

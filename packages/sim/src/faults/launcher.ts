@@ -27,18 +27,18 @@ export class Launcher {
   /** Everything is started now. What refuses its directory after that stays down. */
   endFaults(): void {
     this.#faultsOver = true;
-    for (const machine of this.#machines) this.#start(machine);
+    for (const machine of this.#machines) this.start(machine);
   }
 
   #ended(machine: Machine): void {
     const asked = this.#awayMs.get(machine) ?? AWAY_MS;
     this.#awayMs.delete(machine);
     if (machine.refusal !== undefined && this.#faultsOver) return;
-    this.#world.after(machine.refusal === undefined ? asked : Math.max(asked, REFUSED_MS), () => this.#start(machine));
+    this.#world.after(machine.refusal === undefined ? asked : Math.max(asked, REFUSED_MS), () => this.start(machine));
   }
 
   /** Whoever moves a node writes it into the cluster's file: a start passes where the others are then. */
-  #start(machine: Machine): void {
+  start(machine: Machine): void {
     if (machine.alive || !machine.installed) return;
     const others = this.#machines.filter((other) => other !== machine);
     machine.seeds = others.map(({ info: { addresses } }) => `${addresses.host}:${addresses.peerPort}`);

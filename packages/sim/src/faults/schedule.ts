@@ -1,16 +1,17 @@
 import { assert } from "sherd/core/base";
 import type { Random } from "../world/index.ts";
 import { addressFaults } from "./address-faults.ts";
+import { aimedFaults } from "./aimed-faults.ts";
 import { clockFaults } from "./clock-faults.ts";
 import { diskFaults } from "./disk-faults.ts";
-import type { Cast, Fault } from "./fault.ts";
+import type { Cast, Fault, FaultSeries } from "./fault.ts";
 import { networkFaults } from "./network-faults.ts";
 import { operatorActions } from "./operators.ts";
 import { processFaults } from "./process-faults.ts";
 import type { FaultStep } from "./step.ts";
 
-/** Everything that can go wrong, by kind. */
-export const FAULTS: Readonly<Record<string, Fault>> = {
+/** Faults that come whatever the cluster is doing. */
+const blindFaults: Readonly<Record<string, Fault>> = {
   ...processFaults,
   ...networkFaults,
   ...diskFaults,
@@ -19,7 +20,11 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   ...operatorActions,
 };
 
-export const FAULT_KINDS: readonly string[] = Object.keys(FAULTS);
+/** Everything that can go wrong, by kind. */
+export const FAULTS: Readonly<Record<string, Fault>> = { ...blindFaults, ...aimedFaults };
+
+/** All kinds but the aimed ones. */
+export const FAULT_KINDS: readonly string[] = Object.keys(blindFaults);
 export const PROCESS_FAULTS: readonly string[] = Object.keys(processFaults);
 export const NETWORK_FAULTS: readonly string[] = Object.keys(networkFaults);
 export const DISK_FAULTS: readonly string[] = Object.keys(diskFaults);
@@ -30,20 +35,28 @@ export const ADDRESS_FAULTS: readonly string[] = Object.keys(addressFaults);
 export const streamOf = (random: Random, ordinal: number, what: "parameters" | "effect"): Random =>
   random.stream(`fault ${ordinal}`).stream(what);
 
+/** The ordinal of the first aimed fault. No run has as many others. */
+const FIRST_AIMED = 10_000;
+
 /** All faults of a run, up to a time. Each is drawn from a stream of its own, so that none depends on another. */
 export function drawSchedule(random: Random, cast: Cast, untilMs: number): FaultStep[] {
-  for (const kind of Object.keys(cast.plan.weights)) assert(kind in FAULTS, `there is a fault "${kind}"`);
-  const times = random.stream("times");
-  const steps: FaultStep[] = [];
-  if (Object.values(cast.plan.weights).every((weight) => weight === 0)) return steps;
-  for (let atMs = times.between(...cast.plan.everyMs); atMs < untilMs; atMs += times.between(...cast.plan.everyMs)) {
-    const ordinal = steps.length;
-    const drawn = streamOf(random, ordinal, "parameters");
-    const kind = drawKind(drawn, cast.plan.weights);
-    const parameters = FAULTS[kind]?.draw(drawn, cast);
-    if (parameters !== undefined) steps.push({ ordinal, atMs, kind, parameters });
-  }
-  return steps;
+  const drawSeries = ({ weights, everyMs }: FaultSeries, times: Random, firstOrdinal: number): FaultStep[] => {
+    for (const kind of Object.keys(weights)) assert(kind in FAULTS, `there is a fault "${kind}"`);
+    const steps: FaultStep[] = [];
+    if (Object.values(weights).every((weight) => weight === 0)) return steps;
+    for (let atMs = times.between(...everyMs); atMs < untilMs; atMs += times.between(...everyMs)) {
+      const ordinal = firstOrdinal + steps.length;
+      const drawn = streamOf(random, ordinal, "parameters");
+      const kind = drawKind(drawn, weights);
+      const parameters = FAULTS[kind]?.draw(drawn, cast);
+      if (parameters !== undefined) steps.push({ ordinal, atMs, kind, parameters });
+    }
+    return steps;
+  };
+  const { plan } = cast;
+  const blind = drawSeries(plan, random.stream("times"), 0);
+  const aimed = plan.aimed === undefined ? [] : drawSeries(plan.aimed, random.stream("aimed times"), FIRST_AIMED);
+  return [...blind, ...aimed].sort((one, other) => one.atMs - other.atMs);
 }
 
 function drawKind(random: Random, weights: Readonly<Record<string, number>>): string {

@@ -1,10 +1,9 @@
 import type { NodeId } from "sherd/core/base";
 import type { PeerLinks } from "sherd/core/env";
+import { MessageTag } from "sherd/core/messages";
 import type { Random, World } from "../world/index.ts";
 import type { SimNetwork } from "./network.ts";
 
-/** First byte of what the Raft core sends: docs/formats/messages.md. */
-const RAFT = 1;
 /** How much later than its turn a message may come that others overtake. */
 const REORDER_MS_MAX = 60;
 
@@ -32,7 +31,8 @@ export function faultyLinks(
     send(to, message) {
       const { lossProbability, reorderProbability, duplicateProbability } = network.options;
       if (random.chance(lossProbability)) return world.coverage.count("message lost");
-      const raft = message[0] === RAFT;
+      if (message[0] === MessageTag.answer && network.answersLostTo.has(to)) return world.coverage.count("answer lost");
+      const raft = message[0] === MessageTag.raft;
       if (raft && random.chance(duplicateProbability)) {
         world.coverage.count("message sent twice");
         sendLater(to, message);

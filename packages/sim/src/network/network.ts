@@ -34,6 +34,8 @@ export class SimNetwork {
   readonly #latencyMs: readonly [number, number];
   /** For messages, before they get into streams. */
   options: NetworkOptions;
+  /** Nodes that get no answers to what they forward. */
+  readonly answersLostTo: Set<NodeId> = new Set();
   readonly #ways: Map<string, Way> = new Map();
   readonly #hosts: Map<string, Host> = new Map();
   readonly #gone: Map<string, Gone> = new Map();
@@ -113,6 +115,7 @@ export class SimNetwork {
   /** Nothing is blocked, slow, lost or overtaken any more. */
   heal(): void {
     this.options = { ...this.options, lossProbability: 0, reorderProbability: 0, duplicateProbability: 0 };
+    this.answersLostTo.clear();
     for (const way of this.#ways.values()) {
       way.slow(0, Number.POSITIVE_INFINITY);
       way.unblock();

@@ -125,7 +125,8 @@ export class ObservedEngine implements Engine {
   getMany(...[keys, done, bytesMax]: Parameters<Engine["getMany"]>): void {
     this.#process.request("engine getMany");
     const fails = this.#device?.takeFailure("read");
-    this.#engine.getMany(keys, fails ? () => this.#failed("SHERD_DISK_READ_FAILED") : done, bytesMax);
+    const answered = fails ? () => this.#failed("SHERD_DISK_READ_FAILED") : done;
+    this.#process.askEngine("read", () => this.#engine.getMany(keys, answered, bytesMax));
   }
 
   range(options: Parameters<Engine["range"]>[0], done: Parameters<Engine["range"]>[1]): void {
@@ -151,7 +152,7 @@ export class ObservedEngine implements Engine {
         process.request("engine write");
         const failure = this.#device?.takeEngineFailure();
         // Nothing of a batch that fails is kept: its record in the engine's log is not whole.
-        if (failure === undefined) batch.write(done);
+        if (failure === undefined) process.askEngine("write", () => batch.write(done));
         else this.#engine.sizeBytes(() => this.#failed(failure));
       },
     };

@@ -5,6 +5,11 @@ import { Violation, type World } from "../world/index.ts";
 /** "process": killed, the machine goes on. "power": the machine went down with it. */
 export type CrashKind = "process" | "power";
 
+type EngineRequest = "read" | "write";
+
+/** How often a delayed request to the engine is tried again. */
+const ENGINE_RETRY_MS = 5;
+
 /** Unwinds the code of a process that has just been ended. */
 class Crash extends Error {
   override readonly name = "Crash";
@@ -20,6 +25,8 @@ export interface ProcessHost {
 /** One run of a node: from its start to its end nothing else of the node runs, and after its end nothing of it. */
 export class SimProcess {
   readonly name: string;
+  /** A fault: a request to the engine waits for as long as this answers true. */
+  delaysEngine: ((request: EngineRequest) => boolean) | undefined;
   readonly #world: World;
   readonly #host: ProcessHost;
   #alive = true;
@@ -107,6 +114,12 @@ export class SimProcess {
     this.#world.coverage.count(`crash inside ${what}`);
     this.#end(this.#crashKind, `ends inside ${what}`);
     throw new Crash(`${this.name} ends inside ${what}`);
+  }
+
+  /** Gives a request to the engine, at once unless a fault delays it. */
+  askEngine(request: EngineRequest, ask: () => void): void {
+    if (this.delaysEngine?.(request) !== true) ask();
+    else this.#world.after(ENGINE_RETRY_MS, () => this.run(() => this.askEngine(request, ask)));
   }
 
   fatal(error: SherdError | Error): never {

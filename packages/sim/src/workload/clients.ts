@@ -109,7 +109,7 @@ export function makeClients(world: World, machines: readonly Machine[], recorder
     clients.push(new SilentChangeWatcher("v1", world, machines, recorder));
   }
   for (let at = 1; at <= load.repeaters; at += 1) {
-    clients.push(new Repeater(`r${at}`, world, machines, recorder, drawMixture()));
+    clients.push(new Repeater(`r${at}`, world, machines, recorder, drawMixture(), at === 1));
   }
   return clients;
 }

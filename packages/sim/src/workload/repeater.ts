@@ -1,22 +1,24 @@
 import { encodeCommand } from "@sherd/client/protocol";
-import type { Reply } from "sherd/core/command";
 import type { Operation } from "../checkers/index.ts";
 import type { Machine } from "../node/index.ts";
-import { type Random, Violation, type World } from "../world/index.ts";
+import { shardOf } from "../plan.ts";
+import type { Random, World } from "../world/index.ts";
 import { slotOf } from "./call.ts";
-import { ClientConnection } from "./connection.ts";
+import { Line } from "./line.ts";
 import type { Recorder } from "./recorder.ts";
 import { Transmission } from "./transmission.ts";
 import { chooseOperation, type Mixture, type Wanted } from "./wanted.ts";
 
-/** Commands that one client has under way at once, each on a connection of its own. */
-const LANES = 3;
-const THINK_MS = [1, 60] as const;
-const AGAIN_MS = [1, 400] as const;
-/** It tries another node now and then. */
-const MOVE_PROBABILITY = 0.2;
-/** Without an answer for so long it sends the command again, elsewhere. */
-const PATIENCE_MS = [200, 12_000] as const;
+/** How many commands a client has in flight, and how long each lane waits before a new command and before a retry. */
+interface Pace {
+  readonly lanes: number;
+  readonly thinkMs: readonly [number, number];
+  readonly againMs: readonly [number, number];
+}
+
+const SEPARATE: Pace = { lanes: 3, thinkMs: [1, 60], againMs: [1, 400] };
+/** The shared line sets the pace, so that retries are sent together. */
+const PIPELINED: Pace = { lanes: 6, thinkMs: [0, 0], againMs: [0, 0] };
 /** After these nothing has happened yet, or nobody knows: the command is sent again. */
 const REPEATED: ReadonlySet<string> = new Set(["MOVED", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "INDETERMINATE"]);
 
@@ -28,42 +30,25 @@ interface Session {
   readonly open: Set<number>;
 }
 
-/** One client with sessions of its own: each command is sent again until it is known what became of it, and counts once. */
-export class Repeater {
-  readonly #lanes: readonly Lane[];
-
-  constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder, mixture: Mixture) {
-    const sessions = new Map<number, Session>();
-    this.#lanes = Array.from(
-      { length: LANES },
-      (_, at) => new Lane(`${name}.${at}`, world, machines, recorder, mixture, sessions),
-    );
-  }
-
-  start(): void {
-    for (const lane of this.#lanes) lane.next();
-  }
-
-  stop(): void {
-    for (const lane of this.#lanes) lane.stopped = true;
-  }
+/** What the lanes of one client share. */
+interface Shared {
+  readonly world: World;
+  readonly recorder: Recorder;
+  readonly mixture: Mixture;
+  readonly pace: Pace;
+  /** By `scopeOf`. */
+  readonly sessions: Map<number, Session>;
+  /** Keys of one scope use the same session. */
+  readonly scopeOf: (key: string) => number;
 }
 
-type Outcome = "done" | "refused" | "unknown";
-
-/** One command after the other. */
-class Lane {
-  stopped = false;
-  readonly #name: string;
-  readonly #world: World;
-  readonly #random: Random;
-  readonly #machines: readonly Machine[];
-  readonly #recorder: Recorder;
-  readonly #mixture: Mixture;
-  /** By slot: a shard has several of them, which must not disturb each other. */
-  readonly #sessions: Map<number, Session>;
-  #connection: ClientConnection | undefined;
-  #asked: Asked | undefined;
+/**
+ * One client with sessions of its own: each command is sent again until it is known what became of it, and counts once. A client
+ * that is `pipelined` has one connection and a session for each shard. Any other has a connection for each command in flight and a
+ * session for each slot, so that a shard has many sessions, which must not disturb each other.
+ */
+export class Repeater {
+  readonly #lanes: readonly Lane[];
 
   constructor(
     name: string,
@@ -71,57 +56,91 @@ class Lane {
     machines: readonly Machine[],
     recorder: Recorder,
     mixture: Mixture,
-    sessions: Map<number, Session>,
+    pipelined: boolean,
   ) {
+    const { plan } = machines[0] as Machine;
+    const scopeOf = pipelined ? (key: string): number => shardOf(plan, slotOf(key)) : slotOf;
+    const pace = pipelined ? PIPELINED : SEPARATE;
+    const shared: Shared = { world, recorder, mixture, pace, sessions: new Map(), scopeOf };
+    const pipeline = pipelined ? new Line(name, world, world.random.stream(`line ${name}`), machines, true) : undefined;
+    this.#lanes = Array.from({ length: pace.lanes }, (_, at) => {
+      const lane = `${name}.${at}`;
+      const random = world.random.stream(`repeater ${lane}`);
+      return new Lane(lane, random, pipeline ?? new Line(lane, world, random, machines, false), shared);
+    });
+  }
+
+  start(): void {
+    for (const lane of this.#lanes) lane.next();
+  }
+
+  stop(): void {
+    for (const lane of this.#lanes) lane.stop();
+  }
+}
+
+type Outcome = "done" | "refused" | "unknown";
+
+/** One command after the other. */
+class Lane {
+  readonly #name: string;
+  readonly #random: Random;
+  readonly #line: Line;
+  readonly #shared: Shared;
+  #stopped = false;
+
+  constructor(name: string, random: Random, line: Line, shared: Shared) {
     this.#name = name;
-    this.#world = world;
-    this.#random = world.random.stream(`repeater ${name}`);
-    this.#machines = machines;
-    this.#recorder = recorder;
-    this.#mixture = mixture;
-    this.#sessions = sessions;
+    this.#random = random;
+    this.#line = line;
+    this.#shared = shared;
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    this.#line.stopLosingReplies();
   }
 
   next(): void {
-    this.#world.after(this.#random.between(...THINK_MS), () => {
-      if (this.stopped) return;
+    this.#shared.world.after(this.#random.between(...this.#shared.pace.thinkMs), () => {
+      if (this.#stopped) return;
       const wanted = this.#choose();
-      this.#begin(this.#recorder.begin(this.#name, wanted.key, wanted));
+      this.#begin(this.#shared.recorder.begin(this.#name, wanted.key, wanted));
     });
   }
 
   #choose(): Wanted {
     for (;;) {
-      const wanted = chooseOperation(this.#random, this.#mixture);
+      const wanted = chooseOperation(this.#random, this.#shared.mixture);
       if (wanted.watch !== true) return wanted;
     }
   }
 
   #end(operation: Operation, outcome: Outcome): void {
-    this.#recorder.end(operation, outcome);
+    this.#shared.recorder.end(operation, outcome);
     this.next();
   }
 
-  /** In the session of its slot, or in a new one. */
+  /** In the session of its scope, or in a new one. */
   #begin(operation: Operation): void {
-    const slot = slotOf(operation.keys[0] as string);
-    const session = this.#sessions.get(slot);
-    if (session === undefined) return this.#open(operation, slot);
+    const scope = this.#shared.scopeOf(operation.keys[0] as string);
+    const session = this.#shared.sessions.get(scope);
+    if (session === undefined) return this.#open(operation, scope);
     session.last += 1;
     session.open.add(session.last);
     this.#attempt(operation, session, session.last, false);
   }
 
-  #open(operation: Operation, slot: number): void {
+  #open(operation: Operation, scope: number): void {
     const base = 1 + this.#random.below(1_000_000);
     const bytes = encodeCommand(["SHERD.OPEN", operation.keys[0] as string, String(base)]);
     const again = (): void => this.#later(() => this.#begin(operation));
-    this.#ask(bytes, again, (reply) => {
+    this.#line.ask(bytes, again, (reply) => {
       if (reply.type === "error" && REPEATED.has(reply.kind)) again();
       else if (reply.type === "integer") {
         const id = Number(reply.value);
         // Another lane may have opened one meanwhile: this one is left to end by itself.
-        if (!this.#sessions.has(slot)) this.#sessions.set(slot, { id, last: base, open: new Set() });
+        if (!this.#shared.sessions.has(scope)) this.#shared.sessions.set(scope, { id, last: base, open: new Set() });
         this.#begin(operation);
         // There is no room, or nodes of an older version do not know sessions of clients.
       } else this.#end(operation, "refused");
@@ -138,11 +157,11 @@ class Lane {
       session.open.delete(number);
       this.#end(operation, outcome);
     };
-    this.#ask(transmission.bytes, again, (reply) => {
+    this.#line.ask(transmission.bytes, again, (reply) => {
       const kind = reply.type === "error" ? reply.kind : "";
       if (kind === "SESSIONUNKNOWN") {
-        const slot = slotOf(operation.keys[0] as string);
-        if (this.#sessions.get(slot) === session) this.#sessions.delete(slot);
+        const scope = this.#shared.scopeOf(operation.keys[0] as string);
+        if (this.#shared.sessions.get(scope) === session) this.#shared.sessions.delete(scope);
         if (before) answered("unknown");
         else this.#begin(operation);
         return true;
@@ -162,48 +181,6 @@ class Lane {
   }
 
   #later(body: () => void): void {
-    this.#world.after(this.#random.between(...AGAIN_MS), body);
+    this.#shared.world.after(this.#random.between(...this.#shared.pace.againMs), body);
   }
-
-  /** Sends it to some node. `lost`: there is none, or it does not answer; `take`: says whether the reply was the last. */
-  #ask(bytes: Uint8Array, lost: () => void, take: (reply: Reply) => boolean): void {
-    const connection = this.#connect();
-    if (connection === undefined) return lost();
-    const asked: Asked = { lost, take };
-    this.#asked = asked;
-    connection.send(bytes);
-    this.#world.after(this.#random.between(...PATIENCE_MS), () => {
-      if (this.#asked !== asked) return;
-      connection.close();
-      this.#giveUp();
-    });
-  }
-
-  #giveUp(): void {
-    const asked = this.#asked;
-    this.#asked = undefined;
-    this.#connection = undefined;
-    asked?.lost();
-  }
-
-  #connect(): ClientConnection | undefined {
-    if (this.#connection?.broken === false && !this.#random.chance(MOVE_PROBABILITY)) return this.#connection;
-    this.#connection?.close();
-    const redirect = this.#random.chance(0.3);
-    this.#connection = ClientConnection.open(this.#world, this.#random, this.#random.pick(this.#machines), redirect, {
-      onReply: (reply) => {
-        const asked = this.#asked;
-        if (asked === undefined) throw new Violation("a request is answered once", `${this.#name} got one reply more`);
-        this.#asked = undefined;
-        if (!asked.take(reply)) this.#asked = asked;
-      },
-      onBroken: () => this.#giveUp(),
-    });
-    return this.#connection;
-  }
-}
-
-interface Asked {
-  readonly lost: () => void;
-  readonly take: (reply: Reply) => boolean;
 }

@@ -1,0 +1,127 @@
+import type { NodeId } from "sherd/core/base";
+import { addToken, emptyNode, fillNode, type MembersDraft } from "sherd/core/cluster";
+import type { Machine } from "./node/index.ts";
+import { Operator } from "./operator.ts";
+import { type Random, Violation, type World } from "./world/index.ts";
+
+const RIVALS = 3;
+/** Between two rounds, in each of which all rivals ask for a change. */
+const ROUND_MS = [300, 2_500] as const;
+/** The changes of a round begin within this time. */
+const SPREAD_MS = 3;
+/** The probability that a rival drains a node, or fills the one that it drained. */
+const MOVE_PROBABILITY = 0.3;
+
+/**
+ * Operators who change the membership at the same moment, at any nodes, beside the operator of `Members` and the cluster's own
+ * controller. They drain nodes, fill them again, and issue join tokens.
+ */
+export class RivalOperators {
+  readonly #world: World;
+  readonly #random: Random;
+  readonly #rivals: readonly Rival[];
+  #over = false;
+
+  constructor(world: World, machines: () => readonly Machine[]) {
+    this.#world = world;
+    this.#random = world.random.stream("rival operators");
+    this.#rivals = Array.from({ length: RIVALS }, (_, at) => new Rival(`rival ${at + 1}`, world, machines));
+  }
+
+  start(): void {
+    this.#world.after(this.#random.between(...ROUND_MS), () => {
+      if (this.#over) return;
+      for (const rival of this.#rivals) this.#world.after(this.#random.between(0, SPREAD_MS), () => rival.step());
+      this.start();
+    });
+  }
+
+  /** Each rival fills the node that it drained, and then stops. */
+  end(): void {
+    this.#over = true;
+    for (const rival of this.#rivals) rival.end();
+  }
+
+  /** All their changes are acknowledged, and no node is drained. */
+  get settled(): boolean {
+    return this.#rivals.every(({ settled }) => settled);
+  }
+}
+
+/**
+ * One operator, who asks for one change at a time. Each change also writes its number into the operator's own join token, as the
+ * token's expiry time. So a late attempt changes nothing, and the next change sees whether the last one was lost.
+ */
+class Rival {
+  readonly #name: string;
+  readonly #random: Random;
+  readonly #machines: () => readonly Machine[];
+  readonly #operator: Operator;
+  #acknowledged = 0;
+  #busy = false;
+  #over = false;
+  #drained: NodeId | undefined;
+
+  constructor(name: string, world: World, machines: () => readonly Machine[]) {
+    this.#name = name;
+    this.#random = world.random.stream(name);
+    this.#machines = machines;
+    this.#operator = new Operator(world, this.#random, machines);
+  }
+
+  get settled(): boolean {
+    return !this.#busy && this.#drained === undefined;
+  }
+
+  step(): void {
+    if (this.#busy || this.#over) return;
+    if (!this.#random.chance(MOVE_PROBABILITY)) this.#change("token", () => {});
+    else if (this.#drained === undefined) this.#drain(this.#random.pick(this.#machines()));
+    else this.#fill(this.#drained);
+  }
+
+  end(): void {
+    this.#over = true;
+    if (!this.#busy && this.#drained !== undefined) this.#fill(this.#drained);
+  }
+
+  /** The cluster refuses it if too few nodes would be left; then only the token changes. */
+  #drain({ name, info: { id } }: Machine): void {
+    this.#drained = id;
+    this.#change(`drain ${name}`, (draft) => {
+      const node = draft.map.nodes.get(id);
+      if (node !== undefined && whyLeaving(draft, id) === undefined) emptyNode(draft, node.name, "drained");
+    });
+  }
+
+  #fill(id: NodeId): void {
+    this.#drained = undefined;
+    this.#change(`fill ${id}`, (draft) => {
+      const node = draft.map.nodes.get(id);
+      if (node !== undefined && whyLeaving(draft, id) === "drained") fillNode(draft, node.name);
+    });
+  }
+
+  #change(what: string, change: (draft: MembersDraft) => void): void {
+    const number = this.#acknowledged + 1;
+    const make = (draft: MembersDraft): undefined => {
+      const found = draft.membership.tokens.find(({ hash }) => hash === this.#name)?.untilMs ?? 0;
+      if (found < number - 1) {
+        const detail = `change ${number - 1} of ${this.#name} was acknowledged, and map ${draft.map.version} has change ${found}`;
+        throw new Violation("an acknowledged change of members is not lost", detail);
+      }
+      if (found >= number) return;
+      change(draft);
+      addToken(draft, { hash: this.#name, untilMs: number }, 0);
+    };
+    this.#busy = true;
+    this.#operator.say(`${what} by ${this.#name}`, make, () => {
+      this.#acknowledged = number;
+      this.#busy = false;
+      if (this.#over) this.end();
+    });
+  }
+}
+
+const whyLeaving = ({ membership }: MembersDraft, id: NodeId): string | undefined =>
+  membership.leaving.find(({ node }) => node === id)?.why;
