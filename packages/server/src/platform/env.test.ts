@@ -21,21 +21,21 @@ async function roundsUntilPass(busyLooks: number, roundMs = 0): Promise<number> 
   return rounds;
 }
 
-test("a pass comes when a further look at the sockets brings nothing", async () => {
+test("an iteration runs once another poll of the sockets brings nothing", async () => {
   expect(await roundsUntilPass(0)).toBe(2);
   expect(await roundsUntilPass(3)).toBe(5);
 });
 
-test("a pass comes however much comes in", async () => {
+test("an iteration runs even if input keeps arriving", async () => {
   expect(await roundsUntilPass(1_000)).toBe(9);
 });
 
-test("nobody waits long for others who send much", async () => {
+test("a request does not wait long for clients that send a lot", async () => {
   expect(await roundsUntilPass(1_000, 0.5)).toBe(4);
   expect(await roundsUntilPass(1_000, 5)).toBe(1);
 });
 
-test("what is requested before there is anybody to run it is run afterwards, once", async () => {
+test("a request made before start runs once afterwards", async () => {
   const scheduler = new PassScheduler();
   scheduler.request();
   scheduler.request();

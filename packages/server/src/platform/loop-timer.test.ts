@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { LoopTimer } from "./loop-timer.ts";
 
-test("it runs once for the last time that it was set to, and never after it was stopped", () => {
+test("the timer fires once for its latest deadline, and never after it was stopped", () => {
   vi.useFakeTimers();
   try {
     const run = vi.fn();

@@ -9,19 +9,19 @@ import { readTextFile, TextLines, textOf } from "./text-file.ts";
 const SOURCE = { from: "a.txt", code: "SHERD_CONFIG_INVALID" } as const;
 const read = (bytes: Uint8Array): string => textOf(bytes, SOURCE);
 
-test.each(Object.entries(ENCODINGS))("%s, and any line ends", (_, encode) => {
+test.each(Object.entries(ENCODINGS))("%s, with any line endings", (_, encode) => {
   const text = "# Grüße\nname: 東京 \u{1f600}\n\nlast: ÿ";
   for (const lineEnd of ["\n", "\r\n", "\r"]) expect(read(encode(text.replaceAll("\n", lineEnd)))).toBe(text);
   expect(read(encode("a\r\nb\rc\n\rd\n"))).toBe("a\nb\nc\n\nd\n");
   expect(read(encode("a"))).toBe("a");
 });
 
-test("files that were put behind each other, each with its mark", () => {
+test("concatenated files may each have a byte-order mark", () => {
   expect(read(Buffer.from("\ufeffone\n\ufefftwo\nth\ufeffree"))).toBe("one\ntwo\nth\ufeffree");
   expect(read(Buffer.alloc(0))).toBe("");
 });
 
-test("property: a file in pieces is the same text, in whole lines", () => {
+test("property: a file decoded in chunks yields the same text, in complete lines", () => {
   const text = fc.string({ unit: "binary" }).map((any) => `a${any.replace(/[\0\ufeff]|\p{Cs}/gu, "")}`);
   const cuts = fc.array(fc.nat({ max: 40 }), { maxLength: 5 });
   fc.assert(
@@ -36,7 +36,7 @@ test("property: a file in pieces is the same text, in whole lines", () => {
   );
 });
 
-test("a byte that is not UTF-8 is refused with its place", () => {
+test("invalid UTF-8 is rejected with its position", () => {
   const refused = (text: string): string => {
     try {
       return `read as ${JSON.stringify(read(Buffer.from(text, "latin1")))}`;
@@ -51,17 +51,17 @@ test("a byte that is not UTF-8 is refused with its place", () => {
   // Behind letters of several bytes, and behind a replacement that is in the file.
   expect(refused(`${Buffer.from("é\ufffd\u{1f600}").toString("latin1")}\u0093`)).toBe(why("1:5", "93"));
   expect(refused("a \u00c3")).toBe(why("1:3", "C3"));
-  expect(refused("a\n\n b\0")).toBe("a.txt:3:3: a zero byte: the file is damaged, or no text.");
+  expect(refused("a\n\n b\0")).toBe("a.txt:3:3: unexpected zero byte: the file is corrupt or is not text.");
   expect(() => read(Buffer.from([0xff, 0xfe, 0x61, 0x00, 0x62]))).toThrow(/a\.txt: it begins as UTF-16/);
 });
 
-test("what is wrong in a later piece is named with its line in the file", () => {
+test("an error in a later chunk has its line number in the file", () => {
   const lines = new TextLines(SOURCE);
   expect(lines.push(Buffer.from("one\ntwo\nth"))).toBe("one\ntwo\n");
   expect(() => lines.push(Buffer.from("r\u00e9e\n", "latin1"))).toThrow(/a\.txt:3:4: the byte 0xE9/);
 });
 
-test("in a comment any bytes may stand", () => {
+test("a comment may contain any bytes", () => {
   expect(read(Buffer.from("  # f\u00fcr alle\nname: a\n", "latin1"))).toBe("  # f\ufffdr alle\nname: a\n");
   const free = { ...SOURCE, meaningless: /^[^:]*$/ };
   expect(textOf(Buffer.from("f\u00fcr alle\nname: a\n", "latin1"), free)).toBe("f\ufffdr alle\nname: a\n");

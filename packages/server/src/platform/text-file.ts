@@ -93,7 +93,7 @@ export class TextLines {
     try {
       return Buffer.from(this.#utf16.decode(bytes, { stream: !last }));
     } catch (cause) {
-      const why = "it begins as UTF-16 and does not go on as such: save the file as UTF-8";
+      const why = "it begins as UTF-16 but is not valid UTF-16: save the file as UTF-8";
       throw new SherdError(this.#source.code, `${this.#source.from}: ${why}.`, { cause });
     }
   }
@@ -106,7 +106,7 @@ export class TextLines {
     const damaged = lines.findIndex((line) => line.includes("\0"));
     if (damaged >= 0) {
       const column = (lines[damaged] as string).indexOf("\0") + 1;
-      throw this.#refused(this.#lines + damaged + 1, column, "a zero byte: the file is damaged, or no text");
+      throw this.#refused(this.#lines + damaged + 1, column, "unexpected zero byte: the file is corrupt or is not text");
     }
     this.#lines += lines.length - 1;
     return text;

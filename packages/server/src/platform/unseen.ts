@@ -23,7 +23,7 @@ export function oddityOf(text: string): string | undefined {
   if (unseen !== undefined) return `its character ${unseen.at + 1} is ${unseen.name}, which cannot be seen`;
   // Node substitutes this character for invalid UTF-8 in environment variables and arguments.
   if (text.includes("\ufffd")) return "it was not given in UTF-8, so a part of it is lost";
-  if (/^ | $/.test(text)) return "it begins or ends with a blank";
+  if (/^ | $/.test(text)) return "it begins or ends with a space";
   if (QUOTED.test(text)) return "the quotation marks around it are part of it";
   // Keyboards produce precomposed characters, so a decomposed password could not be typed.
   if (text.normalize("NFC").length < text.length) return "some of its accents are characters of their own";

@@ -10,7 +10,7 @@ function directory(): string {
   return made;
 }
 
-test("~ is the home directory, blanks around a path are nobody's wish, and the rest stays as it is", () => {
+test("~ is the home directory, surrounding whitespace is trimmed, and the rest is unchanged", () => {
   const from = directory();
   const home = homedir();
   expect(userPath("~/no-such/sherd", from)).toBe(join(home, "no-such/sherd"));
@@ -22,7 +22,7 @@ test("~ is the home directory, blanks around a path are nobody's wish, and the r
   expect(userPath("/no-such/data", from)).toBe("/no-such/data");
 });
 
-test("what is there by the very name is meant: an earlier start may have made it", () => {
+test("an existing file with the literal name takes precedence", () => {
   const from = directory();
   mkdirSync(join(from, "~", "data"), { recursive: true });
   mkdirSync(join(from, "data "));

@@ -28,6 +28,6 @@ function homeDirectory(path: string): string {
   } catch (error) {
     cause = error;
   }
-  const why = "the user of this process has no home directory, so write the path out";
+  const why = "the user of this process has no home directory, so give the full path";
   throw new SherdError("SHERD_CONFIG_INVALID", `${path}: ${why}.`, { cause });
 }

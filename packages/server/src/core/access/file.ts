@@ -17,10 +17,10 @@ export function parseAclFile(
     const words = text.replace(/^[ \t]+|[ \t\r]+$/g, "").split(/[ \t]+/);
     if (words[0] === "" || words[0]?.startsWith("#") === true) continue;
     const wrong = (problem: string): { line: number; problem: string } => ({ line: at + 1, problem });
-    if (words[0] !== "user") return wrong("a line begins with 'user', a comment with '#'");
+    if (words[0] !== "user") return wrong("a line must start with 'user', or with '#' for a comment");
     const name = userName(latin1Bytes(words[1] ?? ""));
-    if (name === undefined) return wrong("there is no name that a user can have");
-    if (users.some((other) => other.name === name)) return wrong("the user is there twice");
+    if (name === undefined) return wrong("the user name is missing or invalid");
+    if (users.some((other) => other.name === name)) return wrong("the user is defined twice");
     if (users.length >= USERS_MAX) return wrong(`there are more than ${USERS_MAX} users`);
     const modifiers = words.slice(2).map((word) => hidePassword(latin1Bytes(word), secrets));
     const changed = changeRules(undefined, modifiers);

@@ -25,24 +25,24 @@ test("a new user may do nothing", () => {
   expect(changeRules(undefined, [])).toEqual({ rules: "off resetchannels -@all" });
 });
 
-test("rules have one spelling, whatever the order they were said in", () => {
+test("rules have one canonical form, whatever their order", () => {
   expect(rulesOf("+@all +get -@dangerous ~b* >pw ~a* &news on")).toBe(
     `on #${HASH} ~b* ~a* resetchannels &news +@all +get -@dangerous`,
   );
   expect(rulesOf("ON AllKeys ALLCHANNELS AllCommands NoPass")).toBe("on nopass ~* &* +@all");
 });
 
-test("what was said of a command counts no more when it is said anew, also of its container", () => {
+test("a later rule overrides earlier rules for the same command and its subcommands", () => {
   expect(rulesOf("+get -get +GET")).toBe("off resetchannels -@all +get");
   expect(rulesOf("+client|id -client|list +client")).toBe("off resetchannels -@all +client");
   expect(rulesOf("+get +@all")).toBe("off resetchannels +@all");
 });
 
-test("the two sides of a key pattern join", () => {
+test("read and write permissions for the same key pattern combine", () => {
   expect(rulesOf("%R~a %W~a %r~b %rw~c")).toBe("off ~a %R~b ~c resetchannels -@all");
 });
 
-test("both sides of all keys leave room for other patterns: the rules can still be read", () => {
+test("read and write permissions for all keys allow further patterns, and the rules still parse", () => {
   for (const said of ["%RW~* ~foo", "%R~* %W~* ~foo"]) {
     const rules = rulesOf(`on nopass +get ${said}`);
     expect(readUser({ name: "a", rules })).toMatchObject({ enabled: true, keys: { length: 2 } });
@@ -50,7 +50,7 @@ test("both sides of all keys leave room for other patterns: the rules can still 
   }
 });
 
-test("passwords come and go by themselves, by hash, and with nopass", () => {
+test("passwords are added and removed by text, by hash and with nopass", () => {
   expect(rulesOf(">pw >pw")).toBe(`off #${HASH} resetchannels -@all`);
   expect(rulesOf("<pw", rulesOf(">pw"))).toBe("off resetchannels -@all");
   expect(rulesOf(`!${HASH}`, rulesOf(">pw"))).toBe("off resetchannels -@all");
@@ -59,7 +59,7 @@ test("passwords come and go by themselves, by hash, and with nopass", () => {
   expect(rulesOf("reset", rulesOf("on >pw ~* &* +@all"))).toBe("off resetchannels -@all");
 });
 
-test("what is wrong is said in Redis' words", () => {
+test("invalid rules get Redis' error messages", () => {
   expect(problemOf("+nosuch")).toBe("Unknown command or category name in ACL");
   expect(problemOf("-@nosuch")).toBe("Unknown command or category name in ACL");
   expect(problemOf("+config|nosuch")).toBe("Unknown command or category name in ACL");
@@ -77,11 +77,11 @@ test("no message and no rule quotes a password", () => {
   expect(rulesOf(">secret")).not.toContain("secret");
 });
 
-test("categories and commands of Redis that are not here do no harm", () => {
+test("Redis categories that sherd lacks are accepted", () => {
   expect(readUser({ name: "a", rules: rulesOf("+@hyperloglog +@geo") }).commands.size).toBe(0);
 });
 
-test("rules of a version that knows more: unknown commands are passed over, anything else lets nobody in", () => {
+test("rules from a newer version: unknown commands are ignored, and any other unknown rule disables the user", () => {
   const newer = readUser({ name: "a", rules: "on nopass ~* &* -@all +get +pfadd" });
   expect([...newer.commands].map(({ name }) => name)).toEqual(["get"]);
   expect(newer.enabled).toBe(true);
@@ -112,7 +112,7 @@ function applied(modifiers: readonly string[]): string {
   return rules;
 }
 
-test("property: what GETUSER and LIST show makes the same user again", () => {
+test("property: the output of GETUSER and LIST recreates the same user", () => {
   fc.assert(
     fc.property(fc.array(modifier, { maxLength: 12 }), (modifiers) => {
       const rules = applied(modifiers);
@@ -128,7 +128,7 @@ test("property: what GETUSER and LIST show makes the same user again", () => {
   );
 });
 
-test("property: a rule said last decides about its commands", () => {
+test("property: the last rule for a command wins", () => {
   const rule = fc.constantFrom(
     "+@all",
     "-@all",
@@ -152,7 +152,7 @@ test("property: a rule said last decides about its commands", () => {
   );
 });
 
-test("an ACL file is refused with its line, without what it says", () => {
+test("an invalid ACL file is rejected with the line number, without quoting the line", () => {
   const refused = (text: string): unknown => parseAclFile(utf8Bytes(text), testSecrets);
   expect(refused("user a on\nuser b >secret +nosuch")).toEqual({
     line: 2,
@@ -169,7 +169,7 @@ test("a line of an ACL file may end with a letter whose last byte looks like a s
   });
 });
 
-test("hasPasswords: nobody can do anything without one", () => {
+test("hasPasswords is true only if no command can run without a password", () => {
   const users = (...list: [string, string][]): StoredUser[] =>
     list.map(([name, rules]) => ({ name, rules: rulesOf(rules) }));
   expect(hasPasswords([])).toBe(false);
@@ -180,7 +180,7 @@ test("hasPasswords: nobody can do anything without one", () => {
   expect(hasPasswords(users(["default", "on nopass -@all"]))).toBe(true);
 });
 
-test("who a client is", () => {
+test("a client is authenticated as its user", () => {
   const access = new Access(testSecrets);
   expect(access.update(undefined, true)).toBe(true);
   expect(access.initial).toMatchObject({ name: "default", unrestricted: true });
@@ -201,7 +201,7 @@ test("who a client is", () => {
   expect(enter("alice", "pw".padEnd(10_000))).toBeUndefined();
 });
 
-test("until the users are those of now, passwords open what they opened last, and without one nobody comes in", () => {
+test("until the users are current, the last known passwords work and no client is admitted without one", () => {
   const access = new Access(testSecrets);
   const enter = (name: string, password: string): string | undefined =>
     access.authenticate(utf8Bytes(name), utf8Bytes(password))?.name;
@@ -228,7 +228,7 @@ test("until the users are those of now, passwords open what they opened last, an
   expect(access.update(users, true)).toBe(false);
 });
 
-test("a user whose rules stay the same stays the same object", () => {
+test("a user whose rules are unchanged keeps its object identity", () => {
   const access = new Access(testSecrets);
   const list = (rules: string): StoredUser[] => [
     { name: "alice", rules: rulesOf("on +get") },

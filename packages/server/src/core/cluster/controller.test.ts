@@ -179,7 +179,7 @@ function succeed(model: Model, lost: NodeId, number: number): void {
   });
 }
 
-test("a replaced node's replicas are made again on its successor, and nothing else moves", () => {
+test("a replaced node's replicas are rebuilt on its successor, and nothing else moves", () => {
   const model = new Model(3, 5, 3);
   model.down.add(id(2));
   model.operator((draft) => draft.leave(id(2), { why: "replaced" }));
@@ -193,7 +193,7 @@ test("a replaced node's replicas are made again on its successor, and nothing el
   expect(model.map.membership?.former).toEqual([id(2)]);
 });
 
-test("a node that works keeps its replicas when another is lost, also if an operator had called it lost", () => {
+test("a working node keeps its replicas when another is lost, even if an operator had declared it lost", () => {
   const model = new Model(3, 5, 3);
   model.operator((draft) => draft.leave(id(2), { why: "replaced" }));
   model.down.add(id(3));
@@ -204,7 +204,7 @@ test("a node that works keeps its replicas when another is lost, also if an oper
   model.expectWhole(3);
 });
 
-test("a node that starts again with its data is not lost, unless a successor has its place", () => {
+test("a node that restarts with its data is no longer lost, unless a successor has replaced it", () => {
   const model = new Model(3, 1, 3);
   model.operator((draft) => [2, 3].forEach((number) => draft.leave(id(number), { why: "replaced" })));
   succeed(model, id(3), 4);
@@ -220,7 +220,7 @@ test("a node that starts again with its data is not lost, unless a successor has
 const loadOf = (model: Model, number: number): number =>
   placementsOf(model.map).filter(({ replicas }) => replicas.some(({ node }) => node === id(number))).length;
 
-test("a node that is gone for too long is given up without an operator, and gets data again when it is back", () => {
+test("a node that is down for too long is replaced automatically, and gets replicas again when it returns", () => {
   const model = new Model(4, 5, 3);
   model.operator((draft) => draft.set({ replaceAfterMs: 60_000 }));
   model.settle();
@@ -240,7 +240,7 @@ test("a node that is gone for too long is given up without an operator, and gets
   expect(loadOf(model, 2)).toBeGreaterThanOrEqual(before - 1);
 });
 
-test("where no other node has room, a node that is gone keeps its places until one joins", () => {
+test("if no other node can host its replicas, a dead node keeps them until a node joins", () => {
   const model = new Model(3, 5, 3);
   model.operator((draft) => draft.set({ replaceAfterMs: 60_000 }));
   model.down.add(id(2));
@@ -260,7 +260,7 @@ test("where no other node has room, a node that is gone keeps its places until o
   expect([...model.map.nodes.values()].map(({ name }) => name)).toEqual(["n1", "n3", "n4", "n2"]);
 });
 
-test("of several nodes that are gone one is given up after the other", () => {
+test("several dead nodes are replaced one at a time", () => {
   const model = new Model(7, 7, 3);
   model.operator((draft) => draft.set({ replaceAfterMs: 60_000 }));
   model.settle();
@@ -308,7 +308,7 @@ test("the only replica leads until another can", () => {
   expect([...model.map.nodes.keys()]).toEqual([id(2)]);
 });
 
-test("damaged replicas are made anew on their nodes under new ids, one at a time, also where members never changed", () => {
+test("corrupt replicas are rebuilt on their nodes under new ids, one at a time, even if the membership never changed", () => {
   const model = new Model(3, 5, 3);
   const before = placementsOf(model.map);
   for (const { group } of before) model.damage(group, 1);
@@ -324,7 +324,7 @@ test("damaged replicas are made anew on their nodes under new ids, one at a time
   expect(nodes(placementsOf(model.map))).toEqual(nodes(before));
 });
 
-test("where another node has room a damaged replica votes until its place is taken there", () => {
+test("if another node can host it, a corrupt replica votes until its replacement is ready", () => {
   const model = new Model(4, 1, 3);
   const group = groupId(1);
   model.damage(group, 1);
@@ -333,7 +333,7 @@ test("where another node has room a damaged replica votes until its place is tak
   expect(model.made).toBe(1);
 });
 
-test("a damaged replica keeps its vote while another is away; then one sound one is enough to make two anew", () => {
+test("a corrupt replica keeps its vote while another is down; then one intact replica suffices to rebuild two", () => {
   const model = new Model(3, 1, 3);
   const group = groupId(1);
   model.damage(group, 1);
@@ -347,7 +347,7 @@ test("a damaged replica keeps its vote while another is away; then one sound one
   expect(model.made).toBe(2);
 });
 
-test("whatever nodes come, go and fail, and whichever steps are lost: no group loses its majority, and it ends", () => {
+test("with any joins, removals, failures and lost steps, no group loses its quorum and the controller converges", () => {
   const event = fc.record({
     kind: fc.constantFrom("join", "remove", "lose", "drain", "damage"),
     node: fc.nat(9),

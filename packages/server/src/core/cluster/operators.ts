@@ -44,7 +44,7 @@ export function replaceNode(draft: MembersDraft, name: string, isUp: (node: Node
   const node = named(draft, name);
   if (node === undefined) return unknown(name);
   if (isUp(node.id)) {
-    return `${name} runs with the data that it had: replace is for a node whose directory is lost. \`sherd cluster remove ${name}\` takes a running one out`;
+    return `${name} is running with its data, and replace is only for a node whose data directory is lost. \`sherd cluster remove ${name}\` removes a running node`;
   }
   const { leaving } = draft.membership;
   if (leaving.find((one) => one.node === node.id)?.why !== "replaced") draft.leave(node.id, { why: "replaced" });
@@ -61,7 +61,7 @@ export function emptyNode(draft: MembersDraft, name: string, why: "removed" | "d
   const gone = new Set(leaving.map((one) => one.node)).add(node.id);
   const left = [...draft.map.nodes.keys()].filter((one) => !gone.has(one)).length;
   if (left < copies) {
-    return `without ${name} there are ${left} nodes for ${copies} replicas of each shard: let another node in first (\`sherd node --join\`)`;
+    return `without ${name}, only ${left} nodes would remain for ${copies} replicas of each shard: add another node first (\`sherd node --join\`)`;
   }
   draft.leave(node.id, { why });
   return undefined;
@@ -72,7 +72,7 @@ export function fillNode(draft: MembersDraft, name: string): string | undefined 
   const node = named(draft, name);
   if (node === undefined) return unknown(name);
   const leaving = draft.membership.leaving.find((one) => one.node === node.id);
-  if (leaving?.why === "removed") return `${name} is being removed: let it in again when it is gone`;
+  if (leaving?.why === "removed") return `${name} is being removed: wait until the removal is complete, then let it join again`;
   if (leaving !== undefined) draft.leave(node.id, undefined);
   return undefined;
 }
@@ -83,7 +83,7 @@ export function fillNode(draft: MembersDraft, name: string): string | undefined 
  */
 export function replaceAfter(draft: MembersDraft, ms: number | undefined): string | undefined {
   if (ms !== undefined && !(ms >= REPLACE_AFTER_MS_MIN && ms <= REPLACE_AFTER_MS_MAX)) {
-    return `the time is from ${REPLACE_AFTER_MS_MIN / 1_000} seconds to ${REPLACE_AFTER_MS_MAX / DAY_MS} days`;
+    return `the time must be between ${REPLACE_AFTER_MS_MIN / 1_000} seconds and ${REPLACE_AFTER_MS_MAX / DAY_MS} days`;
   }
   if (draft.membership.replaceAfterMs !== ms) draft.set({ replaceAfterMs: ms });
   return undefined;
@@ -106,7 +106,7 @@ export function letIn(draft: MembersDraft, info: NodeInfo, claim: Claim): string
   if (holder !== undefined) {
     const leaving = membership.leaving.find(({ node }) => node === holder.id);
     if (leaving?.why !== "replaced") {
-      return `the cluster knows ${info.name} with another directory. If that is lost for good, say so with \`sherd cluster replace ${info.name}\``;
+      return `the cluster knows ${info.name} with another directory. If that directory is permanently lost, run \`sherd cluster replace ${info.name}\``;
     }
     draft.putNode({ ...holder, name: `${holder.name} (replaced)` });
     draft.putNode(info);
@@ -117,8 +117,8 @@ export function letIn(draft: MembersDraft, info: NodeInfo, claim: Claim): string
   const token = membership.tokens.find(({ hash, untilMs }) => hash === claim.tokenHash && untilMs > claim.nowMs);
   if (!claim.certified && token === undefined) {
     return claim.tokenHash === undefined
-      ? "a new node needs a token: `sherd cluster token` makes one"
-      : "the token is not valid, or not any more: `sherd cluster token` makes another";
+      ? "a new node needs a token: `sherd cluster token` creates one"
+      : "the token is not valid or has expired: `sherd cluster token` creates a new one";
   }
   const { copies } = membership;
   draft.putNode(info);

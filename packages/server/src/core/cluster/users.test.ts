@@ -37,7 +37,7 @@ test("golden: a change of users", () => {
   expect(decodeUsersChange(golden("users-change.json"))).toEqual(change);
 });
 
-test("a map says of which format it is, so that a version without users does not pass them over", () => {
+test("a map records its format, so that a version without ACL support cannot ignore its users", () => {
   const other = (format: number): Uint8Array =>
     utf8Bytes(JSON.stringify({ ...JSON.parse(text(encodeMap(map))), format }));
   expect(() => decodeMap(other(1), "the test")).toThrow(/has format 1/);
@@ -55,7 +55,7 @@ test.each([
   ["a user without rules", '{"expected":1,"list":[{"name":"a"}]}'],
   ["a user without a name", '{"expected":1,"list":[{"name":"","rules":"on"}]}'],
   ["a user twice", '{"expected":1,"list":[{"name":"a","rules":"on"},{"name":"a","rules":"off"}]}'],
-])("a change that would stop the meta group is none: %s", (_, json) => {
+])("a change that would stop the meta group is rejected: %s", (_, json) => {
   expect(decodeUsersChange(utf8Bytes(json))).toBeUndefined();
 });
 
@@ -71,7 +71,7 @@ test("limits", () => {
   expect(isUserList(users(USERS_MAX + 1, "on"))).toBe(false);
 });
 
-test("users change only from the list that the change was made from", () => {
+test("a change of users applies only to the list version that it is based on", () => {
   const first = changeUsers(emptyMap(clusterId("ab".repeat(20))), { expected: 0, list: LIST }, 5);
   expect(first).toMatchObject({ version: 5, users: { version: 5, list: LIST } });
   expect(changeUsers(first, { expected: 0, list: [] }, 6)).toBe(first);

@@ -72,7 +72,7 @@ function connection(name: string, bytes: number): Turn & { ask(): boolean } {
   return one;
 }
 
-test("a pass runs what fits into its time, one turn at least; the rest has its turn in the next ones, in order", () => {
+test("an iteration runs at least one time slice and what fits its budget; the rest runs later, in order", () => {
   wait("a", passMs / 2, 3);
   passes = 0;
   expect([pass(), passes]).toEqual(["a a", 1]);
@@ -81,7 +81,7 @@ test("a pass runs what fits into its time, one turn at least; the rest has its t
   expect([pass(), pass()]).toEqual(["a", "a"]);
 });
 
-test("nobody waits behind all that another has sent, and who asks for much at a time has as much as the others", () => {
+test("no client waits for another's whole backlog, and a client with large requests gets an equal share", () => {
   wait("A", 8, 3);
   wait("b", 2, 12);
   const all: string[] = [];
@@ -89,7 +89,7 @@ test("nobody waits behind all that another has sent, and who asks for much at a 
   expect(all.join("").slice(0, 11)).toBe("AbbbbAbbbbA");
 });
 
-test("work that takes several turns has them one after the other, and counts as a whole", () => {
+test("work that needs several time slices gets them consecutively and is charged as a whole", () => {
   const inParts = (client: string, parts: number): void => {
     let left = parts;
     const takeTurn = (): boolean => {
@@ -106,7 +106,7 @@ test("work that takes several turns has them one after the other, and counts as 
   expect(Array.from({ length: 9 }, pass).join("")).toBe("aaabbbcca");
 });
 
-test("who comes late has no turns to catch up on, and does not stand behind who had some", () => {
+test("a late client gets no credit for its absence and does not wait behind clients that were served", () => {
   wait("a", passMs, 9);
   wait("b", passMs, 9);
   for (let passes = 0; passes < 6; passes += 1) pass();
@@ -116,7 +116,7 @@ test("who comes late has no turns to catch up on, and does not stand behind who 
   expect(next.filter((name) => name === "late")).toHaveLength(2);
 });
 
-test("who had a turn is not kept out by newcomers without end", () => {
+test("new clients cannot starve a client that was served", () => {
   wait("old", passMs, 2);
   pass();
   let turns = 0;
@@ -127,7 +127,7 @@ test("who had a turn is not kept out by newcomers without end", () => {
   expect(turns).toBeLessThan(100);
 });
 
-test("what costs little, and stands behind a client's costly work, goes along with it", () => {
+test("cheap work queued after a client's expensive work shares its time slice", () => {
   wait("a", 0.5);
   for (let n = 0; n < 5; n += 1) gate.wait(work("a", "get", 0.01), false);
   wait("b", 0.5);
@@ -136,7 +136,7 @@ test("what costs little, and stands behind a client's costly work, goes along wi
   expect(gate.holds("a")).toBe(false);
 });
 
-test("while others ask for something, what takes long rests after what did; what does not goes on", () => {
+test("under foreground load, long work waits for a cooldown after long work, and short work continues", () => {
   othersAsk();
   wait("a", LONG_WORK_MS, 2);
   expect(pass()).toBe("a");
@@ -148,7 +148,7 @@ test("while others ask for something, what takes long rests after what did; what
   expect(pass()).toBe("a");
 });
 
-test("a rest has an end; and alone, nobody rests", () => {
+test("a cooldown is bounded, and there is none without foreground load", () => {
   wait("a", 60_000, 3);
   expect([pass(), pass()]).toEqual(["a", "a"]);
   othersAsk();
@@ -158,7 +158,7 @@ test("a rest has an end; and alone, nobody rests", () => {
   expect(pass()).toBe("a");
 });
 
-test("what is done at once has its time in a pass; then those who ask take turns", () => {
+test("synchronous work has a time budget per iteration; beyond it, callers queue for time slices", () => {
   const asking = ["a", "b", "c"].map((client) => {
     const one: Turn = {
       client,
@@ -177,7 +177,7 @@ test("what is done at once has its time in a pass; then those who ask take turns
   expect([pass(), pass(), pass(), pass()]).toEqual(["b", "c", "a", ""]);
 });
 
-test("so much of costly writes is under way; who comes then waits, in order, however small", () => {
+test("expensive writes in flight are limited; later writes wait in order, however small", () => {
   const [a, b, c] = [connection("a", writesBytesMax), connection("b", longBytes), connection("c", 1)];
   expect([a.ask(), b.ask(), c.ask(), b.ask()]).toEqual([true, false, false, false]);
   expect(pass()).toBe("");
@@ -190,7 +190,7 @@ test("so much of costly writes is under way; who comes then waits, in order, how
   expect(pass()).toBe("large");
 });
 
-test("while others ask for something, a write that would fill the memtable waits for a flush, and one begins behind it", () => {
+test("under foreground load, a write that would fill the memtable waits for a flush, after which one write starts", () => {
   othersAsk();
   memtableBytes = memtableBytesMax;
   const [a, b] = [connection("a", 1), connection("b", 1)];
@@ -203,12 +203,12 @@ test("while others ask for something, a write that would fill the memtable waits
   expect(pass()).toBe("b");
 });
 
-test("alone, a write does not wait for a flush", () => {
+test("without foreground load, a write does not wait for a flush", () => {
   memtableBytes = memtableBytesMax;
   expect(connection("a", 1).ask()).toBe(true);
 });
 
-test("what is taken out waits no more, also in the middle of a turn", () => {
+test("removed work no longer waits, even if it is removed during a time slice", () => {
   const leaving: Turn = {
     client: "a",
     takeTurn() {
@@ -224,7 +224,7 @@ test("what is taken out waits no more, also in the middle of a turn", () => {
   expect(gate.holds("a")).toBe(false);
 });
 
-test("property: nothing is lost or done twice, each client's order holds, and nobody waits for more than a fair share", () => {
+test("property: nothing is lost or run twice, each client's order holds, and waiting is bounded by a fair share", () => {
   const one = fc.record({
     client: fc.nat(4),
     ms: fc.integer({ min: 1, max: 40 }),

@@ -27,7 +27,7 @@ function run(calm: Calm, fromMs: number, toMs: number, heard = [other, third], m
 const rests = (calm: Calm, replica: RestingReplica, nowMs: number): boolean =>
   Number.isFinite(calm.restAfterTicks(replica, nowMs));
 
-test("a leader rests when every node has been heard of for a while, and all have what it has", () => {
+test("a leader becomes quiescent once all nodes have sent hints for a while and all followers are caught up", () => {
   const calm = new Calm();
   run(calm, 0, 1_000);
   expect(rests(calm, leader, 1_000)).toBe(false);
@@ -39,13 +39,13 @@ test("a leader rests when every node has been heard of for a while, and all have
   expect(rests(calm, leader, 12_000)).toBe(false);
 });
 
-test("a leader never rests among nodes whose followers do not", () => {
+test("a leader is never quiescent among nodes that do not support quiescence", () => {
   const calm = new Calm();
   run(calm, 0, 60_000, [other, third], false);
   expect(rests(calm, leader, 60_000)).toBe(false);
 });
 
-test("a follower rests while its leader is heard of, and before the leader does", () => {
+test("a follower is quiescent while its leader sends hints, and before the leader is", () => {
   const calm = new Calm();
   run(calm, 0, 10_000);
   const follower = { ...leader, leads: false, leaderHeardMs: 10_000 };

@@ -12,7 +12,7 @@ function replica(applied: number, of: { leads?: boolean; leader?: number; applie
   return plain as unknown as Replica;
 }
 
-test("caught up is who has what the leader had when it was first heard of, however far that is by now", () => {
+test("a follower is caught up once it reaches the index in its leader's first hint, even if the leader has moved on", () => {
   const catchUp = new CatchUp();
   expect(catchUp.isCaughtUp(replica(100))).toBe(false);
   catchUp.heard(G, index(100));
@@ -25,7 +25,7 @@ test("caught up is who has what the leader had when it was first heard of, howev
   expect(catchUp.entriesBehind(replica(200))).toBe(0);
 });
 
-test("who was without a leader has to catch up with the next one", () => {
+test("a follower that lost its leader must catch up with the next one", () => {
   const catchUp = new CatchUp();
   catchUp.heard(G, index(100));
   catchUp.roleChanged(replica(100, { leader: 3 }));
@@ -37,7 +37,7 @@ test("who was without a leader has to catch up with the next one", () => {
   expect(catchUp.isCaughtUp(replica(5_000))).toBe(true);
 });
 
-test("a leader has caught up when it has applied an entry of its own term, and is behind nobody", () => {
+test("a leader is caught up once it has applied an entry of its own term, and never lags", () => {
   const catchUp = new CatchUp();
   catchUp.heard(G, index(100));
   expect(catchUp.isCaughtUp(replica(10, { leads: true, appliedTerm: 2 }))).toBe(false);
@@ -45,7 +45,7 @@ test("a leader has caught up when it has applied an entry of its own term, and i
   expect(catchUp.entriesBehind(replica(10, { leads: true }))).toBe(0);
 });
 
-test("a leader of a version that does not say where its log ends is enough by being there", () => {
+test("any hint suffices from a leader whose version does not report its last index", () => {
   const catchUp = new CatchUp();
   catchUp.heard(G, undefined);
   expect([catchUp.isCaughtUp(replica(1)), catchUp.entriesBehind(replica(1))]).toEqual([true, 0]);

@@ -13,11 +13,11 @@ function watch(clocks: readonly number[]): ClockWatch {
   return watching;
 }
 
-test("alone, nobody is astray; of two that differ neither is, because nobody knows which one is wrong", () => {
+test("no clock counts as skewed with one node, or with two nodes that disagree", () => {
   expect([watch([0]).astray, watch([0, FAR]).astray, watch([FAR, 0]).astray]).toEqual([false, false, false]);
 });
 
-test("of three the one that differs is astray, the two that agree are not", () => {
+test("of three clocks, the outlier is skewed and the two that agree are not", () => {
   const wrong = watch([1_000 + FAR, 1_000, 1_000]);
   expect([wrong.astray, wrong.offsetMs]).toEqual([true, FAR]);
   expect(watch([1_000, 1_000, 1_000 + FAR]).astray).toBe(false);
@@ -25,11 +25,11 @@ test("of three the one that differs is astray, the two that agree are not", () =
   expect([behind.astray, behind.offsetMs]).toEqual([true, -FAR]);
 });
 
-test("a little is nothing", () => {
+test("a small offset is not skew", () => {
   expect(watch([CLOCK_OFFSET_MS_MAX, 0, 0]).astray).toBe(false);
 });
 
-test("whatever the clocks say, not all are astray, and those that are differ from the middle", () => {
+test("the clocks are never all skewed, and skewed ones differ from the median", () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: -60_000, max: 60_000 }), { minLength: 1, maxLength: 9 }), (clocks) => {
       const astray = clocks.map((_, at) => watch([clocks[at] as number, ...clocks.toSpliced(at, 1)]).astray);
@@ -45,7 +45,7 @@ test("whatever the clocks say, not all are astray, and those that are differ fro
   );
 });
 
-test("a message that was long on its way says nothing about a clock", () => {
+test("a delayed message does not affect the measured skew", () => {
   const watching = new ClockWatch();
   for (const peer of [1, 2]) {
     watching.heard(node(peer), 0, 1);
@@ -68,7 +68,7 @@ test("a clock that jumps is noticed after a few messages, forward and back", () 
   }
 });
 
-test("a node that is gone has no clock", () => {
+test("the clock of a disconnected node is ignored", () => {
   const watching = watch([FAR, 0, 0]);
   watching.forget(node(1));
   expect(watching.astray).toBe(false);

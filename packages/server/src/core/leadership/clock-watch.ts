@@ -52,8 +52,8 @@ export class ClockWatch {
     if (this.astray === this.saidAstray) return false;
     this.saidAstray = this.astray;
     const offset = { offsetMs: Math.round(this.#offsetMs) };
-    if (this.astray) env.log("warn", "this machine's clock is wrong: other nodes should lead", offset);
-    else env.log("info", "this machine's clock agrees with the others' again", offset);
+    if (this.astray) env.log("warn", "this host's clock differs from the other nodes' clocks, so this node gives up leadership", offset);
+    else env.log("info", "this host's clock agrees with the other nodes' clocks again", offset);
     return true;
   }
 

@@ -46,7 +46,7 @@ function preferred(leaves?: true, place = 0): World {
   return { replica, up, fitness, campaigns, leadership };
 }
 
-test("the preferred replica campaigns as soon as it sees a majority, and no more when there is a leader", () => {
+test("the preferred replica campaigns as soon as a majority is reachable, and stops once there is a leader", () => {
   const { replica, up, campaigns, leadership } = preferred();
   leadership.claim();
   expect(campaigns).toEqual([]);
@@ -58,14 +58,14 @@ test("the preferred replica campaigns as soon as it sees a majority, and no more
   expect(campaigns).toEqual([G]);
 });
 
-test("a replica that is to leave does not ask to lead: the next one is preferred", () => {
+test("a leaving replica does not campaign, and the next one is preferred", () => {
   const { up, campaigns, leadership } = preferred(true);
   up.add(nodes[1] as NodeId);
   leadership.claim();
   expect(campaigns).toEqual([]);
 });
 
-test("the preferred replica does not campaign while a hand-over to another one runs", () => {
+test("the preferred replica does not campaign during a leadership transfer to another replica", () => {
   const { replica, up, campaigns, leadership } = preferred();
   up.add(nodes[1] as NodeId);
   // The one that was told to lead asks for votes: nobody leads, in a new term.
@@ -77,7 +77,7 @@ test("the preferred replica does not campaign while a hand-over to another one r
   expect(campaigns).toEqual([G]);
 });
 
-test("a node that should not lead does not campaign, however much the map prefers it", () => {
+test("an ineligible node does not campaign, even if the map prefers it", () => {
   const { up, fitness, campaigns, leadership } = preferred();
   up.add(nodes[1] as NodeId);
   fitness.diskFull = true;
@@ -88,7 +88,7 @@ test("a node that should not lead does not campaign, however much the map prefer
   expect(campaigns).toEqual([G]);
 });
 
-test("when a leader is gone and none of the others should lead, they ask for votes one after the other", () => {
+test("when a leader exits and no other node is eligible, they campaign one after the other", () => {
   const ticksOf = (place: number): number => {
     const { replica, up, fitness, campaigns, leadership } = preferred(undefined, place);
     for (const node of nodes.slice(0, 2)) up.add(node);

@@ -45,11 +45,11 @@ test.each<[string, Reply]>([
   ["a value", bulk("value")],
   ["several values", { type: "array", items: [bulk("a"), { type: "nil" }, bulk("b")] }],
   ["an error", { type: "error", kind: "ERR", text: "no" }],
-])("%s of an answer is a copy: it may wait for earlier replies, longer than the link's buffer holds it", (_, reply) => {
+])("%s of a reply is a copy, because it may wait for earlier replies after the link's buffer is reused", (_, reply) => {
   expect(received(encodeAnswer({ id: 7, reply }), decodeAnswer)).toEqual({ id: 7, reply, late: false });
 });
 
-test("an answer says whether the attempt was given back, answered, or answered late", () => {
+test("a reply says whether the command was not executed, executed, or executed late", () => {
   const answers: Answer[] = [
     { id: 1, reply: undefined },
     { id: 2, reply: { type: "integer", value: -1 }, late: false },
@@ -59,7 +59,7 @@ test("an answer says whether the attempt was given back, answered, or answered l
   for (const answer of answers) expect(received(encodeAnswer(answer), decodeAnswer)).toEqual(answer);
 });
 
-test("an answer of a kind that is not known is no answer", () => {
+test("a reply of an unknown kind is rejected", () => {
   const message = encodeAnswer({ id: 1, reply: { type: "nil" } });
   message[9] = 4;
   expect(() => received(message, decodeAnswer)).toThrow(RangeError);
@@ -80,7 +80,7 @@ test.each([
   expect(received(encodeForward(forward), decodeForward)).toEqual(forward);
 });
 
-test("a forwarded read says whose it is, in 32 bits", () => {
+test("a forwarded read identifies its client in 32 bits", () => {
   const read: Forward = { id: 1, group: groupId(3), opcode: 1, slot: slot(2), origin: undefined, client: 7, args: [] };
   expect(received(encodeForward(read), decodeForward)).toEqual(read);
   expect(received(encodeForward({ ...read, client: 2 ** 32 + 7 }), decodeForward)).toEqual(read);
@@ -88,7 +88,7 @@ test("a forwarded read says whose it is, in 32 bits", () => {
 
 const asHex = (bytes: Uint8Array): string => `${Buffer.from(bytes).toString("hex")}\n`;
 
-test("hints have the bytes that they always had; a sender that tells no clock, or not where its logs end, is understood", async () => {
+test("hints match their golden bytes, and hints without a clock or last index are decoded", async () => {
   const group = { group: groupId(3), term: term(7), leader: replicaId(2), heldByAll: index(99), keys: 12 };
   const groups = [{ ...group, last: undefined }];
   const hints: Hints = { mapVersion: 5, draining: true, groups, wallMs: 1_790_000_000_123 };
@@ -114,7 +114,7 @@ test("hints have the bytes that they always had; a sender that tells no clock, o
   expect(received(encodeHints(silent), decodeHints)).toEqual(silent);
 });
 
-test("tracing adds only bytes at the end of a forwarded command and of its answer", async () => {
+test("tracing only appends bytes to a forwarded command and its reply", async () => {
   const plain: Forward = { id: 1, group: groupId(2), opcode: 3, slot: slot(4), origin: undefined, args: [] };
   const traced = { ...plain, traced: true };
   expect([...encodeForward(traced)]).toEqual([...encodeForward(plain), 1]);
@@ -130,12 +130,12 @@ test("tracing adds only bytes at the end of a forwarded command and of its answe
   });
 });
 
-test("a published message has the bytes that it always had", async () => {
+test("a Pub/Sub message matches its golden bytes", async () => {
   const published: Published = { sharded: true, channel: utf8Bytes("news"), message: utf8Bytes("hello") };
   await expect(asHex(encodePublished(published))).toMatchFileSnapshot("golden/published.hex");
 });
 
-test("what is published arrives as it was sent", () => {
+test("a Pub/Sub message round-trips", () => {
   const bytes = fc.uint8Array({ maxLength: 40 });
   const published = fc.record({ sharded: fc.boolean(), channel: bytes, message: bytes });
   fc.assert(
@@ -145,7 +145,7 @@ test("what is published arrives as it was sent", () => {
   );
 });
 
-test("bytes that no node sends are a published message within the limits, or none", () => {
+test("arbitrary bytes decode to a Pub/Sub message within the limits or are rejected", () => {
   const long = new Uint8Array(CHANNEL_BYTES_MAX + 1);
   const tooLong = encodePublished({ sharded: false, channel: long, message: new Uint8Array(0) });
   expect(() => decodeMessage(tooLong)).toThrow(RangeError);

@@ -384,7 +384,7 @@ function decodeLevels(input: ByteReader): NodeLevels {
   const without: NodeId[] = [];
   for (let left = input.u16(); left > 0; left -= 1) {
     const id = utf8(input.block());
-    if (!isHexId(id)) throw new RangeError("a node's id that is none");
+    if (!isHexId(id)) throw new RangeError("an invalid node id");
     without.push(nodeId(id));
   }
   return { ...levels, without };
@@ -442,7 +442,7 @@ function decodeMembers(bytes: Uint8Array): MembersMessage {
       [voters, learners, active, caughtUp].every(Array.isArray),
     ) &&
     (step === undefined || (step.mark !== undefined && (step.kind === "transfer" || step.change !== undefined)));
-  if (!whole) throw new RangeError("a message about members that says nothing");
+  if (!whole) throw new RangeError("an invalid membership message");
   return { ...(reports && { reports }), ...(step && { step }), ...(damaged && { damaged }) };
 }
 
@@ -458,11 +458,11 @@ export function encodePublished({ sharded, channel, message }: Published): Uint8
 /** Returns views of the input. */
 function decodePublished(input: ByteReader): Published {
   const space = input.u8();
-  if (space > 1) throw new RangeError(`a message of channels of kind ${space}`);
+  if (space > 1) throw new RangeError(`a Pub/Sub message for an unknown channel kind ${space}`);
   const channel = input.block();
   const message = input.take(input.remaining);
   if (channel.length > CHANNEL_BYTES_MAX || message.length > PUBLISHED_BYTES_MAX) {
-    throw new RangeError(`a message of ${message.length} bytes of a channel whose name has ${channel.length}`);
+    throw new RangeError(`a Pub/Sub message of ${message.length} bytes for a channel name of ${channel.length} bytes`);
   }
   return { sharded: space === 1, channel, message };
 }

@@ -54,9 +54,9 @@ export class Admission {
     if (cluster === this.#current || (cluster === this.#first && isMember)) return undefined;
     const who = `node ${sender.name} (${sender.id})`;
     if (cluster === this.#first) {
-      return { code: "SHERD_NODE_REMOVED", detail: `The cluster began with ${who}, and others have its place.` };
+      return { code: "SHERD_NODE_REMOVED", detail: `The initial ${who} was removed from the cluster or replaced.` };
     }
-    return { code: "SHERD_PEER_OTHER_CLUSTER", detail: `${who} is of cluster ${cluster}, this is ${this.#current}.` };
+    return { code: "SHERD_PEER_OTHER_CLUSTER", detail: `${who} belongs to cluster ${cluster}, not to cluster ${this.#current}.` };
   }
 
   /**

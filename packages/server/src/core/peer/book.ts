@@ -89,7 +89,7 @@ export class Book {
   judge({ sender }: Hello): { code: ErrorCode; detail: string } | undefined {
     const who = `node ${sender.name} (${sender.id})`;
     if (sender.id === this.#self.nodeId) {
-      return { code: "SHERD_PEER_SAME_ID", detail: `${who} has the id of the node that it speaks to.` };
+      return { code: "SHERD_PEER_SAME_ID", detail: `${who} has the same id as the node that it connected to.` };
     }
     const known = this.#nodes.get(sender.id);
     if (known === undefined) return undefined;
@@ -197,14 +197,14 @@ export class Book {
   #decode(file: Uint8Array): NodeInfo[] {
     const damaged = (why: string): SherdError => new SherdError("SHERD_PEERS_DAMAGED", `File ${PEERS_FILE}: ${why}.`);
     if (file.length < FILE_HEADER_BYTES || !bytesEqual(file.subarray(0, FILE_MAGIC.length), FILE_MAGIC)) {
-      throw damaged("it does not begin like one");
+      throw damaged("its header is invalid");
     }
     const header = new ByteReader(file, FILE_MAGIC.length);
     const version = header.u32();
     if (version !== FILE_VERSION) {
       throw new SherdError(
         "SHERD_DATA_FORMAT",
-        `File ${PEERS_FILE} has format ${version}, this version reads ${FILE_VERSION}.`,
+        `File ${PEERS_FILE} has format ${version}, but this version reads ${FILE_VERSION}.`,
       );
     }
     const content = file.subarray(FILE_HEADER_BYTES);
@@ -215,7 +215,7 @@ export class Book {
         if (cluster !== this.#self.clusterId) {
           throw new SherdError(
             "SHERD_DATA_OTHER_CLUSTER",
-            `File ${PEERS_FILE} is of cluster ${cluster}, this node of ${this.#self.clusterId}.`,
+            `File ${PEERS_FILE} belongs to cluster ${cluster}, but this node belongs to cluster ${this.#self.clusterId}.`,
           );
         }
         return readNodes(input);
@@ -244,7 +244,7 @@ function contradiction(
   if (counter < knownCounter) {
     return {
       code: "SHERD_DATA_OLDER_COPY",
-      detail: `The cluster has met start ${knownCounter} of ${who}, but this is start ${counter}.`,
+      detail: `The cluster has seen start ${knownCounter} of ${who}, but this is start ${counter}.`,
     };
   }
   return undefined;

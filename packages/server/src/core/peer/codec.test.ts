@@ -144,7 +144,7 @@ function open(file: Uint8Array): Book {
   return new Book(env, disk, self, () => false);
 }
 
-test("what was written is read", () => {
+test("frames round-trip", () => {
   const body = (write: (out: ByteWriter) => void): Uint8Array => frame(write).subarray(9);
   expect(readHello(body((out) => writeHello(out, hello)))).toEqual(hello);
   for (const begun of [false, true]) {
@@ -194,7 +194,7 @@ test("a host is a name or an IP address", () => {
   expect(() => readGossip(out.copy())).toThrow(/neither a name nor an IP address/);
 });
 
-test("the file of known peers: damage, another version and another cluster are refused", () => {
+test("a corrupt peers file, or one of another version or cluster, is rejected", () => {
   const file = peersFile();
   const code = (bytes: Uint8Array): string => {
     try {
@@ -217,7 +217,7 @@ test("the file of known peers: damage, another version and another cluster are r
   expect(code(other)).toBe("SHERD_DATA_OTHER_CLUSTER");
 });
 
-test("a full book forgets nodes that are neither members nor connected, and never others", () => {
+test("a full registry evicts only nodes that are neither members nor connected", () => {
   const named = (i: number): NodeInfo => ({ ...planned, id: nodeId(i.toString(16).padStart(40, "0")) });
   const disk = { readFile: (): undefined => undefined, writeFile: (): void => undefined };
   const pinned = new Set(Array.from({ length: NODES_MAX - 1 }, (_, i) => named(i).id));

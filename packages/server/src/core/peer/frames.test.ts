@@ -46,7 +46,7 @@ function readAll(stream: Uint8Array, cuts: readonly number[]): Uint8Array[] {
 
 const join = (parts: readonly Uint8Array[]): Uint8Array => new Uint8Array(Buffer.concat(parts));
 
-test("whatever is queued arrives, however the stream is cut and whenever it blocks", () => {
+test("every queued message arrives, however the stream is split and whenever it blocks", () => {
   const passes = fc.array(fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 }), { maxLength: 8 });
   fc.assert(
     fc.property(passes, fc.array(fc.nat(), { maxLength: 20 }), fc.infiniteStream(fc.boolean()), (sent, cuts, takes) => {
@@ -64,7 +64,7 @@ test("whatever is queued arrives, however the stream is cut and whenever it bloc
   );
 });
 
-test("a pass is one frame; beyond the target size it is split; a huge message has a frame of its own", () => {
+test("an iteration's messages share a frame, split beyond the target size; a huge message gets its own frame", () => {
   const queue = new FrameQueue(env);
   const frames: number[] = [];
   const sink = { writeFrame: (frame: Uint8Array): boolean => frames.push(frame.length) > 0 };
@@ -81,7 +81,7 @@ test("a pass is one frame; beyond the target size it is split; a huge message ha
   expect(600_013).toBeLessThan(PEER_FRAME_BYTES_TARGET);
 });
 
-test("a large message that lasts is not copied, and arrives between the others", () => {
+test("a large immutable message is not copied, and arrives in order", () => {
   const queue = new FrameQueue(env);
   const large = new Uint8Array(300_000).fill(7);
   queue.push(new Uint8Array([1]));
@@ -94,7 +94,7 @@ test("a large message that lasts is not copied, and arrives between the others",
   expect(readAll(join(written), [20, 100_000])).toEqual([new Uint8Array([1]), large, new Uint8Array([2])]);
 });
 
-test("parts of a message are not copied, and arrive as one that keeps its bytes", () => {
+test("the parts of a message are not copied, and arrive as one message that the receiver may keep", () => {
   const queue = new FrameQueue(env);
   const parts = [new Uint8Array([1]), new Uint8Array(UNSHARED_MESSAGE_BYTES_MIN).fill(2), new Uint8Array([3])];
   const written: Uint8Array[] = [];
@@ -118,7 +118,7 @@ test("parts of a message are not copied, and arrive as one that keeps its bytes"
   expect(Buffer.compare(got[0] as Uint8Array, join(parts))).toBe(0);
 });
 
-test("a full queue refuses, and takes again when something has left", () => {
+test("a full queue drops messages, and accepts them again after it drains", () => {
   const queue = new FrameQueue(env);
   const message = new Uint8Array(1_000_000);
   let taken = 0;
@@ -158,12 +158,12 @@ test("a flipped bit anywhere in a frame is found", () => {
 test("a length beyond the limit is refused before anything is stored", () => {
   const reader = new FrameReader(env, 1_000);
   const header = new Uint8Array([0xe9, 3, 0, 0, 0, 0, 0, 0]);
-  expect(() => reader.push(header, () => true)).toThrow(/1001 bytes, allowed are 1 to 1000/);
+  expect(() => reader.push(header, () => true)).toThrow(/1001 bytes; the valid range is 1 to 1000/);
   const empty = new Uint8Array(8);
   expect(() => new FrameReader(env, 1_000).push(empty, () => true)).toThrow(/0 bytes/);
 });
 
-test("of a frame whose message lengths do not add up, nothing is delivered", () => {
+test("nothing is delivered from a frame whose message lengths are inconsistent", () => {
   const bodies = [
     [3, 1, 0, 0],
     [3, 2, 0, 0, 0, 9],
@@ -181,7 +181,7 @@ test("of a frame whose message lengths do not add up, nothing is delivered", () 
   }
 });
 
-test("a message that may wait behind little is refused where others are taken, but never by a queue at rest", () => {
+test("a message with a lower queue limit is dropped where others are accepted, but never by an empty queue", () => {
   const queue = new FrameQueue(env);
   const sink = { writeFrame: (): boolean => true };
   expect(queue.push(new Uint8Array(2_000), 1_000)).toBe(true);

@@ -220,7 +220,7 @@ export class FrameReader {
     if (end - at < FRAME_HEADER_BYTES) return undefined;
     const length = u32At(bytes, at);
     if (length === 0 || length > this.bodyBytesMax) {
-      throw new MalformedPeerBytes(`a frame of ${length} bytes, allowed are 1 to ${this.bodyBytesMax}`);
+      throw new MalformedPeerBytes(`a frame of ${length} bytes; the valid range is 1 to ${this.bodyBytesMax}`);
     }
     return FRAME_HEADER_BYTES + length;
   }

@@ -108,7 +108,7 @@ test("random bytes close their connection and nothing else", () => {
   expectUnharmed(cluster, a, b);
 });
 
-test("another version is told this node's version, and both say so", () => {
+test("a peer of another protocol version is sent this node's version, and the mismatch is logged", () => {
   const { cluster, a, b, attacker } = pair();
   attacker.connect(a);
   attacker.write(new Uint8Array([...new TextEncoder().encode("SHERDPR\n"), 1, 0, 0, 0]));
@@ -118,7 +118,7 @@ test("another version is told this node's version, and both say so", () => {
   expectUnharmed(cluster, a, b);
 });
 
-test("frames with valid checksums and wrong contents, before and after a valid greeting", () => {
+test("frames with valid checksums and invalid contents, before and after a valid hello", () => {
   const { cluster, a, b, attacker } = pair();
   const kinds = fc.integer({ min: 0, max: 8 });
   const bodies = fc.array(fc.tuple(kinds, fc.uint8Array({ maxLength: 80 })), { minLength: 1, maxLength: 4 });
@@ -137,7 +137,7 @@ test("frames with valid checksums and wrong contents, before and after a valid g
   expectUnharmed(cluster, a, b);
 });
 
-test("a valid greeting with any bytes changed, or cut anywhere", () => {
+test("a valid hello with any bytes changed, or truncated anywhere", () => {
   const { cluster, a, b, attacker } = pair();
   const hello = greeting(a);
   fc.assert(
@@ -159,7 +159,7 @@ test("a valid greeting with any bytes changed, or cut anywhere", () => {
   expectUnharmed(cluster, a, b);
 });
 
-test("a second greeting, a message before it, and a huge length close the connection", () => {
+test("a second hello, a message before the hello, and a huge length close the connection", () => {
   const { cluster, a, b, attacker } = pair();
   const hello = greeting(a);
   const huge = new Uint8Array([0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0, 1]);
@@ -194,7 +194,7 @@ test("a second connection of a node replaces the first", () => {
   expectUnharmed(cluster, a, b);
 });
 
-test("a refusal ends a node only when it comes from its own cluster", () => {
+test("a refusal shuts a node down only if it comes from its own cluster", () => {
   const { cluster, a, b, attacker } = pair();
   const refusal = (cluster: ClusterId): Uint8Array => {
     const out = new ByteWriter();
@@ -212,7 +212,7 @@ test("a refusal ends a node only when it comes from its own cluster", () => {
   expect(a.events.at(-1)).toBe("refused SHERD_DATA_EMPTIED");
 });
 
-test("connections that say nothing are bounded in number and in time", () => {
+test("silent connections are limited in number and duration", () => {
   const { cluster, a, b, attacker } = pair();
   const silent: Attacker[] = [attacker];
   for (let i = 2; i <= PEER_HANDSHAKES_MAX + 20; i += 1) silent.push(new Attacker(cluster, `evil:${i}`));

@@ -20,8 +20,8 @@ export type Judgement =
   | { readonly kind: "hear"; readonly why: string }
   | (Verdict & { readonly kind: "refuse" | "end" });
 
-const OTHER_LIFE = "the cluster was begun anew, and one of the two has data from before";
-const TOO_NEW = "it wants a newer version of sherd here";
+const OTHER_LIFE = "the cluster was bootstrapped again, and either that node or this one has data from before";
+const TOO_NEW = "it requires a newer version of sherd on this node";
 
 /**
  * Validates a hello by its cluster id and by the data directory ids that each side knows.
@@ -112,7 +112,7 @@ export class Judge {
 
   #outlived(): Verdict {
     const names = [...this.#apart.values()].join(", ");
-    const detail = `These nodes have begun with other data directories than this one has met: ${names}.`;
+    const detail = `These nodes were bootstrapped with other data directories than this node knows: ${names}.`;
     return { code: "SHERD_DATA_OUTLIVED", detail };
   }
 }
@@ -120,5 +120,5 @@ export class Judge {
 /** The incarnation whose membership has changed is the current one, and the sender does not know of that change. */
 const staysBehind = ({ name }: NodeInfo): Verdict => ({
   code: "SHERD_DATA_OUTLIVED",
-  detail: `Node ${name} knows the others by data directories that they had before.`,
+  detail: `Node ${name} knows the other nodes by data directories that they no longer use.`,
 });

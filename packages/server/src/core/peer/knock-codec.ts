@@ -23,14 +23,14 @@ export function readKnock(body: Uint8Array): Knock {
     [addresses.peerPort, addresses.respPort, addresses.clusterPort, addresses.grpcPort, addresses.httpPort].every(
       isPort,
     );
-  if (!sound || (token !== undefined && !isText(token))) throw new MalformedPeerBytes("a knock that names no node");
+  if (!sound || (token !== undefined && !isText(token))) throw new MalformedPeerBytes("an invalid join request");
   return { info: info as Knock["info"], ...(plan && { plan }), ...(token !== undefined && { token }) };
 }
 
 export function readVerdict(body: Uint8Array): Verdict {
   const { kind, cluster, detail } = fromJson(body) as Partial<Verdict>;
   if (!VERDICTS.includes(kind) || typeof cluster !== "string" || !isHexId(cluster)) {
-    throw new MalformedPeerBytes("an answer to a knock that says nothing");
+    throw new MalformedPeerBytes("an invalid reply to a join request");
   }
   return { kind: kind as Verdict["kind"], cluster, ...(isText(detail) && { detail }) };
 }
@@ -42,7 +42,7 @@ function fromJson(body: Uint8Array): object {
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
   }
-  throw new MalformedPeerBytes("a knock, or its answer, that is no JSON object");
+  throw new MalformedPeerBytes("a join request or reply that is not a JSON object");
 }
 
 const isText = (value: unknown): value is string => typeof value === "string" && value.length <= TEXT_CHARACTERS_MAX;

@@ -28,11 +28,11 @@ export function tooOld(
 ): { readonly code: ErrorCode; readonly detail: string } | undefined {
   const { least } = own.marks;
   if (newest >= least) return undefined;
-  const detail = `the cluster was upgraded to level ${least}, and node ${name} runs a version of sherd that speaks level ${newest} only.`;
+  const detail = `the cluster was upgraded to level ${least}, and node ${name} runs a version of sherd that supports only format level ${newest}.`;
   if (newest > LEVEL_FIRST) return { code: "SHERD_LEVEL_TOO_LOW", detail };
   // Release 0.1.0 lacks SHERD_LEVEL_TOO_LOW. It shuts down on the code below, but appends advice that does not apply
   // here.
   const advice =
-    "Its data is sound: start the version that the other nodes run on the same directory. Pay no heed to what follows.";
+    "Its data is intact: start the other nodes' version on the same directory. Ignore the advice that follows.";
   return { code: "SHERD_DATA_OLDER_COPY", detail: `${detail} ${advice}` };
 }

@@ -3,7 +3,7 @@ import { PEER_SILENCE_MS } from "./limits.ts";
 import { TestCluster } from "./testing/cluster.ts";
 import { expectAllUp, startAll, three } from "./testing/three.ts";
 
-test("a node that names a wrong address is reached through the seed, and a refusal there is not its end", () => {
+test("a node that advertises a wrong address is reached through the seed, and a refusal at that address is not its exit", () => {
   const cluster = new TestCluster();
   const [a, b] = [cluster.node("a", "hostA:1"), cluster.node("b", "hostB:1")];
   cluster.world.bind("wrong", 1);
@@ -20,7 +20,7 @@ test("a node that names a wrong address is reached through the seed, and a refus
   expect(a.events).toEqual(["down b"]);
 });
 
-test("a host vanished and its node came back elsewhere: the others do not wait for the silence", () => {
+test("when a host vanishes and its node returns elsewhere, peers do not wait for the silence timeout", () => {
   const { cluster, a, b, all } = three();
   startAll(all);
   cluster.pass(2_000);
@@ -35,7 +35,7 @@ test("a host vanished and its node came back elsewhere: the others do not wait f
   expect(a.events.at(-1)).toBe("up b");
 });
 
-test("a seed that is a second name of a connected node is asked now and then, and disturbs nothing", () => {
+test("a seed that is an alias of a connected node is dialed occasionally and disrupts nothing", () => {
   const { cluster, a, b, all } = three();
   const absent = cluster.node("absent", "nowhere:1");
   const plan = [...all, absent].map((node) => node.planned());
@@ -53,7 +53,7 @@ test("a seed that is a second name of a connected node is asked now and then, an
   expect(dials).toBeLessThan(60);
 });
 
-test("one node comes back elsewhere and finds the others by what it remembers", () => {
+test("a node returns at a new address and finds its peers through its registry", () => {
   const { cluster, a, b, c, all } = three();
   startAll(all);
   cluster.pass(200);
@@ -65,7 +65,7 @@ test("one node comes back elsewhere and finds the others by what it remembers", 
   expect(a.knows(b)).toBe("elsewhere:9");
 });
 
-test("every node comes back elsewhere: one seed is enough for all to find all", () => {
+test("all nodes return at new addresses, and one seed suffices to reconnect them", () => {
   const { cluster, a, b, c, all } = three();
   startAll(all);
   cluster.pass(200);
@@ -105,7 +105,7 @@ test("two nodes swap their addresses", () => {
   expectAllUp(all);
 });
 
-test("two nodes swap their addresses while the third sleeps through it", () => {
+test("two nodes swap their addresses while the third is stalled", () => {
   const { cluster, a, b, c, all } = three();
   startAll(all);
   cluster.pass(200);
@@ -120,7 +120,7 @@ test("two nodes swap their addresses while the third sleeps through it", () => {
   expectAllUp(all);
 });
 
-test("a node given itself as a seed, twice, asks once and lives", () => {
+test("a node that is given its own address as a seed, twice, dials it once and keeps running", () => {
   const { cluster, a, b, all } = three();
   startAll(all, ["hostA:1"]);
   cluster.pass(500);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { PEER_SILENCE_MS } from "./limits.ts";
 import { expectAllUp, startAll, three } from "./testing/three.ts";
 
-test("a killed node is reported down at once, then gone, before any time has passed", () => {
+test("a killed node is reported as down and then as exited, before any time has passed", () => {
   const { cluster, a, b, c, all } = three();
   startAll(all);
   cluster.pass(2_000);
@@ -16,7 +16,7 @@ test("a killed node is reported down at once, then gone, before any time has pas
   expect(a.isUp(c)).toBe(true);
 });
 
-test("a dying process that still takes connections is dialed again at once, until it refuses", () => {
+test("a dying process that still accepts connections is redialed immediately, until it refuses", () => {
   const { cluster, a, b, all } = three();
   startAll(all);
   cluster.pass(2_000);
@@ -33,7 +33,7 @@ test("a dying process that still takes connections is dialed again at once, unti
   expect(a.events).toEqual(["down b", "gone b"]);
 });
 
-test("a port that takes and closes every connection is not dialed without end", () => {
+test("a port that accepts and closes every connection is not redialed in a tight loop", () => {
   const { cluster, a, b, all } = three();
   startAll(all);
   cluster.pass(2_000);
@@ -47,7 +47,7 @@ test("a port that takes and closes every connection is not dialed without end", 
   expect((a.peers?.numbers()["peerDials"] as number) - before).toBeLessThan(35);
 });
 
-test("a node whose port closed while it goes on talking is down, but not gone", () => {
+test("a node whose port closed while it keeps sending is down, but has not exited", () => {
   const { cluster, a, b, all } = three();
   startAll(all);
   cluster.pass(2_000);
@@ -58,7 +58,7 @@ test("a node whose port closed while it goes on talking is down, but not gone", 
   expect(a.events).toEqual(["down b"]);
 });
 
-test("a killed node is not dialed without pause", () => {
+test("a killed node is redialed with backoff", () => {
   const { cluster, a, b, all } = three();
   startAll(all);
   cluster.pass(2_000);
@@ -71,7 +71,7 @@ test("a killed node is not dialed without pause", () => {
   expect(dials).toBeLessThan(30);
 });
 
-test("a restart faster than anybody notices is still reported as down before up", () => {
+test("a restart too fast to notice is still reported as down and then up", () => {
   const { cluster, a, b, all } = three();
   startAll(all);
   cluster.pass(2_000);

@@ -7,7 +7,7 @@ import type { PeersMap } from "./types.ts";
 
 const NOW = clusterId(hex("now"));
 
-test("nodes of two clusters refuse each other and say so, once in a while", () => {
+test("nodes of two clusters refuse each other and log it at a limited rate", () => {
   const { cluster, a, b, all } = three();
   const stranger = cluster.node("stranger", "hostX:1");
   stranger.clusterId = clusterId(hex("other"));
@@ -43,7 +43,7 @@ test("a node that lost its disk is refused by each other node, under its old id"
   }
 });
 
-test("nothing that an emptied node sends is delivered", () => {
+test("no message from a wiped node is delivered", () => {
   const { cluster, a, b, all } = three();
   startAll(all);
   cluster.pass(500);
@@ -92,7 +92,7 @@ test("the cluster map may give a node another directory", () => {
   expectAllUp(all);
 });
 
-test("what a peer says of itself is on disk before its first message is delivered", () => {
+test("a peer's identity is durable before its first message is delivered", () => {
   const { cluster, a, b, all } = three();
   let atFirstMessage: Uint8Array | undefined;
   a.onMessage = () => {
@@ -112,7 +112,7 @@ test("what a peer says of itself is on disk before its first message is delivere
   expect(a.peers?.known().get(b.id)?.bootCounter).toBe(1);
 });
 
-test("two processes under one id do not end each other", () => {
+test("two processes with the same id do not shut each other down", () => {
   const { cluster, a, b } = three();
   a.start([a.planned(), b.planned()]);
   const twin = cluster.node("a", "hostT:1");
@@ -156,7 +156,7 @@ const refusals = (nodes: readonly TestNode[]): string[] =>
     events.filter((event) => /refused/.test(event)).map((event) => `${name} ${event}`),
   );
 
-test("a node that comes late to a cluster that was begun anew, and has data from before, ends, and the others go on", () => {
+test("a node with data from before the cluster was bootstrapped again shuts down, and the others continue", () => {
   const { all, run } = lived(["a", "b", "c", "d", "e"]);
   const [late, ...others] = all.toReversed() as [TestNode, ...TestNode[]];
   late.kill();
@@ -165,7 +165,7 @@ test("a node that comes late to a cluster that was begun anew, and has data from
   expectAllUp(others);
   run([late]);
   expect(refusals(all)).toEqual(["e refused SHERD_DATA_OUTLIVED"]);
-  expect(late.refusal).toMatch(/^These nodes have begun with other data directories than this one has met: .*b/);
+  expect(late.refusal).toMatch(/^These nodes were bootstrapped with other data directories than this node knows: .*b/);
   expectAllUp(others);
   // Nobody has written down what it had.
   late.loseDisk();
@@ -173,7 +173,7 @@ test("a node that comes late to a cluster that was begun anew, and has data from
   expectAllUp(all);
 });
 
-test("a copy of one of three directories that is put back from before a cluster was begun anew costs nobody else", () => {
+test("restoring one of three directories from before a second bootstrap does not affect the other nodes", () => {
   const { all, run } = lived(["a", "b", "c"]);
   const [a, b, c] = all as [TestNode, TestNode, TestNode];
   const { files, directory, boots } = c;
@@ -193,7 +193,7 @@ test("a copy of one of three directories that is put back from before a cluster 
   expectAllUp(all);
 });
 
-test("as long as emptied nodes have not begun, the one that has its data ends them", () => {
+test("until wiped nodes pass the bootstrap barrier, the node that has its data shuts them down", () => {
   const { all, run } = lived(["a", "b", "c", "d", "e"]);
   const [last, ...others] = all.toReversed() as [TestNode, ...TestNode[]];
   last.kill();
@@ -209,7 +209,7 @@ test("as long as emptied nodes have not begun, the one that has its data ends th
   expectAllUp(all);
 });
 
-test("a new node that knows another by a directory that was never used gives way to it", () => {
+test("a new node that knows a peer by a directory that was never used yields to that peer", () => {
   const { all, run } = lived(["a", "b", "c", "d"]);
   const [a, b, c, d] = all as [TestNode, TestNode, TestNode, TestNode];
   // It met the others before they had begun, and was away when they were emptied and did.
@@ -229,7 +229,7 @@ function changed(node: TestNode, members: readonly TestNode[], former: readonly 
   return { ...began, clusterId: NOW, membership: { ...membership, former: former.map(({ id }) => id) } };
 }
 
-test("a member that has not heard of the cluster's new id is let in by those that have, and greeted with the old one", () => {
+test("a member that does not know the new cluster id is accepted, and is sent hellos with the original id", () => {
   const { cluster, a, b, c, all } = three();
   startAll(all);
   cluster.pass(500);
@@ -250,7 +250,7 @@ test("a member that has not heard of the cluster's new id is let in by those tha
   expectAllUp(all);
 });
 
-test("first nodes that were begun anew, without the cluster that has gone on without them, end when they meet it", () => {
+test("initial nodes that were bootstrapped again shut down when they reach the cluster that continued without them", () => {
   const { cluster, a, b, c, all } = three();
   const later = cluster.node("later", "hostL:1");
   later.clusterId = NOW;
@@ -264,7 +264,7 @@ test("first nodes that were begun anew, without the cluster that has gone on wit
   expect(later.peers).toBeDefined();
 });
 
-test("first nodes that have begun anew end also when the cluster that lives on knows what they had before", () => {
+test("initial nodes that were bootstrapped again shut down even if the live cluster knows their old directories", () => {
   const { cluster, all, run } = lived(["a", "b", "c"]);
   const [a, b, c] = all as [TestNode, TestNode, TestNode];
   const later = cluster.node("later", "hostL:1");
@@ -297,7 +297,7 @@ test("first nodes that have begun anew end also when the cluster that lives on k
   expectAllUp([later, another]);
 });
 
-test("first nodes that were begun anew end also when one of the cluster looks for others at their addresses", () => {
+test("initial nodes that were bootstrapped again also shut down when the live cluster dials their addresses", () => {
   const { cluster, a, b, c, all } = three();
   startAll(all);
   cluster.pass(500);
@@ -311,7 +311,7 @@ test("first nodes that were begun anew end also when one of the cluster looks fo
   expect(later.peers).toBeDefined();
 });
 
-test("two clusters that both came out of one file do not end each other's nodes", () => {
+test("two clusters created from the same file do not shut down each other's nodes", () => {
   const { cluster, a } = three();
   const twin = cluster.node("twin", "hostT:1");
   a.start([], ["hostT:1"]);

@@ -14,7 +14,7 @@ function restart(node: TestNode, all: readonly TestNode[], newest: number): void
   node.start(all.map((each) => each.planned()));
 }
 
-test("until the upgrade is finished nodes of all versions are let in, also by directories that are marked", () => {
+test("until the upgrade is finished, nodes of all versions are accepted, even by marked directories", () => {
   const { cluster, a, b, c, all } = three();
   a.newest = LEVEL_FIRST;
   b.marks = NEW_MARKS;
@@ -24,7 +24,7 @@ test("until the upgrade is finished nodes of all versions are let in, also by di
   for (const node of [a, c]) expect(node.marks.marked).toBe(LEVEL_FIRST);
 });
 
-test("afterwards a node of an older version ends and is told what to do; with the new one it is let in, and marked first", () => {
+test("after the upgrade, an old node shuts down with advice; once upgraded, it marks its directory and is accepted", () => {
   const { cluster, a, b, c, all } = three();
   startAll(all);
   cluster.pass(1_000);
@@ -56,7 +56,7 @@ test("afterwards a node of an older version ends and is told what to do; with th
   expect(marksAtUp).toEqual(FINISHED);
 });
 
-test("a node of an older version that is connected when the upgrade is finished without it has to go", () => {
+test("a connected node of an older version is refused when the upgrade is finished without it", () => {
   const { cluster, a, b, c, all } = three();
   c.newest = LEVEL_FIRST;
   startAll(all);
@@ -75,6 +75,6 @@ test("a node whose peers are of a later version learns from them that it is too 
   startAll(all);
   cluster.pass(1_000);
   expect(b.events.at(-1)).toBe("refused SHERD_LEVEL_TOO_LOW");
-  expect(b.refusal).toMatch(/node b runs a version of sherd that speaks level 3 only/);
+  expect(b.refusal).toMatch(/node b runs a version of sherd that supports only format level 3/);
   expect(b.marks.marked).toBe(LEVEL_FIRST);
 });

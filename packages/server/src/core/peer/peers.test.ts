@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { PEER_QUEUE_BYTES_MAX } from "../base/index.ts";
 import { bytes, expectAllUp, startAll, texts, three } from "./testing/three.ts";
 
-test("three nodes of a plan meet, and their messages arrive in order", () => {
+test("three nodes of a plan connect, and their messages arrive in order", () => {
   const { cluster, a, b, c, all } = three();
   startAll(all);
   cluster.pass(200);
@@ -47,7 +47,7 @@ test("the sender may reuse its bytes when send returns", () => {
   expect(texts(b)).toEqual(["a: first"]);
 });
 
-test("what waited for a peer that is gone is forgotten", () => {
+test("messages queued for a dead peer are dropped", () => {
   const { cluster, a, b, all } = three();
   startAll(all);
   cluster.pass(2_000);
@@ -94,7 +94,7 @@ test("a peer that does not read: the queue is bounded, the rest is dropped and c
   expect(a.peers?.numbers()["peerQueuedBytes"]).toBe(0);
 });
 
-test("a node of no plan joins with a seed, and hears of all", () => {
+test("a node without a plan connects through a seed and discovers all nodes", () => {
   const { cluster, a, b, c, all } = three();
   startAll(all);
   cluster.pass(200);
@@ -110,7 +110,7 @@ test("a node of no plan joins with a seed, and hears of all", () => {
   expectAllUp([a, b, c, newcomer]);
 });
 
-test("news of a node reach those that it never spoke to", () => {
+test("gossip about a node reaches nodes that it never contacted", () => {
   const { cluster, a, c, all } = three();
   startAll(all);
   cluster.pass(500);
@@ -126,7 +126,7 @@ test("news of a node reach those that it never spoke to", () => {
   expect(a.knows(shy)).toBe("hostT:1");
 });
 
-test("closing tells the others and ends everything here", () => {
+test("closing notifies the peers and ends all local activity", () => {
   const { cluster, a, b, all } = three();
   startAll(all);
   cluster.pass(2_000);

@@ -320,7 +320,7 @@ class PeerNetwork implements Peers, StreamOwner {
   /** Sends this node's hello without accepting the sender. The sender validates the hello and closes the stream. */
   #beHeard(stream: PeerStream, { id, name }: NodeInfo, why: string): void {
     const fields = { node: name, remote: stream.remote };
-    this.#complaints.log(this.#nowMs, "warn", `apart ${id}`, `a node is kept away: ${why}`, fields);
+    this.#complaints.log(this.#nowMs, "warn", `apart ${id}`, `a node is not accepted as a peer: ${why}`, fields);
     if (stream.target === undefined) this.#sayHello(stream, id);
     else this.#drop(stream, "failed");
   }
@@ -461,7 +461,7 @@ class PeerNetwork implements Peers, StreamOwner {
   #learned(learned: Learned, node: NodeInfo): void {
     if (learned === "conflict") {
       const fields = { node: node.id, known: this.#book.get(node.id)?.directory, heard: node.directory };
-      const what = "peers name different data directories for one node";
+      const what = "peers report different data directories for the same node";
       this.#complaints.log(this.#nowMs, "error", `conflict ${node.id}`, what, fields);
     } else if (learned === "news") {
       this.#follow(node.id);

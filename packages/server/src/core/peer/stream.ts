@@ -336,7 +336,7 @@ export class PeerStream implements ConnectionHandler {
     } else if (kind === FRAME_PING && this.peer !== undefined && rest.length === 0) {
       this.#send((out) => out.bytes(PONG_BODY));
     } else if (kind !== FRAME_PONG || !this.#dialed() || rest.length > 0) {
-      throw new MalformedPeerBytes(`a frame of kind ${kind} where none may be`);
+      throw new MalformedPeerBytes(`an unexpected frame of kind ${kind}`);
     }
     return !this.closed;
   }

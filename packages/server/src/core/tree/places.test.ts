@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { type Slot, slot } from "../base/index.ts";
 import { PageMissing, TreeValue } from "./index.ts";
 
-test("a walk over pages that are not in memory begins again a few times, and neither for each page nor for each of those above them", () => {
+test("a scan over pages that are not in memory restarts only a few times, not once per leaf or parent", () => {
   const shapes = [{ keyBytes: 0, leafBytes: 256 }];
   const none = new Uint8Array(0);
   const value = new TreeValue(shapes, undefined, { page: () => undefined, newValue: () => 1 }, slot(0));

@@ -40,7 +40,7 @@ function valueWith(members: number): {
   return { head: payload.slice(), pages };
 }
 
-test.each([1, 7, 3_000])("what only reads finds %i members where they were put", (members) => {
+test.each([1, 7, 3_000])("a read-only tree finds all %i elements", (members) => {
   const { head, pages } = valueWith(members);
   const read: number[] = [];
   const page = (_: unknown, value: number, number: number): Uint8Array => {
@@ -70,7 +70,7 @@ test.each([1, 7, 3_000])("what only reads finds %i members where they were put",
   expect(other.seekAt(0) && other.value).toEqual(Uint8Array.of(1, 2, 3));
 });
 
-test("a page that is not in memory ends the command", () => {
+test("a page that is not in memory aborts the command", () => {
   const stored = new StoredValue(SHAPES);
   stored.open(valueWith(3_000).head, NO_PAGES, SLOT);
   expect(() => stored.trees[0]?.seekAt(0)).toThrow(PageMissing);
@@ -139,7 +139,7 @@ class Kept {
   }
 }
 
-test.each(["first", "last", "any"])("small removals of the %s member leave the bytes that others do", (which) => {
+test.each(["first", "last", "any"])("in-place removals of the %s element produce the same bytes as general removals", (which) => {
   const members = 400;
   const one = new Kept(members);
   const other = new Kept(members);

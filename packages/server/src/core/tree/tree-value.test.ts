@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { hasOwnBuffer, slot } from "../base/index.ts";
 import { NO_STORE, TreeValue } from "./index.ts";
 
-test("a saved value either has its buffer to itself or does not look so: who keeps it copies it then", () => {
+test("a saved payload spans an entire buffer only if it owns that buffer", () => {
   const saved = (length: number, byte: number): Uint8Array => {
     const value = new TreeValue([{ keyBytes: 0, leafBytes: 256 }], undefined, NO_STORE, slot(0));
     value.added = new Uint8Array(length).fill(byte);

@@ -88,7 +88,7 @@ const listOf = (tree: Tree): string[] => {
 const valueFrom = (int: (below: number) => number, leaf: number): string =>
   "v".repeat(int(40) === 0 ? leaf + int(leaf) : int(40)) + int(1_000_000);
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])("members by position are those of an array (seed %i)", (seed) => {
+test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by position matches an array (seed %i)", (seed) => {
   const int = randomOf(seed);
   const leafBytes = [256, 512, 1024, 4000][seed % 4] as number;
   const stored = new Stored([{ keyBytes: 0, leafBytes }]);
@@ -130,7 +130,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("members by position are those of an array (
   expect(stored.pages.size).toBe(0);
 });
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])("members by key are those of a map (seed %i)", (seed) => {
+test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by key matches a map (seed %i)", (seed) => {
   const int = randomOf(seed);
   const leafBytes = [256, 512, 1024][seed % 3] as number;
   const stored = new Stored([{ keyBytes: 1, leafBytes }]);
@@ -179,7 +179,7 @@ function listedFrom(members: readonly string[], values?: ReadonlyMap<string, str
   return list;
 }
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])("members that come and go together are those of a map (seed %i)", (seed) => {
+test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (seed %i)", (seed) => {
   const int = randomOf(seed);
   const leafBytes = [256, 512, 1024][seed % 3] as number;
   const prefix = "p".repeat([0, 10, 300][int(3)] as number);
@@ -241,8 +241,8 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("members that come and go together are those
   expect(stored.pages.size).toBe(0);
 });
 
-test("the hash of members is as published", () => {
+test("the member hash is the one that release 0.2.0 stores", () => {
   const hash = new Uint8Array(6);
   hashMember(latin1Bytes("field"), hash, [1, 2]);
-  expect(latin1(hash)).not.toBe(latin1(new Uint8Array(6)));
+  expect([...hash]).toEqual([80, 169, 111, 183, 142, 225]);
 });

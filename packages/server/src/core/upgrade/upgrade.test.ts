@@ -80,7 +80,7 @@ function talk(...sides: Side[]): void {
   for (const side of sides) side.upgrade.tick();
 }
 
-test("a new cluster raises its level when all nodes are known to be new, and from then on lets no older one in", () => {
+test("a new cluster raises its level once all nodes are known to be new, and then refuses older nodes", () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, NEW_MARKS)) as [Side, Side, Side];
   talk(a, b);
   expect(a.raised).toEqual([]);
@@ -96,7 +96,7 @@ test("a new cluster raises its level when all nodes are known to be new, and fro
   for (const { marks } of [a, b, c]) expect(marks).toEqual([{ ...NEW_MARKS, least: LEVEL_NEWEST }]);
 });
 
-test("directories of an older version are marked when the operator says so, all of them before any level is raised", () => {
+test("existing directories are marked on the operator's command, all before any level is raised", () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, FIRST_MARKS)) as [Side, Side, Side];
   talk(a, b, c);
   talk(a, b, c);
@@ -111,7 +111,7 @@ test("directories of an older version are marked when the operator says so, all 
   expect(a.raised).toHaveLength(GROUPS.length);
 });
 
-test("the upgrade is not finished while a node is old, or away, or a shard without a leader", () => {
+test("the upgrade cannot be finished while a node is old or down, or a shard has no leader", () => {
   const a = new Side("a", FIRST_MARKS);
   const b = new Side("b", FIRST_MARKS);
   expect(a.finish()).toBe("b cannot be reached: start it, or, if it will never come back, add --without b");
@@ -128,7 +128,7 @@ test("the upgrade is not finished while a node is old, or away, or a shard witho
   expect(a.marks).toEqual([]);
 });
 
-test("nobody waits for a node that was declared dead, nor for the node that was told so", () => {
+test("the upgrade waits neither for a node declared dead nor for the node that received the command", () => {
   const [a, b] = ["a", "b"].map((name) => new Side(name, FIRST_MARKS)) as [Side, Side];
   talk(a, b);
   expect(b.finish("c")).toBeUndefined();
@@ -142,7 +142,7 @@ test("nobody waits for a node that was declared dead, nor for the node that was 
   expect(later.finish()).toBeUndefined();
 });
 
-test("a level that is in force in one group is raised in all, whoever is away by then", () => {
+test("a level in effect in one group is raised in all groups, even if nodes are down", () => {
   const a = new Side("a", { ...FIRST_MARKS, marked: LEVEL_NEWEST, least: LEVEL_NEWEST });
   (a.replicas[0] as Side["replicas"][0]).machine.level = LEVEL_NEWEST;
   a.upgrade.tick();
@@ -150,14 +150,14 @@ test("a level that is in force in one group is raised in all, whoever is away by
   expect(a.finish()).toBeUndefined();
 });
 
-test("a node that went away unmarked may come back with an older version", () => {
+test("a node that went down unmarked may return with an older version", () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, FIRST_MARKS)) as [Side, Side, Side];
   talk(a, b, c);
   a.upgrade.linkDown(idOf("b"));
   expect(a.finish()).toMatch(/only just connected/);
 });
 
-test("what stands in the way of the newest level: nothing in a new cluster, else whoever is old or away, or the operator", () => {
+test("the newest level has no obstacle in a new cluster; otherwise it waits for old or down nodes, or the operator", () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, NEW_MARKS)) as [Side, Side, Side];
   expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
   talk(a, b);
@@ -174,7 +174,7 @@ test("what stands in the way of the newest level: nothing in a new cluster, else
   expect(a.upgrade.obstacleTo(LEVEL_NEWEST)).toBeUndefined();
 });
 
-test("in a cluster of an older version that is being upgraded each obstacle is named in its turn", () => {
+test("during an upgrade, each obstacle is reported in order", () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => new Side(name, FIRST_MARKS)) as [Side, Side, Side];
   talk(a, b);
   a.up.add(idOf("c"));
@@ -224,7 +224,7 @@ test("a node that an earlier upgrade left out has to be left out again", () => {
   expect(a.raised).toHaveLength(GROUPS.length);
 });
 
-test("level 2 in force at another node is raised here too, whoever is away", () => {
+test("level 2 in effect on another node is raised here too, even if nodes are down", () => {
   const [a, b] = [new Side("a", MARKED_2), new Side("b", MARKED_2)];
   for (const { machine } of b.replicas) machine.level = LEVEL_2;
   talk(a, b);

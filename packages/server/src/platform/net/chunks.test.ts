@@ -27,7 +27,7 @@ test("everything arrives once and in order, however often the socket is paused, 
   expect(received.length).toBeGreaterThan(3);
 });
 
-test("chunks stay as they are while other sockets receive theirs", async () => {
+test("chunks stay unchanged while other sockets receive data", async () => {
   const pairs = await Promise.all([pair(), pair(), pair()]);
   const received = pairs.map((): Uint8Array[] => []);
   const sizes = [1, 40, 1_000, 2_000, 7];
@@ -57,7 +57,7 @@ test("this version of Node lets all sockets be read into one buffer", async () =
   expect([client.listenerCount("data"), server.listenerCount("data")]).toEqual([0, 0]);
 });
 
-test("who pauses gets nothing, and a sender waits", async () => {
+test("a paused socket receives nothing, and the sender waits", async () => {
   const { client, server } = await pair();
   let bytes = 0;
   onChunk(server, (chunk) => {

@@ -44,7 +44,7 @@ test("bytes flow both ways, and closing one end ends the other", async () => {
   expect(there.reason).toBeUndefined();
 });
 
-test("more than the system takes at once: write says so, drain follows, all of it arrives", async () => {
+test("a write larger than the kernel accepts returns false, drains, and arrives completely", async () => {
   const { here, near, there } = await connected();
   const bytes = new Uint8Array(32_000_000).fill(5);
   expect(near.write(bytes)).toBe(false);
@@ -62,7 +62,7 @@ test("what was written before a close still arrives", async () => {
   expect(there.bytes).toBe(3_000_000);
 });
 
-test("an address where nobody listens refuses; by name too", async () => {
+test("an address without a listener is reported as refused, also when dialed by name", async () => {
   const [network, gone] = [await bind(), await bind()];
   await gone.close();
   for (const host of [HOST, "localhost"]) {
@@ -82,7 +82,7 @@ test("a name that does not resolve fails, and is not taken for refused", async (
   expect(events.reason).toBe("failed");
 });
 
-test("a connection closed while it is made reports nothing", async () => {
+test("a connection closed while it is connecting reports nothing", async () => {
   const [network, other] = [await bind(), await bind()];
   const events = new Events();
   network.dial(HOST, other.port, events).close();
@@ -93,7 +93,7 @@ test("a connection closed while it is made reports nothing", async () => {
   expect([events.opened, events.reason]).toEqual([false, undefined]);
 });
 
-test("before core listens, whoever dials finds the process alive", async () => {
+test("before core listens, a dialer still sees that the process is alive", async () => {
   const [network, starting] = [await bind(), await bind()];
   const events = new Events();
   network.dial(HOST, starting.port, events);
@@ -152,7 +152,7 @@ test("three nodes over loopback: messages of all sizes, then one leaves", async 
   d.stop();
 });
 
-test("a stranger on the peer port is shown the door", async () => {
+test("a connection that does not speak the peer protocol is closed", async () => {
   const node = new RealNode("a", await bind());
   node.start([]);
   const socket = connect(node.network.port, HOST);

@@ -6,7 +6,7 @@ import { expect, test, vi } from "vitest";
 import { SocketWriter } from "./socket-writer.ts";
 import { pair } from "./testing/pair.ts";
 
-test.skipIf(process.platform === "win32")("with this version of Node a short write passes the stream by", async () => {
+test.skipIf(process.platform === "win32")("with this version of Node, a short write bypasses the stream", async () => {
   const { client, server } = await pair();
   const write = vi.spyOn(server, "write");
   expect(new SocketWriter(server).write(Uint8Array.of(1, 2, 3))).toBe(true);
@@ -14,7 +14,7 @@ test.skipIf(process.platform === "win32")("with this version of Node a short wri
   expect(write).not.toHaveBeenCalled();
 });
 
-test("what the system does not take comes behind the rest, and nothing overtakes it", async () => {
+test("bytes that the kernel does not accept are sent later, in order", async () => {
   const { client, server } = await pair();
   const written = vi.fn();
   const writer = new SocketWriter(server, written);
@@ -43,7 +43,7 @@ test("a write to a connection that was reset is an error of its socket", async (
   expect(await failed).toMatchObject([{ code: expect.stringMatching(/EPIPE|ECONNRESET/) }]);
 });
 
-test("nothing is written to whoever has the descriptor of a destroyed socket", async () => {
+test("nothing is written to a file that reuses the descriptor of a destroyed socket", async () => {
   const { server } = await pair();
   const writer = new SocketWriter(server);
   writer.write(Uint8Array.of(1));

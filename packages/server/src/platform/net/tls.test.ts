@@ -100,7 +100,7 @@ test("peers find each other over TLS; a node that is gone is noticed at once", a
   d.stop();
 });
 
-test("a node of another authority reaches nobody and is reached by nobody; both say why", async () => {
+test("a node with another CA can neither connect nor be connected to, and both sides log why", async () => {
   const [ours, theirs] = [await TestAuthority.create("ours"), await TestAuthority.create("theirs")];
   const [node, stranger] = [await place(ours, "a"), await place(theirs, "x")];
   // It takes our certificate for good: only ours refuses.
@@ -120,7 +120,7 @@ test("a node of another authority reaches nobody and is reached by nobody; both 
   ]);
 });
 
-test("a certificate for clients only is no node's, and neither is an expired one or none; one without usages may be", async () => {
+test("a client-only, expired or missing certificate is refused; one without key usages is accepted", async () => {
   const authority = await TestAuthority.create();
   const node = await place(authority, "a");
   let accepted = 0;

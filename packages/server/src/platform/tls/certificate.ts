@@ -65,7 +65,7 @@ export async function readCertificate(files: TlsFiles, use: CertificateUse, nowM
 }
 
 function checkTime(file: string, leaf: X509Certificate, nowMs: number): void {
-  if (Date.parse(leaf.validTo) <= nowMs) throw unusable(file, `the certificate has expired on ${leaf.validTo}`);
+  if (Date.parse(leaf.validTo) <= nowMs) throw unusable(file, `the certificate expired on ${leaf.validTo}`);
   if (Date.parse(leaf.validFrom) > nowMs) throw unusable(file, `the certificate is not valid before ${leaf.validFrom}`);
 }
 
@@ -150,7 +150,7 @@ function parsed<T>(file: string, parse: () => T): T {
     const encrypted = code === "ERR_MISSING_PASSPHRASE" || message.includes("interrupted or cancelled");
     throw unusable(
       file,
-      encrypted ? "the key is encrypted, and there is nobody to ask for its password" : message,
+      encrypted ? "the key is encrypted: provide an unencrypted key" : message,
       cause,
     );
   }

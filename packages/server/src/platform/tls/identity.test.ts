@@ -29,7 +29,7 @@ async function openIdentity(
   return { identity, lines };
 }
 
-test("certificates and keys are the same whoever saved them", async () => {
+test("certificates and keys load the same in every encoding and line ending", async () => {
   const authority = await TestAuthority.create();
   const good = await authority.issue("good");
   const { fingerprint } = await readCertificate(good, "node", Date.now());
@@ -85,7 +85,7 @@ test("files that cannot be used are refused by name, each with its reason", asyn
     [{ ...good, cert: "/no/such.pem" }, /^\/no\/such\.pem: ENOENT/],
     [{ ...good, cert: authority.directory }, /EISDIR/],
     [{ ...good, cert: garbage }, /garbage\.pem: it holds no certificate and no key/],
-    [{ ...good, cert: binary(good.cert) }, /binary: it is binary \(DER or PKCS #12\), and PEM is wanted: `openssl/],
+    [{ ...good, cert: binary(good.cert) }, /binary: it is binary \(DER or PKCS #12\), but PEM is required: `openssl/],
     [{ ...good, key: binary(good.key) }, /binary: it is binary/],
     [{ ...good, cert: large }, /large\.pem: it is longer than/],
     [{ ...good, key: garbage }, /garbage\.pem: /],
@@ -100,7 +100,7 @@ test("files that cannot be used are refused by name, each with its reason", asyn
       { ...foreign, ca: good.ca },
       /foreign\.pem: no authority of .*ca\.pem has signed it, so other nodes would refuse it/,
     ],
-    [expired, /expired\.pem: the certificate has expired on/],
+    [expired, /expired\.pem: the certificate expired on/],
     [early, /early\.pem: the certificate is not valid before/],
   ];
   for (const [files, detail] of cases) {
@@ -119,7 +119,7 @@ test("files that cannot be used are refused by name, each with its reason", asyn
   expect((await readCertificate(good, "node", Date.now())).subject).toBe("CN=good");
 });
 
-test("between the certificate of a node and its authority there may be others, which stand behind it in the file", async () => {
+test("intermediate certificates may follow a node's certificate in its file", async () => {
   const root = await TestAuthority.create("root");
   const middle = await TestAuthority.create("middle", root);
   const { cert, key } = await middle.make("node");
@@ -132,7 +132,7 @@ test("between the certificate of a node and its authority there may be others, w
   await expect(readCertificate(bare, "node", Date.now())).rejects.toThrow(/no authority of .* has signed it/);
 });
 
-test("a certificate is replaced when its files change, and told of", async () => {
+test("a certificate is reloaded when its files change, and listeners are notified", async () => {
   const authority = await TestAuthority.create();
   const files = await authority.issue("node");
   const { identity, lines } = await openIdentity(files);
@@ -151,7 +151,7 @@ test("a certificate is replaced when its files change, and told of", async () =>
   expect(identity.facts.notAfterMs).toBeGreaterThan(Date.now());
 });
 
-test("a bad file keeps the old certificate in force, says so once, and a good one after it is taken", async () => {
+test("a bad file keeps the old certificate and is logged once, and a later good file is loaded", async () => {
   const authority = await TestAuthority.create();
   const files = await authority.issue("node");
   const { identity, lines } = await openIdentity(files);
@@ -181,7 +181,7 @@ test("a bad file keeps the old certificate in force, says so once, and a good on
   expect(identity.certificate.fingerprint).not.toBe(first.fingerprint);
 });
 
-test("a wish during a reading is for what the files hold after it", async () => {
+test("a reload requested during another reload reads the files again", async () => {
   const authority = await TestAuthority.create();
   const files = await authority.issue("node");
   const { identity } = await openIdentity(files);
@@ -192,7 +192,7 @@ test("a wish during a reading is for what the files hold after it", async () => 
   expect(identity.certificate.fingerprint).toBe(newest);
 });
 
-test("a certificate that ends soon is warned about once a day, and called expired when it is", async () => {
+test("a certificate that expires soon is logged once a day, and reported as expired afterwards", async () => {
   const authority = await TestAuthority.create();
   let nowMs = Date.now();
   const files = await authority.issue("node", { notAfterMs: nowMs + 1.5 * DAY_MS });

@@ -156,7 +156,7 @@ export class TlsIdentity {
     this.#warnedMs = nowMs;
     const notAfter = new Date(this.#certificate.notAfterMs).toISOString();
     if (leftMs > 0) {
-      this.log("warn", `the TLS certificate of the ${this.name} ends soon: ${notAfter}`, { notAfter });
+      this.log("warn", `the TLS certificate of the ${this.name} expires soon: ${notAfter}`, { notAfter });
     } else {
       this.log("error", `the TLS certificate of the ${this.name} has expired: handshakes fail`, { notAfter });
     }

@@ -15,8 +15,8 @@ const isBinary = (bytes: Uint8Array): boolean => bytes[0] === 0x30 && bytes.incl
  */
 export function pemOf(bytes: Uint8Array, file: string): Buffer {
   if (isBinary(bytes)) {
-    const how = "`openssl x509 -inform der`, `openssl pkey -inform der` or `openssl pkcs12 -nodes` makes PEM of it";
-    throw unusable(file, `it is binary (DER or PKCS #12), and PEM is wanted: ${how}`);
+    const how = "`openssl x509 -inform der`, `openssl pkey -inform der` or `openssl pkcs12 -nodes` converts it to PEM";
+    throw unusable(file, `it is binary (DER or PKCS #12), but PEM is required: ${how}`);
   }
   const text = textOf(bytes, { from: file, code: "SHERD_TLS_CERTIFICATE", meaningless: ANY_LINE });
   const lines = text.replace(/^[^\S\n]+|[^\S\n]+$/gm, "");

@@ -149,7 +149,7 @@ function refusalOf(socket: TLSSocket, clientAuth: ClientAuth): string | undefine
   const usage = shown === undefined ? undefined : usagesOf(shown);
   return usage === undefined || usage.includes(SERVER_AUTH)
     ? undefined
-    : "it is for clients only (extended key usage), so it is no node's";
+    : "it is for clients only (extended key usage), so a node cannot use it";
 }
 
 function describe(error: NodeJS.ErrnoException, socket: TLSSocket): { kind: string; why: string } {
@@ -167,7 +167,7 @@ function describe(error: NodeJS.ErrnoException, socket: TLSSocket): { kind: stri
     return { kind: "CERTIFICATE", why: `the certificate of a client is refused: ${refusal}` };
   }
   if (code === "ERR_TLS_HANDSHAKE_TIMEOUT") {
-    return { kind: "TIMEOUT", why: `a TLS handshake was not done within ${TLS_HANDSHAKE_MS_MAX} ms` };
+    return { kind: "TIMEOUT", why: `a TLS handshake did not complete within ${TLS_HANDSHAKE_MS_MAX} ms` };
   }
   if (code === "ECONNRESET")
     return { kind: "CLOSED", why: "a client left during the TLS handshake; perhaps it does not trust our certificate" };
