@@ -106,7 +106,11 @@ export class TextLines {
     const damaged = lines.findIndex((line) => line.includes("\0"));
     if (damaged >= 0) {
       const column = (lines[damaged] as string).indexOf("\0") + 1;
-      throw this.#refused(this.#lines + damaged + 1, column, "unexpected zero byte: the file is corrupt or is not text");
+      throw this.#refused(
+        this.#lines + damaged + 1,
+        column,
+        "unexpected zero byte: the file is corrupt or is not text",
+      );
     }
     this.#lines += lines.length - 1;
     return text;

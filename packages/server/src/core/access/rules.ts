@@ -26,7 +26,7 @@ interface KeyRule {
 
 const HASH = /^[0-9a-f]{64}$/;
 /** Characters not allowed in names and patterns, because the stored rules are split at spaces. */
-const UNSPEAKABLE = /[\0-\x20\x7f]/;
+const FORBIDDEN_CHARACTERS = /[\0-\x20\x7f]/;
 
 /** The mutable form of one user's rules, used to parse and change them. Strings hold raw bytes decoded as latin1. */
 export class Rules {
@@ -189,7 +189,7 @@ export class Rules {
 
   /** Applies `~pattern`, `%R~pattern` or `&pattern`. Anything else is a syntax error. */
   #pattern(text: string): string | undefined {
-    if (UNSPEAKABLE.test(text)) return SYNTAX;
+    if (FORBIDDEN_CHARACTERS.test(text)) return SYNTAX;
     if (text.startsWith("&")) {
       if (this.allChannels) return AFTER_ALL_CHANNELS;
       if (!this.channels.includes(text.slice(1))) this.channels.push(text.slice(1));
@@ -213,14 +213,14 @@ export class Rules {
   }
 
   /**
-   * Applies a rule such as `+get`, `-config|set` or `+@read`. With `passing`, unknown names are kept for versions that
+   * Applies a rule such as `+get`, `-config|set` or `+@read`. With `keepUnknown`, unknown names are kept for versions that
    * know them.
    */
-  #command(text: string, passing: boolean): string | undefined {
+  #command(text: string, keepUnknown: boolean): string | undefined {
     const sign = text.slice(0, 1);
     const name = text.slice(1).toLowerCase();
-    if (name.endsWith("|") || UNSPEAKABLE.test(name)) return SYNTAX;
-    if (!passing && commandsOf(name) === undefined) return UNKNOWN;
+    if (name.endsWith("|") || FORBIDDEN_CHARACTERS.test(name)) return SYNTAX;
+    if (!keepUnknown && commandsOf(name) === undefined) return UNKNOWN;
     if (name === "@all") {
       this.#commands = [`${sign}@all`];
       return undefined;
@@ -251,5 +251,5 @@ export function hidePassword(modifier: Uint8Array, secrets: Secrets): string {
 export function userName(bytes: Uint8Array): string | undefined {
   if (bytes.length === 0 || bytes.length > USER_NAME_BYTES_MAX) return undefined;
   const name = latin1(bytes);
-  return UNSPEAKABLE.test(name) ? undefined : name;
+  return FORBIDDEN_CHARACTERS.test(name) ? undefined : name;
 }

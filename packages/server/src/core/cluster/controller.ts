@@ -1,6 +1,6 @@
 import { type GroupId, META_GROUP, type NodeId, type ReplicaId, type Term } from "../base/index.ts";
 import { MembersDraft } from "./draft.ts";
-import { giveUpAbsent, welcomeBack } from "./healing.ts";
+import { reinstateReturnedNode, replaceDeadNode } from "./healing.ts";
 import { type MembersChange, membershipOf } from "./membership.ts";
 import type { ClusterMap, ReplicaInfo } from "./types.ts";
 
@@ -89,8 +89,8 @@ export function nextSteps(map: ClusterMap, seen: Observations): Steps {
     isUp: (node: NodeId) => seen.isUp(node),
     awayMs: (node: NodeId) => seen.awayMs(node),
   };
-  if (welcomeBack(draft, absences)) return { map: draft.change, groups: [] };
-  const view = new View(draft, seen);
+  if (reinstateReturnedNode(draft, absences)) return { map: draft.change, groups: [] };
+  const view = new ClusterView(draft, seen);
   const groups: GroupStep[] = [];
   let settled = true;
   for (const { group } of draft.placements) {
@@ -105,8 +105,8 @@ export function nextSteps(map: ClusterMap, seen: Observations): Steps {
     if (step !== "waits") groups.push({ group, mark: { term: report.term, changes: report.changes }, ...step });
   }
   if (draft.change === undefined) forgetNodes(view);
-  if (draft.change === undefined) condemnDamaged(view);
-  if (settled && draft.change === undefined) giveUpAbsent(draft, absences);
+  if (draft.change === undefined) replaceCorrupt(view);
+  if (settled && draft.change === undefined) replaceDeadNode(draft, absences);
   if (settled && draft.change === undefined) balance(view);
   return { map: draft.change, groups };
 }
@@ -116,7 +116,7 @@ type Step =
   | Pick<GroupStep & { kind: "transfer" }, "kind" | "to">;
 
 /** The controller's view of the cluster: which nodes stay, which are up, and how many replicas each hosts. */
-class View {
+class ClusterView {
   readonly draft: MembersDraft;
   readonly seen: Observations;
   readonly staying: readonly NodeId[];
@@ -152,7 +152,7 @@ class View {
   }
 
   /** Returns the reachable node with the fewest replicas among those that can host a replica of the group. */
-  roomFor(group: GroupId): NodeId | undefined {
+  nodeFor(group: GroupId): NodeId | undefined {
     const taken = new Set(this.draft.replicasOf(group).map(({ node }) => node));
     return this.staying
       .filter((node) => !taken.has(node) && this.seen.isUp(node))
@@ -164,14 +164,14 @@ class View {
    * remaining voters is active and caught up.
    */
   mayTakeOut({ group, leader, voters, active, caughtUp }: GroupReport, damaged: ReplicaId): boolean {
-    if (damaged === leader || this.roomFor(group) !== undefined) return false;
+    if (damaged === leader || this.nodeFor(group) !== undefined) return false;
     const others = voters.filter((voter) => voter !== damaged);
     const ready = others.filter((voter) => voter === leader || (active.includes(voter) && caughtUp.includes(voter)));
     return ready.length * 2 > others.length;
   }
 }
 
-function stepOf(view: View, group: GroupId, report: GroupReport): Step | "settled" | "waits" {
+function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | "settled" | "waits" {
   const { draft } = view;
   const members = draft.replicasOf(group);
   const configured = new Set([...report.voters, ...report.learners]);
@@ -189,7 +189,7 @@ function stepOf(view: View, group: GroupId, report: GroupReport): Step | "settle
   }
 
   const staying = report.voters.filter((voter) => stays.has(voter));
-  const heirs = staying.filter((voter) => !view.seen.damaged.has(voter));
+  const successors = staying.filter((voter) => !view.seen.damaged.has(voter));
   const others = report.voters.filter((voter) => !stays.has(voter));
   // Remove inactive voters first, so that working ones keep voting until the dead ones have been replaced.
   const leaving = others.find((voter) => !report.active.includes(voter)) ?? others[0];
@@ -197,7 +197,7 @@ function stepOf(view: View, group: GroupId, report: GroupReport): Step | "settle
   if (learner !== undefined && !report.caughtUp.includes(learner)) return "waits";
   const damaged = members.find((member) => member.damaged && report.voters.includes(member.replica))?.replica;
   if (damaged !== undefined && learner === undefined && view.mayTakeOut(report, damaged)) {
-    return remove(report, damaged, heirs, undefined);
+    return remove(report, damaged, successors, undefined);
   }
   const wanted = view.wanted(group);
   if (staying.length + report.learners.length > wanted) {
@@ -206,12 +206,12 @@ function stepOf(view: View, group: GroupId, report: GroupReport): Step | "settle
     return "waits";
   }
   if (leaving !== undefined && (learner !== undefined || staying.length >= wanted)) {
-    return remove(report, leaving, heirs, learner);
+    return remove(report, leaving, successors, learner);
   }
   if (learner !== undefined) return { kind: "configure", change: { promote: learner } };
   if (staying.length >= wanted) return waiting.length === 0 ? "settled" : "waits";
   if (waiting.length > 0) return "waits";
-  const node = view.roomFor(group);
+  const node = view.nodeFor(group);
   // If a replica was due to leave but its replacement is gone, keep the replica.
   const kept = members.find(
     (member) =>
@@ -223,7 +223,7 @@ function stepOf(view: View, group: GroupId, report: GroupReport): Step | "settle
 }
 
 /** Chooses the surplus replica to remove: the one on the node with the most replicas. */
-function surplusOf(view: View, group: GroupId, staying: readonly ReplicaId[]): ReplicaId | undefined {
+function surplusOf(view: ClusterView, group: GroupId, staying: readonly ReplicaId[]): ReplicaId | undefined {
   return view.draft
     .replicasOf(group)
     .filter(({ replica }) => staying.includes(replica))
@@ -234,15 +234,15 @@ function surplusOf(view: View, group: GroupId, staying: readonly ReplicaId[]): R
 function remove(
   { leader, voters, active }: GroupReport,
   victim: ReplicaId,
-  heirs: readonly ReplicaId[],
+  successors: readonly ReplicaId[],
   promote: ReplicaId | undefined,
 ): Step | "waits" {
   const after = [...voters.filter((voter) => voter !== victim), ...(promote === undefined ? [] : [promote])];
   if (after.filter((voter) => active.includes(voter)).length * 2 <= after.length) return "waits";
   if (victim !== leader)
     return { kind: "configure", change: { remove: victim, ...(promote !== undefined && { promote }) } };
-  const heir = heirs.find((voter) => voter !== victim && active.includes(voter));
-  if (heir !== undefined) return { kind: "transfer", to: heir };
+  const successor = successors.find((voter) => voter !== victim && active.includes(voter));
+  if (successor !== undefined) return { kind: "transfer", to: successor };
   // Only the incoming learner could take over leadership, so promote it first.
   return promote === undefined ? "waits" : { kind: "configure", change: { promote } };
 }
@@ -251,7 +251,7 @@ function remove(
  * Marks at most one corrupt replica in the cluster for replacement at a time, because its group may tolerate no failure
  * until the replacement is ready.
  */
-function condemnDamaged(view: View): void {
+function replaceCorrupt(view: ClusterView): void {
   const { draft, seen } = view;
   let condemned: (() => void) | undefined;
   for (const { group, replicas } of draft.placements) {
@@ -263,14 +263,14 @@ function condemnDamaged(view: View): void {
     if (learner !== undefined) return draft.condemn(group, learner.replica);
     const moves = replicas.some(({ replica, damaged }) => damaged || !report.voters.includes(replica));
     if (moves || report.joint) return;
-    const next = found.find(({ replica }) => view.roomFor(group) !== undefined || view.mayTakeOut(report, replica));
+    const next = found.find(({ replica }) => view.nodeFor(group) !== undefined || view.mayTakeOut(report, replica));
     if (next !== undefined) condemned ??= () => draft.condemn(group, next.replica);
   }
   condemned?.();
 }
 
 /** Removes from the map the nodes that are leaving permanently and no longer host a replica. */
-function forgetNodes({ draft }: View): void {
+function forgetNodes({ draft }: ClusterView): void {
   for (const { node, why, successor } of membershipOf(draft.map).leaving) {
     if (why === "drained" || (why === "replaced" && successor === undefined)) continue;
     if (draft.placements.every(({ replicas }) => replicas.every((replica) => replica.node !== node)))
@@ -282,7 +282,7 @@ function forgetNodes({ draft }: View): void {
  * Rebalances by one step: moves a replica from the most loaded node to the least loaded one or, if replicas are
  * balanced, changes one preferred leader.
  */
-function balance(view: View): void {
+function balance(view: ClusterView): void {
   const { draft, staying, seen } = view;
   if (staying.length < 2 || !staying.every((node) => seen.isUp(node))) return;
   const byLoad = [...staying].sort((left, right) => view.load(left) - view.load(right));

@@ -3,7 +3,7 @@ import type { MembersDraft } from "./draft.ts";
 import type { ClusterMap, LeavingNode } from "./types.ts";
 
 /** The observations used to decide whether a node is dead. */
-export interface Absences {
+export interface Liveness {
   /** Replicas that a leader has heard from recently. */
   readonly active: ReadonlySet<ReplicaId>;
   isUp(node: NodeId): boolean;
@@ -11,15 +11,15 @@ export interface Absences {
   awayMs(node: NodeId): number;
 }
 
-const isHealed = ({ why, elsewhere, successor }: LeavingNode): boolean =>
+const wasAutoReplaced = ({ why, elsewhere, successor }: LeavingNode): boolean =>
   why === "replaced" && elsewhere === true && successor === undefined;
 
 /**
  * Reinstates a node that was replaced automatically and is reachable again, so that it receives replicas like any other
  * node. Returns true if there was such a node.
  */
-export function welcomeBack(draft: MembersDraft, { isUp }: Absences): boolean {
-  const back = draft.membership.leaving.find((one) => isHealed(one) && isUp(one.node));
+export function reinstateReturnedNode(draft: MembersDraft, { isUp }: Liveness): boolean {
+  const back = draft.membership.leaving.find((one) => wasAutoReplaced(one) && isUp(one.node));
   if (back !== undefined) draft.leave(back.node, undefined);
   return back !== undefined;
 }
@@ -29,7 +29,7 @@ export function welcomeBack(draft: MembersDraft, { isUp }: Absences): boolean {
  * other nodes, provided that enough nodes remain for all replicas of a shard. Call only when every group has all its
  * replicas, so that one node is replaced at a time.
  */
-export function giveUpAbsent(draft: MembersDraft, { active, isUp, awayMs }: Absences): void {
+export function replaceDeadNode(draft: MembersDraft, { active, isUp, awayMs }: Liveness): void {
   const { replaceAfterMs, leaving, copies } = draft.membership;
   if (replaceAfterMs === undefined) return;
   const reasons = new Map(leaving.map((one) => [one.node, one]));
@@ -38,7 +38,10 @@ export function giveUpAbsent(draft: MembersDraft, { active, isUp, awayMs }: Abse
   const gone = nodes.find((node) => {
     const reason = reasons.get(node);
     // A node that the operator declared lost is eligible too, as long as it has no successor.
-    if (reason !== undefined && (reason.why !== "replaced" || reason.successor !== undefined || isHealed(reason)))
+    if (
+      reason !== undefined &&
+      (reason.why !== "replaced" || reason.successor !== undefined || wasAutoReplaced(reason))
+    )
       return false;
     const here = replicasOn(draft.map, node);
     return here.length > 0 && !isUp(node) && awayMs(node) >= replaceAfterMs && !here.some((one) => active.has(one));

@@ -23,7 +23,7 @@ export {
 } from "./controller.ts";
 export { DirectoryLevels, FIRST_MARKS, type LevelMarks, NEW_MARKS, type NodeLevels } from "./directory-levels.ts";
 export { MembersDraft } from "./draft.ts";
-export { contactsNeeded, emptiedMax, type Knock, mayBegin, mayFound, type Verdict } from "./knock.ts";
+export { contactsNeeded, emptiedMax, type Knock, mayBegin, mayFound, type Verdict } from "./join.ts";
 export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, usersVersion } from "./map.ts";
 export {
   changeMembers,

@@ -1,5 +1,5 @@
 import { type ClusterId, isHexId, nodeId, SherdError, utf8, utf8Bytes } from "../base/index.ts";
-import { foundAgain, isMembership } from "./membership.ts";
+import { cancelReplacement, isMembership } from "./membership.ts";
 import type { ClusterMap, NodeInfo } from "./types.ts";
 import { isUserList, type UsersChange } from "./users.ts";
 
@@ -75,7 +75,7 @@ export function announceNode(map: ClusterMap, info: NodeInfo, version: number): 
   const nodes = new Map(map.nodes);
   nodes.set(info.id, { ...info, name: known.name });
   const { membership } = map;
-  return { ...map, version, nodes, membership: membership && foundAgain(membership, info.id, version) };
+  return { ...map, version, nodes, membership: membership && cancelReplacement(membership, info.id, version) };
 }
 
 /** Returns the map with the new users, or the same map if the change was based on another version of the user list. */

@@ -121,7 +121,7 @@ export function changeMembers(map: ClusterMap, change: MembersChange, version: n
  * the node stays a full member. Otherwise it would remain a voter that never leads, and whose replicas are removed
  * first when another node is lost.
  */
-export function foundAgain(membership: Membership, node: NodeId, version: number): Membership {
+export function cancelReplacement(membership: Membership, node: NodeId, version: number): Membership {
   const isFound = (one: LeavingNode): boolean =>
     one.node === node && one.why === "replaced" && one.successor === undefined;
   if (!membership.leaving.some(isFound)) return membership;

@@ -72,7 +72,8 @@ export function fillNode(draft: MembersDraft, name: string): string | undefined 
   const node = named(draft, name);
   if (node === undefined) return unknown(name);
   const leaving = draft.membership.leaving.find((one) => one.node === node.id);
-  if (leaving?.why === "removed") return `${name} is being removed: wait until the removal is complete, then let it join again`;
+  if (leaving?.why === "removed")
+    return `${name} is being removed: wait until the removal is complete, then let it join again`;
   if (leaving !== undefined) draft.leave(node.id, undefined);
   return undefined;
 }

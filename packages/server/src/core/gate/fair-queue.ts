@@ -11,7 +11,7 @@ export interface Turn {
   takeTurn(workMax: number): boolean;
 }
 
-export interface Waiting {
+export interface QueuedWork {
   readonly turn: Turn;
   /** False for cheap work that waits only because it follows expensive work of the same client. */
   readonly isCostly: boolean;
@@ -22,12 +22,12 @@ export interface Waiting {
 
 export interface Client {
   /** Queued work, oldest first. Empty if the client is kept only to remember its virtual time. */
-  waiting: Waiting[];
+  waiting: QueuedWork[];
   /**
-   * The client's virtual time: the service that it has received, excluding unfinished work, which `goesOnMs` counts.
+   * The client's virtual time: the service that it has received, excluding unfinished work, which `unchargedMs` counts.
    */
-  doneMs: number;
-  goesOnMs: number;
+  virtualMs: number;
+  unchargedMs: number;
 }
 
 /**
@@ -57,16 +57,16 @@ export class FairQueue {
     return this.#queue.length > 0 && (this.#clients.get(client)?.waiting.length ?? 0) > 0;
   }
 
-  add(waiting: Waiting): void {
+  add(waiting: QueuedWork): void {
     const key = waiting.turn.client;
     let client = this.#clients.get(key);
     if (client === undefined) {
-      client = { waiting: [], doneMs: 0, goesOnMs: 0 };
+      client = { waiting: [], virtualMs: 0, unchargedMs: 0 };
       this.#clients.set(key, client);
     }
     client.waiting.push(waiting);
     if (client === this.#current || client.waiting.length > 1) return;
-    client.doneMs = Math.max(client.doneMs, this.#beginMs);
+    client.virtualMs = Math.max(client.virtualMs, this.#beginMs);
     this.#enqueue(client);
   }
 
@@ -76,16 +76,16 @@ export class FairQueue {
   }
 
   /** Returns the position of the first client whose oldest work may start, or -1. */
-  find(mayBegin: (waiting: Waiting) => boolean): number {
-    return this.#queue.findIndex(({ waiting }) => mayBegin(waiting[0] as Waiting));
+  find(mayBegin: (waiting: QueuedWork) => boolean): number {
+    return this.#queue.findIndex(({ waiting }) => mayBegin(waiting[0] as QueuedWork));
   }
 
   /** Starts the time slice of the client at this position. */
-  begin(place: number): Client {
-    const [client] = this.#queue.splice(place, 1) as [Client];
+  begin(position: number): Client {
+    const [client] = this.#queue.splice(position, 1) as [Client];
     // A client that overtakes others must not advance the virtual time, or new clients would wait for their entire
     // backlog.
-    if (place === 0) this.#beginMs = Math.max(this.#beginMs, client.doneMs);
+    if (position === 0) this.#beginMs = Math.max(this.#beginMs, client.virtualMs);
     this.#current = client;
     return client;
   }
@@ -93,32 +93,32 @@ export class FairQueue {
   /** Charges service time to the running client. */
   charge(tookMs: number): void {
     if (this.#current === undefined) return;
-    this.#current.doneMs += tookMs;
+    this.#current.virtualMs += tookMs;
     this.#beginMs += tookMs / (NEWCOMERS_AHEAD * (this.#queue.length + 1));
   }
 
   /**
-   * Ends the time slice. Work that continues (`goesOn`) is charged only when it finishes, and runs before other work
+   * Ends the time slice. Work that continues (`continues`) is charged only when it finishes, and runs before other work
    * that is equally due. Otherwise many multi-slice jobs would interleave, and each would take as long as all of them
    * together.
    */
-  end(tookMs: number, goesOn: boolean): void {
+  end(tookMs: number, continues: boolean): void {
     const client = this.#current as Client;
-    client.goesOnMs += tookMs;
-    if (!goesOn) {
-      this.charge(client.goesOnMs);
-      client.goesOnMs = 0;
+    client.unchargedMs += tookMs;
+    if (!continues) {
+      this.charge(client.unchargedMs);
+      client.unchargedMs = 0;
     }
     this.#current = undefined;
-    if (client.waiting.length > 0) this.#enqueue(client, goesOn);
+    if (client.waiting.length > 0) this.#enqueue(client, continues);
   }
 
   /** Occasionally drops idle clients whose virtual time is not ahead of that of a new client. */
   forget(): void {
     if (this.#queue.length === 0 && this.#clients.size > 0) this.#clients.clear();
     if (this.#clients.size < 2 * this.#queue.length + REMEMBERED_CLIENTS_MIN) return;
-    for (const [key, { waiting, doneMs }] of this.#clients)
-      if (waiting.length === 0 && doneMs <= this.#beginMs) this.#clients.delete(key);
+    for (const [key, { waiting, virtualMs }] of this.#clients)
+      if (waiting.length === 0 && virtualMs <= this.#beginMs) this.#clients.delete(key);
   }
 
   /**
@@ -139,4 +139,5 @@ export class FairQueue {
   }
 }
 
-const dueOf = ({ waiting, doneMs }: Client): number => doneMs + (waiting[0]?.isCostly === true ? LONG_WORK_MS : 0);
+const dueOf = ({ waiting, virtualMs }: Client): number =>
+  virtualMs + (waiting[0]?.isCostly === true ? LONG_WORK_MS : 0);

@@ -1,7 +1,7 @@
 import { mark } from "../base/index.ts";
 import { FairQueue, type Turn } from "./fair-queue.ts";
+import { Others } from "./foreground-load.ts";
 import { GATE_LIMITS, GATE_TURN_MS, type GateLimits, LONG_WORK_MS, LONG_WORK_RESTS } from "./limits.ts";
-import { Others } from "./others.ts";
 
 /** Converts estimated cost to time. See the measurements in `limits.ts`. */
 const MS_PER_BYTE = 0.5e-6;
@@ -25,7 +25,7 @@ export interface GateSite {
 export class Gate {
   readonly limits: GateLimits;
   readonly others: Others = new Others();
-  readonly #site: GateSite;
+  readonly #deps: GateSite;
   readonly #queue: FairQueue = new FairQueue();
   /** The work that holds the current time slice, until it calls `run` or `begin`. */
   #admitted: Turn | undefined;
@@ -33,9 +33,9 @@ export class Gate {
   readonly #refused: Set<Turn> = new Set();
   /** Time spent on expensive work in this event-loop iteration. */
   #usedMs = 0;
-  #restsUntilMs = 0;
+  #cooldownUntilMs = 0;
   /** The total estimated cost of the writes in flight. */
-  #underWayBytes = 0;
+  #inFlightBytes = 0;
   #flushing = false;
   /**
    * True after a flush. The next write is then admitted unconditionally, even if other writes have refilled the
@@ -43,8 +43,8 @@ export class Gate {
    */
   #flushed = false;
 
-  constructor(site: GateSite, limits: GateLimits = GATE_LIMITS) {
-    this.#site = site;
+  constructor(deps: GateSite, limits: GateLimits = GATE_LIMITS) {
+    this.#deps = deps;
     this.limits = limits;
   }
 
@@ -58,7 +58,7 @@ export class Gate {
     mark("gate: work waits for its turn");
     this.#queue.add({ turn, isCostly, bytes, isLong: bytes >= this.limits.longBytes });
     // Needed even during an iteration, whose time slices may already be over.
-    this.#site.env.requestPass();
+    this.#deps.env.requestPass();
   }
 
   /**
@@ -71,7 +71,7 @@ export class Gate {
       this.#refuse(turn, 0);
       return undefined;
     }
-    const beganMs = this.#site.env.monotonicMs();
+    const beganMs = this.#deps.env.monotonicMs();
     const result = work();
     this.#took(beganMs);
     return result;
@@ -83,21 +83,25 @@ export class Gate {
    */
   begin(turn: Turn, bytes: number): boolean {
     if (this.#isAdmitted(turn)) this.#queue.charge(bytes * MS_PER_BYTE);
-    else if (this.#refused.size > 0 || (bytes >= this.limits.longBytes && this.#rests()) || !this.#hasRoomFor(bytes)) {
+    else if (
+      this.#refused.size > 0 ||
+      (bytes >= this.limits.longBytes && this.#isCoolingDown()) ||
+      !this.#hasCapacityFor(bytes)
+    ) {
       this.#refuse(turn, bytes);
       return false;
     }
-    this.#underWayBytes += bytes;
+    this.#inFlightBytes += bytes;
     this.#flushed = false;
     return true;
   }
 
   /** Call when an admitted write has finished, whatever its outcome. */
   end(bytes: number): void {
-    this.#underWayBytes -= bytes;
+    this.#inFlightBytes -= bytes;
     this.others.costlyWrites += 1;
-    this.#rest(bytes * MS_PER_BYTE);
-    if (!this.#queue.isEmpty) this.#site.env.requestPass();
+    this.#startCooldown(bytes * MS_PER_BYTE);
+    if (!this.#queue.isEmpty) this.#deps.env.requestPass();
   }
 
   /** Removes matching work from the queue. */
@@ -110,15 +114,15 @@ export class Gate {
    * used.
    */
   pass(): void {
-    for (let place = this.#next(); place >= 0; place = this.#next()) {
-      this.#takeTurn(place);
+    for (let position = this.#next(); position >= 0; position = this.#next()) {
+      this.#takeTurn(position);
       if (this.#usedMs >= this.limits.passMs) break;
     }
     this.#usedMs = 0;
     this.#queue.forget();
     // Work that waits for a cooldown or for write capacity runs in a later iteration, at the latest after the next
     // tick.
-    if (this.#next() >= 0) this.#site.env.requestPass();
+    if (this.#next() >= 0) this.#deps.env.requestPass();
   }
 
   #isAdmitted(turn: Turn): boolean {
@@ -136,60 +140,60 @@ export class Gate {
   /** Returns the queue position of the next client to run, or -1 if none may start now. */
   #next(): number {
     if (this.#queue.isEmpty) return -1;
-    const rests = this.#rests();
+    const isCoolingDown = this.#isCoolingDown();
     let isFull = false;
     return this.#queue.find(({ bytes, isLong }) => {
-      if (isLong && rests) return false;
+      if (isLong && isCoolingDown) return false;
       // Smaller writes must not overtake a write that does not fit, or a large write would starve.
-      if (bytes > 0) isFull ||= !this.#hasRoomFor(bytes);
+      if (bytes > 0) isFull ||= !this.#hasCapacityFor(bytes);
       return bytes === 0 || !isFull;
     });
   }
 
-  #takeTurn(place: number): void {
-    const client = this.#queue.begin(place);
-    const beganMs = this.#site.env.monotonicMs();
+  #takeTurn(position: number): void {
+    const client = this.#queue.begin(position);
+    const beganMs = this.#deps.env.monotonicMs();
     let tookMs = 0;
-    let goesOn = false;
+    let continues = false;
     do {
       const waiting = client.waiting.shift();
       if (waiting === undefined) break;
       this.#refused.delete(waiting.turn);
       this.#admitted = waiting.turn;
-      const isOver = waiting.turn.takeTurn(this.#rests() ? this.limits.longBytes : Number.POSITIVE_INFINITY);
+      const isOver = waiting.turn.takeTurn(this.#isCoolingDown() ? this.limits.longBytes : Number.POSITIVE_INFINITY);
       this.#admitted = undefined;
-      tookMs = this.#site.env.monotonicMs() - beganMs;
+      tookMs = this.#deps.env.monotonicMs() - beganMs;
       if (isOver) continue;
       waiting.isLong = true;
       client.waiting.unshift(waiting);
-      goesOn = true;
+      continues = true;
       break;
     } while (tookMs < GATE_TURN_MS && client.waiting[0]?.isCostly === false);
     this.#took(beganMs);
-    this.#queue.end(tookMs, goesOn);
+    this.#queue.end(tookMs, continues);
   }
 
   #took(beganMs: number): void {
-    const tookMs = this.#site.env.monotonicMs() - beganMs;
+    const tookMs = this.#deps.env.monotonicMs() - beganMs;
     this.#usedMs += tookMs;
-    this.#rest(tookMs);
+    this.#startCooldown(tookMs);
   }
 
-  #rest(tookMs: number): void {
+  #startCooldown(tookMs: number): void {
     if (tookMs < LONG_WORK_MS) return;
-    const restMs = Math.min(tookMs * LONG_WORK_RESTS, this.limits.restMsMax);
-    this.#restsUntilMs = Math.max(this.#restsUntilMs, this.#site.env.monotonicMs() + restMs);
+    const cooldownMs = Math.min(tookMs * LONG_WORK_RESTS, this.limits.restMsMax);
+    this.#cooldownUntilMs = Math.max(this.#cooldownUntilMs, this.#deps.env.monotonicMs() + cooldownMs);
   }
 
-  #rests(): boolean {
-    const nowMs = this.#site.env.monotonicMs();
-    return nowMs < this.#restsUntilMs && this.others.ask(nowMs);
+  #isCoolingDown(): boolean {
+    const nowMs = this.#deps.env.monotonicMs();
+    return nowMs < this.#cooldownUntilMs && this.others.ask(nowMs);
   }
 
   /** True if a write of this cost fits now. Starts a flush if the memtable is what prevents it. */
-  #hasRoomFor(bytes: number): boolean {
-    const { env, store } = this.#site;
-    if (this.#underWayBytes > 0 && this.#underWayBytes + bytes > this.limits.writesBytesMax) return false;
+  #hasCapacityFor(bytes: number): boolean {
+    const { env, store } = this.#deps;
+    if (this.#inFlightBytes > 0 && this.#inFlightBytes + bytes > this.limits.writesBytesMax) return false;
     if (this.#flushing) return false;
     if (this.#flushed || store.memtableBytes < this.limits.memtableBytesMax) return true;
     const beganMs = env.monotonicMs();
@@ -200,7 +204,7 @@ export class Gate {
       this.#flushing = false;
       this.#flushed = true;
       // The flush also delayed the shared write-ahead log, so it counts as long work.
-      this.#rest(env.monotonicMs() - beganMs);
+      this.#startCooldown(env.monotonicMs() - beganMs);
       env.requestPass();
     });
     return this.#flushed;

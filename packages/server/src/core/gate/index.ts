@@ -10,6 +10,6 @@
  * It does not: know about commands, rows or connections.
  */
 export type { Turn } from "./fair-queue.ts";
+export { Others } from "./foreground-load.ts";
 export { Gate, type GateSite } from "./gate.ts";
 export * from "./limits.ts";
-export { Others } from "./others.ts";

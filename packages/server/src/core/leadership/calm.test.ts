@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { index, nodeId, TICK_MS } from "../base/index.ts";
-import { CALM_HEARD_MS, Calm, type RestingReplica } from "./calm.ts";
+import { Calm, HINT_TIMEOUT_MS, type QuiescenceState } from "./calm.ts";
 
 const [self, other, third] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40))) as [
   ReturnType<typeof nodeId>,
@@ -8,7 +8,7 @@ const [self, other, third] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(
   ReturnType<typeof nodeId>,
 ];
 
-const leader: RestingReplica = {
+const leader: QuiescenceState = {
   leads: true,
   leaderHeardMs: Number.NEGATIVE_INFINITY,
   heldByAll: index(5),
@@ -24,7 +24,7 @@ function run(calm: Calm, fromMs: number, toMs: number, heard = [other, third], m
   }
 }
 
-const rests = (calm: Calm, replica: RestingReplica, nowMs: number): boolean =>
+const rests = (calm: Calm, replica: QuiescenceState, nowMs: number): boolean =>
   Number.isFinite(calm.restAfterTicks(replica, nowMs));
 
 test("a leader becomes quiescent once all nodes have sent hints for a while and all followers are caught up", () => {
@@ -50,5 +50,5 @@ test("a follower is quiescent while its leader sends hints, and before the leade
   run(calm, 0, 10_000);
   const follower = { ...leader, leads: false, leaderHeardMs: 10_000 };
   expect(calm.restAfterTicks(follower, 10_000)).toBeLessThan(calm.restAfterTicks(leader, 10_000));
-  expect(rests(calm, follower, 10_001 + CALM_HEARD_MS)).toBe(false);
+  expect(rests(calm, follower, 10_001 + HINT_TIMEOUT_MS)).toBe(false);
 });

@@ -2,18 +2,18 @@ import { type NodeId, TICK_MS } from "../base/index.ts";
 import type { Replica } from "../replica/index.ts";
 
 /** Hints arrive every half second. A node that has sent none for this long may be hung. */
-export const CALM_HEARD_MS = 1_600;
+export const HINT_TIMEOUT_MS = 1_600;
 /** A follower becomes quiescent after its group has been idle for this many ticks. */
-const FOLLOWER_REST_TICKS: number = 2_000 / TICK_MS;
+const FOLLOWER_IDLE_TICKS: number = 2_000 / TICK_MS;
 /**
  * A leader becomes quiescent later than its followers, or followers whose election timers still run would miss its
  * heartbeats.
  */
-const LEADER_REST_TICKS: number = 2 * FOLLOWER_REST_TICKS;
+const LEADER_IDLE_TICKS: number = 2 * FOLLOWER_IDLE_TICKS;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /** The state of a replica that decides whether it may become quiescent. */
-export type RestingReplica = Pick<Replica, "leads" | "leaderHeardMs" | "heldByAll" | "applied"> & {
+export type QuiescenceState = Pick<Replica, "leads" | "leaderHeardMs" | "heldByAll" | "applied"> & {
   readonly transfers: Pick<Replica["transfers"], "running">;
 };
 
@@ -42,20 +42,20 @@ export class Calm {
     this.#sinceMs = NEVER;
   }
 
-  /** Call every tick. `mayRest` is true if all nodes run a version that supports quiescence. */
-  tick(nodes: Iterable<NodeId>, self: NodeId, mayRest: boolean, nowMs: number): void {
-    let all = mayRest;
-    for (const node of nodes) all &&= node === self || nowMs - (this.#heardMs.get(node) ?? -NEVER) <= CALM_HEARD_MS;
+  /** Call every tick. `isSupported` is true if all nodes run a version that supports quiescence. */
+  tick(nodes: Iterable<NodeId>, self: NodeId, isSupported: boolean, nowMs: number): void {
+    let all = isSupported;
+    for (const node of nodes) all &&= node === self || nowMs - (this.#heardMs.get(node) ?? -NEVER) <= HINT_TIMEOUT_MS;
     if (!all) this.#sinceMs = NEVER;
     else if (this.#sinceMs === NEVER) this.#sinceMs = nowMs;
   }
 
   /** Returns the number of idle ticks after which the replica becomes quiescent, for `RaftCore.tick`. */
-  restAfterTicks(replica: RestingReplica, nowMs: number): number {
+  restAfterTicks(replica: QuiescenceState, nowMs: number): number {
     if (replica.transfers.running) return NEVER;
-    if (!replica.leads) return nowMs - replica.leaderHeardMs <= CALM_HEARD_MS ? FOLLOWER_REST_TICKS : NEVER;
+    if (!replica.leads) return nowMs - replica.leaderHeardMs <= HINT_TIMEOUT_MS ? FOLLOWER_IDLE_TICKS : NEVER;
     // The Raft core needs heartbeats to detect followers that lack entries, and to send them entries or a snapshot.
-    const rests = nowMs - this.#sinceMs > LEADER_REST_TICKS * TICK_MS && replica.heldByAll >= replica.applied;
-    return rests ? LEADER_REST_TICKS : NEVER;
+    const isQuiescent = nowMs - this.#sinceMs > LEADER_IDLE_TICKS * TICK_MS && replica.heldByAll >= replica.applied;
+    return isQuiescent ? LEADER_IDLE_TICKS : NEVER;
   }
 }

@@ -30,12 +30,12 @@ export class ClockWatch {
     this.#heard.set(node, samples);
     samples.push(theirWallMs - ownWallMs);
     if (samples.length > CLOCK_SAMPLES) samples.shift();
-    this.#judge();
+    this.#updateOffset();
   }
 
   /** Drops the samples of a node whose link is down, because they would become stale. */
   forget(node: NodeId): void {
-    if (this.#heard.delete(node)) this.#judge();
+    if (this.#heard.delete(node)) this.#updateOffset();
   }
 
   /** The local clock minus the median of all clocks. Positive if the local clock is ahead. */
@@ -52,12 +52,17 @@ export class ClockWatch {
     if (this.astray === this.saidAstray) return false;
     this.saidAstray = this.astray;
     const offset = { offsetMs: Math.round(this.#offsetMs) };
-    if (this.astray) env.log("warn", "this host's clock differs from the other nodes' clocks, so this node gives up leadership", offset);
+    if (this.astray)
+      env.log(
+        "warn",
+        "this host's clock differs from the other nodes' clocks, so this node gives up leadership",
+        offset,
+      );
     else env.log("info", "this host's clock agrees with the other nodes' clocks again", offset);
     return true;
   }
 
-  #judge(): void {
+  #updateOffset(): void {
     const clocks = [0];
     // A delayed message makes its sender's clock appear to be behind, so use the least delayed sample.
     for (const samples of this.#heard.values()) clocks.push(Math.max(...samples));
@@ -66,7 +71,7 @@ export class ClockWatch {
     const lower = clocks[(clocks.length - 1) >> 1] as number;
     // With an even number of clocks, any value between the middle two is a median. Choose the one closest to the local
     // clock.
-    const middle = lower > 0 ? lower : Math.min(upper, 0);
-    this.#offsetMs = middle === 0 ? 0 : -middle;
+    const median = lower > 0 ? lower : Math.min(upper, 0);
+    this.#offsetMs = median === 0 ? 0 : -median;
   }
 }

@@ -23,7 +23,7 @@ export interface LeadershipSite {
 const RETRY_TICKS = 3;
 const ATTEMPTS_MAX = 5;
 
-interface Takeover {
+interface Failover {
   readonly rank: number;
   ticksLeft: number;
   attemptsLeft: number;
@@ -37,40 +37,40 @@ interface Takeover {
  * connections. All other failures are left to Raft's election timeout.
  */
 export class Leadership {
-  readonly #site: LeadershipSite;
-  readonly #takeovers: Map<GroupId, Takeover> = new Map();
+  readonly #deps: LeadershipSite;
+  readonly #failovers: Map<GroupId, Failover> = new Map();
 
-  constructor(site: LeadershipSite) {
-    this.#site = site;
+  constructor(deps: LeadershipSite) {
+    this.#deps = deps;
   }
 
   /**
    * Call when the node's process has exited. The groups that it led forget their leader and campaign in order of rank.
    */
   nodeGone(node: NodeId): void {
-    for (const replica of this.#site.replicas.values()) {
+    for (const replica of this.#deps.replicas.values()) {
       if (replica.stopped !== undefined || replica.leads) continue;
-      const members = membersOf(this.#site.map.current, replica.group);
+      const members = membersOf(this.#deps.map.current, replica.group);
       const leader = members.find((member) => member.replica === replica.leader);
       if (leader === undefined || leader.node !== node) continue;
-      this.#site.raft.forgetLeader(replica.group);
+      this.#deps.raft.forgetLeader(replica.group);
       const rank = this.#rank(members, replica, node);
       const ticksLeft = Math.ceil((rank * FAILOVER_RANK_DELAY_MS) / TICK_MS);
-      this.#takeovers.set(replica.group, { rank, ticksLeft, attemptsLeft: ATTEMPTS_MAX });
+      this.#failovers.set(replica.group, { rank, ticksLeft, attemptsLeft: ATTEMPTS_MAX });
       if (rank > 0) continue;
       mark("failover: campaigns at once");
-      this.#site.raft.campaign(replica.group);
+      this.#deps.raft.campaign(replica.group);
     }
   }
 
   /** Call when the link to a node has broken, so that messages in flight to it are lost. */
   unreachable(node: NodeId): void {
-    for (const replica of this.#site.replicas.values()) {
+    for (const replica of this.#deps.replicas.values()) {
       if (!replica.leads) continue;
-      const peer = membersOf(this.#site.map.current, replica.group).find((member) => member.node === node);
+      const peer = membersOf(this.#deps.map.current, replica.group).find((member) => member.node === node);
       if (peer === undefined) continue;
       replica.transfers.unreachable(peer.replica);
-      this.#site.raft.reportUnreachable(replica.group, peer.replica);
+      this.#deps.raft.reportUnreachable(replica.group, peer.replica);
     }
   }
 
@@ -80,12 +80,12 @@ export class Leadership {
    */
   #rank(members: readonly ReplicaInfo[], replica: Replica, gone: NodeId): number {
     const living = members.filter(
-      ({ node }) => node !== gone && this.#site.hints.isUp(node) && !this.#site.hints.abstains(node, replica.group),
+      ({ node }) => node !== gone && this.#deps.hints.isUp(node) && !this.#deps.hints.abstains(node, replica.group),
     );
     const own = living.findIndex((member) => member.replica === replica.id);
     const rank = (own - (replica.group % living.length) + living.length) % living.length;
     // An ineligible node campaigns last, but does campaign: an ineligible leader is better than none.
-    return this.#site.hints.fitness.yields ? living.length + rank : rank;
+    return this.#deps.hints.fitness.yields ? living.length + rank : rank;
   }
 
   /**
@@ -95,53 +95,53 @@ export class Leadership {
    * transfer.
    */
   claim(): void {
-    if (this.#site.hints.fitness.yields) return;
-    for (const replica of this.#site.replicas.values()) {
+    if (this.#deps.hints.fitness.yields) return;
+    for (const replica of this.#deps.replicas.values()) {
       if (!replica.serves || replica.leader !== 0 || replica.electing) continue;
-      const members = membersOf(this.#site.map.current, replica.group);
-      const here = members.filter((member) => this.#site.hints.isUp(member.node)).length;
-      const preferred = preferredLeader(this.#site.map.current, replica.group);
-      if (preferred?.replica === replica.id && here * 2 > members.length) this.#site.raft.campaign(replica.group);
+      const members = membersOf(this.#deps.map.current, replica.group);
+      const here = members.filter((member) => this.#deps.hints.isUp(member.node)).length;
+      const preferred = preferredLeader(this.#deps.map.current, replica.group);
+      if (preferred?.replica === replica.id && here * 2 > members.length) this.#deps.raft.campaign(replica.group);
     }
   }
 
   /** `count` is the running number of the tick. */
   tick(count: number): void {
-    for (const replica of this.#site.replicas.values()) {
-      this.#tickTakeover(replica);
+    for (const replica of this.#deps.replicas.values()) {
+      this.#tickFailover(replica);
       // The Raft core would step down after an election timeout. A transfer avoids that period without a leader.
       if (replica.role === Role.leader && !replica.serves) this.#handOver(replica);
     }
     if (count % LEADER_BALANCE_TICKS === 0) this.#balance();
   }
 
-  #tickTakeover(replica: Replica): void {
-    const takeover = this.#takeovers.get(replica.group);
-    if (takeover === undefined) return;
-    if (replica.leader !== 0 || replica.stopped !== undefined || takeover.attemptsLeft === 0) {
-      this.#takeovers.delete(replica.group);
+  #tickFailover(replica: Replica): void {
+    const failover = this.#failovers.get(replica.group);
+    if (failover === undefined) return;
+    if (replica.leader !== 0 || replica.stopped !== undefined || failover.attemptsLeft === 0) {
+      this.#failovers.delete(replica.group);
       return;
     }
-    takeover.ticksLeft -= 1;
-    if (takeover.ticksLeft > 0) return;
-    takeover.attemptsLeft -= 1;
+    failover.ticksLeft -= 1;
+    if (failover.ticksLeft > 0) return;
+    failover.attemptsLeft -= 1;
     mark("failover: campaigns again");
-    takeover.ticksLeft = RETRY_TICKS + takeover.rank;
-    this.#site.raft.campaign(replica.group);
+    failover.ticksLeft = RETRY_TICKS + failover.rank;
+    this.#deps.raft.campaign(replica.group);
   }
 
   /** Transfers each local leadership to the group's preferred replica, if that replica is up and caught up. */
   #balance(): void {
-    for (const replica of this.#site.replicas.values()) {
+    for (const replica of this.#deps.replicas.values()) {
       if (!replica.leads) continue;
-      const preferred = preferredLeader(this.#site.map.current, replica.group);
-      if (preferred === undefined || preferred.node === this.#site.self || !this.#site.hints.isSteady(preferred.node))
+      const preferred = preferredLeader(this.#deps.map.current, replica.group);
+      if (preferred === undefined || preferred.node === this.#deps.self || !this.#deps.hints.isSteady(preferred.node))
         continue;
-      if (this.#site.hints.abstains(preferred.node, replica.group)) continue;
-      const progress = this.#site.raft.progress(replica.group).find((peer) => peer.peer === preferred.replica);
+      if (this.#deps.hints.abstains(preferred.node, replica.group)) continue;
+      const progress = this.#deps.raft.progress(replica.group).find((peer) => peer.peer === preferred.replica);
       if (progress?.recentActive !== true || progress.matched < replica.applied) continue;
       mark("leadership: given to the preferred replica");
-      this.#site.raft.transferLeader(replica.group, preferred.replica);
+      this.#deps.raft.transferLeader(replica.group, preferred.replica);
     }
   }
 
@@ -151,7 +151,7 @@ export class Leadership {
    */
   handOver(): number {
     let led = 0;
-    for (const replica of this.#site.replicas.values()) {
+    for (const replica of this.#deps.replicas.values()) {
       if (replica.leads && this.#handOver(replica)) led += 1;
     }
     return led;
@@ -159,22 +159,22 @@ export class Leadership {
 
   /** Returns false if no member can take over. */
   #handOver(replica: Replica): boolean {
-    const heir = this.#heir(replica);
-    if (heir === undefined) return false;
-    this.#site.raft.transferLeader(replica.group, heir);
+    const transferTarget = this.#transferTarget(replica);
+    if (transferTarget === undefined) return false;
+    this.#deps.raft.transferLeader(replica.group, transferTarget);
     return true;
   }
 
-  #heir(replica: Replica): ReplicaId | undefined {
+  #transferTarget(replica: Replica): ReplicaId | undefined {
     let best: PeerProgress | undefined;
-    for (const peer of this.#site.raft.progress(replica.group)) {
+    for (const peer of this.#deps.raft.progress(replica.group)) {
       if (peer.peer === replica.id || !peer.recentActive) continue;
-      const member = membersOf(this.#site.map.current, replica.group).find(
+      const member = membersOf(this.#deps.map.current, replica.group).find(
         (candidate) => candidate.replica === peer.peer,
       );
-      if (member === undefined || !this.#site.hints.isUp(member.node) || this.#site.hints.isYielding(member.node))
+      if (member === undefined || !this.#deps.hints.isUp(member.node) || this.#deps.hints.isYielding(member.node))
         continue;
-      if (this.#site.hints.abstains(member.node, replica.group)) continue;
+      if (this.#deps.hints.abstains(member.node, replica.group)) continue;
       if (best === undefined || peer.matched > best.matched) best = peer;
     }
     return best?.peer;

@@ -33,7 +33,7 @@ export type Learned = "nothing" | "news" | "conflict";
  * that lost its disk, or runs on an old copy of it, from voting twice under the same id. So a peer's identity is made
  * durable (`recordHandshake`) before any of its messages is delivered.
  */
-export class Book {
+export class PeerRegistry {
   readonly #env: Env;
   readonly #disk: PeersDisk;
   readonly #self: PeerIdentity;
@@ -86,7 +86,7 @@ export class Book {
   }
 
   /** Returns the reason to refuse a node of the same cluster, or undefined if its identity matches what is known. */
-  judge({ sender }: Hello): { code: ErrorCode; detail: string } | undefined {
+  validate({ sender }: Hello): { code: ErrorCode; detail: string } | undefined {
     const who = `node ${sender.name} (${sender.id})`;
     if (sender.id === this.#self.nodeId) {
       return { code: "SHERD_PEER_SAME_ID", detail: `${who} has the same id as the node that it connected to.` };
@@ -111,7 +111,7 @@ export class Book {
   }
 
   /** Records the identity of a sender that has passed validation. The record is durable when this method returns. */
-  meet(sender: NodeInfo): Learned {
+  recordHandshake(sender: NodeInfo): Learned {
     const learned = this.learn(sender);
     this.save();
     return learned;
@@ -121,7 +121,7 @@ export class Book {
   learn(news: NodeInfo): Learned {
     const known = this.#nodes.get(news.id);
     if (known === undefined) {
-      if (!this.#makeRoom()) return "nothing";
+      if (!this.#evictIfFull()) return "nothing";
       this.#put(news);
       return "news";
     }
@@ -148,7 +148,7 @@ export class Book {
   }
 
   /** Checks what a peer knows about this node. Returns the reason why this node must shut down, if there is one. */
-  judgeSelf(gossip: readonly NodeInfo[]): { code: ErrorCode; detail: string } | undefined {
+  checkSelf(gossip: readonly NodeInfo[]): { code: ErrorCode; detail: string } | undefined {
     const { directoryId, bootCounter, nodeId } = this.#self;
     const news = gossip.find(({ id }) => id === nodeId);
     if (news === undefined) return undefined;
@@ -172,7 +172,7 @@ export class Book {
    * If the registry is full, evicts a node that is neither a member nor connected. That is safe because such a node has
    * no vote.
    */
-  #makeRoom(): boolean {
+  #evictIfFull(): boolean {
     if (this.#nodes.size < NODES_MAX) return true;
     for (const id of this.#nodes.keys()) {
       if (this.#pinned(id)) continue;

@@ -11,7 +11,7 @@ import {
   SherdError,
 } from "../base/index.ts";
 import type { NodeInfo } from "../cluster/index.ts";
-import { Book, PEERS_FILE } from "./book.ts";
+import { PEERS_FILE, PeerRegistry } from "./book.ts";
 import {
   FRAME_GOSSIP,
   type Hello,
@@ -130,18 +130,18 @@ function peersFile(): Uint8Array {
       file = bytes.slice();
     },
   };
-  const book = new Book(env, disk, self, () => false);
-  book.learn(planned);
-  book.meet(node);
+  const registry = new PeerRegistry(env, disk, self, () => false);
+  registry.learn(planned);
+  registry.recordHandshake(node);
   return file;
 }
 
-function open(file: Uint8Array): Book {
+function open(file: Uint8Array): PeerRegistry {
   const disk = {
     readFile: (path: string): Uint8Array | undefined => (path === PEERS_FILE ? file : undefined),
     writeFile: (): void => undefined,
   };
-  return new Book(env, disk, self, () => false);
+  return new PeerRegistry(env, disk, self, () => false);
 }
 
 test("frames round-trip", () => {
@@ -221,13 +221,13 @@ test("a full registry evicts only nodes that are neither members nor connected",
   const named = (i: number): NodeInfo => ({ ...planned, id: nodeId(i.toString(16).padStart(40, "0")) });
   const disk = { readFile: (): undefined => undefined, writeFile: (): void => undefined };
   const pinned = new Set(Array.from({ length: NODES_MAX - 1 }, (_, i) => named(i).id));
-  const book = new Book(env, disk, self, (id) => pinned.has(id));
-  for (let i = 0; i < NODES_MAX; i += 1) expect(book.learn(named(i))).toBe("news");
-  expect(book.learn(named(1_000))).toBe("news");
-  expect(book.nodes.size).toBe(NODES_MAX);
-  expect(book.get(named(NODES_MAX - 1).id)).toBeUndefined();
-  for (const id of pinned) expect(book.get(id)).toBeDefined();
+  const registry = new PeerRegistry(env, disk, self, (id) => pinned.has(id));
+  for (let i = 0; i < NODES_MAX; i += 1) expect(registry.learn(named(i))).toBe("news");
+  expect(registry.learn(named(1_000))).toBe("news");
+  expect(registry.nodes.size).toBe(NODES_MAX);
+  expect(registry.get(named(NODES_MAX - 1).id)).toBeUndefined();
+  for (const id of pinned) expect(registry.get(id)).toBeDefined();
   pinned.add(named(1_000).id);
-  expect(book.learn(named(2_000))).toBe("nothing");
-  expect(book.nodes.size).toBe(NODES_MAX);
+  expect(registry.learn(named(2_000))).toBe("nothing");
+  expect(registry.nodes.size).toBe(NODES_MAX);
 });

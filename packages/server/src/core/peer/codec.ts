@@ -44,8 +44,8 @@ export const FRAME_MESSAGES = 3;
 export const FRAME_GOSSIP = 4;
 export const FRAME_PING = 5;
 export const FRAME_PONG = 6;
-export const FRAME_KNOCK = 7;
-export const FRAME_VERDICT = 8;
+export const FRAME_JOIN_REQUEST = 7;
+export const FRAME_JOIN_REPLY = 8;
 
 export interface Hello {
   readonly cluster: ClusterId;
@@ -83,7 +83,7 @@ const REFUSAL_CODES: readonly ErrorCode[] = [
   "SHERD_DATA_OUTLIVED",
 ];
 /** A node that is refused with one of these codes must shut down. */
-export const ENDING_REFUSALS: ReadonlySet<ErrorCode> = new Set([
+export const FATAL_REFUSALS: ReadonlySet<ErrorCode> = new Set([
   "SHERD_DATA_EMPTIED",
   "SHERD_DATA_OLDER_COPY",
   "SHERD_LEVEL_TOO_LOW",

@@ -1,12 +1,12 @@
 import type { ErrorCode, NodeId } from "../base/index.ts";
 import { type DirectoryLevels, emptiedMax, type NodeInfo } from "../cluster/index.ts";
-import type { Admission } from "./admission.ts";
-import type { Book } from "./book.ts";
+import type { ClusterIdCheck } from "./admission.ts";
+import type { PeerRegistry } from "./book.ts";
 import type { Hello } from "./codec.ts";
-import { greetLevels, toldLevels, tooOld } from "./levels.ts";
+import { advertisedLevels, negotiateLevels, tooOld } from "./levels.ts";
 import type { PeerStream } from "./stream.ts";
 
-interface Verdict {
+interface Rejection {
   readonly code: ErrorCode;
   readonly detail: string;
 }
@@ -15,12 +15,12 @@ interface Verdict {
  * The result of validating a hello. `hear`: the sender may receive this node's hello, but nothing else is exchanged.
  * `end`: this node no longer belongs to the cluster and must shut down.
  */
-export type Judgement =
+export type HandshakeResult =
   | { readonly kind: "let in" }
   | { readonly kind: "hear"; readonly why: string }
-  | (Verdict & { readonly kind: "refuse" | "end" });
+  | (Rejection & { readonly kind: "refuse" | "end" });
 
-const OTHER_LIFE = "the cluster was bootstrapped again, and either that node or this one has data from before";
+const OTHER_INCARNATION = "the cluster was bootstrapped again, and either that node or this one has data from before";
 const TOO_NEW = "it requires a newer version of sherd on this node";
 
 /**
@@ -33,46 +33,46 @@ const TOO_NEW = "it requires a newer version of sherd on this node";
  * has two incarnations. Two nodes cannot tell which incarnation is current, so a node shuts down once it has seen a
  * majority of the nodes in the other incarnation.
  */
-export class Judge {
-  readonly #admission: Admission;
-  readonly #book: Book;
+export class HandshakeValidator {
+  readonly #clusterIds: ClusterIdCheck;
+  readonly #registry: PeerRegistry;
   readonly #levels: DirectoryLevels;
   readonly #hasBegun: () => boolean;
   /** Names of the nodes that were seen in the other incarnation. */
-  readonly #apart: Map<NodeId, string> = new Map();
+  readonly #otherIncarnation: Map<NodeId, string> = new Map();
 
   /**
    * `hasBegun` returns true once this node has passed the bootstrap barrier: enough peers know its directory id for its
    * replicas to vote.
    */
-  constructor(admission: Admission, book: Book, levels: DirectoryLevels, hasBegun: () => boolean) {
-    this.#admission = admission;
-    this.#book = book;
+  constructor(clusterIds: ClusterIdCheck, registry: PeerRegistry, levels: DirectoryLevels, hasBegun: () => boolean) {
+    this.#clusterIds = clusterIds;
+    this.#registry = registry;
     this.#levels = levels;
     this.#hasBegun = hasBegun;
   }
 
-  get toldLevels(): Hello["levels"] {
-    return toldLevels(this.#levels, this.#hasBegun());
+  get advertisedLevels(): Hello["levels"] {
+    return advertisedLevels(this.#levels, this.#hasBegun());
   }
 
   /** `members` is the number of nodes in the cluster. */
-  judge(stream: PeerStream, hello: Hello, isMember: boolean, members: number): Judgement {
+  validate(stream: PeerStream, hello: Hello, isMember: boolean, members: number): HandshakeResult {
     const { sender, gossip } = hello;
-    const stranger = this.#admission.judge(hello, isMember);
-    if (stranger !== undefined) return { kind: "refuse", ...stranger };
-    const { changed } = this.#admission;
-    const life = this.#lifeOf(hello, isMember, members);
-    if (life === "later" && !changed) return { kind: "end", ...this.#outlived() };
-    const contradicted = life === "same" || changed ? this.#book.judge(hello) : undefined;
+    const wrongCluster = this.#clusterIds.validate(hello, isMember);
+    if (wrongCluster !== undefined) return { kind: "refuse", ...wrongCluster };
+    const { changed } = this.#clusterIds;
+    const incarnation = this.#incarnationOf(hello, isMember, members);
+    if (incarnation === "later" && !changed) return { kind: "end", ...this.#outlived() };
+    const contradicted = incarnation === "same" || changed ? this.#registry.validate(hello) : undefined;
     if (contradicted !== undefined) return { kind: "refuse", ...contradicted };
-    if (life !== "same")
-      return changed ? { kind: "refuse", ...staysBehind(sender) } : { kind: "hear", why: OTHER_LIFE };
+    if (incarnation !== "same")
+      return changed ? { kind: "refuse", ...staleIncarnation(sender) } : { kind: "hear", why: OTHER_INCARNATION };
     // Check before recording the sender: this directory may be used again later, and the sender's may have been wiped
     // by then.
-    const emptied = this.#book.judgeSelf(gossip);
+    const emptied = this.#registry.checkSelf(gossip);
     if (emptied !== undefined) return { kind: "end", ...emptied };
-    if (greetLevels(this.#levels, hello) === "refuses us" && stream.target === undefined) {
+    if (negotiateLevels(this.#levels, hello) === "refuses us" && stream.target === undefined) {
       return { kind: "hear", why: TOO_NEW };
     }
     const objection = this.objection(stream, sender);
@@ -83,14 +83,14 @@ export class Judge {
    * Returns the reason to refuse the peer because it was removed or is too old, if any. Also called for connected
    * peers.
    */
-  objection(stream: PeerStream, node: NodeInfo): Verdict | undefined {
-    return this.#admission.judgeFormer(node) ?? tooOld(this.#levels, stream, node.name);
+  objection(stream: PeerStream, node: NodeInfo): Rejection | undefined {
+    return this.#clusterIds.checkRemoved(node) ?? tooOld(this.#levels, stream, node.name);
   }
 
-  #lifeOf(hello: Hello, isMember: boolean, members: number): "same" | "other" | "later" {
+  #incarnationOf(hello: Hello, isMember: boolean, members: number): "same" | "other" | "later" {
     const { sender } = hello;
-    const { ofSender, ofSelf, count } = this.#book.contradictions(hello);
-    this.#apart.delete(sender.id);
+    const { ofSender, ofSelf, count } = this.#registry.contradictions(hello);
+    this.#otherIncarnation.delete(sender.id);
     if (count === 0) return "same";
     const many = count > emptiedMax(members);
     const begun = this.#hasBegun();
@@ -98,27 +98,27 @@ export class Judge {
       if (!many) return "same";
       // Only members count. Any other sender belongs to a cluster whose membership has changed, and refuses this node
       // itself.
-      if (isMember) this.#apart.set(sender.id, sender.name);
-      return this.#apart.size > members / 2 ? "later" : "other";
+      if (isMember) this.#otherIncarnation.set(sender.id, sender.name);
+      return this.#otherIncarnation.size > members / 2 ? "later" : "other";
     }
     if (begun) return !ofSender && (ofSelf || many) ? "other" : "same";
     if (hello.levels?.begun !== true) return "same";
     if (ofSender) {
-      this.#apart.set(sender.id, sender.name);
+      this.#otherIncarnation.set(sender.id, sender.name);
       return "later";
     }
     return !ofSelf && many ? "other" : "same";
   }
 
-  #outlived(): Verdict {
-    const names = [...this.#apart.values()].join(", ");
+  #outlived(): Rejection {
+    const names = [...this.#otherIncarnation.values()].join(", ");
     const detail = `These nodes were bootstrapped with other data directories than this node knows: ${names}.`;
     return { code: "SHERD_DATA_OUTLIVED", detail };
   }
 }
 
 /** The incarnation whose membership has changed is the current one, and the sender does not know of that change. */
-const staysBehind = ({ name }: NodeInfo): Verdict => ({
+const staleIncarnation = ({ name }: NodeInfo): Rejection => ({
   code: "SHERD_DATA_OUTLIVED",
   detail: `Node ${name} knows the other nodes by data directories that they no longer use.`,
 });

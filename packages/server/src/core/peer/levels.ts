@@ -4,7 +4,7 @@ import type { Hello } from "./codec.ts";
 import type { PeerStream } from "./stream.ts";
 
 /** The format levels that this node advertises in its hello. A version that supports only level 1 advertises none. */
-export const toldLevels = ({ newest, marks: { least } }: DirectoryLevels, begun: boolean): Hello["levels"] =>
+export const advertisedLevels = ({ newest, marks: { least } }: DirectoryLevels, begun: boolean): Hello["levels"] =>
   newest === LEVEL_FIRST ? undefined : { newest, least, begun };
 
 /**
@@ -13,7 +13,7 @@ export const toldLevels = ({ newest, marks: { least } }: DirectoryLevels, begun:
  * level before this function returns: data of a higher level must never reach a directory that an older version would
  * open.
  */
-export function greetLevels(own: DirectoryLevels, { levels }: Hello): "fits" | "refuses us" {
+export function negotiateLevels(own: DirectoryLevels, { levels }: Hello): "fits" | "refuses us" {
   const least = levels?.least ?? LEVEL_FIRST;
   if (least > own.newest) return "refuses us";
   own.raise(least, []);

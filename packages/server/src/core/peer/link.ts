@@ -76,7 +76,7 @@ export class Link {
   }
 
   /** Logs a warning if the queue has dropped messages since the last call. */
-  tellDropped(complaints: Complaints, nowMs: number, peer: string | undefined): void {
+  logDropped(complaints: Complaints, nowMs: number, peer: string | undefined): void {
     if (this.droppedMessages === 0) return;
     const fields = { peer, queuedBytes: this.queue.bytes, messages: this.droppedMessages };
     const what = "messages to a peer that reads too slowly were dropped";
@@ -132,7 +132,7 @@ export class Link {
     const stream = this.outgoing as PeerStream;
     const wasReady = stream.peer !== undefined;
     this.remove(stream);
-    if (wasReady && nowMs - stream.bornMs >= PEER_REDIAL_MS_MAX) {
+    if (wasReady && nowMs - stream.startedMs >= PEER_REDIAL_MS_MAX) {
       this.#redialsAtOnce = PEER_REDIALS_AT_ONCE;
       this.backoff.reset();
     }

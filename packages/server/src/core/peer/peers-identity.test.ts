@@ -9,20 +9,20 @@ const NOW = clusterId(hex("now"));
 
 test("nodes of two clusters refuse each other and log it at a limited rate", () => {
   const { cluster, a, b, all } = three();
-  const stranger = cluster.node("stranger", "hostX:1");
-  stranger.clusterId = clusterId(hex("other"));
+  const wrongCluster = cluster.node("stranger", "hostX:1");
+  wrongCluster.clusterId = clusterId(hex("other"));
   startAll(all);
-  stranger.start([{ ...b.planned() }], ["hostA:1"]);
+  wrongCluster.start([{ ...b.planned() }], ["hostA:1"]);
   cluster.pass(8_000);
-  expect(stranger.isUp(b)).toBe(false);
-  expect(b.isUp(stranger)).toBe(false);
-  expect(stranger.events).toEqual([]);
-  for (const node of [a, b, stranger]) {
+  expect(wrongCluster.isUp(b)).toBe(false);
+  expect(b.isUp(wrongCluster)).toBe(false);
+  expect(wrongCluster.events).toEqual([]);
+  for (const node of [a, b, wrongCluster]) {
     const lines = node.logs.filter((line) => line.includes("SHERD_PEER_OTHER_CLUSTER"));
     expect(lines.length).toBeGreaterThan(0);
     expect(lines.length).toBeLessThan(4);
   }
-  expect(a.peers?.known().has(stranger.id)).toBe(false);
+  expect(a.peers?.known().has(wrongCluster.id)).toBe(false);
   expectAllUp(all);
 });
 

@@ -1,12 +1,12 @@
 import { assert, Complaints, type ErrorCode, NODES_MAX, type NodeId, SherdError, TICK_MS } from "../base/index.ts";
 import type { Knock, NodeInfo } from "../cluster/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Env, Network } from "../env/index.ts";
-import { Admission } from "./admission.ts";
-import { Book, type Learned } from "./book.ts";
-import { ENDING_REFUSALS, type Hello, type Refusal } from "./codec.ts";
+import { ClusterIdCheck } from "./admission.ts";
+import { type Learned, PeerRegistry } from "./book.ts";
+import { FATAL_REFUSALS, type Hello, type Refusal } from "./codec.ts";
 import { newCounts } from "./counts.ts";
 import { lengthOf } from "./frames.ts";
-import { Judge } from "./judgement.ts";
+import { HandshakeValidator } from "./judgement.ts";
 import { PEER_PING_MS } from "./limits.ts";
 import { Link, peerAddress } from "./link.ts";
 import { Seeds } from "./seeds.ts";
@@ -38,9 +38,9 @@ class PeerNetwork implements Peers, StreamOwner {
   readonly #handler: PeersHandler;
   readonly #self: PeerIdentity;
   readonly #selfInfo: Hello["sender"];
-  readonly #admission: Admission;
-  readonly #judge: Judge;
-  readonly #book: Book;
+  readonly #clusterIds: ClusterIdCheck;
+  readonly #validator: HandshakeValidator;
+  readonly #registry: PeerRegistry;
   readonly #seeds: Seeds;
   #members: ReadonlySet<NodeId> = new Set();
   readonly #links = new Map<NodeId, Link>();
@@ -62,13 +62,18 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#self = self;
     const { nodeId: id, name, addresses, bootCounter, directoryId: directory } = self;
     this.#selfInfo = { id, name, addresses, bootCounter, directory };
-    this.#book = new Book(env, disk, self, (node) => this.#members.has(node) || this.#links.has(node));
+    this.#registry = new PeerRegistry(env, disk, self, (node) => this.#members.has(node) || this.#links.has(node));
     this.#seeds = new Seeds(env, options.seeds);
     this.#complaints = new Complaints(env);
-    this.#admission = new Admission(options.map);
-    this.#judge = new Judge(this.#admission, this.#book, options.levels, () => handler.hasBegun?.() ?? false);
+    this.#clusterIds = new ClusterIdCheck(options.map);
+    this.#validator = new HandshakeValidator(
+      this.#clusterIds,
+      this.#registry,
+      options.levels,
+      () => handler.hasBegun?.() ?? false,
+    );
     this.#setMembers(options.map);
-    this.#book.save();
+    this.#registry.save();
     network.listen((connection) => this.#accept(connection));
     this.#dialMissing();
   }
@@ -115,7 +120,7 @@ class PeerNetwork implements Peers, StreamOwner {
   }
 
   known(): NodeAddressBook {
-    return this.#book.nodes;
+    return this.#registry.nodes;
   }
 
   numbers(): Readonly<Record<string, number>> {
@@ -130,7 +135,7 @@ class PeerNetwork implements Peers, StreamOwner {
 
   update(map: PeersMap): void {
     if (this.#closed) return;
-    this.#admission.update(map);
+    this.#clusterIds.update(map);
     this.#setMembers(map);
     this.#dialMissing();
   }
@@ -142,7 +147,7 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#streams.clear();
     this.#links.clear();
     this.#dirty = [];
-    this.#book.save();
+    this.#registry.save();
   }
 
   tick(passed: number): void {
@@ -151,7 +156,7 @@ class PeerNetwork implements Peers, StreamOwner {
     for (const stream of this.#streams) this.#checkStream(stream);
     for (const link of this.#links.values()) this.#tickLink(link);
     this.#dialMissing();
-    this.#book.save();
+    this.#registry.save();
   }
 
   // --- timers
@@ -171,11 +176,11 @@ class PeerNetwork implements Peers, StreamOwner {
 
   #tickLink(link: Link): void {
     const { outgoing } = link;
-    link.tellDropped(this.#complaints, this.#nowMs, this.#book.get(link.node)?.name);
+    link.logDropped(this.#complaints, this.#nowMs, this.#registry.get(link.node)?.name);
     if (outgoing?.peer !== undefined) {
-      if (outgoing.toldVersion < this.#book.version && !outgoing.blocked) {
-        outgoing.sendGossip(this.#book.changedSince(outgoing.toldVersion));
-        outgoing.toldVersion = this.#book.version;
+      if (outgoing.gossipedVersion < this.#registry.version && !outgoing.blocked) {
+        outgoing.sendGossip(this.#registry.changedSince(outgoing.gossipedVersion));
+        outgoing.gossipedVersion = this.#registry.version;
       }
       if (this.#nowMs - link.pingedMs >= PEER_PING_MS) {
         link.pingedMs = this.#nowMs;
@@ -195,12 +200,12 @@ class PeerNetwork implements Peers, StreamOwner {
 
   /** A node that has no cluster map yet treats every known node as a member. */
   #isMember(node: NodeId): boolean {
-    return this.#members.has(node) || (this.#members.size === 0 && this.#book.nodes.has(node));
+    return this.#members.has(node) || (this.#members.size === 0 && this.#registry.nodes.has(node));
   }
 
   #dialMissing(): void {
     if (this.#closed) return;
-    if (this.#members.size === 0) for (const node of this.#book.nodes.keys()) this.#link(node);
+    if (this.#members.size === 0) for (const node of this.#registry.nodes.keys()) this.#link(node);
     let missing = this.#members.size === 0;
     for (const link of this.#links.values()) {
       if (link.ready) continue;
@@ -239,7 +244,7 @@ class PeerNetwork implements Peers, StreamOwner {
     let link = this.#links.get(node);
     if (link === undefined) {
       link = new Link(this.#env, this.#self.nodeId, node);
-      const info = this.#book.get(node);
+      const info = this.#registry.get(node);
       if (info !== undefined) link.prefer(peerAddress(info));
       this.#links.set(node, link);
     }
@@ -264,25 +269,25 @@ class PeerNetwork implements Peers, StreamOwner {
   }
 
   onOpen(stream: PeerStream): void {
-    stream.bornMs = this.#nowMs;
-    this.#sayHello(stream, stream.target?.expected);
+    stream.startedMs = this.#nowMs;
+    this.#sendHello(stream, stream.target?.expected);
   }
 
-  #sayHello(stream: PeerStream, expected: NodeId | undefined): void {
-    const cluster = this.#admission.saidOn(stream);
-    stream.toldVersion = this.#book.version;
-    const gossip = [...this.#book.nodes.values()];
-    stream.sendHello({ cluster, expected, sender: this.#selfInfo, gossip, levels: this.#judge.toldLevels });
+  #sendHello(stream: PeerStream, expected: NodeId | undefined): void {
+    const cluster = this.#clusterIds.idToSend(stream);
+    stream.gossipedVersion = this.#registry.version;
+    const gossip = [...this.#registry.nodes.values()];
+    stream.sendHello({ cluster, expected, sender: this.#selfInfo, gossip, levels: this.#validator.advertisedLevels });
   }
 
   onHello(stream: PeerStream, hello: Hello): void {
     const { sender } = hello;
-    if (this.#book.isSelf(sender)) return this.#metSelf(stream);
-    const judgement = this.#judge.judge(stream, hello, this.#isMember(sender.id), this.#members.size + 1);
-    if (judgement.kind === "refuse") return this.#refuse(stream, judgement.code, judgement.detail);
-    if (judgement.kind === "end") return this.#mustEnd(judgement.code, judgement.detail);
-    if (judgement.kind === "hear") return this.#beHeard(stream, sender, judgement.why);
-    this.#learned(this.#book.meet(sender), sender);
+    if (this.#registry.isSelf(sender)) return this.#metSelf(stream);
+    const result = this.#validator.validate(stream, hello, this.#isMember(sender.id), this.#members.size + 1);
+    if (result.kind === "refuse") return this.#refuse(stream, result.code, result.detail);
+    if (result.kind === "end") return this.#shutDown(result.code, result.detail);
+    if (result.kind === "hear") return this.#replyWithoutAccepting(stream, sender, result.why);
+    this.#learned(this.#registry.recordHandshake(sender), sender);
     for (const node of hello.gossip) this.#learn(node);
     if (stream.closed) return;
     if (stream.target === undefined) this.#admit(stream, hello);
@@ -296,7 +301,7 @@ class PeerNetwork implements Peers, StreamOwner {
    */
   #metSelf(stream: PeerStream): void {
     if (stream.target === undefined) {
-      this.#sayHello(stream, undefined);
+      this.#sendHello(stream, undefined);
       return;
     }
     this.#seeds.wasSelf(stream);
@@ -305,30 +310,35 @@ class PeerNetwork implements Peers, StreamOwner {
 
   #refuse(stream: PeerStream, code: ErrorCode, detail: string): void {
     this.#count.peerRefusals += 1;
-    this.#complain(code, stream, detail);
-    stream.sendRefusal({ code, cluster: this.#admission.answerTo(stream.heard), node: this.#self.nodeId, detail });
+    this.#logError(code, stream, detail);
+    stream.sendRefusal({
+      code,
+      cluster: this.#clusterIds.idToReplyWith(stream.heard),
+      node: this.#self.nodeId,
+      detail,
+    });
     this.#drop(stream, "failed");
   }
 
   /** Refuses a connected peer that has since become too old or was removed. Returns true if the peer was refused. */
   #refuseNow(stream: PeerStream, node: NodeInfo): boolean {
-    const why = this.#judge.objection(stream, node);
+    const why = this.#validator.objection(stream, node);
     if (why !== undefined) this.#refuse(stream, why.code, why.detail);
     return why !== undefined;
   }
 
   /** Sends this node's hello without accepting the sender. The sender validates the hello and closes the stream. */
-  #beHeard(stream: PeerStream, { id, name }: NodeInfo, why: string): void {
+  #replyWithoutAccepting(stream: PeerStream, { id, name }: NodeInfo, why: string): void {
     const fields = { node: name, remote: stream.remote };
     this.#complaints.log(this.#nowMs, "warn", `apart ${id}`, `a node is not accepted as a peer: ${why}`, fields);
-    if (stream.target === undefined) this.#sayHello(stream, id);
+    if (stream.target === undefined) this.#sendHello(stream, id);
     else this.#drop(stream, "failed");
   }
 
   /** Completes the handshake of an incoming stream whose hello was valid. */
   #admit(stream: PeerStream, hello: Hello): void {
     const { sender } = hello;
-    this.#sayHello(stream, sender.id);
+    this.#sendHello(stream, sender.id);
     // The dialer wanted another node, or was probing a seed. It has this node's hello now, and closes the stream.
     if (hello.expected !== this.#self.nodeId) return;
     const link = this.#link(sender.id);
@@ -345,7 +355,7 @@ class PeerNetwork implements Peers, StreamOwner {
   /** Completes the handshake of an outgoing stream that reached the expected node. */
   #arrived(stream: PeerStream, sender: NodeInfo): void {
     const link = this.#link(sender.id);
-    this.#admission.reached(stream.target as PeerAddress);
+    this.#clusterIds.reached(stream.target as PeerAddress);
     assert(link.outgoing === stream, "a link has one outgoing stream");
     stream.accept(sender);
     link.arrived(stream.target as PeerAddress, this.#nowMs);
@@ -369,29 +379,29 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#drop(stream, "failed");
   }
 
-  onKnock(stream: PeerStream, knock: Knock): void {
-    this.#handler.onKnock?.(knock, (verdict) => {
+  onKnock(stream: PeerStream, joinRequest: Knock): void {
+    this.#handler.onKnock?.(joinRequest, (verdict) => {
       if (stream.closed) return;
-      stream.sendVerdict(verdict);
+      stream.sendJoinReply(verdict);
       this.#drop(stream, "failed");
     });
   }
 
   /** A join reply is unexpected here: this node is already a member and sends no join requests. */
-  onVerdict(stream: PeerStream): void {
+  onJoinReply(stream: PeerStream): void {
     this.#drop(stream, "failed");
   }
 
   onRefusal(stream: PeerStream, refusal: Refusal): void {
     const { code, cluster, node } = refusal;
-    const again = this.#admission.misunderstood(refusal, stream);
-    if (again === undefined) this.#complain(code, stream, refusal.detail);
+    const again = this.#clusterIds.retryWithOriginalId(refusal, stream);
+    if (again === undefined) this.#logError(code, stream, refusal.detail);
     this.#drop(stream, "failed");
     // Only seeds are redialed here. A link redials by itself.
     if (again !== undefined && again.expected === undefined) this.#dialStream(again, undefined);
-    if (cluster !== (stream.said ?? this.#admission.answerTo(undefined))) return;
-    const who = this.#book.get(node)?.name ?? node;
-    if (ENDING_REFUSALS.has(code)) this.#mustEnd(code, `Refused by ${who}: ${refusal.detail}`);
+    if (cluster !== (stream.sentClusterId ?? this.#clusterIds.idToReplyWith(undefined))) return;
+    const who = this.#registry.get(node)?.name ?? node;
+    if (FATAL_REFUSALS.has(code)) this.#shutDown(code, `Refused by ${who}: ${refusal.detail}`);
   }
 
   onGossip(_stream: PeerStream, nodes: readonly NodeInfo[]): void {
@@ -413,7 +423,7 @@ class PeerNetwork implements Peers, StreamOwner {
 
   onBroken(stream: PeerStream, code: ErrorCode, detail: string): void {
     this.#count.peerBrokenStreams += 1;
-    this.#complain(code, stream, detail);
+    this.#logError(code, stream, detail);
     this.#drop(stream, "failed");
   }
 
@@ -442,7 +452,7 @@ class PeerNetwork implements Peers, StreamOwner {
     const others = [...nodes.values()].filter((member) => member.id !== this.#self.nodeId);
     this.#members = new Set(others.map((member) => member.id));
     for (const member of others) {
-      const learned = this.#book.learnFromMap(member);
+      const learned = this.#registry.learnFromMap(member);
       this.#link(member.id);
       if (learned === "news") this.#follow(member.id);
     }
@@ -451,28 +461,28 @@ class PeerNetwork implements Peers, StreamOwner {
   #learn(node: NodeInfo): void {
     if (this.#closed) return;
     if (node.id !== this.#self.nodeId) {
-      this.#learned(this.#book.learn(node), node);
+      this.#learned(this.#registry.learn(node), node);
       return;
     }
-    const verdict = this.#book.judgeSelf([node]);
-    if (verdict !== undefined) this.#mustEnd(verdict.code, verdict.detail);
+    const verdict = this.#registry.checkSelf([node]);
+    if (verdict !== undefined) this.#shutDown(verdict.code, verdict.detail);
   }
 
   #learned(learned: Learned, node: NodeInfo): void {
     if (learned === "conflict") {
-      const fields = { node: node.id, known: this.#book.get(node.id)?.directory, heard: node.directory };
+      const fields = { node: node.id, known: this.#registry.get(node.id)?.directory, heard: node.directory };
       const what = "peers report different data directories for the same node";
       this.#complaints.log(this.#nowMs, "error", `conflict ${node.id}`, what, fields);
     } else if (learned === "news") {
       this.#follow(node.id);
-      this.#handler.onAddresses?.(this.#book.get(node.id) as NodeInfo);
+      this.#handler.onAddresses?.(this.#registry.get(node.id) as NodeInfo);
     }
   }
 
   /** Handles the restart of a node, possibly at a new address: closes the streams to its earlier start and redials. */
   #follow(node: NodeId): void {
     const link = this.#links.get(node);
-    const info = this.#book.get(node);
+    const info = this.#registry.get(node);
     if (link === undefined || info === undefined) return;
     for (const stream of link.follow(info)) this.#drop(stream, "failed");
     link.backoff.reset();
@@ -483,7 +493,7 @@ class PeerNetwork implements Peers, StreamOwner {
    * Closes all connections and tells the handler that this node must shut down, because it may no longer act under its
    * id.
    */
-  #mustEnd(code: ErrorCode, detail: string): void {
+  #shutDown(code: ErrorCode, detail: string): void {
     if (this.#closed) return;
     this.close();
     this.#handler.onRefused(code, detail);
@@ -491,7 +501,7 @@ class PeerNetwork implements Peers, StreamOwner {
 
   // --- rate-limited logging
 
-  #complain(code: ErrorCode, stream: PeerStream, detail: string): void {
+  #logError(code: ErrorCode, stream: PeerStream, detail: string): void {
     this.#complaints.log(this.#nowMs, "error", `${code} ${stream.remote}`, new SherdError(code, detail).message, {
       remote: stream.remote,
     });

@@ -22,7 +22,10 @@ export class Seeds {
   /** Throws SHERD_CONFIG_INVALID. */
   constructor(env: Env, texts: readonly string[]) {
     if (texts.length > SEEDS_MAX) {
-      throw new SherdError("SHERD_CONFIG_INVALID", `${texts.length} seeds were given, but at most ${SEEDS_MAX} are allowed.`);
+      throw new SherdError(
+        "SHERD_CONFIG_INVALID",
+        `${texts.length} seeds were given, but at most ${SEEDS_MAX} are allowed.`,
+      );
     }
     this.#seeds = texts.map((text) => ({
       address: parseSeed(text),

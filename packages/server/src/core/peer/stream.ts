@@ -12,12 +12,12 @@ import type { CloseReason, Connection, ConnectionHandler, Env } from "../env/ind
 import {
   FRAME_GOSSIP,
   FRAME_HELLO,
-  FRAME_KNOCK,
+  FRAME_JOIN_REPLY,
+  FRAME_JOIN_REQUEST,
   FRAME_MESSAGES,
   FRAME_PING,
   FRAME_PONG,
   FRAME_REFUSE,
-  FRAME_VERDICT,
   type Hello,
   MalformedPeerBytes,
   PEER_PROTOCOL_VERSION,
@@ -35,7 +35,7 @@ import {
   writeRefusal,
 } from "./codec.ts";
 import { beginFrame, eachMessage, endFrame, FrameReader } from "./frames.ts";
-import { knockBytes, readKnock, readVerdict, verdictBytes } from "./knock-codec.ts";
+import { encodeJoinReply, encodeJoinRequest, readJoinReply, readJoinRequest } from "./join-codec.ts";
 import { PEER_FRAME_BYTES_MAX, PEER_SILENCE_MS } from "./limits.ts";
 
 const KIB = 1024;
@@ -65,8 +65,8 @@ export interface StreamOwner {
   onHello(stream: PeerStream, hello: Hello): void;
   onRefusal(stream: PeerStream, refusal: Refusal): void;
   /** An incoming stream sent a join request instead of a hello. The owner sends a join reply or closes the stream. */
-  onKnock(stream: PeerStream, knock: Knock): void;
-  onVerdict(stream: PeerStream, verdict: Verdict): void;
+  onKnock(stream: PeerStream, joinRequest: Knock): void;
+  onJoinReply(stream: PeerStream, verdict: Verdict): void;
   onGossip(stream: PeerStream, nodes: readonly NodeInfo[]): void;
   onMessage(stream: PeerStream, message: Uint8Array): void;
   onDrain(stream: PeerStream): void;
@@ -89,17 +89,17 @@ export class PeerStream implements ConnectionHandler {
   /** The peer's identity, once the handshake has been accepted. */
   peer: NodeInfo | undefined;
   /** The cluster ids in the hello that this node sent and in the hello that it received. */
-  said: ClusterId | undefined;
+  sentClusterId: ClusterId | undefined;
   heard: ClusterId | undefined;
   /** The highest format level that the peer supports. */
   newest: Level = LEVEL_FIRST;
   /** Start of the current timeout, on the owner's clock: when the stream was created, and later when it connected. */
-  bornMs: number;
+  startedMs: number;
   /** True while the connection applies backpressure. Nothing may be written until it drains. */
   blocked = false;
   closed = false;
   /** The version of the peer registry up to which changes were sent to the peer. */
-  toldVersion = 0;
+  gossipedVersion = 0;
 
   readonly #env: Env;
   readonly #owner: StreamOwner;
@@ -116,8 +116,8 @@ export class PeerStream implements ConnectionHandler {
   /** True if the peer has shown activity since the last tick. */
   #heard = false;
   /** Whether messages were received, and whether messages were sent, since the last `takeQuiet`. */
-  #brought = false;
-  #took = false;
+  #receivedMessages = false;
+  #sentMessages = false;
   readonly #onBody = (body: Uint8Array): boolean => this.#frame(body);
   readonly #onMessage = (message: Uint8Array): boolean => {
     this.#owner.onMessage(this, message);
@@ -129,7 +129,7 @@ export class PeerStream implements ConnectionHandler {
     this.#owner = owner;
     this.target = target;
     this.#connecting = target !== undefined;
-    this.bornMs = nowMs;
+    this.startedMs = nowMs;
     this.#heardMs = nowMs;
     this.#reader = new FrameReader(env, PEER_HELLO_BYTES_MAX);
   }
@@ -167,14 +167,14 @@ export class PeerStream implements ConnectionHandler {
     if (this.#heard) this.#heardMs = nowMs;
     this.#heard = false;
     if (this.peer !== undefined) return nowMs - this.#heardMs > PEER_SILENCE_MS ? "silent" : undefined;
-    return nowMs - this.bornMs > (this.#connecting ? PEER_DIAL_MS : PEER_HANDSHAKE_MS) ? "late" : undefined;
+    return nowMs - this.startedMs > (this.#connecting ? PEER_DIAL_MS : PEER_HANDSHAKE_MS) ? "late" : undefined;
   }
 
   /** Returns true if at least one direction has carried no message since the last call. */
   takeQuiet(): boolean {
-    const quiet = !this.#brought || !this.#took;
-    this.#brought = false;
-    this.#took = false;
+    const quiet = !this.#receivedMessages || !this.#sentMessages;
+    this.#receivedMessages = false;
+    this.#sentMessages = false;
     return quiet;
   }
 
@@ -182,7 +182,7 @@ export class PeerStream implements ConnectionHandler {
 
   /** Writes a complete frame of messages from the caller's buffer. The result is that of `Connection.write`. */
   writeFrame(frame: Uint8Array): boolean {
-    this.#took = true;
+    this.#sentMessages = true;
     return this.#write(frame);
   }
 
@@ -194,7 +194,7 @@ export class PeerStream implements ConnectionHandler {
   }
 
   sendHello(hello: Hello): void {
-    this.said = hello.cluster;
+    this.sentClusterId = hello.cluster;
     this.#send((out) => writeHello(out, hello));
   }
 
@@ -202,12 +202,12 @@ export class PeerStream implements ConnectionHandler {
     this.#send((out) => writeRefusal(out, refusal));
   }
 
-  sendKnock(knock: Knock): void {
-    this.#sendBody(FRAME_KNOCK, knockBytes(knock));
+  sendJoinRequest(joinRequest: Knock): void {
+    this.#sendBody(FRAME_JOIN_REQUEST, encodeJoinRequest(joinRequest));
   }
 
-  sendVerdict(verdict: Verdict): void {
-    this.#sendBody(FRAME_VERDICT, verdictBytes(verdict));
+  sendJoinReply(verdict: Verdict): void {
+    this.#sendBody(FRAME_JOIN_REPLY, encodeJoinReply(verdict));
   }
 
   #sendBody(kind: number, body: Uint8Array): void {
@@ -312,7 +312,7 @@ export class PeerStream implements ConnectionHandler {
   #frame(body: Uint8Array): boolean {
     const kind = body[0] as number;
     if (kind === FRAME_MESSAGES && this.peer !== undefined) {
-      this.#brought = true;
+      this.#receivedMessages = true;
       eachMessage(body, this.#onMessage);
       return !this.closed;
     }
@@ -323,12 +323,12 @@ export class PeerStream implements ConnectionHandler {
       this.heard = hello.cluster;
       if (hello.levels !== undefined) this.newest = hello.levels.newest;
       this.#owner.onHello(this, hello);
-    } else if (kind === FRAME_KNOCK && !this.#helloSeen && !this.#dialed()) {
+    } else if (kind === FRAME_JOIN_REQUEST && !this.#helloSeen && !this.#dialed()) {
       this.#helloSeen = true;
-      this.#owner.onKnock(this, readKnock(rest));
-    } else if (kind === FRAME_VERDICT && this.#dialed() && !this.#helloSeen) {
+      this.#owner.onKnock(this, readJoinRequest(rest));
+    } else if (kind === FRAME_JOIN_REPLY && this.#dialed() && !this.#helloSeen) {
       this.#helloSeen = true;
-      this.#owner.onVerdict(this, readVerdict(rest));
+      this.#owner.onJoinReply(this, readJoinReply(rest));
     } else if (kind === FRAME_REFUSE) {
       this.#owner.onRefusal(this, readRefusal(rest));
     } else if (kind === FRAME_GOSSIP && this.peer !== undefined) {

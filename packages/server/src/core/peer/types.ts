@@ -59,7 +59,7 @@ export interface PeersHandler extends PeerLinksHandler {
    */
   hasBegun?(): boolean;
   /** A node with a new data directory asks to join. The handler calls `answer` once, possibly synchronously. */
-  onKnock?(knock: Knock, answer: (verdict: Verdict) => void): void;
+  onKnock?(joinRequest: Knock, answer: (verdict: Verdict) => void): void;
   /**
    * The cluster refuses this node, for one of these reasons:
    * - SHERD_DATA_EMPTIED: its data directory was wiped.

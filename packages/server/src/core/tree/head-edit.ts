@@ -56,37 +56,37 @@ export class HeadEdit {
     return bytes;
   }
 
-  /** Applies the change in place. `room` must start with the payload and be large enough for the result. */
-  makeIn(room: Uint8Array): void {
+  /** Applies the change in place. `buffer` must start with the payload and be large enough for the result. */
+  makeIn(buffer: Uint8Array): void {
     let length = this.before;
-    if (this.#added.length > 0) room.set(this.#added, this.#addedAt);
+    if (this.#added.length > 0) buffer.set(this.#added, this.#addedAt);
     // Go from last to first, so that the offsets of earlier trees stay valid.
     for (let i = this.#count - 1; i >= 0; i -= 1) {
       const start = this.#starts[i] as number;
       const edit = this.#edits[i];
-      if (edit === undefined) putCount(room, start + 2, this.#deltas[i] as number);
+      if (edit === undefined) putCount(buffer, start + 2, this.#deltas[i] as number);
       else {
-        makeRoot(room, start, edit, length);
+        makeRoot(buffer, start, edit, length);
         length += edit.after - edit.before;
       }
     }
   }
 }
 
-function putCount(room: Uint8Array, at: number, delta: number): void {
-  const count = u32At(room, at) + delta;
-  putU16(room, at, count);
-  putU16(room, at + 2, count >>> 16);
+function putCount(buffer: Uint8Array, at: number, delta: number): void {
+  const count = u32At(buffer, at) + delta;
+  putU16(buffer, at, count);
+  putU16(buffer, at + 2, count >>> 16);
 }
 
 /** Edits the inline root whose length field is at `start`, in a payload of `length` bytes. */
-function makeRoot(room: Uint8Array, start: number, edit: PageEdit, length: number): void {
+function makeRoot(buffer: Uint8Array, start: number, edit: PageEdit, length: number): void {
   const { before, after } = edit;
   const from = start + 2;
-  const behind = from + before;
-  const hasMore = behind < length && before !== after;
-  if (hasMore && after > before) room.copyWithin(from + after, behind, length);
-  edit.makeIn(room, from);
-  if (hasMore && after < before) room.copyWithin(from + after, behind, length);
-  putU16(room, start, after);
+  const following = from + before;
+  const hasMore = following < length && before !== after;
+  if (hasMore && after > before) buffer.copyWithin(from + after, following, length);
+  edit.makeIn(buffer, from);
+  if (hasMore && after < before) buffer.copyWithin(from + after, following, length);
+  putU16(buffer, start, after);
 }

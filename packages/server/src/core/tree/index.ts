@@ -12,14 +12,14 @@
  * It does not: know about rows, commands, or the meaning of elements.
  */
 
+export type { Places, Shape } from "./cursor.ts";
 export type { HeadEdit } from "./head-edit.ts";
 export { type EntryPlace, inspectPage, isBehind, type PageContent } from "./inspection.ts";
 export { hashMember } from "./member-hash.ts";
 export { MemberList } from "./member-list.ts";
+export { eachTogether } from "./merge-iterator.ts";
 export type { PageEdit } from "./page-edit.ts";
-export type { Places, Shape } from "./places.ts";
 export { type StoredPages, StoredTree, StoredValue } from "./stored-value.ts";
-export { eachTogether } from "./together.ts";
 export { Tree } from "./tree.ts";
 export {
   idOf,

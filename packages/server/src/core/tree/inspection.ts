@@ -1,5 +1,15 @@
 import { compareBytes } from "../base/index.ts";
-import { belowAt, bodyAt, childAt, entriesOf, levelOf, restPageAt, slotAt, tailHere, tailLengthAt } from "./page.ts";
+import {
+  bodyAt,
+  childAt,
+  entriesOf,
+  inlineTail,
+  levelOf,
+  overflowPageAt,
+  slotAt,
+  subtreeCountAt,
+  tailLengthAt,
+} from "./page.ts";
 
 /** An entry's key and the inline part of its tail. */
 export interface EntryPlace {
@@ -30,11 +40,11 @@ export function inspectPage(page: Uint8Array): PageContent {
   return {
     level,
     entries,
-    children: level === 0 ? [] : numbers.map((at) => ({ page: childAt(page, at), members: belowAt(page, at) })),
-    rests: numbers.map((at) => restPageAt(page, at)).filter((rest) => rest !== 0),
+    children: level === 0 ? [] : numbers.map((at) => ({ page: childAt(page, at), members: subtreeCountAt(page, at) })),
+    rests: numbers.map((at) => overflowPageAt(page, at)).filter((rest) => rest !== 0),
     places: numbers.map((at) => {
       const body = bodyAt(page, at);
-      const tail = tailHere(page, body);
+      const tail = inlineTail(page, body);
       const slot = slotAt(page, at);
       return { key: page.subarray(slot, slot + keyBytes), tail, isCut: tail.length < tailLengthAt(page, body) };
     }),

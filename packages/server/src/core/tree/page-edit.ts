@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from "../base/index.ts";
-import { addBelow, belowAt, CHILD_BYTES, entryBytesAt, type NewEntry, valueLengthAt } from "./page.ts";
-import { giveValueIn, insertChildIn, insertIn, removeIn } from "./page-splice.ts";
-import { copyOf, roomFor } from "./room.ts";
+import { addSubtreeCount, CHILD_BYTES, entryBytesAt, type NewEntry, subtreeCountAt, valueLengthAt } from "./page.ts";
+import { allocatePage, copyOf } from "./page-allocator.ts";
+import { insertChildIn, insertIn, removeIn, replaceValueIn } from "./page-splice.ts";
 
 /** The fixed cost of an edit, for locating the entry and moving bytes. */
 const EDIT_BYTES = 16;
@@ -51,7 +51,7 @@ export class PageEdit {
   }
 
   /** Inserts a new entry into a leaf, before `entry`. */
-  static ofNew(
+  static ofInsertion(
     number: number,
     page: Uint8Array,
     entry: number,
@@ -68,7 +68,7 @@ export class PageEdit {
   }
 
   /** Removes an entry from a leaf. */
-  static ofGone(number: number, page: Uint8Array, entry: number): PageEdit {
+  static ofRemoval(number: number, page: Uint8Array, entry: number): PageEdit {
     return new PageEdit("remove", number, page, entry, -entryBytesAt(page, entry), 0);
   }
 
@@ -106,7 +106,7 @@ export class PageEdit {
   static ofSplit(number: number, page: Uint8Array, entry: number, added: NewEntry, kept: number): PageEdit {
     const written = added.key.length + CHILD_BYTES + added.body.length;
     const edit = new PageEdit("inner", number, page, entry + 1, written + 2, written);
-    edit.counts = [entry, kept - belowAt(page, entry)];
+    edit.counts = [entry, kept - subtreeCountAt(page, entry)];
     edit.child = added;
     return edit;
   }
@@ -119,31 +119,31 @@ export class PageEdit {
   }
 
   /**
-   * Applies the edit in place. `room` holds the page at offset `start`, which must be 0 for an inner page, and must be
+   * Applies the edit in place. `buffer` holds the page at offset `start`, which must be 0 for an inner page, and must be
    * large enough for the result.
    */
-  makeIn(room: Uint8Array, start = 0): void {
+  makeIn(buffer: Uint8Array, start = 0): void {
     const { before, at, counts } = this;
     switch (this.#kind) {
       case "value":
-        return giveValueIn(room, start, before, at, this.value);
+        return replaceValueIn(buffer, start, before, at, this.value);
       case "insert":
-        return insertIn(room, start, before, at, this.key, this.tail, this.value);
+        return insertIn(buffer, start, before, at, this.key, this.tail, this.value);
       case "remove":
-        removeIn(room, start, before, at);
+        removeIn(buffer, start, before, at);
         return;
       case "move":
-        return insertIn(room, start, removeIn(room, start, before, at), this.#to, this.key, this.tail, EMPTY_BYTES);
+        return insertIn(buffer, start, removeIn(buffer, start, before, at), this.#to, this.key, this.tail, EMPTY_BYTES);
       case "inner":
-        addCounts(room, counts as number[]);
-        if (this.child !== undefined) insertChildIn(room, before, at, this.child);
+        addCounts(buffer, counts as number[]);
+        if (this.child !== undefined) insertChildIn(buffer, before, at, this.child);
     }
   }
 
   /** Returns a copy of the page with the edit applied. */
   madeOf(page: Uint8Array): Uint8Array {
     const { after } = this;
-    const out = roomFor(Math.max(page.length, after));
+    const out = allocatePage(Math.max(page.length, after));
     out.set(page);
     this.makeIn(out);
     return out.length === after ? out : out.subarray(0, after);
@@ -151,5 +151,5 @@ export class PageEdit {
 }
 
 function addCounts(page: Uint8Array, counts: readonly number[]): void {
-  for (let i = 0; i < counts.length; i += 2) addBelow(page, counts[i] as number, counts[i + 1] as number);
+  for (let i = 0; i < counts.length; i += 2) addSubtreeCount(page, counts[i] as number, counts[i + 1] as number);
 }

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, u16At, u32At } from "../base/index.ts";
-import { roomFor } from "./room.ts";
+import { allocatePage } from "./page-allocator.ts";
 
 /**
  * The layout of a B+tree page, which is a slotted page. Integers are little-endian (docs/formats/values.md):
@@ -20,7 +20,7 @@ const LONG_HEAD_BYTES = 14;
 /** The length of the inline prefix of a long tail. It is nearly always enough to decide a comparison. */
 const LONG_TAIL_BYTES = 64;
 /** An entry larger than the page limit divided by this number gets an overflow page. */
-const LONG_PART = 4;
+const OVERFLOW_DIVISOR = 4;
 
 export function putU16(page: Uint8Array, at: number, value: number): void {
   page[at] = value;
@@ -58,13 +58,13 @@ const slotEndAt = (page: Uint8Array, entry: number): number =>
   HEAD_BYTES + (entry + 1) * ((page[1] as number) + 2 + CHILD_BYTES);
 
 export const childAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - CHILD_BYTES);
-export const belowAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - 4);
+export const subtreeCountAt = (page: Uint8Array, entry: number): number => u32At(page, slotEndAt(page, entry) - 4);
 
 /** Sets an entry's element count in place. That is safe because replies never reference counts. */
-export const setBelow = (page: Uint8Array, entry: number, members: number): void =>
+export const setSubtreeCount = (page: Uint8Array, entry: number, members: number): void =>
   putU32(page, slotEndAt(page, entry) - 4, members);
 
-export function addBelow(page: Uint8Array, entry: number, members: number): void {
+export function addSubtreeCount(page: Uint8Array, entry: number, members: number): void {
   const at = slotEndAt(page, entry) - 4;
   putU32(page, at, u32At(page, at) + members);
 }
@@ -73,7 +73,7 @@ export function membersOf(page: Uint8Array): number {
   const entries = entriesOf(page);
   if (levelOf(page) === 0) return entries;
   let members = 0;
-  for (let i = 0; i < entries; i += 1) members += belowAt(page, i);
+  for (let i = 0; i < entries; i += 1) members += subtreeCountAt(page, i);
   return members;
 }
 
@@ -109,7 +109,7 @@ export function splice(page: Uint8Array, at: number, removed: number, entry: New
   const to = removed === 0 ? from : bodyAt(page, at + removed);
   const added = entry === undefined ? 0 : 1;
   const length = entry === undefined ? 0 : entry.body.length;
-  const out = roomFor(page.length + (added - removed) * slotBytes + length - (to - from));
+  const out = allocatePage(page.length + (added - removed) * slotBytes + length - (to - from));
   const entries = entriesOf(page) + added - removed;
   out[0] = page[0] as number;
   out[1] = page[1] as number;
@@ -140,8 +140,8 @@ function shiftBodies(page: Uint8Array, from: number, to: number, by: number): vo
 }
 
 /** Adds `by` to the body offsets of consecutive slots. `from` is the position of the first slot's offset field. */
-export function shiftStarts(room: Uint8Array, from: number, to: number, slotBytes: number, by: number): void {
-  for (let at = from; at < to; at += slotBytes) putU16(room, at, u16At(room, at) + by);
+export function shiftStarts(buffer: Uint8Array, from: number, to: number, slotBytes: number, by: number): void {
+  for (let at = from; at < to; at += slotBytes) putU16(buffer, at, u16At(buffer, at) + by);
 }
 
 /** Builds a page from slots and bodies that are already in page layout. */
@@ -152,7 +152,7 @@ export function pageOfEntries(
   slots: Uint8Array,
   bodies: Uint8Array,
 ): Uint8Array {
-  const out = roomFor(HEAD_BYTES + slots.length + bodies.length);
+  const out = allocatePage(HEAD_BYTES + slots.length + bodies.length);
   out[0] = level;
   out[1] = keyBytes;
   putU16(out, 2, entries);
@@ -167,7 +167,7 @@ export function without(page: Uint8Array, removed: readonly number[]): Uint8Arra
   const entries = entriesOf(page) - removed.length;
   let length = page.length - removed.length * slotBytes;
   for (const entry of removed) length -= bodyAt(page, entry + 1) - bodyAt(page, entry);
-  const out = roomFor(length);
+  const out = allocatePage(length);
   out[0] = page[0] as number;
   out[1] = page[1] as number;
   putU16(out, 2, entries);
@@ -196,7 +196,7 @@ export function part(page: Uint8Array, first: number, end: number): Uint8Array {
   const from = bodyAt(page, first);
   const to = bodyAt(page, end);
   const slots = (end - first) * slotBytesOf(page);
-  const out = roomFor(HEAD_BYTES + slots + to - from);
+  const out = allocatePage(HEAD_BYTES + slots + to - from);
   out[0] = page[0] as number;
   out[1] = page[1] as number;
   putU16(out, 2, end - first);
@@ -210,7 +210,7 @@ export function part(page: Uint8Array, first: number, end: number): Uint8Array {
 export function join(left: Uint8Array, right: Uint8Array): Uint8Array {
   const first = entriesOf(left);
   const entries = first + entriesOf(right);
-  const out = roomFor(left.length + right.length - HEAD_BYTES);
+  const out = allocatePage(left.length + right.length - HEAD_BYTES);
   out[0] = left[0] as number;
   out[1] = left[1] as number;
   putU16(out, 2, entries);
@@ -235,17 +235,21 @@ export interface EntryShape {
 }
 
 /** True if an entry needs an overflow page when it is stored in a page of at most `limit` bytes. */
-export const isLong = ({ keyBytes }: EntryShape, tailBytes: number, valueBytes: number, limit: number): boolean =>
-  keyBytes + tailBytes + valueBytes > limit / LONG_PART;
+export const needsOverflowPage = (
+  { keyBytes }: EntryShape,
+  tailBytes: number,
+  valueBytes: number,
+  limit: number,
+): boolean => keyBytes + tailBytes + valueBytes > limit / OVERFLOW_DIVISOR;
 
 /** The length of an entry's body in a page of at most `limit` bytes. */
 export const bodyBytes = (shape: EntryShape, tailBytes: number, valueBytes: number, limit: number): number =>
-  isLong(shape, tailBytes, valueBytes, limit)
+  needsOverflowPage(shape, tailBytes, valueBytes, limit)
     ? LONG_HEAD_BYTES + Math.min(tailBytes, LONG_TAIL_BYTES) + Math.min(valueBytes, shape.firstBytes ?? 0)
     : 2 + tailBytes + valueBytes;
 
 export function shortBody(tail: Uint8Array, value: Uint8Array): Uint8Array {
-  const body = roomFor(2 + tail.length + value.length);
+  const body = allocatePage(2 + tail.length + value.length);
   putU16(body, 0, tail.length);
   body.set(tail, 2);
   body.set(value, 2 + tail.length);
@@ -261,9 +265,9 @@ export function bodyOf(
   tail: Uint8Array,
   value: Uint8Array,
   limit: number,
-  rests: { addRest(rest: Uint8Array): number },
+  rests: { addOverflowPage(rest: Uint8Array): number },
 ): Uint8Array {
-  if (!isLong(shape, tail.length, value.length, limit)) return shortBody(tail, value);
+  if (!needsOverflowPage(shape, tail.length, value.length, limit)) return shortBody(tail, value);
   const here = Math.min(tail.length, LONG_TAIL_BYTES);
   const first = value.subarray(0, shape.firstBytes ?? 0);
   const body = new Uint8Array(LONG_HEAD_BYTES + here + first.length);
@@ -275,23 +279,23 @@ export function bodyOf(
   const rest = new Uint8Array(tail.length - here + value.length);
   rest.set(tail.subarray(here));
   rest.set(value, tail.length - here);
-  putU32(body, 10, rests.addRest(rest));
+  putU32(body, 10, rests.addOverflowPage(rest));
   return body;
 }
 
 /** Returns the number of the entry's overflow page, or 0 if it has none. */
-export function restPageAt(page: Uint8Array, entry: number): number {
+export function overflowPageAt(page: Uint8Array, entry: number): number {
   const body = bodyAt(page, entry);
   return (u16At(page, body) & LONG) === 0 ? 0 : u32At(page, body + 10);
 }
 
 /** Returns the total size of the overflow pages of the page's entries. */
-export function restBytesOf(page: Uint8Array): number {
+export function overflowBytesOf(page: Uint8Array): number {
   let bytes = 0;
   for (let entry = 0, entries = entriesOf(page); entry < entries; entry += 1) {
-    if (restPageAt(page, entry) === 0) continue;
+    if (overflowPageAt(page, entry) === 0) continue;
     const body = bodyAt(page, entry);
-    bytes += tailLengthAt(page, body) - tailHere(page, body).length + valueLengthAt(page, entry);
+    bytes += tailLengthAt(page, body) - inlineTail(page, body).length + valueLengthAt(page, entry);
   }
   return bytes;
 }
@@ -303,14 +307,14 @@ export function tailLengthAt(page: Uint8Array, body: number): number {
 }
 
 /** Returns the inline part of the tail. */
-export function tailHere(page: Uint8Array, body: number): Uint8Array {
+export function inlineTail(page: Uint8Array, body: number): Uint8Array {
   const length = u16At(page, body);
   if ((length & LONG) === 0) return page.subarray(body + 2, body + 2 + length);
   return page.subarray(body + LONG_HEAD_BYTES, body + LONG_HEAD_BYTES + (length & ~LONG));
 }
 
 /** Returns the length of the tail, or -1 if the entry has an overflow page. */
-export function tailBytesHere(page: Uint8Array, body: number): number {
+export function inlineTailBytes(page: Uint8Array, body: number): number {
   const length = u16At(page, body);
   return (length & LONG) === 0 ? length : -1;
 }
@@ -331,7 +335,7 @@ export function valueStart(page: Uint8Array, entry: number): Uint8Array {
 }
 
 /** Returns the value of an entry that has no overflow page. */
-export function valueHere(page: Uint8Array, entry: number): Uint8Array {
+export function inlineValue(page: Uint8Array, entry: number): Uint8Array {
   const body = bodyAt(page, entry);
   return page.subarray(body + 2 + u16At(page, body), bodyAt(page, entry + 1));
 }
@@ -340,40 +344,40 @@ export function valueHere(page: Uint8Array, entry: number): Uint8Array {
  * Compares the inline part of an entry's tail with `tail`, and returns a negative number, 0 or a positive number.
  * Returns undefined if the result depends on the overflow page.
  */
-export function compareHere(page: Uint8Array, body: number, tail: Uint8Array): number | undefined {
+export function compareInline(page: Uint8Array, body: number, tail: Uint8Array): number | undefined {
   const length = u16At(page, body);
-  const isLong = (length & LONG) !== 0;
+  const needsOverflowPage = (length & LONG) !== 0;
   const here = length & ~LONG;
-  const at = body + (isLong ? LONG_HEAD_BYTES : 2);
+  const at = body + (needsOverflowPage ? LONG_HEAD_BYTES : 2);
   const common = here < tail.length ? here : tail.length;
   for (let i = 0; i < common; i += 1) {
     const difference = (page[at + i] as number) - (tail[i] as number);
     if (difference !== 0) return difference;
   }
-  if (here >= tail.length) return isLong ? u32At(page, body + 2) - tail.length : here - tail.length;
-  return isLong && u32At(page, body + 2) > here ? undefined : here - tail.length;
+  if (here >= tail.length) return needsOverflowPage ? u32At(page, body + 2) - tail.length : here - tail.length;
+  return needsOverflowPage && u32At(page, body + 2) > here ? undefined : here - tail.length;
 }
 
 /** Reads overflow pages by number. */
-export interface RestPages {
+export interface OverflowPages {
   read(page: number): Uint8Array;
 }
 
 /** Returns the complete tail, reading the overflow page if necessary. */
-export function tailAt(page: Uint8Array, entry: number, pages: RestPages): Uint8Array {
+export function tailAt(page: Uint8Array, entry: number, pages: OverflowPages): Uint8Array {
   const body = bodyAt(page, entry);
-  const here = tailHere(page, body);
+  const here = inlineTail(page, body);
   const length = tailLengthAt(page, body);
   if (here.length === length) return here;
   const tail = new Uint8Array(length);
   tail.set(here);
-  tail.set(pages.read(restPageAt(page, entry)).subarray(0, length - here.length), here.length);
+  tail.set(pages.read(overflowPageAt(page, entry)).subarray(0, length - here.length), here.length);
   return tail;
 }
 
-export function valueAt(page: Uint8Array, entry: number, pages: RestPages): Uint8Array {
-  const rest = restPageAt(page, entry);
-  if (rest === 0) return valueHere(page, entry);
+export function valueAt(page: Uint8Array, entry: number, pages: OverflowPages): Uint8Array {
+  const rest = overflowPageAt(page, entry);
+  if (rest === 0) return inlineValue(page, entry);
   const bytes = pages.read(rest);
   return bytes.subarray(bytes.length - valueLengthAt(page, entry));
 }
@@ -382,7 +386,11 @@ export function valueAt(page: Uint8Array, entry: number, pages: RestPages): Uint
  * Returns the shortest separator that is greater than the previous entry and not greater than this one (suffix
  * truncation).
  */
-export function separatorAt(page: Uint8Array, entry: number, pages: RestPages): { key: Uint8Array; tail: Uint8Array } {
+export function separatorAt(
+  page: Uint8Array,
+  entry: number,
+  pages: OverflowPages,
+): { key: Uint8Array; tail: Uint8Array } {
   const keyBytes = keyBytesOf(page);
   const before = slotAt(page, entry - 1);
   const slot = slotAt(page, entry);

@@ -1,15 +1,15 @@
-import { bodyAt, entriesOf, isLong, restPageAt, tailBytesHere } from "./page.ts";
+import type { Shape } from "./cursor.ts";
+import { bodyAt, entriesOf, inlineTailBytes, needsOverflowPage, overflowPageAt } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
-import type { Shape } from "./places.ts";
 
 /** A page is underfull, and may be merged with a sibling, below its maximum size divided by this number. */
-export const SMALL_PART = 4;
+export const UNDERFULL_DIVISOR = 4;
 /** Two pages are merged only if the result fits in this fraction of the maximum size. */
-const JOINED_PART = 0.8;
+const MERGED_FILL_MAX = 0.8;
 
 /** True if siblings of these sizes should be merged into one page of at most `limit` bytes. */
-export const areJoined = (first: number, second: number, limit: number): boolean =>
-  Math.min(first, second) <= limit / SMALL_PART && first + second <= limit * JOINED_PART;
+export const shouldMerge = (first: number, second: number, limit: number): boolean =>
+  Math.min(first, second) <= limit / UNDERFULL_DIVISOR && first + second <= limit * MERGED_FILL_MAX;
 
 /**
  * This function and the following two build an in-place edit for a change to one element that affects only its leaf.
@@ -23,8 +23,8 @@ export function replacing(
   entry: number,
   value: Uint8Array,
 ): PageEdit | undefined {
-  const tailBytes = tailBytesHere(page, bodyAt(page, entry));
-  if (tailBytes < 0 || isLong(shape, tailBytes, value.length, shape.leafBytes)) return undefined;
+  const tailBytes = inlineTailBytes(page, bodyAt(page, entry));
+  if (tailBytes < 0 || needsOverflowPage(shape, tailBytes, value.length, shape.leafBytes)) return undefined;
   const edit = PageEdit.ofValue(number, page, entry, value);
   return edit.after > shape.leafBytes && edit.after > edit.before ? undefined : edit;
 }
@@ -38,8 +38,8 @@ export function inserting(
   tail: Uint8Array,
   value: Uint8Array,
 ): PageEdit | undefined {
-  if (isLong(shape, tail.length, value.length, shape.leafBytes)) return undefined;
-  const edit = PageEdit.ofNew(number, page, entry, key, tail, value);
+  if (needsOverflowPage(shape, tail.length, value.length, shape.leafBytes)) return undefined;
+  const edit = PageEdit.ofInsertion(number, page, entry, key, tail, value);
   return edit.after > shape.leafBytes ? undefined : edit;
 }
 
@@ -51,8 +51,8 @@ export function removing(
   entry: number,
   isRoot: boolean,
 ): PageEdit | undefined {
-  if (restPageAt(page, entry) !== 0) return undefined;
-  const edit = PageEdit.ofGone(number, page, entry);
-  const mayStay = isRoot ? entriesOf(page) > 1 : edit.after >= shape.leafBytes / SMALL_PART;
+  if (overflowPageAt(page, entry) !== 0) return undefined;
+  const edit = PageEdit.ofRemoval(number, page, entry);
+  const mayStay = isRoot ? entriesOf(page) > 1 : edit.after >= shape.leafBytes / UNDERFULL_DIVISOR;
   return mayStay ? edit : undefined;
 }

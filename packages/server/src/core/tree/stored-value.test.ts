@@ -132,23 +132,26 @@ class Kept {
     stored.note(0, edit, -1);
     stored.changePages();
     const { headEdit } = stored;
-    const room = new Uint8Array(Math.max(headEdit.before, headEdit.after));
-    room.set(this.head);
-    headEdit.makeIn(room);
-    this.head = room.slice(0, headEdit.after);
+    const buffer = new Uint8Array(Math.max(headEdit.before, headEdit.after));
+    buffer.set(this.head);
+    headEdit.makeIn(buffer);
+    this.head = buffer.slice(0, headEdit.after);
   }
 }
 
-test.each(["first", "last", "any"])("in-place removals of the %s element produce the same bytes as general removals", (which) => {
-  const members = 400;
-  const one = new Kept(members);
-  const other = new Kept(members);
-  for (let left = members; left > 0; left -= 1) {
-    const at = { first: 0, last: left - 1, any: (members * 7919) % left }[which] as number;
-    one.remove(at);
-    other.removeLong(at);
-    expect(one.text).toBe(other.text);
-  }
-  // Those of long members, and those that bring pages together, are none.
-  expect(one.small).toBeGreaterThan(members * 0.7);
-});
+test.each(["first", "last", "any"])(
+  "in-place removals of the %s element produce the same bytes as general removals",
+  (which) => {
+    const members = 400;
+    const one = new Kept(members);
+    const other = new Kept(members);
+    for (let left = members; left > 0; left -= 1) {
+      const at = { first: 0, last: left - 1, any: (members * 7919) % left }[which] as number;
+      one.remove(at);
+      other.removeLong(at);
+      expect(one.text).toBe(other.text);
+    }
+    // Those of long members, and those that bring pages together, are none.
+    expect(one.small).toBeGreaterThan(members * 0.7);
+  },
+);

@@ -1,9 +1,9 @@
 import { assert, EMPTY_BYTES, type Slot, u16At, u32At, u64At } from "../base/index.ts";
+import { INNER_BYTES, type Pages, Places, type Shape } from "./cursor.ts";
 import { HeadEdit } from "./head-edit.ts";
 import { childAt, emptyPage, entriesOf } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
-import { INNER_BYTES, type Pages, Places, type Shape } from "./places.ts";
-import { areJoined, inserting, removing, replacing, SMALL_PART } from "./small-edits.ts";
+import { inserting, removing, replacing, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
 import { HAS_ENDS, HAS_PAGES, ID_BYTES, rootNumber } from "./tree-value.ts";
 import { missPage } from "./value-pages.ts";
 
@@ -84,20 +84,20 @@ export class StoredTree extends Places {
     // Popping from a list keeps making its end leaf underfull next to a full one. No merge follows, so an edit is
     // enough.
     const small = removing(this.shape, number, page, entry, true);
-    return small !== undefined && this.#staysAlone(small.after) ? small : undefined;
+    return small !== undefined && this.#avoidsMerge(small.after) ? small : undefined;
   }
 
   /** True if shrinking the leaf to `bytes` causes no merge. Checks the same siblings as the general removal code. */
-  #staysAlone(bytes: number): boolean {
+  #avoidsMerge(bytes: number): boolean {
     const above = this.depth - 1;
     for (let depth = above; depth > 0; depth -= 1)
-      if ((this.path[depth] as Uint8Array).length < INNER_BYTES / SMALL_PART) return false;
+      if ((this.path[depth] as Uint8Array).length < INNER_BYTES / UNDERFULL_DIVISOR) return false;
     const parent = this.path[above] as Uint8Array;
     const entry = this.at[above] as number;
     const lengthOf = (at: number): number => (at === entry ? bytes : this.pageOf(childAt(parent, at)).length);
     const last = Math.min(entry + 2, entriesOf(parent) - 1);
     for (let at = Math.max(0, entry - 1); at < last; at += 1)
-      if (areJoined(lengthOf(at), lengthOf(at + 1), this.shape.leafBytes)) return false;
+      if (shouldMerge(lengthOf(at), lengthOf(at + 1), this.shape.leafBytes)) return false;
     return true;
   }
 

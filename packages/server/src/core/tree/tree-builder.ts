@@ -1,11 +1,11 @@
 import { EMPTY_BYTES } from "../base/index.ts";
+import { INNER_BYTES, type Shape } from "./cursor.ts";
 import type { MemberList } from "./member-list.ts";
-import { bodyBytes, type EntryShape, isLong, pageOfEntries } from "./page.ts";
-import { INNER_BYTES, type Shape } from "./places.ts";
+import { bodyBytes, type EntryShape, needsOverflowPage, pageOfEntries } from "./page.ts";
 import type { ValuePages } from "./value-pages.ts";
 
 /** The fill factor of new pages, which leaves space for later inserts. */
-const FILLED_PART = 0.8;
+const FILL_FACTOR = 0.8;
 const U16_BYTES = 2;
 
 /** A page that is being filled. */
@@ -31,14 +31,14 @@ class OpenPage {
     this.#shape = shape;
     this.#keyBytes = keyBytes;
     this.#slotBytes = keyBytes + U16_BYTES + (level === 0 ? 0 : 8);
-    this.#bytesMax = limit * FILLED_PART;
+    this.#bytesMax = limit * FILL_FACTOR;
     this.#slots = new Uint8Array(limit);
     this.#bodies = new Uint8Array(limit);
     this.boundKey = new Uint8Array(keyBytes);
   }
 
   /** True if an entry with a body of this size fits. */
-  hasRoomFor(bytes: number): boolean {
+  fits(bytes: number): boolean {
     return (this.entries + 1) * this.#slotBytes + this.#bodyBytes + bytes <= this.#bytesMax;
   }
 
@@ -46,7 +46,7 @@ class OpenPage {
     const tailBytes = list.tailBytesOf(member);
     list.copyKey(member, this.#slots, this.#beginEntry());
     this.members += 1;
-    if (isLong(this.#shape, tailBytes, list.valueBytes, limit))
+    if (needsOverflowPage(this.#shape, tailBytes, list.valueBytes, limit))
       return this.#addBody(pages.bodyOf(this.#shape, list.tailOf(member), list.valueOf(member), limit));
     const bodies = this.#bodies;
     const at = this.#bodyBytes;
@@ -117,7 +117,7 @@ export class TreeBuilder {
     const [leaf] = this.#open as [OpenPage];
     for (let i = 0; i < order.length; i += 1) {
       const member = order[i] as number;
-      if (!leaf.hasRoomFor(bodyBytes(this.#shape, list.tailBytesOf(member), list.valueBytes, leafBytes))) {
+      if (!leaf.fits(bodyBytes(this.#shape, list.tailBytesOf(member), list.valueBytes, leafBytes))) {
         this.#close(leaf);
         // The separator is the shortest prefix that distinguishes the element from its predecessor.
         const length = list.commonBytes(member, order[i - 1] as number) + 1 - keyBytes;
@@ -139,7 +139,7 @@ export class TreeBuilder {
       parent = new OpenPage(level, this.#shape, INNER_BYTES);
       this.#open.push(parent);
     }
-    if (!parent.hasRoomFor(bodyBytes(this.#shape, boundTail.length, 0, INNER_BYTES))) {
+    if (!parent.fits(bodyBytes(this.#shape, boundTail.length, 0, INNER_BYTES))) {
       this.#close(parent);
       parent.begin(boundKey, boundTail);
     }

@@ -1,7 +1,7 @@
 import { assert, ByteReader, ByteWriter, EMPTY_BYTES, type Slot, u16At, u32At, u64At } from "../base/index.ts";
+import type { Shape } from "./cursor.ts";
 import { entriesOf } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
-import type { Shape } from "./places.ts";
 import { Tree } from "./tree.ts";
 import { type CutPage, type PageStore, pagesBelow, ValuePages } from "./value-pages.ts";
 
@@ -15,7 +15,7 @@ import { type CutPage, type PageStore, pagesBelow, ValuePages } from "./value-pa
  * The root of tree n is page n + 1. Trailing empty trees are omitted.
  */
 export const HAS_PAGES = 1;
-const HAS_RESTS = 2;
+const HAS_OVERFLOW_PAGES = 2;
 export const HAS_ENDS = 4;
 /**
  * No other collection in the slot has pages under this id. `TreeValue.save` does not write this flag: see
@@ -80,7 +80,7 @@ export class TreeValue {
       this.nextEndMs = u64At(this.#payload, at);
       at += 8;
     }
-    this.pages = new ValuePages(store, slot, this.id, next, (flags & HAS_RESTS) !== 0);
+    this.pages = new ValuePages(store, slot, this.id, next, (flags & HAS_OVERFLOW_PAGES) !== 0);
     this.#stored = payload === undefined ? 0 : (payload[at] as number);
     assert(this.#stored <= shapes.length, "a value has as many trees as its type");
     if (payload === undefined) return;
@@ -150,7 +150,9 @@ export class TreeValue {
     let trees = this.#shapes.length;
     while (trees > 1 && this.countOf(trees - 1) === 0) trees -= 1;
     out.reset();
-    out.u8((id === 0 ? 0 : HAS_PAGES) | (pages.hasRests ? HAS_RESTS : 0) | (this.nextEndMs === 0 ? 0 : HAS_ENDS));
+    out.u8(
+      (id === 0 ? 0 : HAS_PAGES) | (pages.hasRests ? HAS_OVERFLOW_PAGES : 0) | (this.nextEndMs === 0 ? 0 : HAS_ENDS),
+    );
     if (id !== 0) {
       out.u64(id);
       out.u32(pages.next);
@@ -227,7 +229,7 @@ export function valuePages(payload: Uint8Array): CutPage[] {
   if ((flags & HAS_PAGES) === 0) return [];
   const pages: CutPage[] = [];
   for (const { page, leaf } of rootsOf(payload)) {
-    if (leaf === undefined) pages.push({ page, hasMore: true, hasRests: (flags & HAS_RESTS) !== 0 });
+    if (leaf === undefined) pages.push({ page, hasMore: true, hasRests: (flags & HAS_OVERFLOW_PAGES) !== 0 });
     else pages.push(...pagesBelow(leaf, false));
   }
   return pages;

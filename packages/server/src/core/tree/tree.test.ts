@@ -46,11 +46,11 @@ class Stored {
     for (const edit of edits) {
       const page = this.pages.get(edit.number) as Uint8Array;
       // Where it stands, among other bytes.
-      const room = new Uint8Array(Math.max(edit.before, edit.after) + 7).fill(0xee);
-      room.set(page);
-      edit.makeIn(room);
+      const buffer = new Uint8Array(Math.max(edit.before, edit.after) + 7).fill(0xee);
+      buffer.set(page);
+      edit.makeIn(buffer);
       const made = edit.madeOf(page);
-      expect([made.length, bytesEqual(room.subarray(0, edit.after), made)]).toEqual([edit.after, true]);
+      expect([made.length, bytesEqual(buffer.subarray(0, edit.after), made)]).toEqual([edit.after, true]);
       this.pages.set(edit.number, made);
     }
     this.#clear(cut);
@@ -80,7 +80,7 @@ function randomOf(seed: number): (below: number) => number {
 const NO_KEY = new Uint8Array(0);
 const listOf = (tree: Tree): string[] => {
   const found: string[] = [];
-  for (let isThere = tree.seekAt(0); isThere; isThere = tree.next()) found.push(latin1(tree.value));
+  for (let isResident = tree.seekAt(0); isResident; isResident = tree.next()) found.push(latin1(tree.value));
   return found;
 };
 
@@ -224,7 +224,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
     other.change((otherTree) =>
       stored.change((tree) => {
         const found: string[] = [];
-        for (let isThere = otherTree.seekAt(0); isThere; isThere = otherTree.next())
+        for (let isResident = otherTree.seekAt(0); isResident; isResident = otherTree.next())
           if (tree.follow(otherTree)) found.push(latin1(tree.key) + latin1(tree.tail));
         expect(found).toEqual(others.filter((one) => model.has(one)).sort());
         const all: string[] = [];

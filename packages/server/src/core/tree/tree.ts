@@ -1,4 +1,5 @@
 import { assert, EMPTY_BYTES } from "../base/index.ts";
+import { INNER_BYTES } from "./cursor.ts";
 import type { MemberList } from "./member-list.ts";
 import {
   bodyAt,
@@ -9,14 +10,13 @@ import {
   type NewEntry,
   part,
   separatorAt,
-  setBelow,
+  setSubtreeCount,
   shortBody,
   slotAt,
   splice,
 } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
-import { INNER_BYTES } from "./places.ts";
-import { Removing } from "./removing.ts";
+import { TreeWithRemoval } from "./removal.ts";
 import { inserting, replacing } from "./small-edits.ts";
 import { TreeBuilder } from "./tree-builder.ts";
 
@@ -25,7 +25,7 @@ import { TreeBuilder } from "./tree-builder.ts";
  * key and tail. The key of an inner entry is a lower bound of its subtree. The first entry's key is ignored, because
  * the parent holds that bound; leading children can therefore be unlinked without updating a key.
  */
-export class Tree extends Removing {
+export class Tree extends TreeWithRemoval {
   /** Replaces the value of the current element. */
   replace(value: Uint8Array): void {
     const depth = this.depth;
@@ -35,7 +35,7 @@ export class Tree extends Removing {
     const edit = replacing(shape, this.numbers[depth] as number, page, entry, value);
     if (edit !== undefined) return this.editLeaf(edit);
     const body = this.pages.bodyOf(shape, this.tail, value, shape.leafBytes);
-    this.pages.deleteRests(page, entry, entry + 1);
+    this.pages.deleteOverflowPages(page, entry, entry + 1);
     const changed = splice(page, entry, 1, { key: this.key, body, child: 0, below: 0 });
     this.#commit(depth, page, changed, 0);
   }
@@ -88,7 +88,7 @@ export class Tree extends Removing {
         return this.#recountAbove(depth, delta);
       }
       page = splice(old, at + 1, 0, added);
-      setBelow(page, at, membersOf(left));
+      setSubtreeCount(page, at, membersOf(left));
     }
     this.put(this.numbers[depth] as number, page);
     this.#recountAbove(depth, delta);

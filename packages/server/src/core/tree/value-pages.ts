@@ -1,5 +1,5 @@
 import { assert, type Slot } from "../base/index.ts";
-import { bodyOf, childAt, type EntryShape, entriesOf, levelOf, restPageAt } from "./page.ts";
+import { bodyOf, childAt, type EntryShape, entriesOf, levelOf, overflowPageAt } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 
 /** The store that holds the pages of all collections. */
@@ -140,7 +140,7 @@ export class ValuePages {
     return number;
   }
 
-  addRest(rest: Uint8Array): number {
+  addOverflowPage(rest: Uint8Array): number {
     this.hasRests = true;
     return this.add(rest);
   }
@@ -170,17 +170,17 @@ export class ValuePages {
   }
 
   /** Unlinks the subtree with this root, for later garbage collection. */
-  cutOff(number: number, level: number): void {
+  unlink(number: number, level: number): void {
     const { hasRests } = this;
     if (this.cut === NO_PAGES) this.cut = [];
     (this.cut as CutPage[]).push({ page: number, hasMore: level > 0 || hasRests, hasRests });
   }
 
   /** Deletes the overflow pages of a range of entries that are being removed. */
-  deleteRests(page: Uint8Array, first: number, end: number): void {
+  deleteOverflowPages(page: Uint8Array, first: number, end: number): void {
     if (!this.hasRests) return;
     for (let i = first; i < end; i += 1) {
-      const rest = restPageAt(page, i);
+      const rest = overflowPageAt(page, i);
       if (rest !== 0) this.delete(rest);
     }
   }
@@ -191,7 +191,7 @@ export function pagesBelow(page: Uint8Array, hasRests: boolean): CutPage[] {
   const level = levelOf(page);
   const below: CutPage[] = [];
   for (let i = 0, entries = entriesOf(page); i < entries; i += 1) {
-    const rest = restPageAt(page, i);
+    const rest = overflowPageAt(page, i);
     if (rest !== 0) below.push({ page: rest, hasMore: false, hasRests: false });
     if (level > 0) below.push({ page: childAt(page, i), hasMore: level > 1 || hasRests, hasRests });
   }

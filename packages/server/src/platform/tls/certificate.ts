@@ -148,10 +148,6 @@ function parsed<T>(file: string, parse: () => T): T {
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
     const encrypted = code === "ERR_MISSING_PASSPHRASE" || message.includes("interrupted or cancelled");
-    throw unusable(
-      file,
-      encrypted ? "the key is encrypted: provide an unencrypted key" : message,
-      cause,
-    );
+    throw unusable(file, encrypted ? "the key is encrypted: provide an unencrypted key" : message, cause);
   }
 }

@@ -4,7 +4,7 @@ import { Pieces } from "../base/index.ts";
 const pieces = new Pieces(64 * 1024);
 
 /** Allocates a zeroed page. Memory is never reused, so a view of a page stays valid. */
-export const roomFor = (bytes: number): Uint8Array => pieces.take(bytes);
+export const allocatePage = (bytes: number): Uint8Array => pieces.take(bytes);
 
 /** Returns a copy of the page that the caller may modify. */
 export const copyOf = (page: Uint8Array): Uint8Array => pieces.copy(page);

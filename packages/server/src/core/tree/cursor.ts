@@ -1,26 +1,26 @@
 import { EMPTY_BYTES, u16At } from "../base/index.ts";
 import {
-  belowAt,
   bodyAt,
   childAt,
-  compareHere,
+  compareInline,
   type EntryShape,
   entriesOf,
   HEAD_BYTES,
+  inlineTailBytes,
+  inlineValue,
   levelOf,
   membersBefore,
-  restBytesOf,
-  restPageAt,
+  overflowBytesOf,
+  overflowPageAt,
   slotAt,
   slotBytesOf,
+  subtreeCountAt,
   tailAt,
-  tailBytesHere,
   valueAt,
-  valueHere,
   valueLengthAt,
   valueStart,
 } from "./page.ts";
-import { copyOf } from "./room.ts";
+import { copyOf } from "./page-allocator.ts";
 
 /** The access to a collection's pages that a cursor needs. */
 export interface Pages {
@@ -164,7 +164,7 @@ export abstract class Places<From extends Pages = Pages> {
   }
 
   #compareTail(page: Uint8Array, entry: number, tail: Uint8Array): number {
-    const order = compareHere(page, bodyAt(page, entry), tail);
+    const order = compareInline(page, bodyAt(page, entry), tail);
     if (order !== undefined) return order;
     const whole = tailAt(page, entry, this.pages);
     const common = Math.min(whole.length, tail.length);
@@ -186,7 +186,7 @@ export abstract class Places<From extends Pages = Pages> {
       this.#enter(depth, number, page, entry);
       if (isLeaf) return this.found;
       number = childAt(page, entry);
-      if (this.#isAhead && !this.#isThere(number)) this.#missAhead(depth, 1);
+      if (this.#isAhead && !this.#isResident(number)) this.#readAheadAndAbort(depth, 1);
     }
   }
 
@@ -227,7 +227,7 @@ export abstract class Places<From extends Pages = Pages> {
   /** Compares from the last byte, because elements often share a prefix. */
   #hasTail(page: Uint8Array, entry: number, tail: Uint8Array): boolean {
     const body = bodyAt(page, entry);
-    const length = tailBytesHere(page, body);
+    const length = inlineTailBytes(page, body);
     if (length < 0) return this.#compareTail(page, entry, tail) === 0;
     if (length !== tail.length) return false;
     for (let i = length - 1; i >= 0; i -= 1) if (page[body + 2 + i] !== tail[i]) return false;
@@ -248,17 +248,17 @@ export abstract class Places<From extends Pages = Pages> {
       // Scan from the nearer end, because lists and streams are read at both ends.
       let entry = 0;
       if (left < members / 2) {
-        for (let below = belowAt(page, 0); left >= below; below = belowAt(page, entry)) {
+        for (let below = subtreeCountAt(page, 0); left >= below; below = subtreeCountAt(page, entry)) {
           left -= below;
           entry += 1;
         }
       } else {
         entry = entriesOf(page) - 1;
-        let first = members - belowAt(page, entry);
-        for (; first > left; first -= belowAt(page, entry)) entry -= 1;
+        let first = members - subtreeCountAt(page, entry);
+        for (; first > left; first -= subtreeCountAt(page, entry)) entry -= 1;
         left -= first;
       }
-      members = belowAt(page, entry);
+      members = subtreeCountAt(page, entry);
       this.#enter(depth, number, page, entry);
       number = childAt(page, entry);
     }
@@ -326,7 +326,7 @@ export abstract class Places<From extends Pages = Pages> {
     this.at[depth] = (this.at[depth] as number) + step;
     for (const leaf = this.depth; depth < leaf; depth += 1) {
       const number = childAt(this.path[depth] as Uint8Array, this.at[depth] as number);
-      if (!this.#isThere(number)) this.#missAhead(depth, step);
+      if (!this.#isResident(number)) this.#readAheadAndAbort(depth, step);
       const page = this.pageOf(number);
       this.#enter(depth + 1, number, page, step > 0 ? 0 : entriesOf(page) - 1);
     }
@@ -334,7 +334,7 @@ export abstract class Places<From extends Pages = Pages> {
     return true;
   }
 
-  #isThere(number: number): boolean {
+  #isResident(number: number): boolean {
     return number === this.rootNumber || this.pages.has(number);
   }
 
@@ -343,10 +343,10 @@ export abstract class Places<From extends Pages = Pages> {
    * parent, and aborts the command. Restarting the command for each leaf, or for each parent, would take quadratic
    * time.
    */
-  #missAhead(depth: number, step: 1 | -1): never {
+  #readAheadAndAbort(depth: number, step: 1 | -1): never {
     let left = Math.max(LEAVES_AHEAD_MIN, this.#leaves);
     for (let above = depth; above >= 0 && left > 0; above -= 1)
-      left = this.#lookBelow(this.path[above] as Uint8Array, (this.at[above] as number) + step, step, left);
+      left = this.#readAheadBelow(this.path[above] as Uint8Array, (this.at[above] as number) + step, step, left);
     return this.pages.missing();
   }
 
@@ -354,16 +354,16 @@ export abstract class Places<From extends Pages = Pages> {
    * Requests up to `pages` pages below an inner page, starting at entry `from`. Returns how many remain to be
    * requested.
    */
-  #lookBelow(page: Uint8Array, from: number, step: 1 | -1, pages: number): number {
+  #readAheadBelow(page: Uint8Array, from: number, step: 1 | -1, pages: number): number {
     const entries = entriesOf(page);
     let left = pages;
     for (let i = from; left > 0 && i >= 0 && i < entries; i += step) {
       const number = childAt(page, i);
-      const isThere = this.pages.has(number);
-      if (!isThere || levelOf(page) === 1) left -= 1;
+      const isResident = this.pages.has(number);
+      if (!isResident || levelOf(page) === 1) left -= 1;
       else {
         const child = this.pages.read(number);
-        left = this.#lookBelow(child, step > 0 ? 0 : entriesOf(child) - 1, step, left);
+        left = this.#readAheadBelow(child, step > 0 ? 0 : entriesOf(child) - 1, step, left);
       }
     }
     return left;
@@ -372,7 +372,7 @@ export abstract class Places<From extends Pages = Pages> {
   /** The current leaf's element count, its size, and the total size of its overflow pages. */
   get leaf(): { readonly members: number; readonly bytes: number; readonly restBytes: number } {
     const page = this.path[this.depth] as Uint8Array;
-    return { members: entriesOf(page), bytes: page.length, restBytes: restBytesOf(page) };
+    return { members: entriesOf(page), bytes: page.length, restBytes: overflowBytesOf(page) };
   }
 
   // --- the current element
@@ -393,7 +393,7 @@ export abstract class Places<From extends Pages = Pages> {
     const bodies = HEAD_BYTES + entriesOf(page) * slotBytes;
     this.keyFrom = slot;
     const body = bodies + u16At(page, slot + keyBytes);
-    const tailBytes = tailBytesHere(page, body);
+    const tailBytes = inlineTailBytes(page, body);
     if (tailBytes < 0) return false;
     this.tailFrom = body + 2;
     this.valueFrom = body + 2 + tailBytes;
@@ -420,7 +420,7 @@ export abstract class Places<From extends Pages = Pages> {
   get valueToKeep(): Uint8Array {
     const page = this.path[this.depth] as Uint8Array;
     const entry = this.at[this.depth] as number;
-    return restPageAt(page, entry) === 0 ? copyOf(valueHere(page, entry)) : this.value;
+    return overflowPageAt(page, entry) === 0 ? copyOf(inlineValue(page, entry)) : this.value;
   }
 
   /** At least the first bytes of the value (`Shape.firstBytes`). Never reads an overflow page. */

@@ -1,4 +1,4 @@
-import type { Places } from "./places.ts";
+import type { Places } from "./cursor.ts";
 
 /**
  * Iterates in order over the union of trees that have the same ordering (a k-way merge). For each distinct element,

@@ -6,7 +6,7 @@ import { type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
 
 /** Sends a join request for a new data directory to several addresses, and collects the replies. */
 export class Knocking implements StreamOwner {
-  readonly #knock: Knock;
+  readonly #joinRequest: Knock;
   readonly #done: (verdicts: readonly Verdict[]) => void;
   readonly #streams: Set<PeerStream> = new Set();
   readonly #verdicts: Verdict[] = [];
@@ -18,10 +18,10 @@ export class Knocking implements StreamOwner {
     env: Env,
     network: Pick<Network, "dial">,
     addresses: readonly string[],
-    knock: Knock,
+    joinRequest: Knock,
     done: (verdicts: readonly Verdict[]) => void,
   ) {
-    this.#knock = knock;
+    this.#joinRequest = joinRequest;
     this.#done = done;
     for (const address of addresses.map(parseSeed)) this.#dial(env, network, address);
   }
@@ -40,11 +40,11 @@ export class Knocking implements StreamOwner {
   }
 
   onOpen(stream: PeerStream): void {
-    stream.bornMs = this.#nowMs;
-    stream.sendKnock(this.#knock);
+    stream.startedMs = this.#nowMs;
+    stream.sendJoinRequest(this.#joinRequest);
   }
 
-  onVerdict(stream: PeerStream, verdict: Verdict): void {
+  onJoinReply(stream: PeerStream, verdict: Verdict): void {
     this.#verdicts.push(verdict);
     this.#end(stream);
   }

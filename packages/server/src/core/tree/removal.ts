@@ -1,22 +1,22 @@
+import { INNER_BYTES, Places, type Shape } from "./cursor.ts";
 import type { MemberList } from "./member-list.ts";
 import {
-  addBelow,
-  belowAt,
+  addSubtreeCount,
   bodyAt,
   childAt,
   emptyPage,
   entriesOf,
   join,
   levelOf,
-  setBelow,
+  setSubtreeCount,
   slotAt,
   splice,
+  subtreeCountAt,
   without,
 } from "./page.ts";
+import { copyOf } from "./page-allocator.ts";
 import { PageEdit } from "./page-edit.ts";
-import { INNER_BYTES, Places, type Shape } from "./places.ts";
-import { copyOf } from "./room.ts";
-import { areJoined, removing, SMALL_PART } from "./small-edits.ts";
+import { removing, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
 import { PageMissing, type ValuePages } from "./value-pages.ts";
 
 /**
@@ -29,7 +29,7 @@ const EDITS_MAX = 8;
 type Left = "nothing" | "little" | "enough";
 
 /** The removal operations of a B+tree: one element, a range, or a batch. */
-export abstract class Removing extends Places<ValuePages> {
+export abstract class TreeWithRemoval extends Places<ValuePages> {
   /** True if this command created the current root page, and so may modify it in place. */
   #ownsRoot = false;
 
@@ -62,8 +62,8 @@ export abstract class Removing extends Places<ValuePages> {
     return number === this.rootNumber ? this.#ownsRoot : this.pages.isOwn(number);
   }
 
-  protected changeBelow(number: number, page: Uint8Array, entry: number, delta: number): void {
-    if (this.isOwn(number)) return addBelow(this.pageOf(number), entry, delta);
+  protected changeSubtreeCount(number: number, page: Uint8Array, entry: number, delta: number): void {
+    if (this.isOwn(number)) return addSubtreeCount(this.pageOf(number), entry, delta);
     for (const { number: other, counts } of this.pages.edits) {
       if (other !== number || counts === undefined) continue;
       counts.push(entry, delta);
@@ -126,7 +126,12 @@ export abstract class Removing extends Places<ValuePages> {
 
   /** Adds `delta` to the element count of the path's entry at this depth. */
   protected recount(depth: number, delta: number): void {
-    this.changeBelow(this.numbers[depth] as number, this.path[depth] as Uint8Array, this.at[depth] as number, delta);
+    this.changeSubtreeCount(
+      this.numbers[depth] as number,
+      this.path[depth] as Uint8Array,
+      this.at[depth] as number,
+      delta,
+    );
   }
 
   /**
@@ -147,7 +152,7 @@ export abstract class Removing extends Places<ValuePages> {
     while (levelOf(this.root) > 0 && entriesOf(this.root) === 1) {
       const number = childAt(this.root, 0);
       const child = this.pages.read(number);
-      this.pages.deleteRests(this.root, 0, 1);
+      this.pages.deleteOverflowPages(this.root, 0, 1);
       // Copy the child: the store's page must not change, but a root that this command owns may.
       this.put(this.rootNumber, copyOf(child));
       this.pages.delete(number);
@@ -176,11 +181,11 @@ export abstract class Removing extends Places<ValuePages> {
       while (this.compare(page, entry, key, tail) < 0) entry += 1;
       entries.push(entry);
     }
-    for (const entry of entries) this.pages.deleteRests(page, entry, entry + 1);
+    for (const entry of entries) this.pages.deleteOverflowPages(page, entry, entry + 1);
     if (entries.length === entriesOf(page)) return "nothing";
     const left = without(page, entries);
     this.put(number, left);
-    return left.length < this.shape.leafBytes / SMALL_PART ? "little" : "enough";
+    return left.length < this.shape.leafBytes / UNDERFULL_DIVISOR ? "little" : "enough";
   }
 
   #removeFromChildren(number: number, page: Uint8Array, members: MemberList, order: Uint32Array): Left {
@@ -200,19 +205,19 @@ export abstract class Removing extends Places<ValuePages> {
         missing = error;
       }
       if (left[entry] === "nothing") this.pages.delete(number);
-      setBelow(changed, entry, belowAt(page, entry) - (to - from));
+      setSubtreeCount(changed, entry, subtreeCountAt(page, entry) - (to - from));
       from = to;
     }
     if (missing !== undefined) throw missing;
     const emptied = [...left.keys()].filter((entry) => left[entry] === "nothing");
-    for (const entry of emptied) this.pages.deleteRests(page, entry, entry + 1);
+    for (const entry of emptied) this.pages.deleteOverflowPages(page, entry, entry + 1);
     if (emptied.length === entries) return "nothing";
     this.put(number, emptied.length === 0 ? changed : without(changed, emptied));
     const stay = left.filter((one) => one !== "nothing");
     for (let entry = stay.length - 2; entry >= 0; entry -= 1) {
       if (stay[entry] === "little" || stay[entry + 1] === "little") this.#merge(number, entry);
     }
-    return this.pageOf(number).length < INNER_BYTES / SMALL_PART ? "little" : "enough";
+    return this.pageOf(number).length < INNER_BYTES / UNDERFULL_DIVISOR ? "little" : "enough";
   }
 
   /** Returns the entry of an inner page whose subtree contains the element. */
@@ -237,8 +242,8 @@ export abstract class Removing extends Places<ValuePages> {
   clear(): void {
     const root = this.pageOf(this.rootNumber);
     const level = levelOf(root);
-    this.pages.deleteRests(root, 0, entriesOf(root));
-    if (level > 0) for (let i = 0; i < entriesOf(root); i += 1) this.pages.cutOff(childAt(root, i), level - 1);
+    this.pages.deleteOverflowPages(root, 0, entriesOf(root));
+    if (level > 0) for (let i = 0; i < entriesOf(root); i += 1) this.pages.unlink(childAt(root, i), level - 1);
     this.put(this.rootNumber, emptyPage(0, this.shape.keyBytes));
     this.count = 0;
   }
@@ -249,15 +254,15 @@ export abstract class Removing extends Places<ValuePages> {
   #cut(number: number, from: number, to: number): boolean {
     const page = this.pageOf(number);
     if (levelOf(page) === 0) {
-      this.pages.deleteRests(page, from, to);
+      this.pages.deleteOverflowPages(page, from, to);
       const left = splice(page, from, to - from, undefined);
       this.put(number, left);
-      return left.length < this.shape.leafBytes / SMALL_PART;
+      return left.length < this.shape.leafBytes / UNDERFULL_DIVISOR;
     }
     let entry = 0;
     let start = from;
     let end = to;
-    for (let below = belowAt(page, 0); start >= below; below = belowAt(page, entry)) {
+    for (let below = subtreeCountAt(page, 0); start >= below; below = subtreeCountAt(page, entry)) {
       start -= below;
       end -= below;
       entry += 1;
@@ -267,7 +272,7 @@ export abstract class Removing extends Places<ValuePages> {
 
   /** Removes a range that starts in the child of `entry`. The indexes are relative to that child's first element. */
   #cutChildren(number: number, page: Uint8Array, entry: number, from: number, to: number): boolean {
-    const below = belowAt(page, entry);
+    const below = subtreeCountAt(page, entry);
     // True if part of the first child remains.
     const staysPartly = from > 0 || to < below;
     const first = staysPartly ? entry + 1 : entry;
@@ -281,23 +286,23 @@ export abstract class Removing extends Places<ValuePages> {
       left -= below;
     }
     let last = first;
-    for (; last < entriesOf(page) && left > 0 && left >= belowAt(page, last); last += 1) {
-      left -= belowAt(page, last);
-      this.pages.cutOff(childAt(page, last), levelOf(page) - 1);
+    for (; last < entriesOf(page) && left > 0 && left >= subtreeCountAt(page, last); last += 1) {
+      left -= subtreeCountAt(page, last);
+      this.pages.unlink(childAt(page, last), levelOf(page) - 1);
     }
-    const lessBehind = last < entriesOf(page) && left > 0 ? left : 0;
-    if (lessBehind > 0 && this.#cut(childAt(page, last), 0, lessBehind)) isSmall = true;
-    if (first === last && lessBehind === 0 && !isSmall) {
-      this.changeBelow(number, page, entry, -less);
-      return page.length < INNER_BYTES / SMALL_PART;
+    const removedFromLast = last < entriesOf(page) && left > 0 ? left : 0;
+    if (removedFromLast > 0 && this.#cut(childAt(page, last), 0, removedFromLast)) isSmall = true;
+    if (first === last && removedFromLast === 0 && !isSmall) {
+      this.changeSubtreeCount(number, page, entry, -less);
+      return page.length < INNER_BYTES / UNDERFULL_DIVISOR;
     }
-    this.pages.deleteRests(page, first, last);
+    this.pages.deleteOverflowPages(page, first, last);
     const changed = splice(page, first, last - first, undefined);
-    if (less > 0) setBelow(changed, entry, below - less);
-    if (lessBehind > 0) setBelow(changed, first, belowAt(changed, first) - lessBehind);
+    if (less > 0) setSubtreeCount(changed, entry, below - less);
+    if (removedFromLast > 0) setSubtreeCount(changed, first, subtreeCountAt(changed, first) - removedFromLast);
     this.put(number, changed);
     if (isSmall) for (let i = first; i >= 0 && i >= first - 2; i -= 1) this.#merge(number, i);
-    return this.pageOf(number).length < INNER_BYTES / SMALL_PART;
+    return this.pageOf(number).length < INNER_BYTES / UNDERFULL_DIVISOR;
   }
 
   /** Merges a child with its right sibling if one of them is underfull and both fit comfortably in one page. */
@@ -307,23 +312,23 @@ export abstract class Removing extends Places<ValuePages> {
     const [left, right] = [childAt(page, entry), childAt(page, entry + 1)];
     const first = this.pageOf(left);
     let second = this.pageOf(right);
-    if (!areJoined(first.length, second.length, this.limit(first))) return;
+    if (!shouldMerge(first.length, second.length, this.limit(first))) return;
     let moved = 0;
     if (levelOf(second) > 0) {
       // The right page's first key becomes significant after the merge, so replace it with the parent's separator.
       const slot = slotAt(page, entry + 1);
       const key = page.slice(slot, slot + this.shape.keyBytes);
       const body = page.slice(bodyAt(page, entry + 1), bodyAt(page, entry + 2));
-      this.pages.deleteRests(second, 0, 1);
-      second = splice(second, 0, 1, { key, body, child: childAt(second, 0), below: belowAt(second, 0) });
+      this.pages.deleteOverflowPages(second, 0, 1);
+      second = splice(second, 0, 1, { key, body, child: childAt(second, 0), below: subtreeCountAt(second, 0) });
       moved = 1;
     }
-    const members = belowAt(page, entry) + belowAt(page, entry + 1);
+    const members = subtreeCountAt(page, entry) + subtreeCountAt(page, entry + 1);
     this.put(left, join(first, second));
     this.pages.delete(right);
-    if (moved === 0) this.pages.deleteRests(page, entry + 1, entry + 2);
+    if (moved === 0) this.pages.deleteOverflowPages(page, entry + 1, entry + 2);
     const changed = splice(page, entry + 1, 1, undefined);
-    setBelow(changed, entry, members);
+    setSubtreeCount(changed, entry, members);
     this.put(number, changed);
   }
 }

@@ -2,13 +2,20 @@ import { isHexId, utf8, utf8Bytes } from "../base/index.ts";
 import type { Knock, NodeInfo, Verdict } from "../cluster/index.ts";
 import { isHost, MalformedPeerBytes } from "./codec.ts";
 
-const VERDICTS: readonly unknown[] = ["begin", "free", "in", "later", "no", "other"] satisfies Verdict["kind"][];
+const JOIN_REPLY_KINDS: readonly unknown[] = [
+  "begin",
+  "free",
+  "in",
+  "later",
+  "no",
+  "other",
+] satisfies Verdict["kind"][];
 const TEXT_CHARACTERS_MAX = 1_024;
 
-export const knockBytes = (knock: Knock): Uint8Array => utf8Bytes(JSON.stringify(knock));
-export const verdictBytes = (verdict: Verdict): Uint8Array => utf8Bytes(JSON.stringify(verdict));
+export const encodeJoinRequest = (joinRequest: Knock): Uint8Array => utf8Bytes(JSON.stringify(joinRequest));
+export const encodeJoinReply = (verdict: Verdict): Uint8Array => utf8Bytes(JSON.stringify(verdict));
 
-export function readKnock(body: Uint8Array): Knock {
+export function readJoinRequest(body: Uint8Array): Knock {
   const { info, plan, token } = fromJson(body) as Partial<Knock>;
   const { id, name, directory, bootCounter, addresses } = (info ?? {}) as Partial<NodeInfo>;
   const ids: unknown[] = [id, directory, ...(plan === undefined ? [] : [plan?.cluster, plan?.node])];
@@ -27,9 +34,9 @@ export function readKnock(body: Uint8Array): Knock {
   return { info: info as Knock["info"], ...(plan && { plan }), ...(token !== undefined && { token }) };
 }
 
-export function readVerdict(body: Uint8Array): Verdict {
+export function readJoinReply(body: Uint8Array): Verdict {
   const { kind, cluster, detail } = fromJson(body) as Partial<Verdict>;
-  if (!VERDICTS.includes(kind) || typeof cluster !== "string" || !isHexId(cluster)) {
+  if (!JOIN_REPLY_KINDS.includes(kind) || typeof cluster !== "string" || !isHexId(cluster)) {
     throw new MalformedPeerBytes("an invalid reply to a join request");
   }
   return { kind: kind as Verdict["kind"], cluster, ...(isText(detail) && { detail }) };
