@@ -33,6 +33,6 @@ export function tooOld(
   // Release 0.1.0 lacks SHERD_LEVEL_TOO_LOW. It shuts down on the code below, but appends advice that does not apply
   // here.
   const advice =
-    "Its data is intact: start the other nodes' version on the same directory. Ignore the advice that follows.";
+    "Its data is intact: start the version that the other nodes run on the same directory. Ignore the advice that follows.";
   return { code: "SHERD_DATA_OLDER_COPY", detail: `${detail} ${advice}` };
 }
