@@ -156,6 +156,8 @@ function effective(group: Group, entry: Entry): { readonly commands: Effective[]
   for (let position = 0; decoder.next(); position += 1) {
     const { opcode, slot, session, sequence, ackedBelow, args } = decoder.command;
     if (session !== NO_SESSION) {
+      // A session that a client has named is never one of a node.
+      if (decoder.command.isFromClient && !group.clients.has(session)) continue;
       noteRetry(group, entry.index, decoder.command);
       if (!isDue(group, session, sequence, ackedBelow)) continue;
       group.firstIndexes.set(`${session} ${sequence}`, entry.index);
