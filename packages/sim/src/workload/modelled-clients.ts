@@ -10,7 +10,7 @@ import { Surveyor } from "./surveyor.ts";
 
 const COLLECTION_USERS = 2;
 /** Requests that a user of collections may draw for each operation of the other clients: this bounds the cost of the model. */
-const REQUESTS_PER_OPERATION = 0.1;
+const REQUESTS_PER_OPERATION = 0.07;
 const NEXT_ROUND_MS = 300;
 const QUIET_ROUNDS = 4;
 const CLOCK_DRIFT_MAX = 0.03;
