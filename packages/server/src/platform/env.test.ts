@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import { PassScheduler } from "./env.ts";
 
-/** How often the event loop goes round until a pass comes, when `busyLooks` of the rounds bring a further request, and each takes `roundMs`. */
+/**
+ * Counts the turns of Node's event loop until an iteration runs, if `busyLooks` of the turns bring another request and
+ * each takes `roundMs`.
+ */
 async function roundsUntilPass(busyLooks: number, roundMs = 0): Promise<number> {
   let nowMs = 0;
   const scheduler = new PassScheduler(() => nowMs);

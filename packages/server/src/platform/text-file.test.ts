@@ -48,7 +48,7 @@ test("invalid UTF-8 is rejected with its position", () => {
     `a.txt:${place}: the byte 0x${byte} is not UTF-8: save the file as UTF-8.`;
   expect(refused("name: a\npass: caf\u00e9\n")).toBe(why("2:10", "E9"));
   expect(refused("a\rb\r\nc \u00e4 \u00f6")).toBe(why("3:3", "E4"));
-  // Behind letters of several bytes, and behind a replacement that is in the file.
+  // The invalid byte follows multi-byte characters and a literal replacement character.
   expect(refused(`${Buffer.from("é\ufffd\u{1f600}").toString("latin1")}\u0093`)).toBe(why("1:5", "93"));
   expect(refused("a \u00c3")).toBe(why("1:3", "C3"));
   expect(refused("a\n\n b\0")).toBe("a.txt:3:3: unexpected zero byte: the file is corrupt or is not text.");

@@ -7,7 +7,7 @@ import { RedisOracle, redisVersion } from "../command/testing/redis.ts";
 import { denialOf, readUser, type User } from "./index.ts";
 import { rulesOf } from "./testing/rules.ts";
 
-/** The same rules to Redis and to ours, and then what each lets a user do. */
+/** Gives the same rules to Redis and to sherd, and compares what each allows. */
 const version = redisVersion();
 if (version === undefined) console.warn("SKIPPED: users compared with Redis'; no redis-server 7 on this machine");
 
@@ -22,7 +22,7 @@ function text(value: RespValue | undefined): string {
 
 const everything: readonly CommandSpec[] = allCommands.flatMap((spec) => [spec, ...(spec.subcommands ?? [])]);
 
-/** Commands whose keys are at other places in Redis 7.0, or that it answers otherwise, are not asked for here. */
+/** Excludes commands whose key positions or replies differ in Redis 7.0. */
 const keyed: readonly string[][] = [
   ["get", "K"],
   ["set", "K", "v"],
@@ -130,7 +130,7 @@ describe.skipIf(version === undefined)("as Redis", () => {
           await redis.value(["ACL", "SETUSER", "u"]);
           const accepted: string[] = [];
           for (const one of modifiers) {
-            // What Redis refuses (a pattern behind ~*) ours refuses, too.
+            // sherd rejects the same rules as Redis, such as a pattern after ~*.
             const theirs = text(await redis.value(["ACL", "SETUSER", "u", one]));
             let ours = "OK";
             try {

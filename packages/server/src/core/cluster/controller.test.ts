@@ -27,17 +27,17 @@ const nodeNamed = (number: number): NodeInfo => ({
   directory: undefined,
 });
 
-/** Groups as Raft would have them: each takes a step only for the configuration that it has. */
+/** A model of the Raft groups. Each accepts a step only for its current configuration. */
 class Model {
   map: ClusterMap;
   readonly down: Set<NodeId> = new Set();
   readonly damaged: Set<ReplicaId> = new Set();
   readonly groups: Map<GroupId, { voters: ReplicaId[]; learners: ReplicaId[]; leader: ReplicaId; changes: number }>;
-  /** Replicas that were removed: none comes back. */
+  /** Removed replicas. None may return. */
   readonly gone: Set<ReplicaId> = new Set();
-  /** For how long those that are down have been. */
+  /** How long the nodes that are down have been unreachable. */
   awayMs = 0;
-  /** Replicas that were sent all rows. */
+  /** Replicas that have received a snapshot. */
   made = 0;
   #version = 0;
 
@@ -90,7 +90,7 @@ class Model {
     return node !== undefined && !this.down.has(node);
   };
 
-  /** One look of the controller. `taken` says which of its steps arrive. False: it has nothing to do. */
+  /** Runs the controller once. `taken` decides which steps are delivered. Returns false if there was nothing to do. */
   turn(taken: () => boolean): boolean {
     const reports = new Map<GroupId, GroupReport>();
     for (const [group, state] of this.groups) {
@@ -132,14 +132,14 @@ class Model {
     expect(working * 2).toBeGreaterThan(state.voters.length);
   }
 
-  /** Its rows are damaged, if the group has others that have them. */
+  /** Corrupts the replica, provided that other replicas of its group have the rows. */
   damage(group: GroupId, at: number): void {
     const voters = this.groups.get(group)?.voters ?? [];
     const chosen = voters[at % voters.length] as ReplicaId;
     if (voters.some((one) => one !== chosen && !this.damaged.has(one))) this.damaged.add(chosen);
   }
 
-  /** Without the node every group has a majority, and somebody who can lead it. */
+  /** True if every group has a quorum and a possible leader without the node. */
   canLose(node: NodeId): boolean {
     return [...this.groups].every(([group, { voters }]) => {
       const left = voters.filter((one) => this.nodeOf(group, one) !== node);
@@ -147,7 +147,7 @@ class Model {
     });
   }
 
-  /** Until the controller has nothing to do. */
+  /** Runs until the controller has nothing to do. */
   settle(taken: () => boolean = () => true): void {
     for (let turns = 0; this.turn(taken); turns += 1) expect(turns).toBeLessThan(2_000);
   }
@@ -171,7 +171,7 @@ class Model {
 
 const id = (number: number): NodeId => nodeNamed(number).id;
 
-/** The new directory of a replaced node is there. */
+/** Lets the successor of a replaced node join. */
 function succeed(model: Model, lost: NodeId, number: number): void {
   model.operator((draft) => {
     draft.putNode(nodeNamed(number));
@@ -251,7 +251,7 @@ test("if no other node can host its replicas, a dead node keeps them until a nod
   model.settle();
   expect(loadOf(model, 2)).toBe(0);
   model.expectWhole(3);
-  // Under its name an empty directory is let in, as when an operator had said that the old one is lost.
+  // A new directory may join under the node's name, as if an operator had declared the old one lost.
   const problem = (draft: MembersDraft): string | undefined =>
     letIn(draft, { ...nodeNamed(5), name: "n2" }, { certified: false, tokenHash: undefined, nowMs: 0 });
   model.operator((draft) => expect(problem(draft)).toBeUndefined());

@@ -32,7 +32,7 @@ beforeEach(() => {
   });
 });
 
-/** Work that takes so long, about a megabyte in half a millisecond, and knows it when it is done. */
+/** Work of the given duration, at about a megabyte per half millisecond. Its cost is known only afterwards. */
 const work = (client: string, name: string, ms: number): Turn => ({
   client,
   takeTurn(workMax) {
@@ -50,12 +50,12 @@ function pass(): string {
   gate.pass();
   return taken.join(" ");
 }
-/** From now on for some time. */
+/** Starts a period of foreground load. */
 function othersAsk(): void {
   gate.others.reads = SMALL_REQUESTS_MIN;
   gate.others.tick(nowMs);
 }
-/** A connection whose next command waits; it is written down when it begins. */
+/** A connection with a waiting command, which is recorded when it starts. */
 function connection(name: string, bytes: number): Turn & { ask(): boolean } {
   const one = {
     client: name,
@@ -196,7 +196,7 @@ test("under foreground load, a write that would fill the memtable waits for a fl
   const [a, b] = [connection("a", 1), connection("b", 1)];
   expect([a.ask(), b.ask(), pass()]).toEqual([false, false, ""]);
   flushed?.();
-  // It is full again at once.
+  // The memtable fills up again immediately.
   memtableBytes = memtableBytesMax;
   expect([pass(), pass()]).toEqual(["a", ""]);
   flushed?.();

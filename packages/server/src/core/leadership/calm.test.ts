@@ -16,7 +16,7 @@ const leader: QuiescenceState = {
   transfers: { running: false },
 };
 
-/** Ticks until `toMs`; the nodes given are heard of all the while. */
+/** Ticks until `toMs`, while the given nodes keep sending hints. */
 function run(calm: Calm, fromMs: number, toMs: number, heard = [other, third], mayRest = true): void {
   for (let nowMs = fromMs; nowMs <= toMs; nowMs += TICK_MS) {
     for (const node of heard) calm.heard(node, nowMs);

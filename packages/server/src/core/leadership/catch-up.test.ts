@@ -19,7 +19,7 @@ test("a follower is caught up once it reaches the index in its leader's first hi
   expect([catchUp.isCaughtUp(replica(99)), catchUp.entriesBehind(replica(99))]).toEqual([false, 1]);
   catchUp.heard(G, index(200));
   expect([catchUp.isCaughtUp(replica(100)), catchUp.entriesBehind(replica(100))]).toEqual([true, 0]);
-  // The leader had 200 a hint ago: every other follower has them by now.
+  // The leader reported index 200 one hint ago, so a healthy follower has reached it by now.
   catchUp.heard(G, index(300));
   expect([catchUp.isCaughtUp(replica(100)), catchUp.entriesBehind(replica(100))]).toEqual([true, 200]);
   expect(catchUp.entriesBehind(replica(200))).toBe(0);

@@ -6,7 +6,7 @@ import { CLOCK_OFFSET_MS_MAX, CLOCK_SAMPLES, ClockWatch } from "./clock-watch.ts
 const node = (number: number): NodeId => nodeId(number.toString(16).padStart(40, "0"));
 const FAR = CLOCK_OFFSET_MS_MAX + 1;
 
-/** What a node thinks whose own clock is the first, after it has heard all others. */
+/** The view of the node with the first clock, after it has received samples of all others. */
 function watch(clocks: readonly number[]): ClockWatch {
   const watching = new ClockWatch();
   for (const [at, clock] of clocks.entries()) if (at > 0) watching.heard(node(at), clock, clocks[0] as number);

@@ -18,7 +18,7 @@ interface World {
   readonly leadership: Leadership;
 }
 
-/** The node that the map prefers as the leader of one group with three members; or another one, by its place. */
+/** One node of a group with three members: the preferred leader, or another node chosen by position. */
 function preferred(leaves?: true, place = 0): World {
   const replica = { group: G, id: replicaId(place + 1), leader: 0, electing: false, serves: true };
   const up = new Set<NodeId>();
@@ -68,7 +68,7 @@ test("a leaving replica does not campaign, and the next one is preferred", () =>
 test("the preferred replica does not campaign during a leadership transfer to another replica", () => {
   const { replica, up, campaigns, leadership } = preferred();
   up.add(nodes[1] as NodeId);
-  // The one that was told to lead asks for votes: nobody leads, in a new term.
+  // The target of the transfer is campaigning: there is a new term and no leader.
   replica.electing = true;
   leadership.claim();
   expect(campaigns).toEqual([]);

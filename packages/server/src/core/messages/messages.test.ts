@@ -29,7 +29,7 @@ import {
   type Published,
 } from "./messages.ts";
 
-/** Decodes a message as it comes from a link, whose buffer then takes the next one. */
+/** Decodes a message as a link would, and then reuses the buffer. */
 function received<T>(message: Uint8Array, decode: (input: ByteReader) => T): T {
   const buffer = message.slice();
   const input = new ByteReader(buffer);
@@ -107,7 +107,7 @@ test("hints match their golden bytes, and hints without a clock or last index ar
   await expect(asHex(encodeHints(counted))).toMatchFileSnapshot("golden/hints-with-databases.hex");
   expect(received(encodeHints(counted), decodeHints)).toEqual(counted);
   expect(encodeHints(counted).subarray(0, encodeHints(leveled).length)).toEqual(encodeHints(leveled));
-  // An earlier version reads its part and passes over what follows.
+  // An older version reads the fields that it knows and ignores the rest.
   const asBefore = encodeHints({ ...hints, groups: two.map((hint) => ({ ...hint, last: undefined })) });
   expect(encodeHints(whole).subarray(0, asBefore.length)).toEqual(asBefore);
   const silent: Hints = { ...hints, wallMs: undefined };

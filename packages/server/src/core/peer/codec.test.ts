@@ -82,7 +82,7 @@ const gossipBody = (out: ByteWriter): void => {
   writeNodes(out, [node, planned]);
 };
 
-/** The bytes of version 2. A difference is a new version of the protocol or of the file, never an update of these. */
+/** The bytes of protocol version 2. Never update them: a difference requires a new version of the protocol or file. */
 test("golden bytes", async () => {
   const preamble = new ByteWriter();
   writePreamble(preamble);

@@ -7,7 +7,7 @@ import { PEER_FRAME_BYTES_MAX } from "./limits.ts";
 
 const env = { checksum: crc32 };
 
-/** What a queue writes, into one stream. `taken` says for each write whether the system took all of it at once. */
+/** Collects what a queue writes. `taken` decides for each write whether the kernel accepts all of it at once. */
 function drainInto(queue: FrameQueue, out: Uint8Array[], taken: () => boolean): void {
   let blocked = true;
   while (blocked) {
@@ -22,7 +22,7 @@ function drainInto(queue: FrameQueue, out: Uint8Array[], taken: () => boolean): 
       },
     });
     if (lent === undefined) continue;
-    // Lent bytes may not change until the connection has drained.
+    // Bytes that the connection still uses must not change until it has drained.
     queue.push(new Uint8Array([0xab]));
     out.push(lent.slice());
     queue.drained();
@@ -104,7 +104,7 @@ test("the parts of a message are not copied, and arrive as one message that the 
   expect(written.slice(1, 4)).toEqual(parts);
   const got: Uint8Array[] = [];
   const reader = new FrameReader(env, PEER_FRAME_BYTES_MAX);
-  // Views, which those of shorter messages could not be.
+  // The receiver keeps these views, which it could not do for shorter messages.
   const keep = (message: Uint8Array): boolean => got.push(message) > 0;
   for (const bytes of written) {
     for (const half of [bytes.subarray(0, 9), bytes.subarray(9)]) {

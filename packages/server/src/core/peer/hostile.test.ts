@@ -7,7 +7,7 @@ import { beginFrame, endFrame } from "./frames.ts";
 import { PEER_HANDSHAKES_MAX } from "./peers.ts";
 import { addresses, hex, TestCluster, type TestNode } from "./testing/cluster.ts";
 
-/** Whoever connects to a node's peer port and writes what it likes. */
+/** A client that connects to a node's peer port and writes arbitrary bytes. */
 class Attacker {
   readonly #network: Network;
   readonly #cluster: TestCluster;
@@ -54,7 +54,7 @@ function pair(): { cluster: TestCluster; a: TestNode; b: TestNode; attacker: Att
   return { cluster, a, b, attacker: new Attacker(cluster) };
 }
 
-/** A valid greeting, as a member that A has not met yet would say it. */
+/** A valid hello from a member that A has not seen yet. */
 function greeting(a: TestNode): Uint8Array {
   const out = new ByteWriter();
   writePreamble(out);

@@ -47,7 +47,7 @@ test("a seed that is an alias of a connected node is dialed occasionally and dis
   const before = a.peers?.numbers()["peerDials"] as number;
   cluster.pass(30_000);
   expect([a.events, b.events]).toEqual([[], []]);
-  // One a second for the absent node, one in five seconds for the seed.
+  // One dial per second for the absent node, and one per five seconds for the seed.
   const dials = (a.peers?.numbers()["peerDials"] as number) - before;
   expect(dials).toBeGreaterThan(25);
   expect(dials).toBeLessThan(60);
@@ -128,7 +128,7 @@ test("a node that is given its own address as a seed, twice, dials it once and k
   b.kill();
   const before = a.peers?.numbers()["peerDials"] as number;
   cluster.pass(10_000);
-  // Pauses of half to one second to the killed node, none to itself.
+  // The killed node is redialed every 0.5 to 1 s. The node never redials itself.
   expect((a.peers?.numbers()["peerDials"] as number) - before).toBeLessThan(30);
   expect(a.events.filter((event) => event.startsWith("refused"))).toEqual([]);
 });

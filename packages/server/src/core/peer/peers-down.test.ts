@@ -106,7 +106,7 @@ test("a host that vanishes is noticed on both sides, and found again", () => {
   cluster.pass(PEER_SILENCE_MS - 1_500);
   expect(a.events).toEqual([]);
   cluster.pass(3_000);
-  // Down, never gone: nobody said that the process ended.
+  // The node is reported as down but not as exited, because no connection was refused.
   expect(a.events).toEqual(["down b"]);
   expect(b.events.toSorted()).toEqual(["down a", "down c"]);
   expect(a.isUp(c)).toBe(true);
@@ -137,7 +137,7 @@ test("a stall of this process makes no peer look silent", () => {
   startAll(all);
   cluster.pass(2_000);
   for (const node of all) node.events.length = 0;
-  // A does not run for 4 s: the others tick, A does not. Then what came meanwhile is read.
+  // A stalls for 4 s while the others keep ticking. It then reads what arrived meanwhile.
   const stalled = a.peers;
   a.peers = undefined;
   cluster.world.stall(a.at);

@@ -34,7 +34,7 @@ test("a node that lost its disk is refused by each other node, under its old id"
     const plan = all.map((node) => node.planned());
     for (const node of all) node.kill();
     b.loseDisk();
-    // The one that is there is enough: what it knows of directories is on its disk.
+    // One peer suffices, because the directory ids that it knows are on its disk.
     all.find((node) => node.name === survivor)?.start(plan);
     b.start(plan);
     cluster.pass(500);
@@ -99,7 +99,7 @@ test("a peer's identity is durable before its first message is delivered", () =>
     atFirstMessage ??= a.files.get("peers");
   };
   startAll(all);
-  // No tick: the write must not be one that waits for the next.
+  // Do not tick: the write must not wait for the next tick.
   cluster.world.run();
   b.send(a, bytes("hello"));
   b.flush();
@@ -124,7 +124,7 @@ test("two processes with the same id do not shut each other down", () => {
   expect(a.logs.some((line) => line.includes("SHERD_PEER_SAME_ID"))).toBe(true);
 });
 
-/** Nodes that have met and begun, so far as `begun` says; each with the plan that all were made from. */
+/** Connected nodes, all created from the same plan. `begun` says whether they have passed the bootstrap barrier. */
 function lived(names: readonly string[]): {
   cluster: TestCluster;
   all: TestNode[];
@@ -167,7 +167,7 @@ test("a node with data from before the cluster was bootstrapped again shuts down
   expect(refusals(all)).toEqual(["e refused SHERD_DATA_OUTLIVED"]);
   expect(late.refusal).toMatch(/^These nodes were bootstrapped with other data directories than this node knows: .*b/);
   expectAllUp(others);
-  // Nobody has written down what it had.
+  // No peer has recorded the late node's directory.
   late.loseDisk();
   run([late]);
   expectAllUp(all);
@@ -202,7 +202,7 @@ test("until wiped nodes pass the bootstrap barrier, the node that has its data s
   run([last]);
   expect(refusals([last])).toEqual([]);
   expect(refusals(others).toSorted()).toEqual(["a", "b", "c", "d"].map((name) => `${name} refused SHERD_DATA_EMPTIED`));
-  // They are begun anew with directories that are new once more, and so is the last one now.
+  // All nodes, now including the last one, are bootstrapped again with new directories.
   last.kill();
   last.loseDisk();
   run(all);
@@ -212,7 +212,7 @@ test("until wiped nodes pass the bootstrap barrier, the node that has its data s
 test("a new node that knows a peer by a directory that was never used yields to that peer", () => {
   const { all, run } = lived(["a", "b", "c", "d"]);
   const [a, b, c, d] = all as [TestNode, TestNode, TestNode, TestNode];
-  // It met the others before they had begun, and was away when they were emptied and did.
+  // The node connected before the others had bootstrapped, and was down when they were wiped and bootstrapped.
   d.kill();
   d.begun = false;
   beginAnew([a, b, c], true);
@@ -222,7 +222,7 @@ test("a new node that knows a peer by a directory that was never used yields to 
   expectAllUp([a, b, c]);
 });
 
-/** The nodes have changed since the cluster began, and so has its id; those that know call it `now`. */
+/** The membership has changed since bootstrap. Nodes that know this use the cluster id `now`. */
 function changed(node: TestNode, members: readonly TestNode[], former: readonly TestNode[] = []): PeersMap {
   const began = node.mapOf(members.map((member) => member.planned()));
   const membership = { ...membershipOf({ ...began, version: 0, metaReplicas: [], shards: [] }), version: 1 };
@@ -237,7 +237,7 @@ test("a member that does not know the new cluster id is accepted, and is sent he
   for (const node of [a, b]) node.peers?.update(changed(node, all));
   cluster.pass(500);
   expectAllUp([a, b]);
-  // Only the others know where it is.
+  // Only the other nodes know this node's address.
   c.files = new Map();
   c.start([c.planned()]);
   cluster.pass(3_000);
@@ -255,7 +255,7 @@ test("initial nodes that were bootstrapped again shut down when they reach the c
   const later = cluster.node("later", "hostL:1");
   later.clusterId = NOW;
   later.start([], []);
-  // It has never heard of them, nor do its lists of removed nodes go back so far.
+  // The live cluster does not know these nodes, and its list of removed nodes does not go back that far.
   later.peers?.update({ ...changed(a, [later]) });
   startAll(all, ["hostL:1"]);
   cluster.pass(3_000);
@@ -274,10 +274,10 @@ test("initial nodes that were bootstrapped again shut down even if the live clus
     node.start([a, b, c, later, another].map((each) => each.planned()));
   }
   cluster.pass(3_000);
-  // One of the first is a member still, and has lost its disk with those that are none.
+  // One initial node is still a member, and lost its disk together with the former members.
   for (const node of [later, another]) node.peers?.update(changed(a, [a, later, another], [b, c]));
   beginAnew(all, false);
-  // Of the others nobody can be reached.
+  // None of the other nodes is reachable.
   for (const node of [later, another]) node.kill();
   run(all);
   expectAllUp(all);

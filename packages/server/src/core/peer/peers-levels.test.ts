@@ -4,10 +4,10 @@ import { NEW_MARKS } from "../cluster/index.ts";
 import type { TestNode } from "./testing/cluster.ts";
 import { expectAllUp, startAll, three } from "./testing/three.ts";
 
-/** It was told that the upgrade is finished. */
+/** Finishes the upgrade on this node. */
 const FINISHED = { marked: LEVEL_NEWEST, least: LEVEL_NEWEST, without: [] };
 
-/** Ends and starts again with a version that speaks levels up to `newest`. */
+/** Restarts the node with a version that supports levels up to `newest`. */
 function restart(node: TestNode, all: readonly TestNode[], newest: number): void {
   if (node.peers !== undefined) node.kill();
   node.newest = newest;

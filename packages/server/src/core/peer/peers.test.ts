@@ -81,7 +81,7 @@ test("a peer that does not read: the queue is bounded, the rest is dropped and c
   expect(queued).toBeLessThanOrEqual(PEER_QUEUE_BYTES_MAX);
   expect(queued).toBeGreaterThan(PEER_QUEUE_BYTES_MAX - 2 * message.length);
   expect(dropped).toBeGreaterThan(30);
-  // The other links do not suffer.
+  // The other links are not affected.
   a.send(c, bytes("still here"));
   a.flush();
   cluster.pass(100);
@@ -103,7 +103,7 @@ test("a node without a plan connects through a seed and discovers all nodes", ()
   cluster.pass(1_000);
   for (const node of all) expect(newcomer.knows(node)).toBe(node.at);
   expect(a.knows(newcomer)).toBe("hostN:1");
-  // The map lists it, and it learns the map: links in both directions.
+  // Once the map lists the node and the node has the map, links are up in both directions.
   const map = [...all, newcomer].map((node) => node.planned());
   for (const node of [a, b, c, newcomer]) node.peers?.update(node.mapOf(map));
   cluster.pass(1_000);

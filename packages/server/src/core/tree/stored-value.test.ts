@@ -12,7 +12,7 @@ import {
 
 const NONE = new Uint8Array(0);
 const SLOT = slot(7);
-/** The second tree has few members, and so no pages. */
+/** The second tree has few elements, and so no pages. */
 const SHAPES = [
   { keyBytes: 2, leafBytes: 256 },
   { keyBytes: 0, leafBytes: 256 },
@@ -22,7 +22,7 @@ const NO_PAGES: StoredPages = { page: () => undefined, editPage: () => undefined
 
 const keyOf = (number: number): Uint8Array => Uint8Array.of(number >>> 8, number);
 
-/** Members with even keys up to twice their number; each tenth is too long for a leaf. */
+/** Elements with even keys, up to twice their count. Every tenth element needs an overflow page. */
 function valueWith(members: number): {
   readonly head: Uint8Array;
   readonly pages: ReadonlyMap<number, Uint8Array | null>;
@@ -49,7 +49,7 @@ test.each([1, 7, 3_000])("a read-only tree finds all %i elements", (members) => 
     return pages.get(number) as Uint8Array;
   };
   const stored = new StoredValue(SHAPES);
-  // It had another value before.
+  // The instance was used for another collection before.
   stored.open(valueWith(20).head, NO_PAGES, SLOT);
   stored.open(head, { ...NO_PAGES, page }, SLOT);
   const [tree, other] = stored.trees as [StoredTree, StoredTree];
@@ -76,7 +76,7 @@ test("a page that is not in memory aborts the command", () => {
   expect(() => stored.trees[0]?.seekAt(0)).toThrow(PageMissing);
 });
 
-/** A value with its pages, which is changed in one way or the other. */
+/** A collection with its pages, which can be changed through either code path. */
 class Kept {
   head: Uint8Array;
   readonly pages: Map<number, Uint8Array | null>;
@@ -89,7 +89,7 @@ class Kept {
     this.pages = new Map(pages);
   }
 
-  /** All of it. */
+  /** The complete stored state. */
   get text(): string {
     const pages = [...this.pages].sort(([a], [b]) => a - b);
     return pages.reduce((text, [number, page]) => `${text} ${number}:${page && latin1(page)}`, latin1(this.head));
@@ -115,7 +115,7 @@ class Kept {
     this.head = payload.slice();
   }
 
-  /** By a small change if that is enough. */
+  /** Uses an in-place edit where possible. */
   remove(at: number): void {
     const stored = this.#stored;
     const pages: StoredPages = {
@@ -151,7 +151,7 @@ test.each(["first", "last", "any"])(
       other.removeLong(at);
       expect(one.text).toBe(other.text);
     }
-    // Those of long members, and those that bring pages together, are none.
+    // Removals that involve an overflow page or a merge are not done in place.
     expect(one.small).toBeGreaterThan(members * 0.7);
   },
 );

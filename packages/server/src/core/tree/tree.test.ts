@@ -12,7 +12,7 @@ import {
   valuePages,
 } from "./index.ts";
 
-/** A value in a map of pages, saved after each change as a command does. */
+/** A collection in a map of pages, saved after each change as a command would save it. */
 class Stored {
   readonly pages: Map<number, Uint8Array> = new Map();
   readonly #shapes: readonly Shape[];
@@ -30,7 +30,7 @@ class Stored {
 
   change<T>(run: (tree: Tree, value: TreeValue) => T): T {
     const value = new TreeValue(this.#shapes, this.#payload, this.#store, slot(0));
-    // To look at all of them each time would take too long.
+    // Checking all pages every time would take too long.
     this.#changes += 1;
     const before =
       this.#changes % 20 > 0 ? [] : Array.from(this.pages.values(), (page) => [page, page.slice()] as const);
@@ -45,7 +45,7 @@ class Stored {
     }
     for (const edit of edits) {
       const page = this.pages.get(edit.number) as Uint8Array;
-      // Where it stands, among other bytes.
+      // Apply the edit in place, between other bytes.
       const buffer = new Uint8Array(Math.max(edit.before, edit.after) + 7).fill(0xee);
       buffer.set(page);
       edit.makeIn(buffer);
@@ -84,7 +84,7 @@ const listOf = (tree: Tree): string[] => {
   return found;
 };
 
-/** Some of them too long for a page. */
+/** Some values need an overflow page. */
 const valueFrom = (int: (below: number) => number, leaf: number): string =>
   "v".repeat(int(40) === 0 ? leaf + int(leaf) : int(40)) + int(1_000_000);
 
@@ -135,7 +135,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by key matches a map (seed %
   const leafBytes = [256, 512, 1024][seed % 3] as number;
   const stored = new Stored([{ keyBytes: 1, leafBytes }]);
   const model = new Map<string, string>();
-  // Long ones, and few keys: tails decide, also between pages.
+  // With long tails and few distinct keys, tails decide the order, also in separators.
   const prefix = seed % 2 === 0 ? "p".repeat(300) : "";
   const memberFrom = (): string => String.fromCharCode(int(4)) + prefix + "m".repeat(int(3)) + int(400);
   for (let step = 0; step < 1_200; step += 1) {
@@ -168,10 +168,10 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by key matches a map (seed %
   expect(stored.pages.size).toBe(0);
 });
 
-/** Values that come together have one length. */
+/** The values in a batch all have the same length. */
 const VALUE_LENGTH = 5;
 
-/** Members by their text: a key of one byte, and the tail. */
+/** Builds elements from text: a one-byte key, followed by the tail. */
 function listedFrom(members: readonly string[], values?: ReadonlyMap<string, string>): MemberList {
   const list = new MemberList(1, 8, VALUE_LENGTH);
   for (const member of members)
@@ -195,7 +195,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
   while (model.size > 0) {
     const share = [1, 3, 20, 1_000][int(4)] as number;
     const from = int(model.size);
-    // Some of all, or all of a range.
+    // Either a random subset or a complete range.
     const names = [...model.keys()].sort();
     const gone = int(2) === 0 ? names.filter(() => int(share) === 0) : names.slice(from, from + int(model.size) + 1);
     stored.change((tree) => {
@@ -206,7 +206,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
     });
     stored.change((tree) => {
       expect(listOf(tree)).toEqual([...model.keys()].sort().map((one) => model.get(one)));
-      // Others come in between.
+      // Insert other elements in between.
       for (let i = int(10); i > 0 && model.size > 20; i -= 1) {
         const member = `${String.fromCharCode(int(4))}${prefix}new${int(1_000)}`;
         const [key, tail] = [latin1Bytes(member.slice(0, 1)), latin1Bytes(member.slice(1))];
@@ -216,7 +216,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
         model.set(member, "x");
       }
     });
-    // Those of another tree, some of which are in this one.
+    // The elements of another tree, some of which are also in this one.
     const others = [...model.keys()].filter(() => int(3) === 0).concat("\x02x", "\x01");
     const otherList = listedFrom(others);
     const other = new Stored([{ keyBytes: 1, leafBytes }]);

@@ -18,7 +18,7 @@ import { Upgrade } from "./upgrade.ts";
 const GROUPS = [META_GROUP, groupId(1)];
 const idOf = (name: string): NodeId => nodeId(name.repeat(40));
 
-/** One node of a cluster of three, as its upgrade sees it; the node named first leads all groups. */
+/** One node of a three-node cluster, as `Upgrade` sees it. The first node leads all groups. */
 class Side {
   readonly name: string;
   readonly marks: LevelMarks[] = [];
@@ -55,7 +55,7 @@ class Side {
     return this.upgrade.finish(without, { leaderOf: () => (this.leaderless ? undefined : {}) });
   }
 
-  /** What was proposed is applied. */
+  /** Applies the pending proposals. */
   apply(level: number = LEVEL_NEWEST): void {
     for (const request of this.raised.splice(0)) {
       expect([request.spec, request.args]).toEqual([
@@ -68,7 +68,7 @@ class Side {
   }
 }
 
-/** All tell each other what they have to say, then look what is to do. */
+/** All nodes exchange their levels, and then tick. */
 function talk(...sides: Side[]): void {
   for (const from of sides) {
     for (const to of sides) {
@@ -137,7 +137,7 @@ test("the upgrade waits neither for a node declared dead nor for the node that r
   later.upgrade.heard(idOf("b"), b.upgrade.levels);
   later.upgrade.tick();
   expect(later.raised).toHaveLength(GROUPS.length);
-  // It may be repeated, also when the dead one has come back after all.
+  // Finishing is idempotent, even if the node that was declared dead has returned.
   later.up.add(idOf("b"));
   expect(later.finish()).toBeUndefined();
 });

@@ -76,7 +76,7 @@ test("an address without a listener is reported as refused, also when dialed by 
 test("a name that does not resolve fails, and is not taken for refused", async () => {
   const network = await bind();
   const events = new Events();
-  // Two dots in a row: the system knows without asking a name server.
+  // Two consecutive dots make the name invalid without a DNS query.
   network.dial("no..host", 1, events);
   await events.until(() => events.reason !== undefined);
   expect(events.reason).toBe("failed");

@@ -48,7 +48,7 @@ test("nothing is written to a file that reuses the descriptor of a destroyed soc
   const writer = new SocketWriter(server);
   writer.write(Uint8Array.of(1));
   server.destroy();
-  // The system gives out the lowest number that is free.
+  // The kernel assigns the lowest free descriptor.
   const others = Array.from({ length: 20 }, () => openSync(devNull, "w"));
   const write = vi.spyOn(server, "write");
   writer.write(Uint8Array.of(2));

@@ -42,7 +42,7 @@ async function place(
   return { network, lines, tls, files };
 }
 
-/** Waits for a dial's end, which must come without a byte of core having passed. */
+/** Waits for a dial to fail, which must happen before any application data is exchanged. */
 async function refusedDial(from: Place, to: Place): Promise<{ dialed: Events; accepted: number }> {
   let accepted = 0;
   to.network.listen(() => {
@@ -103,12 +103,12 @@ test("peers find each other over TLS; a node that is gone is noticed at once", a
 test("a node with another CA can neither connect nor be connected to, and both sides log why", async () => {
   const [ours, theirs] = [await TestAuthority.create("ours"), await TestAuthority.create("theirs")];
   const [node, stranger] = [await place(ours, "a"), await place(theirs, "x")];
-  // It takes our certificate for good: only ours refuses.
+  // The other node trusts this node's certificate, so only this node refuses.
   const lenient = await place(theirs, "y", { ca: theirs.write("both.pem", theirs.text + ours.text) });
   expect(await refusedDial(stranger, node)).toMatchObject({ dialed: { opened: false, reason: "failed" }, accepted: 0 });
   expect(await refusedDial(node, stranger)).toMatchObject({ dialed: { opened: false, reason: "failed" }, accepted: 0 });
   const { dialed, accepted } = await refusedDial(lenient, node);
-  // TLS 1.3: the dialing side is done before the other one has looked at its certificate.
+  // With TLS 1.3, the dialer completes its handshake before the other side has verified its certificate.
   expect([dialed.bytes, dialed.reason, accepted]).toEqual([0, "ended", 0]);
   const refusals = node.lines.filter(({ fields }) => fields?.["code"] === "SHERD_TLS_HANDSHAKE");
   expect(refusals.map(({ message }) => message)).toEqual([
@@ -163,7 +163,7 @@ test("plain text to a TLS port is closed with a line in the log, and TLS to a pl
     message: "peer port: a client spoke plain text, and this port speaks TLS; its connection was closed",
     fields: { code: "SHERD_TLS_HANDSHAKE", kind: "PLAIN_TEXT" },
   });
-  // Whoever accepts plain text reads a greeting that is none, and closes.
+  // The plain-text listener reads invalid data and closes the connection.
   plain.network.listen((connection) => {
     const events = new Events();
     events.onData = () => connection.close();
@@ -206,7 +206,7 @@ test("a rotation to a new authority needs no restart: both are trusted meanwhile
   await there.until(() => there.bytes === 1);
   expect(open.reason).toBeUndefined();
 
-  // The old authority is dropped, and with it who still has its certificate.
+  // Once the old CA is dropped, nodes that still have its certificates are refused.
   before.write("both.pem", after.text);
   await server.tls?.reload();
   const late = new Events();

@@ -1,4 +1,4 @@
-/** The ways in which editors, shells and machines save the same text. */
+/** The encodings and line endings with which editors, shells and operating systems save the same text. */
 
 const utf16be = (text: string): Buffer => Buffer.from(text, "utf16le").swap16();
 
@@ -21,7 +21,7 @@ const LINES: Readonly<Record<string, (text: string) => string>> = {
   "empty lines around it": (text) => `\n${text}\n \n`,
 };
 
-/** Each with its name. A product that reads the text reads the same from all of them. */
+/** Returns each variant with its name. All of them must decode to the same text. */
 export function* savedWays(text: string): Generator<[way: string, bytes: Buffer]> {
   for (const [lines, change] of Object.entries(LINES)) {
     for (const [encoding, encode] of Object.entries(ENCODINGS)) yield [`${encoding}; ${lines}`, encode(change(text))];

@@ -23,7 +23,7 @@ async function openIdentity(
   const log = (level: string, message: string, fields: Record<string, unknown>): void => {
     lines.push({ level, message, fields });
   };
-  // Looked at only when the test says so.
+  // The files are checked only when the test asks for it.
   const identity = await TlsIdentity.open({ files, use: "server", name: "client ports", log, checkMs: DAY_MS, nowMs });
   onTestFinished(() => identity.close());
   return { identity, lines };
@@ -36,7 +36,7 @@ test("certificates and keys load the same in every encoding and line ending", as
   for (const part of ["cert", "key", "ca"] as const) {
     const text = readFileSync(good[part], "utf8").replaceAll("\r\n", "\n");
     const indented = text.replace(/^/gm, "  ");
-    // What OpenSSL writes above a certificate on request, in whatever encoding names in it have.
+    // OpenSSL can write a text dump above a certificate, with names in any encoding.
     const explained = Buffer.from(`subject=O = Müller\n${text}`, "latin1");
     for (const [way, bytes] of [...savedWays(text), ["indented", indented], ["explained", explained]] as const) {
       const files = { ...good, [part]: authority.write("saved.pem", bytes) };
@@ -112,7 +112,7 @@ test("files that cannot be used are refused by name, each with its reason", asyn
   await expect(readCertificate(clientOnly, "server", Date.now())).rejects.toMatchObject({
     detail: expect.stringContaining("not for servers"),
   });
-  // What clients are verified by need not be what they verify a server by.
+  // The CA that verifies clients need not be the one that signed the server's certificate.
   await readCertificate({ ...foreign, ca: good.ca }, "server", Date.now());
   await readCertificate(serverOnly, "server", Date.now());
   await readCertificate(await authority.issue("any", { usage: "none" }), "node", Date.now());
@@ -158,7 +158,7 @@ test("a bad file keeps the old certificate and is logged once, and a later good 
   const first = identity.certificate;
   lines.length = 0;
 
-  // Between the two files of a rotation, say.
+  // This happens, for example, between the two file writes of a rotation.
   const next = await authority.make("node");
   writeFileSync(files.cert, next.cert);
   await identity.check();

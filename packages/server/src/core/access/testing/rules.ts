@@ -4,13 +4,13 @@ import { hidePassword } from "../rules.ts";
 import type { Secrets } from "../secrets.ts";
 import { changeRules } from "../user.ts";
 
-/** Passwords that are "random" in tests: the same every time. */
+/** Secrets for tests, whose "random" bytes are deterministic. */
 export const testSecrets: Secrets = {
   sha256Hex: (bytes) => createHash("sha256").update(bytes).digest("hex"),
   randomBytes: (count) => new Uint8Array(count).map((_, at) => at),
 };
 
-/** Rules that must be right. */
+/** Builds rules that must be valid. */
 export function rulesOf(text: string, before?: string): string {
   const changed = changeRules(
     before,

@@ -36,7 +36,7 @@ export function addresses(at: string): NodeAddresses {
   return { host, peerPort, respPort: 6379, clusterPort: 7379, grpcPort: 7000, httpPort: 7080 };
 }
 
-/** An environment of which only what peers use is there. */
+/** An `Env` with only the parts that the peer transport uses. */
 export function testEnv(random32: () => number, log: (line: string) => void): Env {
   const absent = (): never => {
     throw new Error("peers do not use this");
@@ -55,7 +55,7 @@ export function testEnv(random32: () => number, log: (line: string) => void): En
   };
 }
 
-/** A data directory, and the node that runs on it. Survives the node's restarts. */
+/** A data directory and the node that runs on it. The object survives the node's restarts. */
 export class TestNode {
   readonly #cluster: TestCluster;
   readonly name: string;
@@ -64,19 +64,19 @@ export class TestNode {
   directory: DirectoryId;
   boots = 0;
   at: string;
-  /** Where it says it is, if that is not where it is. */
+  /** The address that the node advertises, if it differs from the real one. */
   advertised: string | undefined;
   files = new Map<string, Uint8Array>();
   peers: Peers | undefined;
   marks: LevelMarks = FIRST_MARKS;
-  /** The highest level of the version that runs. */
+  /** The highest format level that the running version supports. */
   newest: Level = LEVEL_NEWEST;
   levels: DirectoryLevels | undefined;
-  /** Its replicas have, in the directory that it has. */
+  /** Whether the node has passed the bootstrap barrier with its current directory. */
   begun = false;
-  /** Why the cluster did not let it in, if so. */
+  /** The reason why the cluster refused the node, if it did. */
   refusal: string | undefined;
-  /** What was reported, in order. */
+  /** The events reported to the handler, in order. */
   readonly events: string[] = [];
   readonly logs: string[] = [];
   readonly messages: { from: string; bytes: Uint8Array }[] = [];
@@ -91,7 +91,7 @@ export class TestNode {
     this.at = at;
   }
 
-  /** As the bootstrap plan lists it: nothing is known of its directory or its starts. */
+  /** The node as the bootstrap plan lists it, without a directory id or boot counter. */
   planned(): NodeInfo {
     return {
       id: this.id,
@@ -142,13 +142,13 @@ export class TestNode {
     return new DirectoryLevels(this.marks, save, this.newest);
   }
 
-  /** As kill -9: nothing is closed or saved by the node itself. */
+  /** Like kill -9: the node neither closes nor saves anything. */
   kill(): void {
     this.#cluster.world.kill(this.at);
     this.peers = undefined;
   }
 
-  /** Another disk under the same name and id. */
+  /** Gives the node another disk, under the same name and id. */
   loseDisk(): void {
     this.files = new Map();
     this.directory = directoryId(hex(`new ${this.name}`));
@@ -194,7 +194,7 @@ export class TestNode {
   }
 }
 
-/** Nodes in one memory world, under virtual time. */
+/** Nodes on one in-memory network, in virtual time. */
 export class TestCluster {
   readonly world: MemoryWorld;
   readonly nodes: TestNode[] = [];
@@ -209,7 +209,7 @@ export class TestCluster {
     return node;
   }
 
-  /** So much time, and everything that happens in it. */
+  /** Advances time and runs all events in that period. */
   pass(milliseconds: number): void {
     this.world.run();
     for (let ms = 0; ms < milliseconds; ms += TICK_MS) {

@@ -2,19 +2,19 @@ import { assert } from "../../base/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Network } from "../../env/index.ts";
 
 /**
- * Byte streams in memory, as TCP has them: in order, cut into pieces anywhere, whole unless the connection ends.
- * Everything that happens is an event in one queue, in an order that the seed alone decides.
+ * In-memory byte streams that behave like TCP: ordered, split at arbitrary points, and complete unless the connection
+ * closes. All events pass through one queue, in an order that depends only on the seed.
  *
- * Faults: `kill` (the process is gone: streams end, dialing is refused), `unplug` (the host is gone: nothing arrives,
- * nothing is answered, both ends believe in their streams), `stall` (the process does not read), `closePort`, `reset`.
+ * Faults: `kill` (the process exits: streams close and dials are refused), `unplug` (the host vanishes: nothing is
+ * delivered, and both ends consider their streams open), `stall` (the process stops reading), `closePort` and `reset`.
  */
 export class MemoryWorld {
   readonly #random: () => number;
   readonly #hosts = new Map<string, MemoryHost>();
   #events: (() => void)[] = [];
-  /** Pieces that streams are cut into: 1..pieceBytesMax. */
+  /** Streams are split into chunks of 1 to `pieceBytesMax` bytes. */
   pieceBytesMax = 64 * 1024;
-  /** What a stream takes in before the other end reads. */
+  /** The number of bytes that a stream buffers before the other end reads. */
   bufferBytes = 256 * 1024;
 
   constructor(seed: number) {
@@ -48,7 +48,7 @@ export class MemoryWorld {
     this.#host(address).unplugged = true;
   }
 
-  /** What was sent meanwhile arrives now, unless an end was closed. */
+  /** Delivers the data sent in the meantime, unless an end was closed. */
   plugIn(address: string): void {
     const host = this.#host(address);
     host.unplugged = false;
@@ -58,17 +58,17 @@ export class MemoryWorld {
     }
   }
 
-  /** Another address of the same process, as a second name of its host. */
+  /** Adds another address for the same process, like a second host name. */
   alias(address: string, of: string): void {
     this.#hosts.set(address, this.#host(of));
   }
 
-  /** The process lives on, but takes no more connections. */
+  /** The process keeps running but accepts no more connections. */
   closePort(address: string): void {
     this.#host(address).accept = undefined;
   }
 
-  /** Ends the streams that one process dialed to another, as a router between them may. */
+  /** Closes the streams that one process dialed to another, as a router might. */
   reset(from: string, to: string): void {
     for (const end of this.#host(from).ends) {
       if (end.remote !== to) continue;
@@ -87,7 +87,7 @@ export class MemoryWorld {
     for (const end of host.ends) end.other?.resume();
   }
 
-  /** Until nothing is under way. */
+  /** Runs until no event is pending. */
   run(): void {
     for (let steps = 0; this.#events.length > 0; steps += 1) {
       assert(steps < 1_000_000, "the world comes to rest");
@@ -145,13 +145,13 @@ class MemoryHost implements Network {
   }
 
   #connect(here: MemoryConnection, target: MemoryHost | undefined): void {
-    // Nobody answers: whoever dialed gives up by itself.
+    // There is no reply, so the dialer must time out.
     if (here.closed || this.unplugged || target?.unplugged) return;
     if (target === undefined || !target.alive || target.accept === undefined) {
       here.end(target === undefined ? "failed" : "refused");
       return;
     }
-    // A stalled process still has a kernel: the connection is made, and nobody says a word.
+    // The kernel of a stalled process still accepts the connection, but no data follows.
     const there = new MemoryConnection(target, this.address);
     here.other = there;
     there.other = here;
@@ -162,19 +162,19 @@ class MemoryHost implements Network {
   }
 }
 
-/** One end of a stream, with the bytes that it sent and the other end has not got yet. */
+/** One end of a stream, with the bytes that it has sent and that are still in flight. */
 class MemoryConnection implements Connection {
   readonly remote: string;
   handler: ConnectionHandler | undefined;
   other: MemoryConnection | undefined;
-  /** The handler hears nothing more. */
+  /** True once the handler must receive no more events. */
   closed = false;
   readonly #host: MemoryHost;
   readonly #sent: Uint8Array[] = [];
   #sentBytes = 0;
   #full = false;
   #moving = false;
-  /** After the last byte, the other end hears of the end. */
+  /** The other end is notified of the close after the last byte. */
   #finished = false;
 
   constructor(host: MemoryHost, remote: string) {
@@ -186,7 +186,7 @@ class MemoryConnection implements Connection {
   write(bytes: Uint8Array): boolean {
     assert(this.other !== undefined, "a connection is written to when it is open");
     assert(!this.#full && !this.closed, "nothing is written before the drain, nor after the end");
-    // The kernel's copy: a caller that changes bytes which it does not own any more would be seen.
+    // The kernel's copy. It exposes a caller that modifies bytes while the connection still uses them.
     this.#sentBytes += bytes.length;
     this.#full = this.#sentBytes > this.#host.world.bufferBytes;
     this.#sent.push(this.#full ? bytes : bytes.slice());
@@ -202,7 +202,7 @@ class MemoryConnection implements Connection {
     this.resume();
   }
 
-  /** The process is gone: what it sent and is not there yet is lost. */
+  /** The process has exited, so the bytes in flight are lost. */
   cut(): void {
     this.closed = true;
     this.#finished = true;
@@ -240,7 +240,7 @@ class MemoryConnection implements Connection {
     if (piece.length < first.length) this.#sent.unshift(first.subarray(piece.length));
     this.#sentBytes -= piece.length;
     if (!other.closed) other.handler?.onData(piece);
-    // Valid during the call only: whoever kept a view of it has a view of rubbish.
+    // Overwrite the chunk, so that a handler that kept a view of it sees garbage.
     piece.fill(0xee);
     this.resume();
   }

@@ -4,7 +4,7 @@ import { TestCluster, type TestNode } from "./cluster.ts";
 
 export const bytes = (text: string): Uint8Array => utf8Bytes(text);
 
-/** The messages that a node was given, with their senders. */
+/** The messages that a node has received, with their senders. */
 export const texts = (node: TestNode): string[] =>
   node.messages.map((message) => `${message.from}: ${utf8(message.bytes)}`);
 

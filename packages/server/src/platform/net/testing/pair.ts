@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 
-/** Both ends of a connection, until the test is over. */
+/** Both ends of a connection, which is closed when the test ends. */
 export async function pair(): Promise<{ client: Socket; server: Socket }> {
   const listener = createServer({ allowHalfOpen: true });
   listener.listen(0, "127.0.0.1");

@@ -1,4 +1,4 @@
-/** What tests of networks stand on: a handler whose events can be waited for, and peers over real sockets. */
+/** Fixtures for network tests: a handler whose events can be awaited, and peers on real sockets. */
 import { crc32 } from "node:zlib";
 import { bootCounter, clusterId, directoryId, type NodeId, nodeId, TICK_MS } from "../../../core/base/index.ts";
 import {
@@ -55,7 +55,7 @@ export class Events implements ConnectionHandler {
   }
 }
 
-/** A node of which there is nothing but its peers. */
+/** A node that consists only of the peer transport. */
 export class RealNode {
   readonly id: NodeId;
   readonly network: PlatformNetwork;

@@ -1,4 +1,4 @@
-/** Certificates for tests, made when they are needed. */
+/** Generates certificates for tests on demand. */
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ export interface IssuedFiles extends TlsFiles {
 }
 
 export interface IssueOptions {
-  /** Extended key usage; `none`: the certificate does not say. Default: both. */
+  /** The extended key usage. `none` omits the extension. Defaults to both usages. */
   readonly usage?: "both" | "client" | "server" | "none";
   /** Default: from yesterday, for 60 days. */
   readonly notBeforeMs?: number;
@@ -27,7 +27,7 @@ export interface IssueOptions {
   readonly hosts?: readonly string[];
 }
 
-/** An authority with a directory of its own, which is gone after the test. */
+/** A CA with its own directory, which is removed after the test. */
 export class TestAuthority {
   readonly directory: string;
   /** PEM file of its certificate. */
@@ -45,7 +45,7 @@ export class TestAuthority {
     return `${this.#pair.cert.trimEnd()}\n`;
   }
 
-  /** `parent`: an authority that vouches for this one; else it vouches for itself. */
+  /** `parent` is the CA that signs this one. Without it, the CA is self-signed. */
   static async create(name = "test authority", parent?: TestAuthority): Promise<TestAuthority> {
     const made = await generate([{ name: "commonName", value: name }], {
       keyType: "ec",
@@ -94,7 +94,7 @@ export class TestAuthority {
     return files;
   }
 
-  /** Puts another certificate of that name where the first one is, each file at once. */
+  /** Replaces the certificate of that name with a new one, each file atomically. */
   async replace(files: TlsFiles, name: string, options: IssueOptions = {}): Promise<void> {
     const { cert, key } = await this.make(name, options);
     for (const [path, text] of [
