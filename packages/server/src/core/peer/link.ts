@@ -1,7 +1,9 @@
 import { assert, type Complaints, type NodeId } from "../base/index.ts";
 import type { NodeInfo } from "../cluster/index.ts";
 import type { CloseReason, Env, PeerLinksHandler } from "../env/index.ts";
+import type { PeerRegistry } from "./book.ts";
 import { FrameQueue } from "./frames.ts";
+import { PEER_PING_MS } from "./limits.ts";
 import type { PeerAddress, PeerStream } from "./stream.ts";
 
 const PEER_REDIAL_MS_MIN = 50;
@@ -59,7 +61,7 @@ export class Link {
   #provenAddress: PeerAddress | undefined;
   /** Remaining redials that skip the backoff. */
   #redialsAtOnce: number = PEER_REDIALS_AT_ONCE;
-  pingedMs = 0;
+  #pingedMs = 0;
   /** True if the link has messages for the next flush. */
   dirty = false;
   droppedMessages = 0;
@@ -82,6 +84,20 @@ export class Link {
     const what = "messages to a peer that reads too slowly were dropped";
     complaints.log(nowMs, "warn", `queue ${this.node}`, what, fields);
     this.droppedMessages = 0;
+  }
+
+  /** Call every tick. If the outgoing stream is ready, sends the registry's new changes and, when due, a ping. */
+  sendGossipAndPing(registry: PeerRegistry, nowMs: number): void {
+    const { outgoing } = this;
+    if (outgoing?.peer === undefined) return;
+    if (outgoing.gossipedVersion < registry.version && !outgoing.blocked) {
+      outgoing.sendGossip(registry.changedSince(outgoing.gossipedVersion));
+      outgoing.gossipedVersion = registry.version;
+    }
+    if (nowMs - this.#pingedMs >= PEER_PING_MS) {
+      this.#pingedMs = nowMs;
+      if (outgoing.takeQuiet()) outgoing.sendPing();
+    }
   }
 
   get address(): PeerAddress | undefined {
@@ -124,7 +140,7 @@ export class Link {
     this.#provenAddress = { host: address.host, port: address.port };
     this.prefer(this.#provenAddress);
     this.refused = false;
-    this.pingedMs = nowMs;
+    this.#pingedMs = nowMs;
   }
 
   /** Removes the closed outgoing stream. Returns true if the caller should redial immediately. */

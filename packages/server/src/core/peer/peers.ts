@@ -7,7 +7,6 @@ import { FATAL_REFUSALS, type Hello, type Refusal } from "./codec.ts";
 import { newCounts } from "./counts.ts";
 import { lengthOf } from "./frames.ts";
 import { HandshakeValidator } from "./judgement.ts";
-import { PEER_PING_MS } from "./limits.ts";
 import { Link, peerAddress } from "./link.ts";
 import { Seeds } from "./seeds.ts";
 import { type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
@@ -175,20 +174,9 @@ class PeerNetwork implements Peers, StreamOwner {
   }
 
   #tickLink(link: Link): void {
-    const { outgoing } = link;
     link.logDropped(this.#complaints, this.#nowMs, this.#registry.get(link.node)?.name);
-    if (outgoing?.peer !== undefined) {
-      if (outgoing.gossipedVersion < this.#registry.version && !outgoing.blocked) {
-        outgoing.sendGossip(this.#registry.changedSince(outgoing.gossipedVersion));
-        outgoing.gossipedVersion = this.#registry.version;
-      }
-      if (this.#nowMs - link.pingedMs >= PEER_PING_MS) {
-        link.pingedMs = this.#nowMs;
-        if (outgoing.takeQuiet()) outgoing.sendPing();
-      }
-    } else if (outgoing === undefined && !this.#wanted(link)) {
-      this.#links.delete(link.node);
-    }
+    link.sendGossipAndPing(this.#registry, this.#nowMs);
+    if (link.outgoing === undefined && !this.#wanted(link)) this.#links.delete(link.node);
   }
 
   // --- dialing
