@@ -33,7 +33,7 @@ test("of five new nodes four begin without the fifth, which joins them later, bu
   second.start();
   await second.everyShardWrites(SHARDS);
   expect((await cluster.begin(late).ended).code).toBe(3);
-  expect(cluster.output(late)).toMatch(/SHERD_DATA_OUTLIVED: .*Start it with an empty directory/);
+  expect(cluster.output(late)).toMatch(/SHERD_DATA_OUTLIVED: .*Start the node with an empty directory/);
   await second.everyShardWrites(SHARDS);
   rmSync(cluster.dataOf(late), { recursive: true });
   await cluster.start(late);

@@ -108,7 +108,7 @@ test("the first difference is printed, with all that repeats it", async () => {
 test("nobody there is told at once", async () => {
   const { code, err } = await check("--port", "1");
   expect(err).toBe(
-    "SHERD_UNREACHABLE: RESP at 127.0.0.1:1: connect ECONNREFUSED 127.0.0.1:1. No node answered at the given addresses. Check that the cluster runs and the ports are right; --host is where one of its nodes is.\n",
+    "SHERD_UNREACHABLE: RESP at 127.0.0.1:1: connect ECONNREFUSED 127.0.0.1:1. No node replied at the given addresses. Check that the cluster is running, that the ports are correct, and that --host names one of its nodes.\n",
   );
   expect(code).toBe(2);
 });

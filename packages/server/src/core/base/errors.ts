@@ -1,126 +1,127 @@
 /**
- * Every error a person can meet: a stable code, what happened (filled in where it is thrown) and what to do.
- * `docs/run/errors.md` is generated from this table and checked in CI.
+ * The errors that sherd reports to users and operators. Each entry maps a stable code to advice. The code that throws
+ * the error adds the details. `docs/run/errors.md` is generated from this table, and a test checks that it is current.
  */
 export const errorCatalogue = {
-  // --- starting on a data directory
-  SHERD_DATA_IN_USE: "Another process uses this data directory. Stop it, or start this node on another directory.",
+  // --- Opening a data directory
+  SHERD_DATA_IN_USE:
+    "Another process is using this data directory. Stop that process, or start this node with another directory.",
   SHERD_DATA_OTHER_CLUSTER:
     "The data directory belongs to another cluster. Start with that cluster's file, or with an empty directory.",
   SHERD_DATA_OTHER_NODE:
-    "The data directory belongs to another node. Start it under its own name, or with an empty directory.",
-  SHERD_DATA_FORMAT:
-    "The data was written in a format that this version does not read. Start the version of sherd that wrote it.",
+    "The data directory belongs to another node. Start with that node's name, or with an empty directory.",
+  SHERD_DATA_FORMAT: "This version cannot read the format of the data. Start the version of sherd that wrote it.",
   SHERD_DATA_EMPTIED:
-    "The cluster knows this node with other data. Put the directory back that it had. If that is lost for good: run `sherd cluster replace NAME` with the node's name, and start the node with an empty directory (docs/run/operations.md, A lost node). To begin the whole cluster anew, empty the directories of all nodes.",
+    "The cluster knows this node with a different data directory. Restore the original directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node). To bootstrap the whole cluster again, empty the directories of all nodes.",
   SHERD_DATA_OLDER_COPY:
-    "The cluster has met a later start of this node, so this directory is an old copy and lacks votes and entries. Start the newest directory. If that is lost for good: run `sherd cluster replace NAME` with the node's name, and start the node with an empty directory (docs/run/operations.md, A lost node).",
+    "The cluster has seen a later start of this node, so this directory is an old copy that lacks votes and log entries. Start with the newest directory. If it is lost, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
   SHERD_DATA_OUTLIVED:
-    "The cluster was begun anew while this node was away, and the node's data is of the cluster before. Start it with an empty directory, and it belongs to the new one. Keep the old directory if you may need what is in it: the others do not have it.",
-  SHERD_JOIN_REFUSED: "The cluster does not let the node in. The message says what is to be done.",
+    "The cluster was bootstrapped again while this node was down, so the node's data belongs to the previous cluster. Start the node with an empty directory to join the new cluster. Keep the old directory if you may need its data: the other nodes do not have it.",
+  SHERD_JOIN_REFUSED:
+    "The cluster rejected the node's join request. Correct the reported cause, then start the node again.",
   SHERD_NODE_REMOVED:
-    "The cluster goes on without this node, and has its data elsewhere. Leave it stopped; its directory can be deleted. To let the machine in again, start it with an empty directory and --join.",
-  SHERD_DATA_FOREIGN_FILE: "The directory holds files that are not sherd's. Choose an empty directory.",
+    "This node was removed from the cluster, and other nodes hold its data. Leave it stopped; you can delete its directory. To add the host again, start a node with an empty directory and --join.",
+  SHERD_DATA_FOREIGN_FILE: "The directory contains files that sherd did not create. Choose an empty directory.",
   SHERD_DATA_OWNER:
-    "Start the node as the owner of its data directory; or make that directory, and give it, but nothing above it, to the user that the node runs as (chown -R USER DIRECTORY).",
-  // --- the log
+    "Start the node as the owner of its data directory. Alternatively, create the directory and give it, but not its parents, to the user that runs the node (chown -R USER DIRECTORY).",
+  // --- The write-ahead log and the disk
   SHERD_LOG_DAMAGED:
-    "A record in the middle of the log is damaged. Keep the directory and leave the node stopped: the other nodes serve its shards. `sherd cluster replace` lets it come back with an empty directory and all data (docs/run/operations.md, A lost node).",
+    "A record in the middle of the write-ahead log is corrupt. Keep the directory and leave the node stopped: the other nodes serve its shards. To restore the node, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
   SHERD_LOG_GAP:
-    "The log begins after what the store holds. A node that runs goes on: leave it running, and the replica is made anew from the others, which serve its shard. One that refuses to start: keep the directory and leave it stopped. `sherd cluster replace` lets it come back with an empty directory and all data (docs/run/operations.md, A lost node).",
-  SHERD_LOG_ENTRY_TOO_LARGE: "An entry is larger than a log frame may be. This is a bug: please report it.",
+    "Entries are missing between the stored data and the start of the write-ahead log. If the node is running, leave it running: it rebuilds the replica from the other nodes, which serve the shard meanwhile. If the node does not start, keep its directory, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
+  SHERD_LOG_ENTRY_TOO_LARGE:
+    "An entry exceeds the maximum size of a frame in the write-ahead log. This is a bug: please report it.",
   SHERD_DISK_WRITE_FAILED:
-    "A write or sync failed, so nothing more can be promised and the node has stopped. Check the disk, then start the node again.",
+    "A write or sync failed, and the node has stopped because it cannot guarantee durability. Check the disk, then start the node again.",
   SHERD_DISK_FULL:
-    "The disk is full and the node has stopped. Free some space, then start the node again; nothing acknowledged is lost.",
+    "The disk is full and the node has stopped. Free some space, then start the node again. No acknowledged write is lost.",
   SHERD_DISK_HANGS:
-    "A log write did not end in time and the node has stopped. Check the disk, then start the node again.",
+    "A write to the write-ahead log timed out and the node has stopped. Check the disk, then start the node again.",
   SHERD_DISK_READ_FAILED:
-    "A read from the data directory failed. Check the disk, then start the node again; if the file is damaged, see docs/run/operations.md, A damaged node.",
-  // --- the store
+    "A read from the data directory failed. Check the disk, then start the node again. If the file is corrupt, see docs/run/operations.md, A damaged node.",
+  // --- The store
   SHERD_STORE_DAMAGED:
-    "The store lost or damaged rows it had made durable. A node that runs goes on: leave it running, and the replica is made anew from the others, which serve its shard. One that refuses to start: keep the directory and leave it stopped. `sherd cluster replace` lets it come back with an empty directory and all data (docs/run/operations.md, A lost node).",
+    "Stored data is missing or corrupt. If the node is running, leave it running: it rebuilds the replica from the other nodes, which serve the shard meanwhile. If the node does not start, keep its directory, run `sherd cluster replace NAME` with this node's name, then start the node with an empty directory (docs/run/operations.md, A lost node).",
   SHERD_ROW_DAMAGED:
-    "A row's checksum does not match. Leave the node running: the replica is made anew from the others, which serve the shard meanwhile.",
+    "A row's checksum does not match. Leave the node running: it rebuilds the replica from the other nodes, which serve the shard meanwhile.",
   SHERD_ENGINE_FAILED: "The storage engine failed and the node has stopped. Check the disk, then start the node again.",
-  SHERD_SNAPSHOT_DAMAGED: "A snapshot chunk's checksum does not match; the transfer starts again.",
-  SHERD_REPLICA_REMOVED: "The replica's place is on another node now. Nothing is to be done.",
-  // --- entries
+  SHERD_REPLICA_REMOVED: "The replica has moved to another node. No action is needed.",
+  // --- Applying log entries
   SHERD_STACK_TOO_SMALL:
-    "Scripts run with Node's usual stack of 984 KB. Start the process without --stack-size, or a worker thread with resourceLimits.stackSizeMb of 1 or more.",
+    "Scripts need Node's default stack size of 984 KB. Start the process without --stack-size. In a worker thread, set resourceLimits.stackSizeMb to 1 or more.",
   SHERD_ENTRY_UNREADABLE:
-    "A replicated entry cannot be decoded, so this replica has stopped. Nodes of different versions may be mixed; check their versions.",
-  // --- commands
+    "A log entry cannot be decoded, so this replica has stopped. Check whether the nodes run different versions of sherd.",
+  // --- Commands. These two texts are part of the replies of applied log entries, which must be the same in every release.
   SHERD_VALUES_TOO_LARGE:
     "Nothing was done. Name fewer keys in one command, or in one EXEC, of which the values are needed.",
   SHERD_TRANSACTION_TOO_COSTLY:
     "Nothing was done. Send fewer commands over large values, or of LCS, in one EXEC: the node does nothing else while it runs.",
-  // --- peers
+  // --- Peers
   SHERD_PEER_OTHER_CLUSTER:
-    "A node of another cluster answered at this address. Check the cluster file and the addresses. If the node is to belong to that cluster: `sherd node --join` lets it in; if it is to take the place of a lost one there, run `sherd cluster replace NAME` first.",
-  SHERD_PEER_VERSION: "A peer speaks another version of the peer protocol. Upgrade the older node.",
+    "The node at this address belongs to another cluster. Check the cluster file and the addresses. To add a node to that cluster, start it with `sherd node --join`. If it replaces a lost node, run `sherd cluster replace NAME` first.",
+  SHERD_PEER_VERSION: "A peer uses another version of the peer protocol. Upgrade the older node.",
   SHERD_LEVEL_TOO_LOW:
-    "The cluster uses formats that this version does not know. Start the version that the other nodes run on the same directory: its data is sound (docs/run/upgrade.md).",
+    "The cluster uses formats that this version does not support. The node's data is intact. Start the version that the other nodes run on the same directory (docs/run/upgrade.md).",
   SHERD_LEVEL_NOT_YET:
-    "Nothing was done, because nodes of an older version could not read what the command writes. `sherd cluster upgrade` says more (docs/run/upgrade.md).",
-  SHERD_PEER_SAME_ID: "Another process runs under this node's id, with other data. Stop the one that does not belong.",
+    "The command was not executed, because nodes of an older version could not read what it writes. Run `sherd cluster upgrade` for details (docs/run/upgrade.md).",
+  SHERD_PEER_SAME_ID:
+    "Another process with a different data directory uses this node's id. Stop the process that does not belong to the cluster.",
   SHERD_PEERS_DAMAGED:
-    "The file of known peers is damaged. Restore it; or, if no node has lost its data directory, remove it and start with seeds.",
-  SHERD_PEER_FRAME: "A peer sent something that is not a valid frame; the connection was closed.",
-  // --- configuration
-  SHERD_CONFIG_INVALID: "The configuration is not valid. The message names the place.",
-  SHERD_ADDRESS_IN_USE: "The address is in use. Choose another port, or stop what listens there.",
+    "The file of known peers is corrupt. Restore it. Alternatively, if no node has lost its data directory, delete the file and start with --seeds.",
+  SHERD_PEER_FRAME:
+    "A peer sent an invalid frame, and the connection was closed. Check that only sherd nodes connect to the peer port.",
+  // --- Configuration and security
+  SHERD_CONFIG_INVALID: "Correct the configuration and try again.",
+  SHERD_ADDRESS_IN_USE: "The address is in use. Choose another port, or stop the process that listens on it.",
   SHERD_TLS_CERTIFICATE:
-    "The certificate, its key or its authorities cannot be used. Put the file right; the message names it (docs/run/security.md).",
+    "The certificate, its key or the CA certificates cannot be used. Correct the reported file (docs/run/security.md).",
   SHERD_TLS_HANDSHAKE:
-    "A connection was not made because its TLS handshake failed. Check that both sides speak TLS, and their certificates (docs/run/security.md).",
+    "The TLS handshake failed. Check that both sides use TLS, and check their certificates (docs/run/security.md).",
   SHERD_INSECURE:
-    "Anybody who reaches this address could read and change everything. Give certificates, or users with passwords where only clients connect (docs/run/security.md); or --insecure, if the network itself keeps strangers away.",
-  SHERD_CLUSTER_FILE: "The cluster file cannot be used. The message names the place.",
+    "Any client that can reach this address could read and change all data. Configure TLS certificates or, for client ports, users with passwords (docs/run/security.md). If the network is trusted, pass --insecure.",
+  SHERD_CLUSTER_FILE: "The cluster file cannot be used. Correct it and try again.",
+  // --- The command line
   SHERD_UNREACHABLE:
-    "No node answered at the given addresses. Check that the cluster runs and the ports are right; --host is where one of its nodes is.",
+    "No node replied at the given addresses. Check that the cluster is running, that the ports are correct, and that --host names one of its nodes.",
   SHERD_TLS_MISMATCH:
-    "Give --tls where the port speaks TLS, or --ca FILE if its certificate is from an authority of your own; leave --tls, --ca, --cert and --key out where it does not.",
+    "If the port uses TLS, pass --tls, or --ca FILE for a private certificate authority. Otherwise omit --tls, --ca, --cert and --key.",
   SHERD_NOT_ADMITTED:
-    "The store wants to know who asks. Set SHERD_USER and SHERD_PASSWORD (or give --user and --password) as ACL SETUSER has them.",
-  SHERD_CHECK_FAILED: "An answer of the store differs from the dictionary. Please report it, with the seed.",
+    "The server requires authentication. Set SHERD_USER and SHERD_PASSWORD (or pass --user and --password) to the credentials of a user created with ACL SETUSER.",
+  SHERD_CHECK_FAILED: "A reply from the store differs from the reference model. Please report it, with the seed.",
   SHERD_OPERATION_FAILED:
-    "The message has the reason. After a timeout or INDETERMINATE, a write may have taken effect; after other errors it has not.",
-  SHERD_EXPORT_FILE: "The file could not be read or written. The message says why.",
+    "After a timeout or INDETERMINATE, a write may have taken effect. After any other error it has not.",
+  SHERD_EXPORT_FILE: "The file could not be read or written. Correct the reported cause and run the command again.",
   SHERD_EXPORT_LINE:
-    "The file is not an export, or was changed. Nothing of a file was imported; of standard input, what stood before the line (docs/run/data.md).",
+    "The input is not an export, or was modified. From a file, nothing was imported. From standard input, the keys before this line were imported (docs/run/data.md).",
   SHERD_EXPORT_CUT:
-    "The export has no end: it was interrupted, or the file was cut short. Nothing of a file was imported; of standard input, what there was (docs/run/data.md).",
-  SHERD_INTERRUPTED: "A signal asked for it. Run the command again.",
+    "The export is incomplete: it was interrupted, or the file was truncated. From a file, nothing was imported. From standard input, the keys received so far were imported (docs/run/data.md).",
+  SHERD_INTERRUPTED: "A signal interrupted the command. Run it again.",
   SHERD_LOCAL_CLUSTER:
-    "This needs a running cluster of this machine and its data directory. Start one with `sherd start --data DIR` and give the same DIR.",
-  SHERD_NOT_WHOLE: "The cluster did not become whole again. Look at `sherd status` and at the nodes' logs.",
-  SHERD_WRITE_LOST: "An acknowledged write is gone. Please report it, with the nodes' data directories and logs.",
-  SHERD_NODE_FAILED: "A node ended and could not be brought back. Its log says why.",
-  // --- machines
+    "This command needs a running local cluster and its data directory. Start one with `sherd start --data DIR` and pass the same DIR.",
+  SHERD_NOT_WHOLE: "The cluster did not become healthy. Check `sherd status` and the nodes' logs.",
+  SHERD_WRITE_LOST: "An acknowledged write was lost. Please report it, with the nodes' data directories and logs.",
+  SHERD_NODE_FAILED: "A node exited and could not be restarted. See its log for the cause.",
+  // --- Host agents (`sherd machine`)
   SHERD_MACHINE_UNREACHABLE:
-    "Run `sherd machine --storage DIR` there, and name the address and port on which it listens; if it has certificates, show one for nodes with --ca, --cert and --key (docs/run/machines.md).",
-  SHERD_MACHINE_REFUSED: "It was not done. The message says why.",
-  SHERD_MACHINE_NO_NODE: "`sherd machine list` shows the nodes that a machine has.",
+    "Run `sherd machine --storage DIR` on that host, and pass the address and port that it listens on. If it uses TLS, present a node certificate with --ca, --cert and --key (docs/run/machines.md).",
+  SHERD_MACHINE_REFUSED: "The host agent did not carry out the request. Correct the reported cause and try again.",
+  SHERD_MACHINE_NO_NODE: "Run `sherd machine list` to see the nodes on a host.",
   SHERD_LOCATION_TAKEN:
-    "Choose another --storage-loc; or, if its data may go, `sherd machine remove NAME --delete-data`.",
+    "Choose another --storage-loc. If the existing data is not needed, delete it with `sherd machine remove NAME --delete-data`.",
   SHERD_LOCATION_KEPT:
-    "Nothing was removed. Stop its nodes with `sherd machine stop NAME`; if their data may go for ever, add --delete-data.",
+    "Nothing was removed. Stop the nodes with `sherd machine stop NAME`. To delete their data permanently, add --delete-data.",
   SHERD_PROCESS_STAYS:
-    "A process that the system does not end waits for its disk: check that. One of another container or user has to be ended there.",
-  // --- that programs may name, and nothing raises
-  SHERD_NOT_EMPTY: "Nothing raises it: `sherd check` has keys of its own, whatever else the store holds.",
-  SHERD_UNCOUNTED: "Nothing raises it: `sherd check` does not count keys.",
+    "A process that cannot be killed is usually blocked on disk I/O: check the disk. A process of another container or user must be stopped from that container or by that user.",
 } as const;
 
 export type ErrorCode = keyof typeof errorCatalogue;
 
-/** An error with a stable code. `detail` says what happened, and to which shard or file. */
+/** An error with a stable code. `detail` states what happened and names the shard, file or address. */
 export class SherdError extends Error {
   override readonly name = "SherdError";
   readonly code: ErrorCode;
   readonly detail: string;
-  /** What to do about it. */
+  /** The catalogue's advice for the code. */
   readonly advice: string;
 
   constructor(code: ErrorCode, detail: string, options?: { cause?: unknown }) {
