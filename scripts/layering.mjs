@@ -114,7 +114,7 @@ const below = {
   ],
 };
 /** Folders of core whose files import each other's types in circles. */
-const circular = ["store", "replica", "node"];
+const circular = ["store", "node"];
 /** Outside core. */
 const outer = {
   platform: ["core"],

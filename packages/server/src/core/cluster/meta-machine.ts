@@ -1,20 +1,17 @@
-import { InvariantViolation, type Level, SherdError, type Slot } from "../base/index.ts";
-import { type CommandSpec, NOT_RESIDENT, OK, type Reply } from "../command/index.ts";
+import { type Level, SherdError } from "../base/index.ts";
+import { type CommandSpec, OK, type Reply } from "../command/index.ts";
 import {
-  AppliedState,
-  type DatabaseKeys,
   decodeLevel,
   EntryDecoder,
   initialSystemRows,
+  KeylessMachine,
   LevelState,
-  NO_KEYS_AT_ALL,
   Opcode,
   type ReplySink,
-  type StateMachine,
   waitingSystemRows,
 } from "../machine/index.ts";
 import type { Entry } from "../raft/index.ts";
-import type { RowNeed, Space } from "../store/index.ts";
+import type { Space } from "../store/index.ts";
 import { decodeAnnouncement } from "./announcement.ts";
 import { announceNode, changeUsers, decodeMap, encodeMap, usersVersion } from "./map.ts";
 import { changeMembers, decodeMembersChange, type MembersChange, membershipOf } from "./membership.ts";
@@ -22,7 +19,6 @@ import type { ClusterMap, NodeInfo } from "./types.ts";
 import { decodeUsersChange, type UsersChange } from "./users.ts";
 
 const MAP_ROW = "map";
-const NOTHING: RowNeed[] = [];
 
 /** Kind of the reply to a change of users or members that was made from others; its text is the version of those that there are. */
 export const MAP_CONFLICT = "CONFLICT";
@@ -39,8 +35,7 @@ export function waitingMetaRows(map: ClusterMap): Map<string, Uint8Array> {
   return waitingSystemRows().set(MAP_ROW, encodeMap(map));
 }
 
-export class MetaMachine implements StateMachine {
-  readonly applied: AppliedState;
+export class MetaMachine extends KeylessMachine {
   readonly #level: LevelState;
   readonly #space: Space;
   readonly #onMap: (map: ClusterMap) => void;
@@ -48,9 +43,9 @@ export class MetaMachine implements StateMachine {
   #map: ClusterMap;
 
   constructor(space: Space, onMap: (map: ClusterMap) => void) {
+    super(space);
     this.#space = space;
     this.#onMap = onMap;
-    this.applied = AppliedState.read((name) => space.system(name));
     this.#level = LevelState.read((name) => space.system(name), "the meta group");
     const row = space.system(MAP_ROW);
     if (row === undefined) throw new SherdError("SHERD_STORE_DAMAGED", "The meta group's rows have no cluster map.");
@@ -60,42 +55,6 @@ export class MetaMachine implements StateMachine {
 
   get level(): Level {
     return this.#level.current;
-  }
-
-  readonly keys = 0;
-
-  database(): DatabaseKeys {
-    return NO_KEYS_AT_ALL;
-  }
-
-  keysInSlot(): number {
-    return 0;
-  }
-
-  slotOfKey(): Slot {
-    throw new InvariantViolation("the meta group has no keys");
-  }
-
-  ahead(): RowNeed[] {
-    return NOTHING;
-  }
-
-  lengthOf(): number {
-    return 0;
-  }
-
-  missingForRead(): RowNeed[] {
-    return NOTHING;
-  }
-
-  readonly keysWanted = undefined;
-
-  takeKeys(): void {}
-
-  watchKeys(): void {}
-
-  missingForEnded(): RowNeed[] {
-    return NOTHING;
   }
 
   apply(entry: Entry, replies: ReplySink | undefined): undefined {
@@ -129,23 +88,9 @@ export class MetaMachine implements StateMachine {
     }
   }
 
-  read({ opcode }: CommandSpec, _slot: Slot, _args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
+  protected read({ opcode }: CommandSpec): Reply {
     if (opcode === Opcode.mapVersion) return { type: "integer", value: this.#map.version };
     return { type: "error", kind: "ERR", text: "the meta group has no keys" };
-  }
-
-  readonly expiringKeys = 0;
-  readonly keysWithEnds = 0;
-  readonly hasCutPages = false;
-  readonly hasRows = false;
-  readonly undecided = false;
-  readonly stopped = false;
-
-  /** Nothing of it is a key. */
-  countRead(): void {}
-
-  changedSince(): boolean {
-    return false;
   }
 
   freeze(): void {

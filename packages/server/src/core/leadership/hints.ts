@@ -36,9 +36,9 @@ export interface LeaderHint {
 /** The databases in which a replica has keys. */
 export function databasesOf({ machine }: Pick<Replica, "machine">): DatabaseHint[] {
   const databases: DatabaseHint[] = [];
-  if (machine.keys === 0) return databases;
+  if (machine.keyspace.keys === 0) return databases;
   for (let database = 0; database < DATABASES; database += 1) {
-    const { keys, expiring } = machine.database(database);
+    const { keys, expiring } = machine.keyspace.database(database);
     if (keys > 0) databases.push({ database, keys, expiring });
   }
   return databases;
@@ -93,7 +93,7 @@ export class LeaderHints {
     const replica = this.#at.replicas.get(group);
     if (replica === undefined || !replica.serves) return this.#leaders.get(group);
     const node = replica.leader === NO_REPLICA ? undefined : nodeOf(this.#at.map.current, group, replica.leader);
-    return node === undefined ? undefined : { node, term: replica.term, keys: replica.machine.keys };
+    return node === undefined ? undefined : { node, term: replica.term, keys: replica.machine.keyspace.keys };
   }
 
   /** The node that leads the group, if it is known and can be reached. */
@@ -157,7 +157,7 @@ export class LeaderHints {
       replica.heldByAll = this.#heldByAll(replica);
       replica.release();
       const { group, term, id, heldByAll } = replica;
-      const { keys } = replica.machine;
+      const { keys } = replica.machine.keyspace;
       groups.push({ group, term, leader: id, heldByAll, keys, last: log.last(group), databases: databasesOf(replica) });
     }
     const map = this.#at.map.current;

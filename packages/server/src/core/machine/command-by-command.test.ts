@@ -65,7 +65,7 @@ test("whatever comes between two commands, and whatever is in memory, the state 
           expect(cold.read(`get ${each}`)).toBe(warm.read(`get ${each}`));
           expect(cold.versionOf(each)).toBe(warm.versionOf(each));
         }
-        expect(cold.machine.database(0), database).toEqual(warm.machine.database(0));
+        expect(cold.machine.keyspace.database(0), database).toEqual(warm.machine.keyspace.database(0));
         log.add("swap 0 1");
         for (const replica of [cold, warm]) replica.apply(log);
       }
@@ -98,7 +98,7 @@ test("a read that is tried again is told what changed since, also within an entr
   const replica = new Replica(1 << 30);
   const get = commandByOpcode(1) as CommandSpec;
   const changed = (key: string, since: number): boolean =>
-    replica.machine.changedSince(get, SLOT, [latin1Bytes(key)], since);
+    replica.machine.reads.changedSince(get, SLOT, [latin1Bytes(key)], since);
   const before = replica.machine.applied.place;
   replica.apply(log);
   log.add("set a 1", "set b 1", "set a 2");
@@ -150,7 +150,7 @@ test.each([
     const replica = new Replica(1 << 30);
     replica.apply(log);
     expect(replica.machine.level).toBe(raised ? LEVEL_NEWEST : LEVEL_FIRST);
-    return [replica.replies.get(`${entry.index} 0`), replica.machine.keys];
+    return [replica.replies.get(`${entry.index} 0`), replica.machine.keyspace.keys];
   });
   expect(first?.[0]).toMatch(/^\[/);
   expect(newest).toEqual(first);

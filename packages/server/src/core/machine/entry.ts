@@ -30,46 +30,6 @@ const COUNT_AT = 9;
 /** Of one without session and arguments. */
 const COMMAND_BYTES_MIN = 14;
 
-/** Commands of the replica itself. Clients' commands have the opcodes of the command table, all below 0xff00. */
-export const Opcode = {
-  /** Opens a session; the reply is its id. With the number before its first one it is a client's own. */
-  sessionOpen: 0xff00,
-  /** Changes nothing; carries log time. */
-  time: 0xff01,
-  /** Meta group: a node's addresses as of a boot counter. */
-  announce: 0xff02,
-  /** In place of a command of a session that the leader will not run: takes its sequence, answers with an error. */
-  refuse: 0xff03,
-  /** Removes a key if it has ended by log time. */
-  end: 0xff04,
-  /** Meta group: all users, in place of those of an expected version. */
-  users: 0xff05,
-  /** A read, of no key: how far the leader's replicas are. Never in an entry. */
-  holding: 0xff06,
-  /** Raises the level of the group that it stands in, from the next entry on. */
-  level: 0xff07,
-  /** Ends a client's session. */
-  sessionClose: 0xff08,
-  /** Deletes some of the pages that belong to no value any more. */
-  clearPages: 0xff09,
-  /** Meta group: who belongs to the cluster, in place of what an expected version said. From level 2 on. */
-  members: 0xff0a,
-  /** Gives each of two databases the keys of the other. */
-  swap: 0xff0b,
-  /** Removes members of a key's value that have ended by log time, up to so many. */
-  endMembers: 0xff0c,
-  /** A read, of the meta group: the version of the cluster map. Never in an entry. */
-  mapVersion: 0xff0d,
-  /** Removes all keys of the shard; with `saysAnySlots` those of its slot's database. */
-  flush: 0xff10,
-  // Reads of keys (`key-reads.ts`), the last of these numbers. Never in an entry.
-  keyPage: 0xff11,
-  shardKeys: 0xff12,
-  slotKeys: 0xff13,
-  randomKey: 0xff14,
-  keyWait: 0xff15,
-} as const;
-
 export const NO_SESSION = 0;
 
 /** A slot has 14 bits, and one more says that its command's keys may lie in others. */

@@ -29,11 +29,11 @@ test.each(Object.entries(LINES))("an EXEC that meets a limit, wherever it does, 
   ] as const) {
     let refused = 0;
     for (limits[what] = step; ; limits[what] += step) {
-      const { keys } = replica.machine;
+      const { keys } = replica.machine.keyspace;
       log.add(`exec ${line}`);
       replica.apply(log);
       if (last().startsWith("[")) break;
-      expect([last().slice(0, 45), replica.machine.keys]).toEqual([
+      expect([last().slice(0, 45), replica.machine.keyspace.keys]).toEqual([
         "(error) ERR SHERD_TRANSACTION_TOO_COSTLY: Thi",
         keys,
       ]);

@@ -41,21 +41,18 @@ export {
   encodeDatabase,
   encodeSequence,
   NO_SESSION,
-  Opcode,
   originAt,
   slotField,
 } from "./entry.ts";
+export { InternalRequest, type JobServices, type LeaderJob } from "./feature.ts";
 export {
   ANNOUNCE,
-  CLEAR_PAGES,
   CLIENT_SESSION_CLOSE,
   CLIENT_SESSION_OPEN,
-  END,
-  END_MEMBERS,
-  encodeMembersMax,
   FLUSH,
   MAP_VERSION,
   MEMBERS,
+  operationTraits,
   RAISE_LEVEL,
   REFUSE,
   SESSION_OPEN,
@@ -86,8 +83,10 @@ export {
   SLOT_KEYS,
 } from "./key-reads.ts";
 export type { KeyWatch } from "./key-watch.ts";
+export { KeylessMachine } from "./keyless-machine.ts";
 export { KeyspaceCounts } from "./keyspace-counts.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
+export { Opcode } from "./opcodes.ts";
 export { Parts, ReadParts } from "./parts.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { COMMAND_LIMITS, type CommandLimits } from "./row-context.ts";
@@ -99,5 +98,5 @@ export {
   Sessions,
 } from "./sessions.ts";
 export { ShardMachine } from "./shard-machine.ts";
-export { type DatabaseKeys, NO_KEYS_AT_ALL, type ReplySink, type ShardLimits, type StateMachine } from "./types.ts";
+export { type DatabaseKeys, type ReplySink, type ShardLimits, type StateMachine } from "./types.ts";
 export { keptBehind, putVoterRows, VoterMachine } from "./voter-machine.ts";

@@ -1,6 +1,7 @@
-import { ByteWriter, LEVEL_FIRST, type Level } from "../base/index.ts";
+import { ByteWriter, DATABASES, LEVEL_FIRST, type Level } from "../base/index.ts";
 import { alike, type CommandSpec } from "../command/index.ts";
-import { Opcode } from "./entry.ts";
+import { isSessionNumbers } from "./client-sessions.ts";
+import { FIRST_INTERNAL_OPCODE, Opcode, ShardOpcode, type ShardOperation } from "./opcodes.ts";
 
 function internal(name: string, opcode: number, keys: 0 | 1 = 0, level: Level = LEVEL_FIRST): CommandSpec {
   const positions = { first: keys, last: keys, step: keys };
@@ -17,9 +18,9 @@ function internal(name: string, opcode: number, keys: 0 | 1 = 0, level: Level = 
   });
 }
 
-/** Commands that nodes put into entries and send each other, never clients. */
+// Internal commands are sent and logged by nodes. Clients cannot name them.
+/** Opens the session in which a node forwards writes. */
 export const SESSION_OPEN: CommandSpec = internal("session.open", Opcode.sessionOpen);
-/** Of a client's own. */
 export const CLIENT_SESSION_OPEN: CommandSpec = internal("client-session.open", Opcode.sessionOpen, 0, 2);
 export const CLIENT_SESSION_CLOSE: CommandSpec = internal("client-session.close", Opcode.sessionClose, 0, 2);
 export const REFUSE: CommandSpec = internal("refuse", Opcode.refuse);
@@ -28,29 +29,58 @@ export const USERS: CommandSpec = internal("users", Opcode.users);
 export const MEMBERS: CommandSpec = internal("members", Opcode.members, 0, 2);
 export const MAP_VERSION: CommandSpec = alike({ ...internal("map.version", Opcode.mapVersion), flags: ["readonly"] });
 export const TIME: CommandSpec = internal("time.entry", Opcode.time);
-export const END: CommandSpec = internal("key.end", Opcode.end, 1);
-export const END_MEMBERS: CommandSpec = internal("members.end", Opcode.endMembers, 1, 2);
+export const EXPIRE_KEY: CommandSpec = internal("key.end", Opcode.expireKey, 1);
+export const EXPIRE_FIELDS: CommandSpec = internal("members.end", Opcode.expireFields, 1, 2);
 export const RAISE_LEVEL: CommandSpec = internal("level.raise", Opcode.level);
-export const CLEAR_PAGES: CommandSpec = internal("pages.clear", Opcode.clearPages);
+export const COLLECT_PAGES: CommandSpec = internal("pages.clear", Opcode.collectPages);
 export const SWAP: CommandSpec = internal("swap", Opcode.swap, 0, 2);
 export const FLUSH: CommandSpec = internal("flush", Opcode.flush);
 
-/** Behind the key of END_MEMBERS. */
-export function encodeMembersMax(members: number): Uint8Array {
+/** The argument of EXPIRE_FIELDS that follows the key. */
+export function encodeFieldsMax(fields: number): Uint8Array {
   const out = new ByteWriter(4);
-  out.u32(members);
+  out.u32(fields);
   return out.copy();
 }
 
-/** Whether an entry may hold it, and the machine itself runs it. */
-export const isInternal = (opcode: number): boolean =>
-  opcode === Opcode.sessionOpen ||
-  opcode === Opcode.sessionClose ||
-  opcode === Opcode.time ||
-  opcode === Opcode.level ||
-  opcode === Opcode.clearPages ||
-  opcode === Opcode.refuse ||
-  opcode === Opcode.end ||
-  opcode === Opcode.endMembers ||
-  opcode === Opcode.swap ||
-  opcode === Opcode.flush;
+/** What other parts of a node need to know about a log operation. */
+interface OperationTraits {
+  /** The first argument is a key whose head row is prefetched. The operation's slot has the store's number of the database. */
+  readonly hasKey: boolean;
+  /**
+   * Validates the arguments that another node has forwarded, and returns the command to propose. It returns undefined to reject them.
+   * An entry that cannot be applied would stop every replica, so an operation that only the leader proposes rejects everything.
+   */
+  forwarded(args: readonly Uint8Array[]): CommandSpec | undefined;
+}
+
+const LEADER_ONLY: OperationTraits = { hasKey: false, forwarded: () => undefined };
+const forwardable = (forwarded: OperationTraits["forwarded"]): OperationTraits => ({ hasKey: false, forwarded });
+
+const isPairOfDatabases = ([pair, ...rest]: readonly Uint8Array[]): boolean =>
+  pair?.length === 2 && rest.length === 0 && pair.every((database) => database < DATABASES);
+
+const TRAITS: Readonly<Record<ShardOperation, OperationTraits>> = {
+  sessionOpen: forwardable((args) => {
+    if (args.length === 0) return SESSION_OPEN;
+    return isSessionNumbers(args, 1) ? CLIENT_SESSION_OPEN : undefined;
+  }),
+  sessionClose: forwardable((args) => (isSessionNumbers(args, 2) ? CLIENT_SESSION_CLOSE : undefined)),
+  flush: forwardable((args) => (args.length === 0 ? FLUSH : undefined)),
+  swap: forwardable((args) => (isPairOfDatabases(args) ? SWAP : undefined)),
+  expireKey: { ...LEADER_ONLY, hasKey: true },
+  expireFields: { ...LEADER_ONLY, hasKey: true },
+  time: LEADER_ONLY,
+  refuse: LEADER_ONLY,
+  level: LEADER_ONLY,
+  collectPages: LEADER_ONLY,
+};
+
+/** Turns a table by the names of operations into a look-up by opcode, which returns undefined for any other command. */
+export function byOpcode<T>(table: Readonly<Record<ShardOperation, T>>): (opcode: number) => T | undefined {
+  const names = Object.keys(ShardOpcode) as ShardOperation[];
+  const rows = new Map<number, T>(names.map((name) => [ShardOpcode[name], table[name]]));
+  return (opcode) => (opcode < FIRST_INTERNAL_OPCODE ? undefined : rows.get(opcode));
+}
+
+export const operationTraits: (opcode: number) => OperationTraits | undefined = byOpcode(TRAITS);

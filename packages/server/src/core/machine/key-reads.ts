@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, KEY_PAGE_KEYS_MAX, PATTERN_BYTES_MAX, SLOT_COUNT, type Slot } from "../base/index.ts";
 import { alike, array, type Blocking, bulk, type CommandSpec, integer, type Reply, slotFor } from "../command/index.ts";
 import { RowKind } from "../store/index.ts";
-import { Opcode } from "./entry.ts";
+import { Opcode } from "./opcodes.ts";
 
 /**
  * Reads of a shard that are about keys and not about a key: what SCAN, KEYS, DBSIZE, RANDOMKEY and CLUSTER GETKEYSINSLOT

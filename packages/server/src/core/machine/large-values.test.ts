@@ -98,12 +98,12 @@ class Replica {
   read({ spec, args }: Command): Reply {
     const pins: Pins[] = [];
     for (;;) {
-      const reply = this.machine.read(spec, SLOT, args, 0, Number.POSITIVE_INFINITY, 1);
+      const reply = this.machine.reads.run(spec, SLOT, args, 0, Number.POSITIVE_INFINITY, 1);
       if (typeof reply !== "symbol") {
         for (const each of pins) each.release();
         return reply;
       }
-      const needs = this.machine.missingForRead();
+      const needs = this.machine.reads.missing;
       pins.push(this.world.get<Pins>((done) => this.space.fetch(needs, done)));
       expect(pins.length).toBeLessThan(5);
     }
@@ -125,7 +125,7 @@ class Pair {
     const entry = { index: (applied.index + 1) as Entry["index"], term: BOOTSTRAP.term, kind: EntryKind.normal, data };
     const replies = this.warm.apply(entry);
     expect(this.cold.apply(entry)).toEqual(replies);
-    expect(this.cold.machine.keys).toBe(this.warm.machine.keys);
+    expect(this.cold.machine.keyspace.keys).toBe(this.warm.machine.keyspace.keys);
     return replies;
   }
 
@@ -188,7 +188,7 @@ test("commands that do not look at values are not limited, and hold none", () =>
   expect(pair.read(exec(transactions.read, ...lengths))).toMatchObject({ items: { length: COUNT } });
   expect(pair.write(command("mset", ...KEYS.slice(0, 9).flatMap((key) => [key, "1"])))).toMatchObject([{ text: "OK" }]);
   expect(pair.write(command("del", ...KEYS))).toEqual([{ type: "integer", value: COUNT }]);
-  expect(pair.warm.machine.keys).toBe(0);
+  expect(pair.warm.machine.keyspace.keys).toBe(0);
 });
 
 test("a transaction that makes many large values of one is refused and has no effect", () => {
@@ -197,7 +197,7 @@ test("a transaction that makes many large values of one is refused and has no ef
   const copies = (count: number): Command =>
     exec(transactions.grow, ...Array.from({ length: count }, (_, i) => command("copy", "from", `to${i}`, "replace")));
   expect(pair.write(copies(17))).toMatchObject([{ type: "error" }]);
-  expect(pair.warm.machine.keys).toBe(1);
+  expect(pair.warm.machine.keyspace.keys).toBe(1);
   expect(pair.write(copies(3))).toMatchObject([{ items: [{ value: 1 }, { value: 1 }, { value: 1 }] }]);
 });
 
@@ -207,11 +207,11 @@ test("what a write weighs comes from the lengths that are in memory", () => {
   pair.write(command("set", "other", "1"));
   const bytes = ({ spec, args }: Command, { machine } = pair.warm): number =>
     weightOf(spec, SLOT, args, {
-      longest: (at, key) => machine.lengthOf(at, key) ?? VALUE_BYTES_MAX,
+      longest: (at, key) => machine.keyspace.lengthOf(at, key) ?? VALUE_BYTES_MAX,
       moves: () => undefined,
     });
-  expect(pair.warm.machine.lengthOf(SLOT, latin1Bytes("none"))).toBe(0);
-  expect(pair.cold.machine.lengthOf(SLOT, latin1Bytes("large"))).toBeUndefined();
+  expect(pair.warm.machine.keyspace.lengthOf(SLOT, latin1Bytes("none"))).toBe(0);
+  expect(pair.cold.machine.keyspace.lengthOf(SLOT, latin1Bytes("large"))).toBeUndefined();
   expect(bytes(command("append", "large", "x"))).toBe(MIB);
   expect(bytes(command("append", "large", "x"), pair.cold)).toBe(VALUE_BYTES_MAX);
   expect(bytes(command("incr", "small"))).toBe(1);

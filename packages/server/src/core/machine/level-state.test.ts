@@ -5,8 +5,9 @@ import type { Env } from "../env/index.ts";
 import { EntryKind } from "../raft/index.ts";
 import { NO_ROW, type Space } from "../store/index.ts";
 import { initialSystemRows } from "./applied.ts";
-import { EntryEncoder, Opcode } from "./entry.ts";
+import { EntryEncoder } from "./entry.ts";
 import { encodeLevel, LevelState } from "./level-state.ts";
+import { Opcode } from "./opcodes.ts";
 import { ShardMachine } from "./shard-machine.ts";
 
 const SET = commandByName(utf8Bytes("set")) as CommandSpec;
@@ -23,6 +24,7 @@ function world(system = initialSystemRows([replicaId(1)])) {
     endOf: () => NO_ROW,
     put: () => void levels.push(machine.level),
     putSystem: (name: string, bytes: Uint8Array) => void system.set(name, bytes),
+    deleteSystem: (name: string) => void system.delete(name),
   };
   const machine = new ShardMachine({ latin1 } as unknown as Env, space as unknown as Space, commandByOpcode);
   const apply = (...commands: [opcode: number, ...args: Uint8Array[]][]): void => {

@@ -85,7 +85,7 @@ test("whatever comes between the turns of an EXEC, it does and says what it does
       for (const [at, reply] of whole.replies) expect(inParts.replies.get(at) === reply, `reply ${at}`).toBe(true);
       for (const look of LOOKS) expect(inParts.read(look) === whole.read(look), look).toBe(true);
       expect(inParts.machine.applied).toEqual(whole.machine.applied);
-      expect(inParts.machine.database(0)).toEqual(whole.machine.database(0));
+      expect(inParts.machine.keyspace.database(0)).toEqual(whole.machine.keyspace.database(0));
       inParts.expectRepliesToStay();
     }),
     { numRuns: 30 },

@@ -12,7 +12,18 @@ import {
   type Slot,
   VALUE_BYTES_MAX,
 } from "../base/index.ts";
-import { type CommandContext, type RowChange, type RowEdit, type Scripts, slotFor } from "../command/index.ts";
+import {
+  type CommandContext,
+  err,
+  NOT_RESIDENT,
+  type Reply,
+  type RowChange,
+  type RowEdit,
+  type Scripts,
+  slotFor,
+  TOO_MUCH_WORK,
+  VALUES_TOO_LARGE,
+} from "../command/index.ts";
 import type { Env } from "../env/index.ts";
 import { ROW_WORK_BYTES } from "../gate/index.ts";
 import {
@@ -38,6 +49,10 @@ import { type PageBudget, ShardValues } from "./shard-values.ts";
  * together they could be larger than a command may need, and only their lengths tell.
  */
 const COMMAND_WHOLE_ROWS: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
+
+const LOST_PAGE = err(
+  "a key of this command has lost data, because release 0.2.0 let it share pages with another key; nothing was done. Delete the key or restore it from a backup. `sherd check --data` lists such keys.",
+);
 
 /** What one command may take: counted where it touches rows, alike whether they were in memory or not. */
 export interface CommandLimits {
@@ -73,8 +88,6 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   level: Level = LEVEL_FIRST;
   /** A row was met that has ended by `nowMs`, but not by log time. */
   undecided = false;
-  /** The command has met a value that names a page that does not exist. */
-  hasLostPage = false;
   /** Looked for since `judgeBy`. */
   found = 0;
   missed = 0;
@@ -102,6 +115,8 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   watch: KeyWatch | undefined;
   parts: Parts | undefined;
   #logTimeMs = 0;
+  /** The command has met a value that names a page that does not exist. */
+  #hasLostPage = false;
   /** What `get` found last: who changes a row has nearly always just looked at it. */
   #lastKey: Uint8Array | undefined = undefined;
   #lastSlot: Slot = 0 as Slot;
@@ -136,7 +151,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   /** A command begins, or begins again. */
   begin({ rowsMax, valuesBytesMax, workBytesMax }: CommandLimits): void {
     this.undecided = false;
-    this.hasLostPage = false;
+    this.#hasLostPage = false;
     this.found = 0;
     this.missed = 0;
     this.rowsLeft = rowsMax;
@@ -148,6 +163,16 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     if (this.large.size > 0) this.large = new Set();
     this.parts = undefined;
     this.values.begin();
+  }
+
+  /** The result of a command that has returned NOT_RESIDENT. If no row is missing, the command has failed for good. */
+  outcomeOfAbort(): Reply | typeof NOT_RESIDENT {
+    if (this.missing.length > 0 || this.keysWanted !== undefined) return NOT_RESIDENT;
+    if (this.#hasLostPage) return LOST_PAGE;
+    mark("machine: command refused by its limits");
+    if (this.valuesLeft < 0) return VALUES_TOO_LARGE;
+    assert(!this.walk(0), "a command whose rows are in memory completes or reaches a limit");
+    return TOO_MUCH_WORK;
   }
 
   /** A read may do no more than this before its turn, as gate/limits.ts measures. */
@@ -194,7 +219,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
 
   /** The command ends in the same way as at a limit. */
   failOnLostPage(): void {
-    this.hasLostPage = true;
+    this.#hasLostPage = true;
     this.valuesLeft = -1;
   }
 

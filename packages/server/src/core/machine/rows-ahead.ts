@@ -3,7 +3,8 @@ import { type CommandSpec, keysOf, slotFor, valuePositions } from "../command/in
 import type { Env } from "../env/index.ts";
 import { type RowNeed, type Space, WARMED_KEYS_MAX } from "../store/index.ts";
 import type { Databases } from "./databases.ts";
-import { type CommandView, EntryDecoder, type FirstArguments, Opcode } from "./entry.ts";
+import { type CommandView, EntryDecoder, type FirstArguments } from "./entry.ts";
+import { operationTraits } from "./internal-commands.ts";
 import type { Read } from "./types.ts";
 
 /**
@@ -20,6 +21,8 @@ export class RowsAhead implements FirstArguments {
   readonly #space: Space;
   readonly #commands: (opcode: number) => CommandSpec | undefined;
   readonly #databases: Databases;
+  /** The keys of a small shard are in the CPU cache anyway. */
+  readonly #isWorthWarming: () => boolean;
   readonly #scout: EntryDecoder = new EntryDecoder();
 
   constructor(
@@ -27,7 +30,9 @@ export class RowsAhead implements FirstArguments {
     space: Space,
     commands: (opcode: number) => CommandSpec | undefined,
     databases: Databases,
+    isWorthWarming: () => boolean,
   ) {
+    this.#isWorthWarming = isWorthWarming;
     this.#env = env;
     this.#space = space;
     this.#commands = commands;
@@ -53,7 +58,7 @@ export class RowsAhead implements FirstArguments {
 
   /** Warms the first keys of some commands behind the one that the decoder stands at. Returns of how many. */
   warmBehind(decoder: EntryDecoder): number {
-    if (decoder.left < WARMED_KEYS_MIN) return decoder.left;
+    if (decoder.left < WARMED_KEYS_MIN || !this.#isWorthWarming()) return decoder.left;
     const count = decoder.skim(WARMED_KEYS_MAX, this);
     this.#space.warm();
     return count;
@@ -62,7 +67,7 @@ export class RowsAhead implements FirstArguments {
   /** The same of reads, from one of them on. */
   warmReads(reads: readonly Read[], from: number): void {
     const end = Math.min(reads.length, from + WARMED_KEYS_MAX);
-    if (end - from < WARMED_KEYS_MIN) return;
+    if (end - from < WARMED_KEYS_MIN || !this.#isWorthWarming()) return;
     for (let at = from; at < end; at += 1) {
       const { request, args } = reads[at] as Read;
       const key = args[0];
@@ -82,13 +87,13 @@ export class RowsAhead implements FirstArguments {
   /** The heads of its keys, with values that are short: which others it will look at, only running it tells. */
   #add({ opcode, slot: given, args }: CommandView, rows: RowNeed[]): void {
     const spec = this.#commands(opcode);
-    const isEnd = opcode === Opcode.end || opcode === Opcode.endMembers;
-    const keys = isEnd ? args.slice(0, 1) : spec === undefined ? [] : keysOf(spec, args);
+    const isOperation = operationTraits(opcode)?.hasKey === true;
+    const keys = isOperation ? args.slice(0, 1) : spec === undefined ? [] : keysOf(spec, args);
     // Who looks at no value only replaces or removes, which takes less.
     const blind = spec !== undefined && spec.keysIn === undefined && valuePositions(spec, args).first === 0;
     for (const key of keys) {
       // Whoever finds keys that have ended knows them as the store does.
-      const slot = isEnd ? given : slotFor(this.#databases.placeOf(given), key);
+      const slot = isOperation ? given : slotFor(this.#databases.placeOf(given), key);
       const known = blind ? this.#space.endOf(slot, key) : this.#space.head(slot, key);
       if (known === undefined) rows.push({ slot, key: this.#env.latin1(key), headOnly: true });
     }

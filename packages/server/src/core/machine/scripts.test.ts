@@ -104,9 +104,9 @@ test("what a script of a read publishes happens when its answer is given, howeve
   const { machine, effects } = new Replica();
   const spec = specOf("eval_ro");
   const args = ["redis.log(redis.LOG_WARNING, 'seen') return 1", "0"].map(latin1Bytes);
-  for (let tries = 0; tries < 2; tries += 1) machine.read(spec, slot(7), args, 0, COMMAND_WORK_BYTES_MAX, 1);
+  for (let tries = 0; tries < 2; tries += 1) machine.reads.run(spec, slot(7), args, 0, COMMAND_WORK_BYTES_MAX, 1);
   expect(effects).toEqual([]);
-  machine.countRead();
+  machine.reads.commit();
   expect(effects.map(({ type }) => type)).toEqual(["log"]);
 });
 
@@ -162,8 +162,8 @@ test("what a read logs while it has its turn within an EXEC that writes happens 
     machine.apply(entry, { reply: (_position, reply) => replies.push(shown(reply)) }, () => true);
   expect(apply()).toEqual([]);
   const logs = ["redis.log(redis.LOG_WARNING, 'seen') return 1", "0"].map(latin1Bytes);
-  machine.read(specOf("eval_ro"), slot(7), logs, 0, COMMAND_WORK_BYTES_MAX, 1);
-  machine.countRead();
+  machine.reads.run(specOf("eval_ro"), slot(7), logs, 0, COMMAND_WORK_BYTES_MAX, 1);
+  machine.reads.commit();
   while (apply() !== undefined);
   expect(replies).toEqual(['[OK OK "1"]']);
   expect(effects.map(({ type }) => type)).toEqual(["log"]);
@@ -175,13 +175,13 @@ test("what a write publishes while it has its turn within an EXEC that reads hap
   const parts = new ReadParts(1);
   const args = execOf(["get", "a"], ["get", "b"], ["eval_ro", "return 1", "0"]);
   const read = (): Reply | typeof NOT_RESIDENT =>
-    machine.read(transactions.read, slot(7), args, 0, Number.POSITIVE_INFINITY, 1, parts);
+    machine.reads.run(transactions.read, slot(7), args, 0, Number.POSITIVE_INFINITY, 1, parts);
   expect(read()).toBe(NOT_RESIDENT);
   const publishes = ["return redis.call('publish', 'news', 'hello')", "0"].map(latin1Bytes);
   machine.apply(replica.entryOf(specOf("eval"), publishes), { reply: () => undefined });
   let reply = read();
   while (reply === NOT_RESIDENT) reply = read();
-  machine.countRead();
+  machine.reads.commit();
   expect(shown(reply)).toBe("[(nil) (nil) 1]");
   expect(effects.map(({ type }) => type)).toEqual(["publish"]);
 });

@@ -13,8 +13,9 @@ import type { Env } from "../env/index.ts";
 import { EntryKind } from "../raft/index.ts";
 import { NO_ROW, type Row, type Space } from "../store/index.ts";
 import { initialSystemRows } from "./applied.ts";
-import { EntryEncoder, Opcode } from "./entry.ts";
+import { EntryEncoder } from "./entry.ts";
 import { KeyspaceCounts } from "./keyspace-counts.ts";
+import { Opcode } from "./opcodes.ts";
 import { ShardMachine } from "./shard-machine.ts";
 
 const SLOT = slot(7);
@@ -132,8 +133,8 @@ test("keys that have ended count as expired when they are removed or replaced, o
   command("del d");
   world.logTimeMs = 100;
   expect(world.keyspace.expired).toBe(0);
-  world.apply(Opcode.end, undefined, 0, "a");
-  world.apply(Opcode.end, undefined, 0, "a");
+  world.apply(Opcode.expireKey, undefined, 0, "a");
+  world.apply(Opcode.expireKey, undefined, 0, "a");
   expect(world.keyspace.expired).toBe(1);
   command("set b again");
   expect(world.keyspace.expired).toBe(2);
@@ -149,7 +150,11 @@ test("keys are counted until they are removed, also those that have ended; a wri
     const [name, ...args] = line.split(" ");
     return world.apply((commandByName(utf8Bytes(name as string)) as CommandSpec).opcode, undefined, 0, ...args);
   };
-  const counts = (): number[] => [machine.keys, machine.keysInSlot(SLOT), machine.expiringKeys];
+  const counts = (): number[] => [
+    machine.keyspace.keys,
+    machine.keyspace.keysInSlot(SLOT),
+    machine.keyspace.expiringKeys,
+  ];
   command("set a 1");
   command("set b 1");
   command("pexpire a 100");
@@ -161,11 +166,11 @@ test("keys are counted until they are removed, also those that have ended; a wri
   expect(counts()).toEqual([2, 2, 0]);
   command("pexpire a 50");
   command("pexpire b 50");
-  world.apply(Opcode.end, undefined, 0, "a");
+  world.apply(Opcode.expireKey, undefined, 0, "a");
   expect(counts()).toEqual([2, 2, 2]);
   world.logTimeMs = 150;
-  world.apply(Opcode.end, undefined, 0, "a");
-  world.apply(Opcode.end, undefined, 0, "gone");
+  world.apply(Opcode.expireKey, undefined, 0, "a");
+  world.apply(Opcode.expireKey, undefined, 0, "gone");
   expect(counts()).toEqual([1, 1, 1]);
   command("persist b");
   expect(counts()).toEqual([1, 1, 1]);
@@ -198,12 +203,12 @@ test("EXEC is one step of an entry: its rows have the entry's version, a retry f
   expect(world.apply(opcode, 1, session, both)).toEqual(done);
   const version = world.machine.applied.index - 1;
   expect([...world.rows.values()].map((row) => row.version)).toEqual([version, version]);
-  expect(world.machine.keys).toBe(2);
+  expect(world.machine.keyspace.keys).toBe(2);
   expect(world.apply(opcode, 2, session, exec({ a: 0 }, "del a", "del b"))).toEqual(NIL_ARRAY);
   expect(world.apply(opcode, 3, session, exec({ a: version, b: version }, "del a", "del b"))).toMatchObject({
     type: "array",
   });
-  expect(world.machine.keys).toBe(0);
+  expect(world.machine.keyspace.keys).toBe(0);
 });
 
 test("a flush removes all keys and their counts; sessions stay, so that its retry removes nothing again", () => {
@@ -211,12 +216,12 @@ test("a flush removes all keys and their counts; sessions stay, so that its retr
   const session = world.openSession();
   world.apply(SET.opcode, 1, session, "k", "v");
   expect(world.apply(Opcode.flush, 2, session)).toEqual({ type: "simple", text: "OK" });
-  expect([world.rows.size, world.machine.keys, world.machine.keysInSlot(SLOT)]).toEqual([0, 0, 0]);
+  expect([world.rows.size, world.machine.keyspace.keys, world.machine.keyspace.keysInSlot(SLOT)]).toEqual([0, 0, 0]);
   world.apply(SET.opcode, 3, session, "k", "later", "px", "100");
   expect(world.apply(Opcode.flush, 2, session)).toEqual({ type: "simple", text: "OK" });
-  expect([world.rows.size, world.machine.keys, world.machine.expiringKeys]).toEqual([1, 1, 1]);
+  expect([world.rows.size, world.machine.keyspace.keys, world.machine.keyspace.expiringKeys]).toEqual([1, 1, 1]);
   world.apply(Opcode.flush, undefined, 0);
-  expect([world.rows.size, world.machine.keys, world.machine.expiringKeys]).toEqual([0, 0, 0]);
+  expect([world.rows.size, world.machine.keyspace.keys, world.machine.keyspace.expiringKeys]).toEqual([0, 0, 0]);
 });
 
 test("EXEC of a transaction that watched a key which a flush removed does nothing", () => {

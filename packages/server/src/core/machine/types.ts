@@ -4,6 +4,7 @@ import type { Entry } from "../raft/index.ts";
 import type { FoundKey, RowNeed } from "../store/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
+import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
 import type { KeyWatch } from "./key-watch.ts";
 import type { ReadParts } from "./parts.ts";
 import type { CommandLimits } from "./row-context.ts";
@@ -35,71 +36,38 @@ export interface DatabaseKeys {
   readonly number: number;
 }
 
-export const NO_KEYS_AT_ALL: DatabaseKeys = { keys: 0, expiring: 0, number: 0 };
-
 /** A read that is about to run. */
 export interface Read {
   readonly request: { readonly spec: CommandSpec; readonly slot: Slot };
   readonly args: readonly Uint8Array[];
 }
 
-/** What a replica needs of the state it replicates: a shard's keys, or the cluster map. */
-export interface StateMachine {
-  readonly applied: AppliedState;
-  /** By which the next entry is understood. */
-  readonly level: Level;
-  /** Keys stored, by the state (not a scan), of all databases. */
+/** Counters and look-ups about the keys of a state. None of them scans. */
+export interface KeyspaceView {
+  /** The stored keys of all databases, including those that have expired and are not deleted yet. */
   readonly keys: number;
-  /** Of them, those that end. */
+  /** How many of `keys` have a TTL. */
   readonly expiringKeys: number;
-  /** Of them, those whose values have members that end. */
-  readonly keysWithEnds: number;
-  /** From now on, until another one is given. */
-  watchKeys(watch: KeyWatch | undefined): void;
-  /** There are pages that belong to no value any more: `Opcode.clearPages` deletes some. */
-  readonly hasCutPages: boolean;
-  /** There are keys, or pages that belong to none any more: its system rows alone are not all of the state. */
-  readonly hasRows: boolean;
+  /** How many of `keys` are hashes in which a field has a TTL. */
+  readonly hashesWithTtls: number;
   keysInSlot(slot: Slot): number;
   database(number: number): DatabaseKeys;
-  /** The slot, 0..16383, of the key of this number, below the database's `keys`, in the order of slots. */
-  slotOfKey(number: number, database: number): Slot;
+  /** The hash slot of the key with this rank in slot order. The rank must be below the database's `keys`. */
+  slotOfKey(rank: number, database: number): Slot;
   /**
-   * Rows that an entry will want and that are not in memory, by the state as it is: a hint, for reading them early. Throws
-   * as `apply` does.
-   */
-  ahead(entry: Entry): RowNeed[];
-  /**
-   * Of a key's value, by the state as it is; 0: there is none. A row that has ended counts until it is removed. Undefined: not
-   * even its head is in memory.
+   * The length of a key's value, or 0 if there is no such key. An expired key counts until it is deleted. Returns undefined if the
+   * row's head is not in memory.
    */
   lengthOf(slot: Slot, key: Uint8Array): number | undefined;
+}
+
+/** Runs reads on the present state. To avoid allocations, the details of the last `run` are left in fields until the next call. */
+export interface StateReader {
   /**
-   * Rows that are not in memory, and that removing so many members of a key's value takes that have ended by `clockMs`: a hint. The slot
-   * is one of the store.
+   * Runs a read. Keys that have expired by log time or by `clockMs` are not seen. `seed` chooses random elements, and must be the same
+   * for every attempt. The result is NOT_RESIDENT if rows are `missing`, or if the read was `stopped`.
    */
-  missingForEnded(slot: Slot, key: Uint8Array, membersMax: number, clockMs: number): readonly RowNeed[];
-  /** Rows that the last read needs and that are not in memory. */
-  missingForRead(): readonly RowNeed[];
-  /**
-   * Applies a normal entry, or goes on with it. Undefined: all of it is in the state. Else `applied` says how far it has come:
-   * the next command waits for these rows, which have to stay in memory until it is done; or, if there are none, `pause` was
-   * answered with true. It is asked now and then, between two commands.
-   * Throws SHERD_ENTRY_UNREADABLE at what cannot be decoded: the replica stops.
-   */
-  apply(entry: Entry, replies: ReplySink | undefined, pause?: () => boolean): readonly RowNeed[] | undefined;
-  /** The next command waits for all keys of a database, too, as the store numbers it, and `takeKeys` gives it them. */
-  readonly keysWanted: number | undefined;
-  /** As they are while the command waits. They are forgotten when it is done. */
-  takeKeys(database: number, keys: readonly FoundKey[]): void;
-  /** These reads come next, from one of them on: up to WARMED_KEYS_MAX of them will find their keys sooner. */
-  warmReads?(reads: readonly Read[], from: number): void;
-  /**
-   * A read at the state as it is. Rows that have ended by log time, or by `clockMs`, are not there. When it would do more than
-   * `workMax` (gate/limits.ts), it is `stopped`, as if a row were not in memory.
-   * `seed`: for random members, the same each time that it is tried. `parts`: it is `stopped` at the end of a turn, too.
-   */
-  read(
+  run(
     spec: CommandSpec,
     slot: Slot,
     args: readonly Uint8Array[],
@@ -108,16 +76,50 @@ export interface StateMachine {
     seed: number,
     parts?: ReadParts,
   ): Reply | typeof NOT_RESIDENT;
+  /** The rows that the last read needs and that are not in memory. */
+  readonly missing: readonly RowNeed[];
+  /** The last read would have done more work than `workMax`, or has reached the end of a time slice of `parts`. */
   readonly stopped: boolean;
   /**
-   * The last read met a row that has ended by the clock and not by log time. Its reply must not be given before log time
-   * has passed that moment: another leader, whose clock is behind, could show the row again.
+   * The last read met a key that has expired by the clock but not by log time. The caller must hold the reply back until log time has
+   * passed that moment. Otherwise a later leader with a slower clock could show the key again.
    */
   readonly undecided: boolean;
-  /** The reply of the last read is given, so what it looked for counts as found or missed, and what its scripts publish and log happens. A read may be tried often. */
-  countRead(): void;
-  /** Whether a read might have answered otherwise when `applied.place` was this. */
+  /** The caller is about to send the last read's reply. This counts its hits and misses, and performs its scripts' side effects. */
+  commit(): void;
+  /** Whether the read might have had another reply when `applied.place` was `since`. */
   changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean;
-  /** Puts the system rows that belong to exactly this state into the space. */
+  /** Prefetches into the CPU cache the keys of up to WARMED_KEYS_MAX reads, starting at index `from`. */
+  warm?(reads: readonly Read[], from: number): void;
+}
+
+/** The state that a Raft group replicates: a shard's keys, or the cluster map. */
+export interface StateMachine {
+  readonly applied: AppliedState;
+  /** The format level by which the next entry is applied. */
+  readonly level: Level;
+  readonly keyspace: KeyspaceView;
+  readonly reads: StateReader;
+  /** The state has more than its system rows: keys, or pages that wait for garbage collection. */
+  readonly hasRows: boolean;
+  /**
+   * Applies a normal entry, or continues it, and returns undefined when the entry is complete. Otherwise `applied` says how far it got,
+   * and the result lists the rows that the next command needs. The caller must fetch them, keep them pinned until that command is done,
+   * and call again. The list is empty if `pause`, which is called now and then between commands, has returned true.
+   *
+   * Throws SHERD_ENTRY_UNREADABLE if the entry cannot be decoded. The caller must then stop the replica.
+   */
+  apply(entry: Entry, replies: ReplySink | undefined, pause?: () => boolean): readonly RowNeed[] | undefined;
+  /** The next command also needs all keys of the database with this store number. The caller passes them to `takeKeys`. */
+  readonly keysWanted: number | undefined;
+  /** The keys must be those of the present state. They are forgotten when the command is done. */
+  takeKeys(database: number, keys: readonly FoundKey[]): void;
+  /** A hint for prefetching: the rows that the entry will probably need and that are not in memory. It throws as `apply` does. */
+  ahead(entry: Entry): RowNeed[];
+  /** Reports written keys to `watch` from now on, instead of to the previous one. */
+  watchKeys(watch: KeyWatch | undefined): void;
+  /** Creates the background jobs that the replica runs for as long as it has this state machine. */
+  leaderJobs(node: JobServices, replica: JobReplica): readonly LeaderJob[];
+  /** Writes the system rows of exactly this state, because a flush is about to begin. */
   freeze(): void;
 }

@@ -149,5 +149,5 @@ test("a value that has lost its pages to another one answers with an error, and 
   expect(shard.run("exec set other 1 ; rpush c x")).toMatch(/has lost data/);
   expect(shard.replica.read("exists other")).toBe("0");
   shard.pagesLeft("a c");
-  expect(shard.replica.machine.keys).toBe(0);
+  expect(shard.replica.machine.keyspace.keys).toBe(0);
 });

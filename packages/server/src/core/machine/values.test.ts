@@ -75,11 +75,11 @@ test.each([
       expect(cold.replies).toEqual(warm.replies);
       for (const replica of [cold, warm]) replica.expectRepliesToStay();
       for (const key of KEYS) for (const look of LOOKS) expect(cold.read(look(key))).toBe(warm.read(look(key)));
-      expect(cold.machine.keys).toBe(warm.machine.keys);
-      expect(cold.machine.keysWithEnds).toBe(warm.machine.keysWithEnds);
+      expect(cold.machine.keyspace.keys).toBe(warm.machine.keyspace.keys);
+      expect(cold.machine.keyspace.hashesWithTtls).toBe(warm.machine.keyspace.hashesWithTtls);
       for (const replica of [cold, warm]) {
         replica.flush();
-        expect(replica.rowsOf(RowClass.memberEnding)).toBe(replica.machine.keysWithEnds);
+        expect(replica.rowsOf(RowClass.memberEnding)).toBe(replica.machine.keyspace.hashesWithTtls);
       }
       // Nothing is left of values that are gone.
       for (const replica of [cold, warm]) {
@@ -179,7 +179,7 @@ test("damage of a state without keys is damage of rows while pages of values wai
   const replica = new Replica(0);
   replica.apply(log);
   replica.flush();
-  expect(replica.machine.keys).toBe(0);
+  expect(replica.machine.keyspace.keys).toBe(0);
   const { world, space } = replica;
   const [from, to] = [0, 1].map((more) => latin1(spaceStart(space.id + more))) as [string, string];
   world.engine.damage(from, to);

@@ -65,11 +65,11 @@ export class CoreEvents implements RaftEvents {
   }
 
   onReadReady(group: GroupId, context: number, index: Index): void {
-    this.#site.replicas.get(group)?.onReadReady(context, index);
+    this.#site.replicas.get(group)?.requests.onReadReady(context, index);
   }
 
   onReadDropped(group: GroupId, context: number): void {
-    this.#site.replicas.get(group)?.onReadDropped(context);
+    this.#site.replicas.get(group)?.requests.onReadDropped(context);
   }
 
   onRole(group: GroupId, role: Role, leader: ReplicaId, term: Term): void {

@@ -52,8 +52,8 @@ export class Figures implements NodeFigures {
     for (const { group } of this.#site.map.shards) {
       const replica = this.#site.replicaOf(group);
       if (replica?.leads !== true) continue;
-      keys += replica.machine.keys;
-      expiring += replica.machine.expiringKeys;
+      keys += replica.machine.keyspace.keys;
+      expiring += replica.machine.keyspace.expiringKeys;
     }
     return { keys, expiring };
   }

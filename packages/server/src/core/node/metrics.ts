@@ -102,7 +102,7 @@ function replicaMetrics(node: Node, replica: Replica, behind: number): ReplicaMe
     lastIndex: node.log.last(group),
     behind,
     leaderChanges: replica.leaderChanges,
-    keys: machine.keys,
+    keys: machine.keyspace.keys,
     sessions: machine instanceof ShardMachine ? machine.sessions : 0,
     snapshotsSent: transfers.counts.sent,
     snapshotsFailed: transfers.counts.failed,

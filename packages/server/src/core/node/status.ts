@@ -26,7 +26,7 @@ export function nodeStatus(node: Node, { name, numbers, watches }: StatusParts):
       applied: replica.applied,
       commit: node.hardState(replica.group).commit,
       lastIndex: node.log.last(replica.group),
-      keys: replica.machine.keys,
+      keys: replica.machine.keyspace.keys,
       behind: watches.catchUp.entriesBehind(replica),
       stopped: replica.stopped?.message,
       damaged: replica.damage?.message,

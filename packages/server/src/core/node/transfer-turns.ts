@@ -1,15 +1,15 @@
-import type { Replica } from "../replica/index.ts";
+import type { TransferHolder } from "../replica/index.ts";
 
 type Direction = "send" | "receive";
 
 /** One snapshot is sent, and one received, at a time: which replica's turn it is. */
 export class TransferTurns {
   /** Whose transfer broke off last. */
-  #broken: Replica | undefined;
-  readonly #holders: Record<Direction, Replica | undefined> = { send: undefined, receive: undefined };
+  #broken: TransferHolder | undefined;
+  readonly #holders: Record<Direction, TransferHolder | undefined> = { send: undefined, receive: undefined };
 
   /** False: another replica has it. */
-  claim(direction: Direction, replica: Replica): boolean {
+  claim(direction: Direction, replica: TransferHolder): boolean {
     const holder = this.#holders[direction];
     if (holder !== undefined && holder !== replica) return false;
     this.#holders[direction] = replica;
@@ -17,12 +17,12 @@ export class TransferTurns {
   }
 
   /** One snapshot of the engine waits for another try: it keeps rows on disk that were replaced since. */
-  holdsSnapshot(replica: Replica): void {
-    if (this.#broken !== replica) this.#broken?.transfers.letGo();
+  holdsSnapshot(replica: TransferHolder): void {
+    if (this.#broken !== replica) this.#broken?.letGo();
     this.#broken = replica;
   }
 
-  release(direction: Direction, replica: Replica): void {
+  release(direction: Direction, replica: TransferHolder): void {
     if (this.#holders[direction] === replica) this.#holders[direction] = undefined;
   }
 }

@@ -22,7 +22,7 @@ beforeEach(() => {
     env: { monotonicMs: () => nowMs },
     gate: { limits: GATE_LIMITS },
     shardOf: () => groupId(1),
-    replicaOf: () => ({ machine: { lengthOf: (_slot, key) => lengths.get(latin1(key)) } }),
+    replicaOf: () => ({ machine: { keyspace: { lengthOf: (_slot, key) => lengths.get(latin1(key)) } } }),
   });
 });
 

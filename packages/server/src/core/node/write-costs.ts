@@ -20,7 +20,9 @@ export interface WriteCostsSite {
   readonly env: Pick<Env, "monotonicMs">;
   readonly gate: { readonly limits: GateLimits };
   shardOf(slot: Slot): GroupId | undefined;
-  replicaOf(group: GroupId): { readonly machine: Pick<StateMachine, "lengthOf"> } | undefined;
+  replicaOf(
+    group: GroupId,
+  ): { readonly machine: { readonly keyspace: Pick<StateMachine["keyspace"], "lengthOf"> } } | undefined;
 }
 
 interface Grown {
@@ -77,7 +79,7 @@ export class WriteCosts implements LengthsAhead {
   longest(slot: Slot, key: Uint8Array): number {
     const group = this.#site.shardOf(slot);
     const replica = group === undefined ? undefined : this.#site.replicaOf(group);
-    const known = replica?.machine.lengthOf(slot, key) ?? 0;
+    const known = replica?.machine.keyspace.lengthOf(slot, key) ?? 0;
     return this.#grown.size === 0 ? known : Math.max(known, this.#grownLately(latin1(key)));
   }
 

@@ -43,6 +43,7 @@ class World {
       keys: (_: Space, __: unknown, done: (page: KeyPage) => void) => this.pages.push(done),
     };
     const machine = {
+      keyspace: { expiringKeys: 0 },
       takeKeys: (_: number, keys: readonly FoundKey[]) => void (this.keys = keys.map((one) => one.key).join(" ")),
       ahead: () => {
         this.looked += 1;

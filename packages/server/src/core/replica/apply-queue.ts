@@ -94,7 +94,7 @@ export class ApplyQueue {
     mark("replica: command waits for all keys");
     const held = this.#missed;
     held.waiting += 1;
-    const wanted = { database, endings: this.#machine.expiringKeys > 0, isOver: () => held.over };
+    const wanted = { database, endings: this.#machine.keyspace.expiringKeys > 0, isOver: () => held.over };
     readAllKeys(this.#store, this.#space, wanted, (keys) => {
       held.waiting -= 1;
       this.#machine.takeKeys(database, keys);

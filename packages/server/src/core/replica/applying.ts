@@ -5,13 +5,12 @@ import type { Space } from "../store/index.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 import type { Batch } from "./batches.ts";
 import type { Proposals } from "./proposals.ts";
-import type { Replica } from "./replica.ts";
-import type { NodeSite } from "./types.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
 
 /** Brings committed entries into one state of a replica, command by command. */
 export class Applying {
-  readonly #site: NodeSite;
-  readonly #replica: Replica;
+  readonly #node: NodeServices;
+  readonly #replica: ReplicaView;
   readonly #space: Space;
   readonly #machine: StateMachine;
   readonly #proposals: Proposals;
@@ -24,13 +23,13 @@ export class Applying {
   /** When this pass has applied for long enough. */
   #untilMs = 0;
 
-  constructor(site: NodeSite, replica: Replica, space: Space, machine: StateMachine, proposals: Proposals) {
-    this.#site = site;
+  constructor(node: NodeServices, replica: ReplicaView, space: Space, machine: StateMachine, proposals: Proposals) {
+    this.#node = node;
     this.#replica = replica;
     this.#space = space;
     this.#machine = machine;
     this.#proposals = proposals;
-    this.#queue = new ApplyQueue(site.store, space, machine, () => site.wake(replica));
+    this.#queue = new ApplyQueue(node.store, space, machine, () => replica.wake());
   }
 
   /** Entries that are not in the state, or not wholly. */
@@ -69,7 +68,7 @@ export class Applying {
 
   /** The rows of the space were given up: what is left is for another machine. */
   goOnWith(machine: StateMachine): Applying {
-    const next = new Applying(this.#site, this.#replica, this.#space, machine, this.#proposals);
+    const next = new Applying(this.#node, this.#replica, this.#space, machine, this.#proposals);
     next.#begun = this.#begun;
     next.#confChange = this.#confChange;
     next.push(this.#queue.close());
@@ -79,9 +78,9 @@ export class Applying {
   /** Applies what can be applied now. True: the time for it is over, and there is more. Throws SherdError at what cannot be read. */
   run(): boolean {
     if (this.#queue.length === 0) return false;
-    const { env, store } = this.#site;
+    const { env, store } = this.#node;
     const startedMs = env.monotonicMs();
-    this.#untilMs = startedMs + this.#site.gate.limits.applyMs;
+    this.#untilMs = startedMs + this.#node.gate.limits.applyMs;
     const usedUp = this.#run();
     store.appliedFor(env.monotonicMs() - startedMs);
     return usedUp;
@@ -91,7 +90,7 @@ export class Applying {
     while (this.#confChange === undefined) {
       // What an entry writes can be much more than its bytes: a few of APPEND are a whole value. A flush, whose end wakes
       // this replica, begins long before that.
-      if (this.#site.store.full && this.#queue.length > 0) {
+      if (this.#node.store.full && this.#queue.length > 0) {
         mark("replica: applying waits for a flush");
         return false;
       }
@@ -100,13 +99,13 @@ export class Applying {
       // Entries can be a lot of work; heartbeats, and everybody else on the node, have their turn in between.
       if (this.#apply(entry) && (this.#queue.length === 0 || !this.#isLate())) continue;
       if (this.#queue.next() === undefined) return false;
-      this.#site.wake(this.#replica);
+      this.#replica.wake();
       return true;
     }
     return false;
   }
 
-  readonly #isLate = (): boolean => this.#site.env.monotonicMs() >= this.#untilMs;
+  readonly #isLate = (): boolean => this.#node.env.monotonicMs() >= this.#untilMs;
 
   /** False: it is not wholly applied, because a command waits for rows or the time is over. */
   #apply(entry: Entry): boolean {
@@ -117,8 +116,8 @@ export class Applying {
     if (entry.kind !== EntryKind.normal) {
       // Index and membership change in one step, or a crash between them would repeat or miss the change.
       this.#confChange = entry;
-      this.#site.raft.applyConfChange(group, entry);
-      this.#site.wake(this.#replica);
+      this.#node.raft.applyConfChange(group, entry);
+      this.#replica.wake();
       return true;
     }
     if (entry.data.length === 0) this.#machine.applied.advance(entry.index, entry.term);
@@ -155,7 +154,7 @@ export class Applying {
   #batchAt(entry: Entry): Batch | undefined {
     const { own, lost } = this.#proposals.at(entry);
     if (lost.length > 0) mark("replica: lost batch taken back");
-    if (lost.length > 0) this.#site.reroute(this.#replica.group, lost);
+    if (lost.length > 0) this.#node.reroute(this.#replica.group, lost);
     return own;
   }
 

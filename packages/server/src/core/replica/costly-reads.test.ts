@@ -100,9 +100,9 @@ test("rows that are not in memory are fetched; then the read costs what they do"
 
 test("an EXEC that reads much is done in parts, and all its replies are of one moment", () => {
   const world = new World("a", "b");
-  const read = world.machine.read.bind(world.machine);
+  const read = world.machine.reads.run.bind(world.machine.reads);
   let parts = 0;
-  world.machine.read = (...args) => {
+  world.machine.reads.run = (...args) => {
     parts += 1;
     world.passMs += GATE_LIMITS.passMs;
     return read(...args);

@@ -170,7 +170,7 @@ class Leader {
       },
     });
     this.proposals = new Proposals(
-      (at, key, mayMove) => (mayMove ? undefined : this.machine.lengthOf(at, key)),
+      (at, key, mayMove) => (mayMove ? undefined : this.machine.keyspace.lengthOf(at, key)),
       weightMax,
       inFlightWeightMax,
     );
@@ -249,7 +249,7 @@ class Leader {
     let bytes = 0;
     for (const name of keys) {
       const [at, key = ""] = name.split(" ");
-      bytes += this.machine.lengthOf(slot(Number(at)), latin1Bytes(key)) as number;
+      bytes += this.machine.keyspace.lengthOf(slot(Number(at)), latin1Bytes(key)) as number;
     }
     return bytes;
   }

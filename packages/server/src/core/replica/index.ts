@@ -16,5 +16,5 @@
  * all of its replicas in one frame).
  */
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
-export { Replica } from "./replica.ts";
-export type { NodeSite, Request, Rerouted } from "./types.ts";
+export { type NodeSite, Replica } from "./replica.ts";
+export type { Request, Rerouted, TransferHolder } from "./types.ts";

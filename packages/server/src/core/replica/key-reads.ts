@@ -25,7 +25,7 @@ import {
 import type { FoundKey, KeyPage, KeyPlace, Space } from "../store/index.ts";
 import { KeyPlaces } from "./key-places.ts";
 import { KeyWaits } from "./key-waits.ts";
-import type { NodeSite, Request } from "./types.ts";
+import type { NodeServices, Request } from "./types.ts";
 
 /** Steps of comparing keys with a pattern in one read of a shard: hostile patterns end it early. */
 export const MATCH_STEPS_MAX = 500_000;
@@ -59,16 +59,16 @@ type Done = (reply: Reply, undecided: boolean) => void;
 
 /** Answers the reads of `machine/key-reads`. Their cost is bounded by a page of keys. */
 export class KeyReads {
-  readonly #site: NodeSite;
+  readonly #node: NodeServices;
   readonly #replica: ReadReplica;
   readonly #places: KeyPlaces;
   readonly waits: KeyWaits;
 
-  constructor(site: NodeSite, replica: ReadReplica) {
-    this.#site = site;
+  constructor(node: NodeServices, replica: ReadReplica) {
+    this.#node = node;
     this.#replica = replica;
-    this.#places = new KeyPlaces(site.env);
-    this.waits = new KeyWaits(site.env, () => replica.machine);
+    this.#places = new KeyPlaces(node.env);
+    this.waits = new KeyWaits(node.env, () => replica.machine);
   }
 
   /** `done` may be called at once; never, if damage is found. */
@@ -80,13 +80,17 @@ export class KeyReads {
     const database = databaseOf(at);
     if (spec === KEY_PAGE) this.#page(database, hashSlotOf(at), args, now, done);
     else if (spec === RANDOM_KEY) this.#random(database, now, done);
-    else done(integer(spec === SHARD_KEYS ? machine.database(database).keys : machine.keysInSlot(at)), false);
+    else
+      done(
+        integer(spec === SHARD_KEYS ? machine.keyspace.database(database).keys : machine.keyspace.keysInSlot(at)),
+        false,
+      );
   }
 
   /** Undefined: the database has no keys. */
   #keysOf(database: number): Space | undefined {
     const { machine, space } = this.#replica;
-    return space.database(machine.database(database).number);
+    return space.database(machine.keyspace.database(database).number);
   }
 
   #page(database: number, slot: Slot, args: readonly Uint8Array[], now: Now, done: Done): void {
@@ -98,7 +102,7 @@ export class KeyReads {
     // A small slot is given as a whole, so all of its keys must fit.
     const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
     const range = { behind, toSlot: request.toSlot, keysMax, endings: this.#hasEndings(database) };
-    this.#site.store.keys(space, range, (page) => {
+    this.#node.store.keys(space, range, (page) => {
       // A snapshot was switched in before its turn came.
       if (page === undefined) return this.#page(database, slot, args, now, done);
       const { keys, examined, next, undecided } = this.#take(database, page, behind, request, now);
@@ -115,11 +119,11 @@ export class KeyReads {
   }
 
   #isSmall(database: number, slot: Slot): boolean {
-    return this.#replica.machine.keysInSlot(inDatabase(database, slot)) <= SMALL_SLOT_KEYS;
+    return this.#replica.machine.keyspace.keysInSlot(inDatabase(database, slot)) <= SMALL_SLOT_KEYS;
   }
 
   #hasEndings(database: number): boolean {
-    return this.#replica.machine.database(database).expiring > 0;
+    return this.#replica.machine.keyspace.database(database).expiring > 0;
   }
 
   /** Ends between two slots if it can: then nothing has to be remembered. */
@@ -163,10 +167,10 @@ export class KeyReads {
    */
   #random(database: number, { clockMs }: Now, done: Done): void {
     const { machine } = this.#replica;
-    const { keys } = machine.database(database);
+    const { keys } = machine.keyspace.database(database);
     if (keys === 0) return done(NIL, false);
-    const slot = machine.slotOfKey(this.#draw(keys), database);
-    const steps = this.#draw(Math.min(machine.keysInSlot(inDatabase(database, slot)), RANDOM_KEY_STEPS_MAX));
+    const slot = machine.keyspace.slotOfKey(this.#draw(keys), database);
+    const steps = this.#draw(Math.min(machine.keyspace.keysInSlot(inDatabase(database, slot)), RANDOM_KEY_STEPS_MAX));
     const behind = { slot, key: undefined };
     this.#step(database, behind, steps, clockMs, (key) => done(key === undefined ? NIL : bulk(key), false));
   }
@@ -182,7 +186,7 @@ export class KeyReads {
     if (space === undefined) return done(undefined);
     const endings = this.#hasEndings(database);
     const range = { behind, toSlot: behind.slot, keysMax: KEY_PAGE_KEYS_MAX, endings };
-    this.#site.store.keys(space, range, (page) => {
+    this.#node.store.keys(space, range, (page) => {
       if (page === undefined) return this.#step(database, behind, steps, clockMs, done);
       const { keys, complete, upTo } = page;
       if (steps >= keys.length && !complete) return this.#step(database, upTo, steps - keys.length, clockMs, done);
@@ -193,6 +197,6 @@ export class KeyReads {
   }
 
   #draw(below: number): number {
-    return Math.floor((this.#site.env.random32() / 2 ** 32) * below);
+    return Math.floor((this.#node.env.random32() / 2 ** 32) * below);
   }
 }

@@ -26,11 +26,11 @@ class Leader {
   readonly rows: WatchedRows = new WatchedRows();
   readonly #said: string[] = [];
   readonly waits: KeyWaits = new KeyWaits({ monotonicMs: () => this.nowMs }, () => {
-    const read: StateMachine["read"] = ({ run }, at, args) => {
+    const read: StateMachine["reads"]["run"] = ({ run }, at, args) => {
       this.reads += 1;
       return run?.(this.rows, at, args) as Reply;
     };
-    return { watchKeys: () => undefined, read } as unknown as StateMachine;
+    return { watchKeys: () => undefined, reads: { run: read } } as unknown as StateMachine;
   });
 
   constructor() {

@@ -219,7 +219,7 @@ export class KeyWaits implements KeyWatch {
   #countOf({ kind, slot, key, mark }: WaitedKey): number {
     const spec = mark !== undefined ? entriesReady : kind === RowKind.list ? LLEN : ZCARD;
     const args = mark === undefined ? [key] : [key, mark];
-    const reply = this.#machine().read(spec, slot, args, 0, COMMAND_WORK_BYTES_MAX, 0);
+    const reply = this.#machine().reads.run(spec, slot, args, 0, COMMAND_WORK_BYTES_MAX, 0);
     const isShared = mark === undefined || !isForAll(mark);
     // What is not in memory may have something: whoever looks will see.
     if (reply === NOT_RESIDENT) return isShared ? 1 : FOR_ALL;

@@ -4,7 +4,7 @@ import type { Turn } from "../gate/index.ts";
 import { Opcode, ReadParts, type StateMachine, TIME } from "../machine/index.ts";
 import { type Pins, type Space, WARMED_KEYS_MAX } from "../store/index.ts";
 import { KeyReads } from "./key-reads.ts";
-import type { NodeSite, Request, Rerouted } from "./types.ts";
+import type { NodeServices, Request, Rerouted } from "./types.ts";
 
 /** What serving needs of its replica. */
 export interface ServingReplica {
@@ -12,6 +12,9 @@ export interface ServingReplica {
   readonly machine: StateMachine;
   readonly space: Space;
   readonly leads: boolean;
+}
+
+interface Writer {
   submitWrite(request: Request, args: readonly Uint8Array[]): void;
 }
 
@@ -67,8 +70,9 @@ class Serving implements Turn {
  * an entry that carries the time goes through the log first.
  */
 export class ReadServing {
-  readonly #site: NodeSite;
+  readonly #node: NodeServices;
   readonly #replica: ServingReplica;
+  readonly #writer: Writer;
   readonly #keyReads: KeyReads;
   /** A fetch that meets a damaged row never ends: `takeAll` takes these elsewhere. */
   #fetching: Set<Serving> = new Set();
@@ -83,10 +87,11 @@ export class ReadServing {
   /** The `AppliedState.place` of the last snapshot that was installed. */
   #replacedAt = 0;
 
-  constructor(site: NodeSite, replica: ServingReplica) {
-    this.#site = site;
+  constructor(node: NodeServices, replica: ServingReplica, writer: Writer) {
+    this.#writer = writer;
+    this.#node = node;
     this.#replica = replica;
-    this.#keyReads = new KeyReads(site, replica);
+    this.#keyReads = new KeyReads(node, replica);
   }
 
   /** Waiting for something. */
@@ -98,12 +103,12 @@ export class ReadServing {
   serve(reads: readonly Rerouted[], stale: boolean): void {
     // Read once for all: for each it would cost as much as finding the row.
     const nowMs = this.#nowMs();
-    const { env, gate } = this.#site;
+    const { env, gate } = this.#node;
     let count = 0;
     let untilMs = Number.POSITIVE_INFINITY;
     let isLate = false;
     for (const read of reads) {
-      if (count % WARMED_KEYS_MAX === 0 && !isLate) this.#replica.machine.warmReads?.(reads, count);
+      if (count % WARMED_KEYS_MAX === 0 && !isLate) this.#replica.machine.reads.warm?.(reads, count);
       this.#seed = (this.#seed + 0x9e37_79b9) | 0;
       const seed = (this.#seed + nowMs) | 0;
       if (isLate || !this.#answer(read, stale, nowMs, seed)) {
@@ -179,7 +184,7 @@ export class ReadServing {
 
   #takeWaiting(which: (serving: Serving) => boolean): Rerouted[] {
     const taken: Rerouted[] = [];
-    this.#site.gate.remove((turn) => {
+    this.#node.gate.remove((turn) => {
       if (!(turn instanceof Serving) || turn.owner !== this || !which(turn)) return false;
       taken.push(release(turn));
       return true;
@@ -196,28 +201,28 @@ export class ReadServing {
   }
 
   #nowMs(): number {
-    return Math.floor(this.#site.env.wallMs());
+    return Math.floor(this.#node.env.wallMs());
   }
 
   /** Most reads cost little, and find their rows or fetch them. False: it had no effect, and is for `#begin`. */
   #answer(read: Rerouted, stale: boolean, nowMs: number, seed: number): boolean {
     const { request, args } = read;
-    const { gate } = this.#site;
+    const { gate } = this.#node;
     if (request.spec.opcode >= Opcode.keyPage || gate.holds(request.client)) return false;
     const { machine } = this.#replica;
-    const reply = machine.read(request.spec, request.slot, args, nowMs, gate.limits.freeReadBytes, seed);
-    if (reply === NOT_RESIDENT ? machine.stopped : machine.undecided && !stale) return false;
+    const reply = machine.reads.run(request.spec, request.slot, args, nowMs, gate.limits.freeReadBytes, seed);
+    if (reply === NOT_RESIDENT ? machine.reads.stopped : machine.reads.undecided && !stale) return false;
     gate.others.reads += 1;
     if (reply === NOT_RESIDENT) this.#fetch(new Serving(this, read, stale, seed));
     else {
-      machine.countRead();
+      machine.reads.commit();
       request.complete(reply);
     }
     return true;
   }
 
   #begin(serving: Serving, nowMs: number): void {
-    const { gate } = this.#site;
+    const { gate } = this.#node;
     if (gate.holds(serving.read.request.client)) this.#wait(serving, false);
     else if (this.#try(serving, nowMs, gate.limits.freeReadBytes)) gate.others.reads += 1;
     else this.#wait(serving, true);
@@ -225,7 +230,7 @@ export class ReadServing {
 
   #wait(serving: Serving, isCostly: boolean): void {
     this.#waiting += 1;
-    this.#site.gate.wait(serving, isCostly);
+    this.#node.gate.wait(serving, isCostly);
   }
 
   /** False: it would do more than that, and had no effect. */
@@ -240,19 +245,19 @@ export class ReadServing {
     // moment, and if each try went by its own, there would be no last one.
     const clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
     const parts = workMax === Number.POSITIVE_INFINITY ? this.#partsOf(serving, clockMs) : undefined;
-    const reply = machine.read(request.spec, request.slot, args, clockMs, workMax, serving.seed, parts);
-    if (reply === NOT_RESIDENT && machine.stopped) return false;
+    const reply = machine.reads.run(request.spec, request.slot, args, clockMs, workMax, serving.seed, parts);
+    if (reply === NOT_RESIDENT && machine.reads.stopped) return false;
     serving.parts = undefined;
     if (reply === NOT_RESIDENT) {
       this.#fetch(serving);
-    } else if (machine.undecided && !serving.stale) {
+    } else if (machine.reads.undecided && !serving.stale) {
       serving.clockMs = clockMs;
       this.#decide(serving);
     } else {
       const { place } = machine.applied;
       const { since = place } = serving;
       if (this.#changedSince(serving, since)) request.retried?.();
-      machine.countRead();
+      machine.reads.commit();
       release(serving);
       request.complete(reply);
     }
@@ -264,7 +269,7 @@ export class ReadServing {
     const { machine } = this.#replica;
     if (machine.applied.place === since) return false;
     // A snapshot does not say what happened before it: SWAPDB, for example, changes no row's version.
-    return since < this.#replacedAt || machine.changedSince(request.spec, request.slot, args, since);
+    return since < this.#replacedAt || machine.reads.changedSince(request.spec, request.slot, args, since);
   }
 
   /** What a transaction that costs much has so far. If something that it reads has changed since, it begins again. */
@@ -280,7 +285,7 @@ export class ReadServing {
     }
     serving.partsBegun += 1;
     // What changes all the time is read in one go.
-    serving.parts = serving.partsBegun > PARTS_BEGUN_MAX ? undefined : new ReadParts(this.#site.gate.limits.partBytes);
+    serving.parts = serving.partsBegun > PARTS_BEGUN_MAX ? undefined : new ReadParts(this.#node.gate.limits.partBytes);
     // Nothing may end between its parts.
     serving.clockMs = clockMs;
     return serving.parts;
@@ -295,7 +300,7 @@ export class ReadServing {
     const { machine, space } = this.#replica;
     serving.since ??= machine.applied.place;
     this.#fetching.add(serving);
-    space.fetch(machine.missingForRead(), (pins) => {
+    space.fetch(machine.reads.missing, (pins) => {
       // Not there any more: it was taken elsewhere.
       if (!this.#fetching.delete(serving)) return pins.release();
       serving.pinned ??= [];
@@ -340,11 +345,11 @@ export class ReadServing {
       complete,
       giveBack: reroute,
     };
-    this.#replica.submitWrite(request, NO_ARGS);
+    this.#writer.submitWrite(request, NO_ARGS);
   }
 
   #reroute(reads: readonly Rerouted[]): void {
-    if (reads.length > 0) this.#site.reroute(this.#replica.group, reads);
+    if (reads.length > 0) this.#node.reroute(this.#replica.group, reads);
   }
 }
 

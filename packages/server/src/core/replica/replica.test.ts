@@ -18,10 +18,11 @@ import { type CommandSpec, commandByName, type Reply } from "../command/index.ts
 import { GATE_LIMITS, Gate } from "../gate/index.ts";
 import { EntryDecoder, type StateMachine } from "../machine/index.ts";
 import { DropReason, type Entry, EntryKind, type RaftCore, Role } from "../raft/index.ts";
-import type { Space } from "../store/index.ts";
+import { type Space, type SpaceOwner } from "../store/index.ts";
 import { ENTRY_BYTES_TARGET } from "./batches.ts";
-import { REPLICA_PENDING_BYTES_MAX, REPLICA_PENDING_READS_MAX, Replica } from "./replica.ts";
-import type { NodeSite, Request, Rerouted } from "./types.ts";
+import { type NodeSite, Replica } from "./replica.ts";
+import { REPLICA_PENDING_BYTES_MAX, REPLICA_PENDING_READS_MAX } from "./replica-requests.ts";
+import type { Request, Rerouted } from "./types.ts";
 
 const SET = commandByName(latin1Bytes("set")) as CommandSpec;
 const APPEND = commandByName(latin1Bytes("append")) as CommandSpec;
@@ -29,6 +30,7 @@ const APPEND = commandByName(latin1Bytes("append")) as CommandSpec;
 /** A leader's replica. What it proposes waits for the core's word; what it gives back is submitted again, in order. */
 class World {
   readonly replica: Replica;
+  owner!: SpaceOwner;
   nowMs = 0;
   full = false;
   /** The machine's; entries are counted in it. */
@@ -52,7 +54,12 @@ class World {
   #last = 0;
 
   constructor() {
-    const space = { group: groupId(1), replica: replicaId(1), setOwner: () => {}, applied: () => {} };
+    const space = {
+      group: groupId(1),
+      replica: replicaId(1),
+      setOwner: (owner: SpaceOwner) => (this.owner = owner),
+      applied: () => {},
+    };
     this.replica = new Replica(this.#site(), space as unknown as Space);
     this.replica.onRole(Role.leader, replicaId(1), term(2));
   }
@@ -69,8 +76,8 @@ class World {
       get level() {
         return level();
       },
-      expiringKeys: 0,
-      lengthOf: () => 0,
+      keyspace: { lengthOf: () => 0 },
+      leaderJobs: () => [],
       watchKeys: () => undefined,
       missing: () => [],
       apply,
@@ -127,16 +134,16 @@ class World {
 
   /** As the router does it. */
   drain(): void {
-    while (this.waiting.length > 0 && this.replica.accepts) {
+    while (this.waiting.length > 0 && this.replica.requests.accepts) {
       const { request, args } = this.waiting.shift() as Rerouted;
-      this.replica.submitWrite(request, args);
+      this.replica.requests.submitWrite(request, args);
     }
     this.replica.feed();
   }
 
   /** As the router does it when another node leads. */
   forward(): void {
-    while (this.waiting.length > 0 && !this.replica.unsettled) {
+    while (this.waiting.length > 0 && !this.replica.requests.unsettled) {
       const { args } = this.waiting.shift() as Rerouted;
       this.forwarded.push(latin1(args[0] as Uint8Array));
     }
@@ -296,7 +303,7 @@ describe("a store that is full", () => {
     expect(world.applied.index).toBe(1);
     world.full = false;
     world.wakes = 0;
-    world.replica.onDurable(index(1));
+    world.owner.onDurable(index(1));
     expect(world.wakes).toBe(1);
     world.replica.work();
     expect(world.applied.index).toBe(3);
@@ -312,7 +319,7 @@ describe("a store that is full", () => {
     world.replica.work();
     expect(world.applied.index).toBe(4);
     world.wakes = 0;
-    world.replica.onDurable(index(4));
+    world.owner.onDurable(index(4));
     world.tick();
     expect(world.wakes).toBe(0);
   });
@@ -377,7 +384,7 @@ test("a leader that steps down gives back more reads than a call takes arguments
   const args = [latin1Bytes("k")];
   const request: Request = { spec: SET, args, slot: slot(0), redirect: false, stale: false, complete: () => {} };
   const count = 300_000;
-  for (let n = 0; n < count; n += 1) world.replica.submitRead(request, args, 0);
+  for (let n = 0; n < count; n += 1) world.replica.requests.submitRead(request, args, 0);
   world.replica.onRole(Role.follower, replicaId(2), term(3));
   expect(world.waiting).toHaveLength(count);
 });
@@ -386,10 +393,10 @@ test("a replica takes so many reads and no more; the others wait where waiting i
   const world = new World();
   const read = { spec: commandByName(latin1Bytes("get")) as CommandSpec, args: [], slot: slot(1) };
   for (let n = 0; n < REPLICA_PENDING_READS_MAX; n += 1) {
-    expect(world.replica.accepts).toBe(true);
-    world.replica.submitRead({ ...read, redirect: false, stale: false, complete: () => {} }, [], 0);
+    expect(world.replica.requests.accepts).toBe(true);
+    world.replica.requests.submitRead({ ...read, redirect: false, stale: false, complete: () => {} }, [], 0);
   }
-  expect(world.replica.accepts).toBe(false);
+  expect(world.replica.requests.accepts).toBe(false);
   world.replica.feed();
-  expect(world.replica.accepts).toBe(false);
+  expect(world.replica.requests.accepts).toBe(false);
 });

@@ -1,125 +1,99 @@
 import {
   type GroupId,
   type Index,
-  LEVEL_FIRST,
   mark,
   NO_REPLICA,
-  REQUEST_MS_MAX,
   type ReplicaId,
   SherdError,
   type Term,
   index as toIndex,
   term as toTerm,
 } from "../base/index.ts";
-import type { Reply } from "../command/index.ts";
-import { keptBehind, putVoterRows, type StateMachine } from "../machine/index.ts";
-import { type ConfState, DropReason, type Entry, type Ready, Role } from "../raft/index.ts";
-import type { Space, SpaceOwner } from "../store/index.ts";
-import { ActiveExpiry } from "./active-expiry.ts";
-import { Applying } from "./applying.ts";
-import { logTimeOf } from "./batches.ts";
-import { PageClearing } from "./page-clearing.ts";
-import { Proposals } from "./proposals.ts";
-import { ReadServing } from "./read-serving.ts";
-import { ReadQueue } from "./reads.ts";
+import type { AppliedState, StateMachine } from "../machine/index.ts";
+import { type ConfState, type DropReason, type Entry, type Ready, Role } from "../raft/index.ts";
+import type { Space } from "../store/index.ts";
+import { ReplicaRequests } from "./replica-requests.ts";
+import { ReplicaState, type StateEvents } from "./replica-state.ts";
 import { SnapshotTransfers } from "./snapshots.ts";
-import type { NodeSite, Request } from "./types.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
 
-const MIB = 1024 * 1024;
-/** Commands (or bytes) that wait in one replica for a place in an entry; beyond it callers wait. */
-const REPLICA_PENDING_COMMANDS_MAX = 16_384;
-export const REPLICA_PENDING_BYTES_MAX: number = 16 * MIB;
-/** Reads that one replica has taken and not answered; beyond it callers wait. */
-export const REPLICA_PENDING_READS_MAX = 65_536;
+/** What a replica needs of its node. */
+export interface NodeSite extends NodeServices {
+  /** Schedules the replica for the next event-loop iteration. */
+  wake(replica: Replica): void;
+  /** The replica's role, leader or term has changed, or the replica has stopped. */
+  roleChanged(replica: Replica): void;
+  /** The replica no longer leads, and the outcome of all its proposals is known. */
+  settled(replica: Replica): void;
+}
 
-const READ_TIMEOUT: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The read could not be confirmed in time" };
-
-export class Replica implements SpaceOwner {
+/**
+ * One member of a Raft group. This class follows the Raft role and the lifecycle, and connects the three parts that do the work:
+ * `ReplicaRequests`, `ReplicaState` and `SnapshotTransfers`.
+ */
+export class Replica implements ReplicaView, StateEvents {
   readonly group: GroupId;
   readonly id: ReplicaId;
+  readonly requests: ReplicaRequests;
+  readonly transfers: SnapshotTransfers;
   role: Role = Role.follower;
   leader: ReplicaId = NO_REPLICA;
   term: Term = toTerm(0);
-  /** How often a leader other than the one before became known. */
+  /** How often a leader other than the previous one has become known. */
   leaderChanges = 0;
-  /** A term has begun in which no leader is known yet: some replica asks for votes, perhaps because it was told to lead. */
+  /** A term has begun whose leader is not known yet. Some replica is campaigning, perhaps for a leadership transfer. */
   electing = false;
-  /** Set when the replica has stopped: damaged, or an entry could not be decoded. Other replicas of the node go on. */
+  /** Why the replica has stopped, for example at an entry that it cannot decode. The node's other replicas continue. */
   stopped: SherdError | undefined;
-  /** The highest index that all members are known to hold; entries above it are kept for the slower ones. */
+  /** The highest index that all members are known to have. The WAL keeps later entries for the slower ones. */
   heldByAll: Index = toIndex(0);
-  /** Changes of the group's configuration that this process has applied: with the term, a name for the present one. */
+  /** How many configuration changes this process has applied. Together with the term it identifies the present configuration. */
   configurations = 0;
-  /** Of a change of the configuration that the core has yet to answer for. */
-  #changeTicket: number | undefined;
-  /** When the leader's node last named this group among those that it leads. */
+  /** When the leader's node last listed this group among those that it leads. */
   leaderHeardMs: number = Number.NEGATIVE_INFINITY;
+  readonly #node: NodeSite;
+  #state: ReplicaState;
   #lastLeader: ReplicaId = NO_REPLICA;
-  readonly #site: NodeSite;
-  #space: Space;
-  #machine: StateMachine;
-  #applying: Applying;
-  readonly #proposals: Proposals = new Proposals((slot, key, mayMove) => {
-    const { applied, level } = this.#machine;
-    // Rows of an entry are in memory command by command: what is not known may be as long as it likes.
-    if (level > LEVEL_FIRST) return this.#machine.lengthOf(slot, key) ?? 0;
-    // Before it has applied an entry of its own term, those of its predecessors may be about to change any value.
-    return applied.term === this.term && !mayMove ? this.#machine.lengthOf(slot, key) : undefined;
-  });
-  readonly #reads: ReadQueue = new ReadQueue();
-  readonly #serving: ReadServing;
-  readonly #expiry: readonly ActiveExpiry[];
-  readonly #clearing: PageClearing;
-  /** Log time of the state that a running flush carries. */
-  #frozenLogTimeMs = 0;
-  readonly #transfers: SnapshotTransfers;
-  #durable: Index;
-  /** Up to here the store needs neither the node's log nor the engine's. */
-  #settled: Index;
-  /** The core refused for want of room, or a transfer of leadership runs: nothing is proposed before the next tick. */
-  #holdUntilTick = false;
+  /** The ticket of a proposed configuration change that the Raft core has not answered yet. */
+  #changeTicket: number | undefined;
 
-  constructor(site: NodeSite, space: Space) {
-    this.#site = site;
+  constructor(node: NodeSite, space: Space) {
+    this.#node = node;
     this.group = space.group;
     this.id = space.replica;
-    this.#space = space;
-    this.#machine = site.makeMachine(space);
-    this.#durable = this.#machine.applied.index;
-    this.#settled = this.#durable;
-    this.#applying = new Applying(site, this, space, this.#machine, this.#proposals);
-    this.#transfers = new SnapshotTransfers(site, this);
-    this.#serving = new ReadServing(site, this);
-    this.#expiry = [new ActiveExpiry(site, this, "keys"), new ActiveExpiry(site, this, "members")];
-    this.#clearing = new PageClearing(site, this);
-    // A replica that applies nothing is never flushed, and may be the one that a peer needs before anything is.
-    this.#transfers.frozen(this.#machine.applied);
-    space.setOwner(this);
+    this.requests = new ReplicaRequests(node, this);
+    this.transfers = new SnapshotTransfers(node, this);
+    this.#state = new ReplicaState(node, this, this.requests, space);
+    this.#state.attach();
   }
 
   get machine(): StateMachine {
-    return this.#machine;
+    return this.#state.machine;
   }
 
   get space(): Space {
-    return this.#space;
+    return this.#state.space;
   }
 
   get applied(): Index {
-    return this.#machine.applied.index;
+    return this.#state.machine.applied.index;
   }
 
-  /** What the store has durably flushed. */
+  /** The applied index that the store has durably flushed. */
   get durable(): Index {
-    return this.#durable;
+    return this.#state.durable;
   }
 
-  /** Why its rows were given up, if they were: it votes and keeps its log, and never leads or answers. */
+  get keys(): number {
+    return this.machine.keyspace.keys;
+  }
+
+  /** The corruption for which the rows were discarded, if any. Such a replica votes and keeps its log, but never leads or serves. */
   get damage(): SherdError | undefined {
-    return this.#space.damage;
+    return this.#state.space.damage;
   }
 
-  /** It has the state of its group, and may show it. */
+  /** The replica has its group's state and may serve it. */
   get serves(): boolean {
     return this.stopped === undefined && this.damage === undefined;
   }
@@ -128,124 +102,92 @@ export class Replica implements SpaceOwner {
     return this.role === Role.leader && this.serves;
   }
 
-  get keys(): number {
-    return this.#machine.keys;
+  // --- The event loop
+
+  wake(): void {
+    this.#node.wake(this);
   }
 
-  /** Whether a request may be submitted now; otherwise it waits in the router. */
-  get accepts(): boolean {
-    return (
-      this.leads &&
-      !this.#holdUntilTick &&
-      this.#proposals.commands < REPLICA_PENDING_COMMANDS_MAX &&
-      this.#proposals.bytes < REPLICA_PENDING_BYTES_MAX &&
-      this.hasRoomForReads
-    );
-  }
-
-  /** The same for reads of the state as it is here, which need no leader. */
-  get hasRoomForReads(): boolean {
-    return this.#reads.open + this.#serving.open < REPLICA_PENDING_READS_MAX;
-  }
-
-  /** Writes that it proposed while it led and whose outcome is not known: none that came later may overtake them. */
-  get unsettled(): boolean {
-    return this.#proposals.unsettled;
-  }
-
-  get transfers(): SnapshotTransfers {
-    return this.#transfers;
-  }
-
-  // --- requests
-
-  submitWrite(request: Request, args: readonly Uint8Array[]): void {
-    this.#proposals.add(request, args, this.#site.env, this.#machine.level);
-    this.#site.wake(this);
-  }
-
-  submitRead(request: Request, args: readonly Uint8Array[], bornMs: number): void {
-    this.#reads.add(request, args, bornMs);
-    this.#site.wake(this);
-  }
-
-  /** A read of the state as it is here, however old. */
-  readStale(request: Request, args: readonly Uint8Array[], bornMs: number): void {
-    this.#serving.serve([{ request, args, bornMs }], true);
-  }
-
-  /** Once a pass: what waits becomes proposals and a read round. */
+  /** Hands waiting requests to the Raft core. The node calls it once per iteration, before it runs the core. */
   feed(): void {
-    if (!this.leads) return;
-    const site = this.#site;
-    if (this.#mayPropose()) this.#propose();
-    else if (site.store.full) mark("store: memtable full");
-    for (;;) {
-      const context = this.#reads.begin(() => site.nextNumber(), site.env.monotonicMs());
-      if (context === undefined) break;
-      site.raft.readIndex(this.group, context);
-    }
+    this.requests.feed();
   }
 
-  #propose(): void {
-    const { env, raft } = this.#site;
-    const ticket = this.#site.nextNumber();
-    raft.propose(this.group, ticket, this.#proposals.next(ticket, logTimeOf(env)));
-  }
-
-  /** Something waits that `feed` could hand to the core now. */
   get wantsFeed(): boolean {
-    return this.leads && (this.#mayPropose() || this.#reads.mayBegin);
+    return this.requests.wantsFeed;
   }
 
-  #mayPropose(): boolean {
-    return !this.#holdUntilTick && !this.#site.store.full && this.#proposals.isNextDue(this.term);
+  /** This new leader reads the engine to apply the entries of earlier terms, and its clients wait for that. */
+  get isAwaited(): boolean {
+    return this.#state.applying.needsEngine && this.leads && this.machine.applied.term < this.term;
   }
 
-  // --- events of the core
+  /** The replica reads the engine for entries that none of its clients waits for. */
+  get mayWait(): boolean {
+    return this.#state.applying.needsEngine && !this.leads && !this.requests.unsettled;
+  }
 
   /**
-   * Proposes another configuration. What comes of it is seen in the configuration alone. Orders that were late may come together:
-   * the first of them counts.
+   * Applies committed entries, replies to their writes and serves reads. The node calls it after the iteration's messages have been
+   * sent. Returns true if the time slice ended before all entries were applied.
+   */
+  work(): boolean {
+    if (this.stopped !== undefined) return false;
+    const before = this.applied;
+    const wasInDoubt = !this.leads && this.requests.unsettled;
+    let usedUp = false;
+    try {
+      usedUp = this.#state.applying.run();
+    } catch (error) {
+      if (!(error instanceof SherdError)) throw error;
+      this.stop(error);
+      return false;
+    }
+    if (this.applied > before) {
+      this.#node.gate.others.entries += this.applied - before;
+      this.#node.raft.applied(this.group, this.applied);
+    }
+    if (wasInDoubt && !this.requests.unsettled) this.#node.settled(this);
+    this.requests.serveReads(this.applied);
+    return usedUp;
+  }
+
+  tick(nowMs: number): void {
+    if (this.stopped !== undefined) return;
+    this.requests.resume();
+    if (this.damage !== undefined && this.#node.log.holdsTooMuch(this.group)) return this.stopVoting();
+    this.transfers.tick();
+    this.#state.tickJobs(nowMs);
+    this.requests.tick(nowMs);
+    // The flush that made room in the store may have written other groups only, and then it has not woken this replica.
+    if (!this.requests.isIdle || this.#state.applying.length > 0) this.wake();
+  }
+
+  // --- The Raft core
+
+  /**
+   * Proposes a configuration change. The outcome shows only in the configuration. Delayed orders of the controller may arrive together,
+   * and then the first one counts.
    */
   reconfigure(change: Uint8Array): void {
     if (this.#changeTicket !== undefined) return;
-    this.#changeTicket = this.#site.nextNumber();
-    this.#site.raft.proposeConfChange(this.group, this.#changeTicket, change);
-    this.#site.wake(this);
+    this.#changeTicket = this.#node.nextNumber();
+    this.#node.raft.proposeConfChange(this.group, this.#changeTicket, change);
+    this.wake();
   }
 
   onProposed(ticket: number, term: Term, index: Index): void {
-    if (this.#answersChange(ticket)) return;
-    this.#proposals.placed(ticket, term, index);
-    if (this.leads && this.#mayPropose()) this.#propose();
+    if (ticket === this.#changeTicket) this.#changeTicket = undefined;
+    else this.requests.onProposed(ticket, term, index);
   }
 
   onDropped(ticket: number, reason: DropReason): void {
-    if (this.#answersChange(ticket)) return;
-    if (reason === DropReason.full) mark("replica: proposal refused for want of room");
-    if (reason === DropReason.full || reason === DropReason.transferring) this.#holdUntilTick = true;
-    this.#site.reroute(this.group, this.#proposals.dropped(ticket));
-  }
-
-  #answersChange(ticket: number): boolean {
-    if (ticket !== this.#changeTicket) return false;
-    this.#changeTicket = undefined;
-    return true;
-  }
-
-  onReadReady(context: number, index: Index): void {
-    this.#reads.confirm(context, index);
-    this.#site.wake(this);
-  }
-
-  onReadDropped(context: number): void {
-    mark("replica: read round dropped");
-    this.#site.reroute(this.group, [...this.#reads.drop(context)]);
+    if (ticket === this.#changeTicket) this.#changeTicket = undefined;
+    else this.requests.onDropped(ticket, reason);
   }
 
   onRole(role: Role, leader: ReplicaId, term: Term): void {
-    // What was gathered in one term was weighed by what was known in it.
+    // A new term counts as a loss even if this replica leads again, because the costs of its batches were estimated in the old term.
     const lost = this.role === Role.leader && (role !== Role.leader || term !== this.term);
     this.electing = leader === NO_REPLICA && (this.electing || term > this.term);
     if (leader !== NO_REPLICA && leader !== this.#lastLeader) {
@@ -255,228 +197,133 @@ export class Replica implements SpaceOwner {
     this.role = role;
     this.leader = leader;
     this.term = term;
-    if (lost) this.#giveUpLeadership();
-    this.#site.roleChanged(this);
-    this.#site.wake(this);
+    if (lost) this.#stepDown();
+    this.#node.roleChanged(this);
+    this.wake();
   }
 
-  /** What was not proposed had no effect. What was proposed may still be committed by the next leader. */
-  #giveUpLeadership(): void {
-    // While the core has yet to answer for a batch, those behind it wait for that, or they might overtake it.
-    const writes = this.#proposals.awaitsCore ? [] : this.#proposals.takeUnproposed();
-    // Those that are confirmed could be served here, but by then the new leader may have answered what came after them.
-    const items = writes.concat(this.#serving.takeLinearizable(), this.#reads.takeAll());
-    this.#transfers.stopSending();
-    for (const expiry of this.#expiry) expiry.leadershipLost();
-    this.#clearing.leadershipLost();
-    this.#site.reroute(this.group, items);
-  }
-
-  onCommitted(entries: readonly Entry[]): void {
-    this.#applying.push(entries);
-    this.#site.wake(this);
+  #stepDown(): void {
+    const requests = this.requests.takeAfterLeadership();
+    this.transfers.stopSending();
+    this.#state.stopJobs();
+    this.#node.reroute(this.group, requests);
   }
 
   onReady(ready: Ready): void {
-    if (ready.snapshot !== undefined) this.#applying.supersede();
-    for (const entry of ready.entries) this.#applying.prefetch(entry);
+    const { applying } = this.#state;
+    if (ready.snapshot !== undefined) applying.supersede();
+    for (const entry of ready.entries) applying.prefetch(entry);
   }
 
-  /** MsgSnapshot leaves only when its rows have arrived; see `snapshots.ts`. */
-  onSnapshotWanted(peer: ReplicaId, _atLeast: Index): void {
-    this.#transfers.send(peer);
-  }
-
-  // --- applying
-
-  /** It leads, and serves nobody before it has applied what its predecessors left, for which it reads the engine. */
-  get isAwaited(): boolean {
-    return this.#applying.needsEngine && this.leads && this.#machine.applied.term < this.term;
-  }
-
-  /** It reads the engine for entries that none of its clients waits for. */
-  get mayWait(): boolean {
-    return this.#applying.needsEngine && !this.leads && !this.unsettled;
-  }
-
-  /**
-   * Applies what can be applied, answers writes, serves reads. Called in the pass, after the messages left. True: it has
-   * used its time, and has not applied all.
-   */
-  work(): boolean {
-    if (this.stopped !== undefined) return false;
-    const before = this.applied;
-    const othersWait = !this.leads && this.unsettled;
-    let usedUp = false;
-    try {
-      usedUp = this.#applying.run();
-    } catch (error) {
-      if (!(error instanceof SherdError)) throw error;
-      this.stop(error);
-      return false;
-    }
-    if (this.applied > before) {
-      this.#site.gate.others.entries += this.applied - before;
-      this.#site.raft.applied(this.group, this.applied);
-    }
-    if (othersWait && !this.unsettled) this.#site.settled(this);
-    const reads = this.#reads.takeServable(this.applied);
-    if (reads !== undefined) this.#serving.serve(reads, false);
-    this.#serving.resume();
-    return usedUp;
+  onCommitted(entries: readonly Entry[]): void {
+    this.#state.applying.push(entries);
+    this.wake();
   }
 
   onConfState(confState: ConfState): void {
-    const at = this.#applying.changed(confState);
+    const at = this.#state.applying.changed(confState);
     if (at === undefined) return;
     this.configurations += 1;
-    this.#site.raft.applied(this.group, at);
-    this.#site.wake(this);
+    this.#node.raft.applied(this.group, at);
+    this.wake();
   }
 
-  // --- flushing, compaction, damage
-
-  onFreeze(): void {
-    this.#machine.freeze();
-    this.#frozenLogTimeMs = this.#machine.applied.logTimeMs;
-    this.#transfers.frozen(this.#machine.applied);
+  /** The Raft core sends MsgSnapshot only after the rows have arrived at the peer (see `snapshot-sender.ts`). */
+  onSnapshotWanted(peer: ReplicaId, _atLeast: Index): void {
+    this.transfers.send(peer);
   }
 
-  onDurable(applied: Index): void {
-    this.#durable = applied;
-    for (const expiry of this.#expiry) expiry.flushed(this.#frozenLogTimeMs);
-    if (this.#applying.length > 0) this.#site.wake(this);
+  // --- The store and the WAL
+
+  onFrozen(applied: AppliedState): void {
+    this.transfers.frozen(applied);
   }
 
-  onSettled(applied: Index): void {
-    this.#settled = applied;
+  onReleasable(): void {
     this.release();
   }
 
-  /**
-   * Tells the log what it may drop: nothing that the store would miss if the engine lost its own log, which it may without
-   * an error (see `EngineWatcher`). Transfers pin what they need.
-   */
+  /** Tells the WAL which entries it may drop. Snapshot transfers pin the entries that they need themselves. */
   release(): void {
     if (this.stopped !== undefined) return;
-    // What it acknowledged since its rows were given up is nowhere else here.
-    const settled = this.damage === undefined ? this.#settled : (keptBehind(this.#space) ?? this.#settled);
-    const wanted = toIndex(Math.min(this.heldByAll, settled) + 1);
-    this.#site.log.release(this.group, settled, wanted);
+    const { releasable } = this.#state;
+    this.#node.log.release(this.group, releasable, toIndex(Math.min(this.heldByAll, releasable) + 1));
   }
 
-  get hasRows(): boolean {
-    return this.#machine.hasRows;
+  /** The rows of a snapshot have been installed, so the state continues from the snapshot's position. */
+  replaceSpace(space: Space): void {
+    const wasVoteOnly = this.damage !== undefined;
+    const { proposals } = this.requests;
+    this.#state.applying.close();
+    if (proposals.outstanding > 0) mark("replica: outcome lost with a snapshot");
+    proposals.fail();
+    this.#state = new ReplicaState(this.#node, this, this.requests, space);
+    this.requests.onStateReplaced();
+    this.#state.attach();
+    if (space.damage !== undefined) this.#voteOnly(space.damage);
+    else if (wasVoteOnly) this.#node.raft.abstain(this.group, false);
   }
 
-  get isOnlyCopy(): boolean {
-    const { voters, votersOutgoing } = this.#machine.applied.confState;
-    return voters.length === 1 && votersOutgoing.length === 0;
-  }
+  // --- Corruption and stopping
 
-  /** From here on it votes and keeps what it acknowledges, for as long as the log has room for that. */
-  onDamaged(error: SherdError): void {
-    if (this.damage === undefined) return this.stop(error);
-    const { applied } = this.#machine;
-    putVoterRows(this.#space, applied, applied.confState, applied.logTimeMs, applied.index);
-    this.#machine = this.#site.makeMachine(this.#space);
-    this.#applying = this.#applying.goOnWith(this.#machine);
-    this.#transfers.stopSending();
-    for (const expiry of this.#expiry) expiry.leadershipLost();
-    this.#clearing.leadershipLost();
-    this.#abstain(error);
-    this.#giveBack();
-  }
-
-  /** The core has opened the group. */
+  /** The Raft core has opened the group. */
   opened(): void {
-    if (this.damage !== undefined) this.#abstain(this.damage);
+    if (this.damage !== undefined) this.#voteOnly(this.damage);
   }
 
-  #abstain({ code, detail, advice }: SherdError): void {
+  /** If the store has discarded the rows, the replica goes on voting and keeps its log for as long as the WAL has room. */
+  onCorrupt(error: SherdError): void {
+    if (this.damage === undefined) return this.stop(error);
+    this.#state.becomeVoteOnly();
+    this.transfers.stopSending();
+    this.#voteOnly(error);
+    this.#rerouteAll();
+  }
+
+  #voteOnly({ code, detail, advice }: SherdError): void {
     const { group } = this;
-    this.#site.env.log("error", "replica damaged: it votes and does not serve", { group, code, detail, advice });
-    this.#site.raft.abstain(group, true);
-  }
-
-  /** Who waits is served elsewhere; what became of proposed writes will not be known here. */
-  #giveBack(): void {
-    const items = this.#proposals.takeUnproposed().concat(this.#serving.takeAll(), this.#reads.takeAll());
-    this.#proposals.fail();
-    this.#site.roleChanged(this);
-    this.#site.reroute(this.group, items);
+    this.#node.env.log("error", "replica damaged: it votes and does not serve", { group, code, detail, advice });
+    this.#node.raft.abstain(group, true);
   }
 
   /**
-   * The log has no more room for what it acknowledges, and nothing else here has it: so it must not acknowledge any more.
-   * The log tells at the next start, because it begins too late.
+   * The WAL has no more room for the entries of a vote-only replica, and nothing else on this node holds them. So the replica must stop
+   * acknowledging entries. After a restart the gap at the start of its log shows the same.
    */
   stopVoting(): void {
     const { applied, damage } = this;
     const detail = `${damage?.detail ?? ""} The log that group ${this.group} keeps instead takes too much of the disk.`;
     this.stop(new SherdError("SHERD_STORE_DAMAGED", detail));
-    this.#site.log.release(this.group, applied, toIndex(applied + 1));
+    this.#node.log.release(this.group, applied, toIndex(applied + 1));
   }
 
-  /** This replica serves no more; the node's others do. */
+  /** Stops this replica. The node's other replicas continue. */
   stop(error: SherdError): void {
     if (this.stopped !== undefined) return;
-    this.#site.env.log("error", "replica stopped", { group: this.group, code: error.code, detail: error.message });
-    this.#end(error);
+    this.#node.env.log("error", "replica stopped", { group: this.group, code: error.code, detail: error.message });
+    this.#close(error);
   }
 
-  /** The group goes on without it, for good. */
+  /** The replica has been removed from its group for good. */
   leave(): void {
-    this.#site.env.log("info", "replica removed", { group: this.group, replica: this.id });
-    if (this.stopped === undefined) this.#end(new SherdError("SHERD_REPLICA_REMOVED", `Group ${this.group}.`));
+    this.#node.env.log("info", "replica removed", { group: this.group, replica: this.id });
+    if (this.stopped === undefined) this.#close(new SherdError("SHERD_REPLICA_REMOVED", `Group ${this.group}.`));
   }
 
-  #end(error: SherdError): void {
+  #close(error: SherdError): void {
     this.stopped = error;
     this.role = Role.follower;
     this.leader = NO_REPLICA;
-    this.#site.raft.close(this.group);
-    this.#applying.close();
-    this.#transfers.close();
-    for (const expiry of this.#expiry) expiry.leadershipLost();
-    this.#clearing.leadershipLost();
-    this.#giveBack();
+    this.#node.raft.close(this.group);
+    this.#state.applying.close();
+    this.transfers.close();
+    this.#state.stopJobs();
+    this.#rerouteAll();
   }
 
-  // --- snapshots arriving
-
-  /** The rows of a snapshot have been switched in: everything here now stands at its position. */
-  replaceSpace(space: Space): void {
-    const abstained = this.damage !== undefined;
-    this.#applying.close();
-    if (this.#proposals.outstanding > 0) mark("replica: outcome lost with a snapshot");
-    this.#proposals.fail();
-    this.#space = space;
-    this.#machine = this.#site.makeMachine(space);
-    this.#durable = this.#machine.applied.index;
-    this.#settled = this.#durable;
-    this.#applying = new Applying(this.#site, this, space, this.#machine, this.#proposals);
-    this.#serving.stateReplaced();
-    this.#transfers.frozen(this.#machine.applied);
-    space.setOwner(this);
-    if (space.damage !== undefined) this.#abstain(space.damage);
-    else if (abstained) this.#site.raft.abstain(this.group, false);
-  }
-
-  // --- time
-
-  tick(nowMs: number): void {
-    if (this.stopped !== undefined) return;
-    this.#holdUntilTick = false;
-    if (this.damage !== undefined && this.#site.log.holdsTooMuch(this.group)) return this.stopVoting();
-    this.#transfers.tick();
-    for (const expiry of this.#expiry) expiry.tick(nowMs);
-    this.#clearing.tick();
-    this.#serving.tick(nowMs);
-    const limit = nowMs - REQUEST_MS_MAX;
-    this.#proposals.expire(limit);
-    for (const read of this.#reads.takeOlder(limit)) read.request.complete(READ_TIMEOUT);
-    // The flush that made room may have been one of other groups alone.
-    if (!this.#proposals.empty || !this.#reads.idle || this.#applying.length > 0) this.#site.wake(this);
+  #rerouteAll(): void {
+    const requests = this.requests.takeAll();
+    this.#node.roleChanged(this);
+    this.#node.reroute(this.group, requests);
   }
 }

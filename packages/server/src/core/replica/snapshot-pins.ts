@@ -1,7 +1,6 @@
 import { type Index, type ReplicaId, index as toIndex } from "../base/index.ts";
 import { SNAPSHOT_STALL_TICKS } from "./limits.ts";
-import type { Replica } from "./replica.ts";
-import type { NodeSite } from "./types.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
 
 interface Pin {
   from: Index;
@@ -16,12 +15,12 @@ interface Pin {
  * been sent in vain and the next one would be late, too. A peer that makes no progress holds nothing for long.
  */
 export class SnapshotPins {
-  readonly #site: NodeSite;
-  readonly #replica: Replica;
+  readonly #node: NodeServices;
+  readonly #replica: ReplicaView;
   readonly #pins: Map<ReplicaId, Pin> = new Map();
 
-  constructor(site: NodeSite, replica: Replica) {
-    this.#site = site;
+  constructor(node: NodeServices, replica: ReplicaView) {
+    this.#node = node;
     this.#replica = replica;
   }
 
@@ -35,7 +34,7 @@ export class SnapshotPins {
   installed(peer: ReplicaId): void {
     const pin = this.#pins.get(peer);
     if (pin === undefined) return;
-    this.#pins.set(peer, { from: pin.from, until: this.#site.log.last(this.#replica.group), idleTicks: 0 });
+    this.#pins.set(peer, { from: pin.from, until: this.#node.log.last(this.#replica.group), idleTicks: 0 });
   }
 
   drop(peer: ReplicaId): void {
@@ -51,7 +50,7 @@ export class SnapshotPins {
     if (this.#pins.size === 0) return;
     const followers = [...this.#pins].filter(([, pin]) => pin.until !== undefined);
     if (followers.length === 0) return;
-    const progress = this.#site.raft.progress(this.#replica.group);
+    const progress = this.#node.raft.progress(this.#replica.group);
     for (const [peer, pin] of followers) {
       const matched = progress.find((other) => other.peer === peer)?.matched ?? 0;
       pin.idleTicks = matched >= pin.from ? 0 : pin.idleTicks + 1;
@@ -64,6 +63,6 @@ export class SnapshotPins {
   #tell(): void {
     let from: Index | undefined;
     for (const pin of this.#pins.values()) if (from === undefined || pin.from < from) from = pin.from;
-    this.#site.log.pin(this.#replica.group, from);
+    this.#node.log.pin(this.#replica.group, from);
   }
 }

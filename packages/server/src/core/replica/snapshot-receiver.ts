@@ -1,9 +1,8 @@
 import { type Index, mark, type ReplicaId, SNAPSHOT_WINDOW_CHUNKS } from "../base/index.ts";
 import type { Stage } from "../store/index.ts";
 import { SNAPSHOT_SIGN_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
-import type { Replica } from "./replica.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
-import type { NodeSite } from "./types.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
 
 type Phase = "staging" | "staged" | "stepped" | "installing" | "closed";
 
@@ -11,8 +10,10 @@ type Phase = "staging" | "staged" | "stepped" | "installing" | "closed";
 export class SnapshotReceiver {
   readonly from: ReplicaId;
   readonly id: number;
-  readonly #site: NodeSite;
-  readonly #replica: Replica;
+  readonly #node: NodeServices;
+  readonly #replica: ReplicaView;
+  /** Makes the owner end this transfer. */
+  readonly #abort: () => void;
   readonly #early: Uint8Array[] = [];
   #stage: Stage | undefined;
   /** With those that are here from an earlier transfer of the same snapshot. */
@@ -24,20 +25,28 @@ export class SnapshotReceiver {
   #workTicks = 0;
 
   /** `snapshot`: the sender's name for what it sends. */
-  constructor(site: NodeSite, replica: Replica, from: ReplicaId, id: number, snapshot: number) {
-    this.#site = site;
+  constructor(
+    node: NodeServices,
+    replica: ReplicaView,
+    from: ReplicaId,
+    id: number,
+    snapshot: number,
+    abort: () => void,
+  ) {
+    this.#abort = abort;
+    this.#node = node;
     this.#replica = replica;
     this.from = from;
     this.id = id;
     const name = `${from}:${snapshot}`;
-    const kept = site.store.keptChunks(replica.space, name) ?? 0;
+    const kept = node.store.keptChunks(replica.space, name) ?? 0;
     this.#received = kept;
     this.#added = kept;
-    site.store.stage(replica.space, name, (stage) => {
+    node.store.stage(replica.space, name, (stage) => {
       if (this.#phase === "closed") return stage.keep();
       this.#stage = stage;
       // They were damaged meanwhile.
-      if (stage.chunks < kept) return replica.transfers.stopReceiving();
+      if (stage.chunks < kept) return abort();
       for (const chunk of this.#early.splice(0)) this.#add(stage, chunk);
       this.#endMaybe();
     });
@@ -68,8 +77,8 @@ export class SnapshotReceiver {
       case "install":
         if (this.#phase !== "staged" || this.#stage === undefined) return false;
         this.#phase = "stepped";
-        this.#site.raft.stepSnapshot(this.#replica.group, this.#stage.space.appliedIndex, message.message);
-        this.#site.wake(this.#replica);
+        this.#node.raft.stepSnapshot(this.#replica.group, this.#stage.space.appliedIndex, message.message);
+        this.#replica.wake();
         return true;
       case "cancelled":
         return false;
@@ -82,7 +91,7 @@ export class SnapshotReceiver {
   install(index: Index, done: (stage: Stage) => void): void {
     const stage = this.#stage;
     if (this.#phase !== "stepped" || stage === undefined || index !== stage.space.appliedIndex) {
-      this.#site.env.fatal(new Error(`group ${this.#replica.group}: a snapshot at ${index} without its rows`));
+      this.#node.env.fatal(new Error(`group ${this.#replica.group}: a snapshot at ${index} without its rows`));
     }
     this.#phase = "installing";
     stage.commit(() => done(stage));
@@ -128,15 +137,15 @@ export class SnapshotReceiver {
   }
 
   send(message: TransferMessage): void {
-    this.#site.sendTransfer(this.#replica.group, this.from, encodeTransfer(message));
+    this.#node.sendTransfer(this.#replica.group, this.from, encodeTransfer(message));
   }
 
   #add(stage: Stage, chunk: Uint8Array): void {
     stage.add(chunk, (sound) => {
       if (this.#phase === "closed") return;
       if (!sound) {
-        this.#site.env.log("warn", "a snapshot chunk is damaged", { group: this.#replica.group });
-        this.#replica.transfers.stopReceiving();
+        this.#node.env.log("warn", "a snapshot chunk is damaged", { group: this.#replica.group });
+        this.#abort();
         return;
       }
       this.#added += 1;

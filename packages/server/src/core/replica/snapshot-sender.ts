@@ -1,10 +1,9 @@
 import { assert, type Index, mark, type ReplicaId, SNAPSHOT_WINDOW_CHUNKS, index as toIndex } from "../base/index.ts";
 import { SNAPSHOT_SIGN_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
 import { OpenSnapshot, type SnapshotPosition } from "./open-snapshot.ts";
-import type { Replica } from "./replica.ts";
 import type { SnapshotPins } from "./snapshot-pins.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
-import type { NodeSite } from "./types.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
 
 /** Ticks within which a replica says whether it takes a snapshot: the question is one small message. */
 export const SNAPSHOT_ASK_TICKS = 20;
@@ -20,8 +19,8 @@ type Phase = "asking" | "opening" | "reading" | "ended" | "provided" | "installe
 export class SnapshotSender {
   readonly peer: ReplicaId;
   readonly #id: number;
-  readonly #site: NodeSite;
-  readonly #replica: Replica;
+  readonly #node: NodeServices;
+  readonly #replica: ReplicaView;
   readonly #pins: SnapshotPins;
   /** The position at which the store was flushed with this applied index. */
   readonly #positionAt: (applied: Index) => SnapshotPosition | undefined;
@@ -35,19 +34,19 @@ export class SnapshotSender {
   #workTicks = 0;
 
   constructor(
-    site: NodeSite,
-    replica: Replica,
+    node: NodeServices,
+    replica: ReplicaView,
     peer: ReplicaId,
     pins: SnapshotPins,
     positionAt: (applied: Index) => SnapshotPosition | undefined,
     left: OpenSnapshot | undefined,
   ) {
-    this.#site = site;
+    this.#node = node;
     this.#replica = replica;
     this.peer = peer;
     this.#pins = pins;
     this.#positionAt = positionAt;
-    this.#id = site.nextNumber();
+    this.#id = node.nextNumber();
     this.snapshot = left;
     this.#send({ type: "ask", id: this.#id, snapshot: left?.name ?? this.#id });
   }
@@ -69,7 +68,7 @@ export class SnapshotSender {
         break;
       case "ack":
         this.#acknowledged = Math.max(this.#acknowledged, Math.min(message.chunks, this.#sent));
-        this.snapshot?.acknowledged(this.#acknowledged, this.#site.env.monotonicMs());
+        this.snapshot?.acknowledged(this.#acknowledged, this.#node.env.monotonicMs());
         this.#pump();
         break;
       case "staged":
@@ -134,7 +133,7 @@ export class SnapshotSender {
     const { position } = this.snapshot;
     const { group } = this.#replica;
     const chunk = this.snapshot.goOn(chunks);
-    this.#site.env.log("info", "a snapshot goes on", { group, peer: this.peer, index: position.index, chunk });
+    this.#node.env.log("info", "a snapshot goes on", { group, peer: this.peer, index: position.index, chunk });
     mark("snapshot: goes on where it broke off");
     this.#pins.hold(this.peer, toIndex(position.index + 1));
     this.#sent = chunk;
@@ -153,7 +152,7 @@ export class SnapshotSender {
     this.#phase = "opening";
     // Before the flush: the log may drop what it makes durable.
     this.#pins.hold(this.peer, toIndex(this.#replica.durable + 1));
-    this.#site.store.openSnapshot(this.#replica.space, (reader) => {
+    this.#node.store.openSnapshot(this.#replica.space, (reader) => {
       if (this.closed) return reader.close();
       this.#workDone();
       const position = this.#positionAt(reader.applied);
@@ -161,9 +160,9 @@ export class SnapshotSender {
         reader.close();
         return this.giveUp();
       }
-      this.snapshot = new OpenSnapshot(this.peer, this.#id, position, reader, this.#site.env.monotonicMs());
+      this.snapshot = new OpenSnapshot(this.peer, this.#id, position, reader, this.#node.env.monotonicMs());
       const { group } = this.#replica;
-      this.#site.env.log("info", "sending a snapshot", { group, peer: this.peer, index: reader.applied });
+      this.#node.env.log("info", "sending a snapshot", { group, peer: this.peer, index: reader.applied });
       this.#pins.hold(this.peer, toIndex(reader.applied + 1));
       this.#phase = "reading";
       this.#pump();
@@ -173,8 +172,8 @@ export class SnapshotSender {
   #provide(): void {
     this.#phase = "provided";
     const { index, term, confState } = (this.snapshot as OpenSnapshot).position;
-    this.#site.raft.provideSnapshot(this.#replica.group, this.peer, index, term, confState);
-    this.#site.wake(this.#replica);
+    this.#node.raft.provideSnapshot(this.#replica.group, this.peer, index, term, confState);
+    this.#replica.wake();
   }
 
   #letGo(): void {
@@ -187,8 +186,8 @@ export class SnapshotSender {
     if (arrived) this.#letGo();
     // Always: without it the core waits for this peer's answer for ever.
     if (this.#replica.stopped === undefined) {
-      this.#site.raft.reportSnapshot(this.#replica.group, this.peer, arrived);
-      this.#site.wake(this.#replica);
+      this.#node.raft.reportSnapshot(this.#replica.group, this.peer, arrived);
+      this.#replica.wake();
     }
   }
 
@@ -212,6 +211,6 @@ export class SnapshotSender {
   }
 
   #send(message: TransferMessage): void {
-    this.#site.sendTransfer(this.#replica.group, this.peer, encodeTransfer(message));
+    this.#node.sendTransfer(this.#replica.group, this.peer, encodeTransfer(message));
   }
 }

@@ -17,7 +17,7 @@ import { SNAPSHOT_BACK_OFF_TICKS_MAX, SNAPSHOT_BACK_OFF_TICKS_MIN } from "./snap
 import { SNAPSHOT_ASK_TICKS } from "./snapshot-sender.ts";
 import { SnapshotTransfers } from "./snapshots.ts";
 import { decodeTransfer, encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
-import type { NodeSite } from "./types.ts";
+import type { NodeServices } from "./types.ts";
 
 const US = replicaId(1);
 const PEER = replicaId(2);
@@ -55,6 +55,7 @@ class World {
       return this.stopped === undefined;
     },
     leads: true,
+    wake: () => {},
     replaceSpace: () => {},
   };
   /** Ends the switch to the rows of a snapshot. */
@@ -66,11 +67,10 @@ class World {
     this.transfers.frozen({ index: index(50), term: term(3), confState: {} } as unknown as AppliedState);
   }
 
-  #site(): NodeSite {
+  #site(): NodeServices {
     let number = 0;
     const site = {
       nextNumber: () => (number += 1),
-      wake: () => {},
       env: { log: () => {}, monotonicMs: () => this.nowMs },
       log: {
         last: () => index(this.last),
@@ -107,7 +107,7 @@ class World {
       sendTransfer: (_: unknown, __: ReplicaId, bytes: Uint8Array) => this.sent.push(decodeTransfer(bytes)),
       transferTurns: { claim: () => !this.busy, release: () => {}, holdsSnapshot: () => {} },
     };
-    return site as unknown as NodeSite;
+    return site as unknown as NodeServices;
   }
 
   hear(message: TransferMessage, from: ReplicaId = PEER): void {

@@ -1,23 +1,27 @@
 import { type Index, mark, type ReplicaId, ShortInput } from "../base/index.ts";
 import type { AppliedState } from "../machine/index.ts";
+import { type Space } from "../store/index.ts";
 import type { OpenSnapshot, SnapshotPosition } from "./open-snapshot.ts";
-import type { Replica } from "./replica.ts";
 import { SnapshotBackOff } from "./snapshot-back-off.ts";
 import { SnapshotPins } from "./snapshot-pins.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import { decodeTransfer, encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
-import type { NodeSite } from "./types.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
 
 /** Flushes whose positions are remembered until a snapshot that was taken behind one of them is opened. */
 const FREEZES_KEPT = 8;
+
+interface InstallingReplica extends ReplicaView {
+  replaceSpace(space: Space): void;
+}
 
 /** Snapshots of one replica, going out and coming in: at most one each way, and one each way per node. */
 export class SnapshotTransfers {
   /** Since the start of the process; `failed` and `sent` are those that went out. */
   readonly counts: { sent: number; failed: number; installed: number } = { sent: 0, failed: 0, installed: 0 };
-  readonly #site: NodeSite;
-  readonly #replica: Replica;
+  readonly #node: NodeServices;
+  readonly #replica: InstallingReplica;
   readonly #pins: SnapshotPins;
   readonly #backOff: SnapshotBackOff = new SnapshotBackOff();
   #sender: SnapshotSender | undefined;
@@ -26,10 +30,10 @@ export class SnapshotTransfers {
   #receiver: SnapshotReceiver | undefined;
   #freezes: SnapshotPosition[] = [];
 
-  constructor(site: NodeSite, replica: Replica) {
-    this.#site = site;
+  constructor(node: NodeServices, replica: InstallingReplica) {
+    this.#node = node;
     this.#replica = replica;
-    this.#pins = new SnapshotPins(site, replica);
+    this.#pins = new SnapshotPins(node, replica);
   }
 
   /** A flush took the state at this position; a snapshot of the engine may stand exactly here. */
@@ -45,17 +49,17 @@ export class SnapshotTransfers {
     if (this.#sender !== undefined || this.#backOff.waits(peer)) return;
     // The core may speak once more before it is closed, but nobody would tick the sender, or let go of its pins.
     if (!this.#replica.serves) return;
-    if (!this.#site.transferTurns.claim("send", this.#replica)) return;
+    if (!this.#node.transferTurns.claim("send", this)) return;
     const positionAt = (applied: Index): SnapshotPosition | undefined =>
       this.#freezes.findLast((freeze) => freeze.index === applied);
-    this.#sender = new SnapshotSender(this.#site, this.#replica, peer, this.#pins, positionAt, this.#takeHeld(peer));
+    this.#sender = new SnapshotSender(this.#node, this.#replica, peer, this.#pins, positionAt, this.#takeHeld(peer));
   }
 
   /** What broke off on its way to the peer, if the log still has all that follows it. */
   #takeHeld(peer: ReplicaId): OpenSnapshot | undefined {
     const held = this.#held;
     if (held?.peer !== peer) return undefined;
-    if (this.#site.log.first(this.#replica.group) > held.position.index + 1) {
+    if (this.#node.log.first(this.#replica.group) > held.position.index + 1) {
       this.letGo();
       return undefined;
     }
@@ -73,7 +77,7 @@ export class SnapshotTransfers {
   sendInstall(peer: ReplicaId, message: Uint8Array): void {
     if (this.#sender?.peer === peer) return this.#sender.install(message);
     mark("snapshot: install without its transfer");
-    this.#site.raft.reportSnapshot(this.#replica.group, peer, false);
+    this.#node.raft.reportSnapshot(this.#replica.group, peer, false);
   }
 
   /** What was on its way to the peer is lost: once it can be reached again, the rest follows. */
@@ -96,7 +100,7 @@ export class SnapshotTransfers {
     const sender = this.#sender;
     if (sender?.closed !== true) return;
     this.#sender = undefined;
-    this.#site.transferTurns.release("send", this.#replica);
+    this.#node.transferTurns.release("send", this);
     if (sender.installed) {
       this.counts.sent += 1;
       this.#backOff.succeeded(sender.peer);
@@ -111,7 +115,7 @@ export class SnapshotTransfers {
     if (snapshot === undefined) return;
     this.letGo();
     this.#held = snapshot;
-    this.#site.transferTurns.holdsSnapshot(this.#replica);
+    this.#node.transferTurns.holdsSnapshot(this);
   }
 
   // --- coming in
@@ -131,17 +135,17 @@ export class SnapshotTransfers {
   }
 
   #ask(from: ReplicaId, id: number, snapshot: number): void {
-    const site = this.#site;
+    const node = this.#node;
     if (this.#receiver?.from === from && this.#receiver.id === id) return;
     // Another question says that the sender of an earlier snapshot, or its leadership, is gone.
     if (this.#receiver?.decided === false) this.stopReceiving();
     const refuses = this.#receiver !== undefined || this.#replica.stopped !== undefined;
-    if (refuses || !site.transferTurns.claim("receive", this.#replica)) {
+    if (refuses || !node.transferTurns.claim("receive", this)) {
       mark("snapshot: asked while busy");
-      site.sendTransfer(this.#replica.group, from, encodeTransfer({ type: "refused", id }));
+      node.sendTransfer(this.#replica.group, from, encodeTransfer({ type: "refused", id }));
       return;
     }
-    this.#receiver = new SnapshotReceiver(site, this.#replica, from, id, snapshot);
+    this.#receiver = new SnapshotReceiver(node, this.#replica, from, id, snapshot, () => this.stopReceiving());
   }
 
   /** Rows are on their way, to or from here. */
@@ -157,14 +161,14 @@ export class SnapshotTransfers {
   install(index: Index, done: () => void): void {
     const receiver = this.#receiver;
     if (receiver === undefined) {
-      this.#site.env.fatal(new Error(`group ${this.#replica.group}: a snapshot at ${index} nobody staged`));
+      this.#node.env.fatal(new Error(`group ${this.#replica.group}: a snapshot at ${index} nobody staged`));
     }
     receiver.install(index, (stage) => {
       this.#replica.replaceSpace(stage.space);
-      this.#site.env.log("info", "snapshot installed", { group: this.#replica.group, index });
+      this.#node.env.log("info", "snapshot installed", { group: this.#replica.group, index });
       this.#receiver = undefined;
       this.counts.installed += 1;
-      this.#site.transferTurns.release("receive", this.#replica);
+      this.#node.transferTurns.release("receive", this);
       done();
       receiver.send({ type: "installed", id: receiver.id });
     });
@@ -174,13 +178,13 @@ export class SnapshotTransfers {
     if (this.#receiver === undefined) return;
     this.#receiver.end();
     this.#receiver = undefined;
-    this.#site.transferTurns.release("receive", this.#replica);
+    this.#node.transferTurns.release("receive", this);
   }
 
   tick(): void {
     this.#sender?.tick();
     this.#endSendingMaybe();
-    if (this.#held !== undefined && this.#site.env.monotonicMs() >= this.#held.untilMs) this.letGo();
+    if (this.#held !== undefined && this.#node.env.monotonicMs() >= this.#held.untilMs) this.letGo();
     this.#pins.tick();
     this.#backOff.tick();
     if (this.#receiver !== undefined && !this.#receiver.tick()) this.stopReceiving();
@@ -196,7 +200,7 @@ export class SnapshotTransfers {
       return decodeTransfer(bytes);
     } catch (error) {
       if (!(error instanceof ShortInput || error instanceof RangeError)) throw error;
-      this.#site.env.log("warn", "a part of a snapshot transfer is malformed", { group: this.#replica.group });
+      this.#node.env.log("warn", "a part of a snapshot transfer is malformed", { group: this.#replica.group });
       return undefined;
     }
   }

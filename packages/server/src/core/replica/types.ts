@@ -1,4 +1,12 @@
-import type { GroupId, NodeId, ReplicaId, Slot } from "../base/index.ts";
+import {
+  type GroupId,
+  type Index,
+  type NodeId,
+  type ReplicaId,
+  type SherdError,
+  type Slot,
+  type Term,
+} from "../base/index.ts";
 import type { CommandSpec, Reply } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
 import type { Gate } from "../gate/index.ts";
@@ -6,7 +14,6 @@ import type { Log } from "../log/index.ts";
 import type { CommandOrigin, StateMachine } from "../machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { Space, Store } from "../store/index.ts";
-import type { Replica } from "./replica.ts";
 
 /** One command of a client, on its way through the node. */
 export interface Request {
@@ -50,35 +57,49 @@ export interface Rerouted {
   readonly bornMs: number;
 }
 
-/** What a replica asks of its node. */
-export interface NodeSite {
+/** What the parts of a replica use of their node. */
+export interface NodeServices {
   readonly env: Env;
   readonly raft: RaftCore;
   readonly log: Log;
   readonly store: Store;
-  /** Admits what costs much. */
+  /** Admission control for expensive work. */
   readonly gate: Gate;
-  /** Keys that have ended are removed although nobody asks for them. */
+  /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
-  /** Unique for the life of the node: tickets of proposals, contexts of read rounds. */
+  /** Returns a number that is unique for the life of the node, as a ticket of a proposal or the context of a ReadIndex round. */
   nextNumber(): number;
-  /** The replica has something to propose, read or apply: it is visited in the next pass. */
-  wake(replica: Replica): void;
-  /** Finds another way for requests that had no effect here, in their order and before any later ones. */
+  /** Routes requests again that had no effect here. They keep their order and go before any later request. */
   reroute(group: GroupId, items: readonly Rerouted[]): void;
-  /** Role, leader or term changed, or the replica stopped. */
-  roleChanged(replica: Replica): void;
-  /** It does not lead any more, and by now it is known what became of all that it proposed. */
-  settled(replica: Replica): void;
   makeMachine(space: Space): StateMachine;
   nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined;
-  /** A part of a snapshot transfer to another replica of the group. */
+  /** Sends one message of a snapshot transfer to another replica of the group. */
   sendTransfer(group: GroupId, to: ReplicaId, bytes: Uint8Array): void;
   readonly transferTurns: {
-    /** One snapshot is sent, and one received, at a time: false when the node is busy with another. */
-    claim(direction: "send" | "receive", replica: Replica): boolean;
-    release(direction: "send" | "receive", replica: Replica): void;
-    /** The replica holds a snapshot open whose transfer broke off: another one's is let go (`SnapshotTransfers.letGo`). */
-    holdsSnapshot(replica: Replica): void;
+    /** A node sends one snapshot and receives one at a time. Returns false if another replica has the slot. */
+    claim(direction: "send" | "receive", holder: TransferHolder): boolean;
+    release(direction: "send" | "receive", holder: TransferHolder): void;
+    /** The holder keeps the snapshot of an interrupted transfer open. The node keeps only one, so it closes any other. */
+    holdsSnapshot(holder: TransferHolder): void;
   };
+}
+
+/** The snapshot transfers of one replica. */
+export interface TransferHolder {
+  /** Closes the snapshot that is kept open for another attempt. */
+  letGo(): void;
+}
+
+/** What the parts of a replica use of the replica itself. */
+export interface ReplicaView {
+  readonly group: GroupId;
+  readonly term: Term;
+  readonly leads: boolean;
+  readonly serves: boolean;
+  readonly stopped: SherdError | undefined;
+  readonly space: Space;
+  readonly machine: StateMachine;
+  readonly durable: Index;
+  /** Schedules the replica for the next event-loop iteration, because it has something to propose, read or apply. */
+  wake(): void;
 }

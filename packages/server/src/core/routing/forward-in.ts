@@ -1,7 +1,6 @@
 import {
   COMMAND_BYTES_MAX,
   type Complaints,
-  DATABASES,
   type GroupId,
   hashSlotOf,
   META_GROUP,
@@ -24,19 +23,14 @@ import {
 import type { Env } from "../env/index.ts";
 import {
   ANNOUNCE,
-  CLIENT_SESSION_CLOSE,
-  CLIENT_SESSION_OPEN,
   type CommandOrigin,
-  FLUSH,
-  isSessionNumbers,
   keyReadFits,
   keyReadOf,
   MAP_VERSION,
   MEMBERS,
   Opcode,
+  operationTraits,
   REFUSE,
-  SESSION_OPEN,
-  SWAP,
   USERS,
 } from "../machine/index.ts";
 import type { Answer, Forward } from "../messages/index.ts";
@@ -69,12 +63,8 @@ export function admitForward(
     return unknown(opcode);
   }
   if (opcode === Opcode.holding) return (args.length === 0 ? commandOf(opcode) : undefined) ?? unknown(opcode);
-  if (opcode === CLIENT_SESSION_OPEN.opcode && isSessionNumbers(args, 1)) return CLIENT_SESSION_OPEN;
-  if (opcode === CLIENT_SESSION_CLOSE.opcode && isSessionNumbers(args, 2)) return CLIENT_SESSION_CLOSE;
-  for (const spec of [SESSION_OPEN, FLUSH]) {
-    if (opcode === spec.opcode) return args.length === 0 ? spec : unknown(opcode);
-  }
-  if (opcode === SWAP.opcode) return isPairOfDatabases(args) ? SWAP : unknown(opcode);
+  const operation = operationTraits(opcode);
+  if (operation !== undefined) return operation.forwarded(args) ?? unknown(opcode);
   const keyRead = keyReadOf(opcode);
   if (keyRead !== undefined) return keyReadFits(keyRead, args) ? keyRead : unknown(opcode);
   const spec = commandOf(opcode);
@@ -91,9 +81,6 @@ export function admitForward(
   }
   return slot.type === "error" ? slot : WRONG_SLOT;
 }
-
-const isPairOfDatabases = ([pair, ...rest]: readonly Uint8Array[]): boolean =>
-  pair?.length === 2 && rest.length === 0 && pair.every((database) => database < DATABASES);
 
 /** What is said to have keys anywhere in the shard may have them in one slot, and begin with another of them: EXEC with those watched. */
 const covers = (said: Slot, found: Slot, shardOf: ShardOf): boolean =>

@@ -106,11 +106,8 @@ beforeEach(() => {
 function replicaHere(): Replica | undefined {
   if (replica === undefined) return undefined;
   const { given, bornMs, level } = replica;
-  return {
+  const requests = {
     ...replica,
-    group: GROUP,
-    machine: { level },
-    damage: new SherdError("SHERD_STORE_DAMAGED", "a block"),
     submitWrite: (request: Request, args: readonly Uint8Array[]) => {
       proposed.push(request);
       given.push(utf8(args[0]!));
@@ -120,7 +117,9 @@ function replicaHere(): Replica | undefined {
       bornMs.push(atMs);
     },
     readStale: (_request: Request, args: readonly Uint8Array[]) => void given.push(utf8(args[0]!)),
-  } as unknown as Replica;
+  };
+  const damage = new SherdError("SHERD_STORE_DAMAGED", "a block");
+  return { ...replica, group: GROUP, machine: { level }, damage, requests } as unknown as Replica;
 }
 
 const shown = (reply: Reply): string => (reply.type === "error" ? reply.kind : reply.type);

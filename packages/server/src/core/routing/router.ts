@@ -144,7 +144,7 @@ export class Router {
 
   #isTooNew(group: GroupId, { request, args }: Rerouted): boolean {
     const replica = this.#site.replicas.get(group);
-    return replica?.leads === true && replica.accepts && isTooNew(replica, request, args);
+    return replica?.leads === true && replica.requests.accepts && isTooNew(replica, request, args);
   }
 
   #push(group: GroupId, items: readonly Rerouted[]): void {
@@ -168,8 +168,8 @@ export class Router {
       case "here":
         return this.#submit(replica as Replica, request, args, bornMs);
       case "stale":
-        if (replica?.hasRoomForReads !== true) return false;
-        replica.readStale(request, args, bornMs);
+        if (replica?.requests.hasRoomForReads !== true) return false;
+        replica.requests.readStale(request, args, bornMs);
         return true;
       case "away":
         return this.#leave(group, request, args, bornMs);
@@ -193,7 +193,7 @@ export class Router {
     if (replica === undefined) return "absent";
     if (replica.leads) return "leads";
     if (!replica.serves && membersOf(this.#site.map.current, replica.group).length <= 1) return "lost";
-    if (replica.unsettled) return "unsettled";
+    if (replica.requests.unsettled) return "unsettled";
     return replica.serves ? "follows" : "absent";
   }
 
@@ -208,7 +208,7 @@ export class Router {
   }
 
   #submit(replica: Replica, request: Request, args: readonly Uint8Array[], bornMs: number): boolean {
-    if (!replica.accepts || mayNotKnowLevel(replica, request)) return false;
+    if (!replica.requests.accepts || mayNotKnowLevel(replica, request)) return false;
     let refusal = refusalOf(replica, request, this.#site);
     if (refusal === undefined && isTooNew(replica, request, args)) {
       const obstacle = this.#site.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
@@ -216,8 +216,8 @@ export class Router {
       refusal = tooNew(obstacle);
     }
     if (refusal !== undefined) refuseAsLeader(replica, request, refusal);
-    else if (request.spec.flags.includes("write")) replica.submitWrite(request, args);
-    else replica.submitRead(request, args, bornMs);
+    else if (request.spec.flags.includes("write")) replica.requests.submitWrite(request, args);
+    else replica.requests.submitRead(request, args, bornMs);
     return true;
   }
 
@@ -274,5 +274,5 @@ function refuse(request: Request, reply: Reply): void {
 function refuseAsLeader(replica: Replica, request: Request, error: ErrorReply): void {
   if (request.origin === undefined) return request.complete(error);
   const refusal = new Refusal(request, request.origin, error);
-  replica.submitWrite(refusal, refusal.args);
+  replica.requests.submitWrite(refusal, refusal.args);
 }

@@ -38,7 +38,9 @@ class Side {
       machine: { level: LEVEL_FIRST },
     }));
     const submitWrite = (request: Request): number => this.raised.push(request);
-    const replicas = new Map(this.replicas.map((replica) => [replica.group, { ...replica, submitWrite }]));
+    const replicas = new Map(
+      this.replicas.map((replica) => [replica.group, { ...replica, requests: { accepts: true, submitWrite } }]),
+    );
     const nodes = new Map(["a", "b", "c"].map((each) => [idOf(each), { id: idOf(each), name: each }]));
     const current = { nodes, shards: [{ group: groupId(1) }] } as unknown as ClusterMap;
     const site = {

@@ -1,18 +1,8 @@
-import {
-  ByteWriter,
-  type GroupId,
-  LEVEL_FIRST,
-  type Level,
-  META_GROUP,
-  mark,
-  type NodeId,
-  slot,
-} from "../base/index.ts";
+import { ByteWriter, type GroupId, LEVEL_FIRST, type Level, META_GROUP, mark, type NodeId } from "../base/index.ts";
 import type { CurrentMap, DirectoryLevels, NodeInfo, NodeLevels } from "../cluster/index.ts";
-import type { CommandSpec } from "../command/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
-import { encodeLevel, RAISE_LEVEL } from "../machine/index.ts";
-import type { Replica, Request } from "../replica/index.ts";
+import { encodeLevel, InternalRequest, RAISE_LEVEL } from "../machine/index.ts";
+import type { Replica } from "../replica/index.ts";
 
 /** What this node knows by itself, and what it reaches others by. */
 export interface Surroundings {
@@ -198,27 +188,13 @@ export class Upgrade {
   }
 
   #raise(replica: Replica, level: Level): void {
-    if (this.#proposed.has(replica) || !replica.accepts) return;
+    if (this.#proposed.has(replica) || !replica.requests.accepts) return;
     mark("upgrade: a level is raised");
     this.#proposed.add(replica);
-    const request = new RaiseRequest([encodeLevel(level), this.#hashSeeds()], () => this.#proposed.delete(replica));
-    replica.submitWrite(request, request.args);
-  }
-}
-
-/** Whatever becomes of it: if the level is not raised by then, the next tick begins anew. */
-class RaiseRequest implements Request {
-  readonly spec: CommandSpec = RAISE_LEVEL;
-  readonly args: readonly Uint8Array[];
-  readonly slot: Request["slot"] = slot(0);
-  readonly redirect = false;
-  readonly stale = false;
-  readonly complete: () => void;
-  readonly giveBack: () => void;
-
-  constructor(args: readonly Uint8Array[], over: () => void) {
-    this.args = args;
-    this.complete = over;
-    this.giveBack = over;
+    // The outcome does not matter: if the level has not been raised, the next tick proposes it again.
+    const request = new InternalRequest(RAISE_LEVEL, [encodeLevel(level), this.#hashSeeds()], () =>
+      this.#proposed.delete(replica),
+    );
+    replica.requests.submitWrite(request, request.args);
   }
 }

@@ -103,7 +103,9 @@ export class FakeNode implements NodeApi {
     env: { monotonicMs: () => this.nowMs },
     gate: this.gate,
     shardOf: (slot) => this.shardOf(slot),
-    replicaOf: () => ({ machine: { lengthOf: (_slot, key) => this.rows.get(latin1(key))?.payload.length } }),
+    replicaOf: () => ({
+      machine: { keyspace: { lengthOf: (_slot, key) => this.rows.get(latin1(key))?.payload.length } },
+    }),
   });
   /** Each command is an entry of its own. */
   #version = 0;

@@ -8,9 +8,10 @@ import {
   valuePositions,
   valuesOf,
 } from "../../command/index.ts";
-import { EntryDecoder, Opcode } from "../entry.ts";
-import { isInternal } from "../internal-commands.ts";
+import { EntryDecoder } from "../entry.ts";
+import { operationTraits } from "../internal-commands.ts";
 import { decodeLevel } from "../level-state.ts";
+import { Opcode } from "../opcodes.ts";
 import { NO_LIMITS, type RowContext } from "../row-context.ts";
 
 /** Looks at an entry of level 1 before its first command runs. */
@@ -36,9 +37,9 @@ export class FirstLevelJudge {
     scout.open(data, where);
     for (let position = 0; scout.next(); position += 1) {
       const { opcode, slot, args } = scout.command;
-      if (opcode === Opcode.end) context.head(slot, args[0] as Uint8Array);
+      if (opcode === Opcode.expireKey) context.head(slot, args[0] as Uint8Array);
       else if (opcode === Opcode.level) decodeLevel(args[0], where);
-      if (isInternal(opcode)) continue;
+      if (operationTraits(opcode) !== undefined) continue;
       if (!lookForRows(context, specOf(opcode), slot, args)) this.#refused.push(position);
     }
   }

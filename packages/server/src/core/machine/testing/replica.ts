@@ -18,9 +18,10 @@ import { keyClass, spaceStart } from "../../store/layout.ts";
 import { chunksOf } from "../../store/testing/steps.ts";
 import { World } from "../../store/testing/world.ts";
 import { initialSystemRows } from "../applied.ts";
-import { EntryEncoder, Opcode } from "../entry.ts";
-import { encodeMembersMax } from "../internal-commands.ts";
+import { EntryEncoder } from "../entry.ts";
+import { encodeFieldsMax } from "../internal-commands.ts";
 import { encodeLevel } from "../level-state.ts";
+import { Opcode } from "../opcodes.ts";
 import { ShardMachine } from "../shard-machine.ts";
 import type { ShardLimits } from "../types.ts";
 
@@ -67,10 +68,10 @@ export function isAdmitted([name = "", ...args]: readonly string[]): boolean {
 function parse(line: string): [opcode: number, args: Uint8Array[]] {
   const [name = "", ...args] = line.split(" ");
   if (name === "flushall") return [Opcode.flush, []];
-  if (name === "clear") return [Opcode.clearPages, []];
+  if (name === "clear") return [Opcode.collectPages, []];
   if (name === "swap") return [Opcode.swap, [Uint8Array.from(args, Number)]];
   if (name === "end-members")
-    return [Opcode.endMembers, [latin1Bytes(args[0] as string), encodeMembersMax(Number(args[1]))]];
+    return [Opcode.expireFields, [latin1Bytes(args[0] as string), encodeFieldsMax(Number(args[1]))]];
   if (name === "unknown") return [0x0fff, []];
   const given = args.map(latin1Bytes);
   return [shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, given).opcode, given];
@@ -214,12 +215,12 @@ export class Replica {
   #read(spec: CommandSpec, args: readonly Uint8Array[]): string {
     const pins: Pins[] = [];
     for (;;) {
-      const reply = this.machine.read(spec, SLOT, args, 0, Number.POSITIVE_INFINITY, 1);
+      const reply = this.machine.reads.run(spec, SLOT, args, 0, Number.POSITIVE_INFINITY, 1);
       if (typeof reply !== "symbol") {
         for (const each of pins) each.release();
         return this.#give(reply);
       }
-      const missing = this.machine.missingForRead();
+      const missing = this.machine.reads.missing;
       pins.push(this.world.get<Pins>((done) => this.space.fetch(missing, done)));
     }
   }
@@ -244,7 +245,7 @@ export class Replica {
   }
 
   versionOf(key: string): number {
-    const row = this.machine.read(transactions.watch, SLOT, [latin1Bytes(key)], 0, Number.POSITIVE_INFINITY, 1);
+    const row = this.machine.reads.run(transactions.watch, SLOT, [latin1Bytes(key)], 0, Number.POSITIVE_INFINITY, 1);
     const [version] = typeof row === "symbol" || row.type !== "array" ? [] : row.items;
     return version?.type === "integer" ? Number(version.value) : Number.NaN;
   }

@@ -27,7 +27,7 @@ import {
 import { EntryKind } from "../../raft/index.ts";
 import { type KeyPage, NO_ROW, type Pins, type Row, type RowKey, type Space } from "../../store/index.ts";
 import { ReadServing } from "../read-serving.ts";
-import type { NodeSite, Request, Rerouted } from "../types.ts";
+import type { NodeServices, Request, Rerouted } from "../types.ts";
 
 const SLOT = slot(7);
 const shown = (reply: Reply): string => {
@@ -120,7 +120,7 @@ export class ServingWorld {
       reroute: (_: unknown, items: readonly Rerouted[]) =>
         this.rerouted.push(...items.map(({ args }) => latin1(args[0] as Uint8Array))),
     };
-    this.serving = new ReadServing(site as unknown as NodeSite, this);
+    this.serving = new ReadServing(site as unknown as NodeServices, this, this);
   }
 
   get applied(): ShardMachine["applied"]["index"] {

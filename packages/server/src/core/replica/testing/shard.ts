@@ -17,7 +17,7 @@ import { BOOTSTRAP, type Entry, EntryKind } from "../../raft/index.ts";
 import type { Pins, Space } from "../../store/index.ts";
 import { World } from "../../store/testing/world.ts";
 import { KeyReads } from "../key-reads.ts";
-import type { NodeSite, Request } from "../types.ts";
+import type { NodeServices, Request } from "../types.ts";
 
 const GROUP = groupId(1);
 
@@ -84,7 +84,7 @@ export class ShardReplica {
       return this.#seed;
     };
     const env = { ...this.world.env, random32 };
-    return new KeyReads({ env, store: this.world.store } as unknown as NodeSite, this);
+    return new KeyReads({ env, store: this.world.store } as unknown as NodeServices, this);
   }
 
   /** Applies what it has not applied, up to so many entries; rows are fetched as a replica does. */

@@ -1,8 +1,9 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { groupId, latin1, type Slot, slot } from "../base/index.ts";
-import { Gate, SMALL_REQUESTS_MIN } from "../gate/index.ts";
-import { encodeMembersMax } from "../machine/index.ts";
-import type { Ending, Ends, FetchUrgency, Pins, RowNeed, Space } from "../store/index.ts";
+import { groupId, latin1, type Slot, slot } from "../../base/index.ts";
+import { Gate, SMALL_REQUESTS_MIN } from "../../gate/index.ts";
+import type { Ending, Ends, FetchUrgency, Pins, RowNeed, Space } from "../../store/index.ts";
+import type { InternalRequest, JobServices } from "../feature.ts";
+import { encodeFieldsMax } from "../internal-commands.ts";
 import {
   ActiveExpiry,
   EXPIRY_BATCH_KEYS,
@@ -11,12 +12,14 @@ import {
   EXPIRY_LATE_MS,
   EXPIRY_SWEEP_MS,
 } from "./active-expiry.ts";
-import type { NodeSite, Request } from "./types.ts";
 
 /** A leader whose store answers at once, and whose proposals are answered when the test says so. */
 class World {
   leads = true;
-  accepts = true;
+  hasCapacity = true;
+  get accepts(): boolean {
+    return this.leads && this.hasCapacity;
+  }
   readonly group = groupId(1);
   /** Rows arrive at once, or when the test says so. */
   rowsArrive = true;
@@ -34,13 +37,10 @@ class World {
       else this.fetches.push(arrive);
     },
   } as Space;
-  readonly machine = {
-    expiringKeys: 1,
-    keysWithEnds: 1,
-    missingForEnded: (at: Slot, key: Uint8Array, membersMax: number): readonly RowNeed[] => {
-      this.looked.push(`${latin1(key)} ${membersMax}`);
-      return this.pages.splice(0, 1).map((page) => ({ slot: at, key: page, isPage: true }));
-    },
+  readonly counts = { expiring: 1, withEnds: 1 };
+  readonly missingForFields = (at: Slot, key: Uint8Array, membersMax: number): readonly RowNeed[] => {
+    this.looked.push(`${latin1(key)} ${membersMax}`);
+    return this.pages.splice(0, 1).map((page) => ({ slot: at, key: page, isPage: true }));
   };
   readonly looked: string[] = [];
   /** That are not in memory, each known when the one before it is. */
@@ -49,7 +49,7 @@ class World {
   clockMs = 1_000_000;
   index: Ending[] = [];
   readonly asked: (number | Ending)[] = [];
-  readonly proposed: Request[] = [];
+  readonly proposed: InternalRequest[] = [];
   readonly gate: Gate;
   readonly expiry: ActiveExpiry;
 
@@ -78,10 +78,10 @@ class World {
       activeExpiry: true,
       gate: this.gate,
     };
-    this.expiry = new ActiveExpiry(site as unknown as NodeSite, this, what);
+    this.expiry = new ActiveExpiry(site as unknown as JobServices, this, this, what);
   }
 
-  submitWrite(request: Request): void {
+  submitWrite(request: InternalRequest): void {
     this.proposed.push(request);
   }
 
@@ -119,7 +119,7 @@ test("a leader removes what has ended by its clock, and nothing else", () => {
 });
 
 test("where no key ends, the store is not asked", () => {
-  world.machine.expiringKeys = 0;
+  world.counts.expiring = 0;
   world.tick(EXPIRY_SWEEP_MS);
   expect(world.asked).toEqual([]);
 });
@@ -210,14 +210,14 @@ test("members of values are removed some at a time, with their pages in memory, 
   expect(members.tick(EXPIRY_SWEEP_MS)).toEqual(["a", "b", "c"]);
   expect(members.pinned).toBe(2);
   expect(new Set(members.looked)).toEqual(new Set(["a 333", "b 333", "c 333"]));
-  const [a, b, c] = members.proposed.splice(0) as [Request, Request, Request];
-  expect(a.args[1]).toEqual(encodeMembersMax(333));
+  const [a, b, c] = members.proposed.splice(0) as [InternalRequest, InternalRequest, InternalRequest];
+  expect(a.args[1]).toEqual(encodeFieldsMax(333));
   a.complete({ type: "integer", value: 0 });
   b.complete({ type: "integer", value: 1 });
   c.complete({ type: "integer", value: 0 });
   expect(members.pinned).toBe(0);
   expect(members.tick(0)).toEqual(["b"]);
-  expect(members.proposed[0]?.args[1]).toEqual(encodeMembersMax(EXPIRY_BATCH_MEMBERS));
+  expect(members.proposed[0]?.args[1]).toEqual(encodeFieldsMax(EXPIRY_BATCH_MEMBERS));
 });
 
 describe("the gate admits a batch like any write that costs much", () => {

@@ -1,9 +1,10 @@
-import { type GroupId, latin1Bytes, mark, type Slot } from "../base/index.ts";
-import type { CommandSpec, Reply } from "../command/index.ts";
-import type { Turn } from "../gate/index.ts";
-import { END, END_MEMBERS, encodeMembersMax, type StateMachine } from "../machine/index.ts";
-import type { Ending, Ends, Pins, RowNeed, Space } from "../store/index.ts";
-import type { NodeSite, Request } from "./types.ts";
+import { latin1Bytes, mark, type Slot } from "../../base/index.ts";
+import type { Reply } from "../../command/index.ts";
+import type { Turn } from "../../gate/index.ts";
+import type { Ending, Ends, Pins, RowNeed, Space } from "../../store/index.ts";
+import type { KeyCounts } from "../counts.ts";
+import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
+import { EXPIRE_FIELDS, EXPIRE_KEY, encodeFieldsMax } from "../internal-commands.ts";
 
 /** A shard's leader looks this often for keys that have ended and still take space. */
 export const EXPIRY_SWEEP_MS = 1_000;
@@ -21,14 +22,12 @@ const BATCH_WORK_BYTES: number = 16 * 1024 * 1024;
 /** Keys that ended so long ago are removed without asking the gate: more end than are removed otherwise. */
 export const EXPIRY_LATE_MS: number = 15 * 60_000;
 
-/** What removing needs of its replica. */
-export interface ExpiringReplica {
-  readonly group: GroupId;
+/** What active expiry reads of the shard's state. */
+export interface ExpiryState {
   readonly space: Space;
-  readonly machine: Pick<StateMachine, "expiringKeys" | "keysWithEnds" | "missingForEnded">;
-  readonly leads: boolean;
-  readonly accepts: boolean;
-  submitWrite(request: Request, args: readonly Uint8Array[]): void;
+  readonly counts: Pick<KeyCounts, "expiring" | "withEnds">;
+  /** A hint for prefetching: the rows that are not in memory and that deleting the hash's fields expired by `clockMs` will need. */
+  missingForFields(slot: Slot, key: Uint8Array, fieldsMax: number, clockMs: number): readonly RowNeed[];
 }
 
 /**
@@ -43,9 +42,10 @@ export interface ExpiringReplica {
  * compacts, and beginning at the first moment each time would step over all of them. What is in the index lately was
  * written after the last flush that the former sweep saw, so at a later log time, and ends after that.
  */
-export class ActiveExpiry implements Turn {
-  readonly #site: NodeSite;
-  readonly #replica: ExpiringReplica;
+export class ActiveExpiry implements LeaderJob, Turn {
+  readonly #node: JobServices;
+  readonly #replica: JobReplica;
+  readonly #state: ExpiryState;
   readonly #what: Ends;
   /** Where the sweep under way continues; undefined: none is. */
   #next: number | Ending | undefined;
@@ -64,9 +64,10 @@ export class ActiveExpiry implements Turn {
   /** Numbers the leaderships: what an earlier one asked for is nothing to the next. */
   #reign = 0;
 
-  constructor(site: NodeSite, replica: ExpiringReplica, what: Ends) {
+  constructor(node: JobServices, replica: JobReplica, state: ExpiryState, what: Ends) {
     this.#what = what;
-    this.#site = site;
+    this.#node = node;
+    this.#state = state;
     this.#replica = replica;
   }
 
@@ -87,9 +88,9 @@ export class ActiveExpiry implements Turn {
   }
 
   get #mayRemove(): boolean {
-    const { leads, accepts, machine } = this.#replica;
-    const count = this.#what === "keys" ? machine.expiringKeys : machine.keysWithEnds;
-    return this.#site.activeExpiry && leads && accepts && count > 0 && !this.#site.store.full;
+    const { counts } = this.#state;
+    const count = this.#what === "keys" ? counts.expiring : counts.withEnds;
+    return this.#node.activeExpiry && this.#replica.accepts && count > 0 && !this.#node.store.full;
   }
 
   tick(nowMs: number): void {
@@ -120,9 +121,9 @@ export class ActiveExpiry implements Turn {
 
   #find(): void {
     const reign = this.#reign;
-    const untilMs = Math.floor(this.#site.env.wallMs());
-    const { space } = this.#replica;
-    this.#site.store.ended(space, this.#what, this.#next ?? 0, untilMs, EXPIRY_BATCH_KEYS, (endings) => {
+    const untilMs = Math.floor(this.#node.env.wallMs());
+    const { space } = this.#state;
+    this.#node.store.ended(space, this.#what, this.#next ?? 0, untilMs, EXPIRY_BATCH_KEYS, (endings) => {
       if (this.#reign === reign) this.#found(space, endings);
     });
   }
@@ -131,7 +132,7 @@ export class ActiveExpiry implements Turn {
     this.#next = endings.length < EXPIRY_BATCH_KEYS ? undefined : endings.at(-1);
     if (this.#next === undefined) {
       this.#beginMs = this.#flushedAtBeginMs;
-      this.#sweptMs = this.#site.env.monotonicMs();
+      this.#sweptMs = this.#node.env.monotonicMs();
     }
     if (endings.length === 0) {
       this.#busy = false;
@@ -143,7 +144,7 @@ export class ActiveExpiry implements Turn {
 
   #fetch(batch: Batch, needs: readonly RowNeed[]): void {
     const reign = this.#reign;
-    this.#replica.space.fetch(
+    this.#state.space.fetch(
       needs,
       (pins) => {
         batch.pins.push(pins);
@@ -157,12 +158,12 @@ export class ActiveExpiry implements Turn {
   /** Which pages members are in, only their keys' rows tell, and pages above them. */
   #prepare(batch: Batch): void {
     const { endings } = batch;
-    const clockMs = Math.floor(this.#site.env.wallMs());
+    const clockMs = Math.floor(this.#node.env.wallMs());
     const missing =
       this.#what === "keys"
         ? []
         : endings.flatMap(({ slot, key }) =>
-            this.#replica.machine.missingForEnded(slot, latin1Bytes(key), membersOfEach(endings), clockMs),
+            this.#state.missingForFields(slot, latin1Bytes(key), membersOfEach(endings), clockMs),
           );
     if (missing.length > 0) return this.#fetch(batch, missing);
     this.#batch = batch;
@@ -178,7 +179,7 @@ export class ActiveExpiry implements Turn {
     const batch = this.#batch;
     // Its leadership is over since it asked.
     if (batch === undefined) return true;
-    const { env, gate } = this.#site;
+    const { env, gate } = this.#node;
     const isLate = env.wallMs() - (batch.endings[0] as Ending).endsAtMs > EXPIRY_LATE_MS;
     if (!isLate && !gate.begin(this, BATCH_WORK_BYTES)) return true;
     this.#batch = undefined;
@@ -198,20 +199,23 @@ export class ActiveExpiry implements Turn {
       all &&= done;
       if (open > 0) return;
       release(batch);
-      if (workBytes > 0) this.#site.gate.end(workBytes);
+      if (workBytes > 0) this.#node.gate.end(workBytes);
       if (this.#reign !== reign) return;
       // Some may be there still: the next sweep begins at the first moment again.
       if (!all) this.#fullSweepMs = Number.NEGATIVE_INFINITY;
       this.#busy = false;
     };
-    const more = isAboutKeys ? [] : [encodeMembersMax(membersOfEach(endings))];
+    const more = isAboutKeys ? [] : [encodeFieldsMax(membersOfEach(endings))];
     for (const ending of endings) {
       const args = [latin1Bytes(ending.key), ...more];
       const complete = (reply?: Reply): void => {
         if (this.#reign === reign && reply?.type === "integer" && reply.value !== 0) this.#unfinished.push(ending);
         answered(reply !== undefined && reply.type !== "error");
       };
-      this.#replica.submitWrite(new EndRequest(isAboutKeys ? END : END_MEMBERS, ending.slot, args, complete), args);
+      this.#replica.submitWrite(
+        new InternalRequest(isAboutKeys ? EXPIRE_KEY : EXPIRE_FIELDS, args, complete, ending.slot),
+        args,
+      );
     }
   }
 }
@@ -228,24 +232,3 @@ function release({ pins }: Batch): void {
 
 /** So many members are removed of each of these at a time. */
 const membersOfEach = ({ length }: readonly Ending[]): number => Math.floor(EXPIRY_BATCH_MEMBERS / length);
-
-class EndRequest implements Request {
-  readonly spec: CommandSpec;
-  readonly args: readonly Uint8Array[];
-  readonly slot: Slot;
-  readonly redirect = false;
-  readonly stale = false;
-  /** Without a reply: it was given back. */
-  readonly complete: (reply?: Reply) => void;
-
-  constructor(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], complete: (reply?: Reply) => void) {
-    this.spec = spec;
-    this.slot = slot;
-    this.args = args;
-    this.complete = complete;
-  }
-
-  giveBack(): void {
-    this.complete();
-  }
-}

@@ -1,0 +1,112 @@
+import type { Index, SherdError } from "../base/index.ts";
+import { type AppliedState, keptBehind, type LeaderJob, putVoterRows, type StateMachine } from "../machine/index.ts";
+import type { Space, SpaceOwner } from "../store/index.ts";
+import { Applying } from "./applying.ts";
+import type { ReplicaRequests } from "./replica-requests.ts";
+import type { NodeServices, ReplicaView } from "./types.ts";
+
+/** What the state reports to its replica. */
+export interface StateEvents {
+  /** A flush has taken the state at this position, so an engine snapshot may be opened exactly there. */
+  onFrozen(applied: AppliedState): void;
+  /** `releasable` has advanced. */
+  onReleasable(): void;
+  onCorrupt(error: SherdError): void;
+}
+
+/**
+ * One generation of a replica's state: its keyspace in the store, the state machine on it, the apply queue, and the leader jobs. It
+ * tracks how much of the state is durable. Installing a snapshot replaces the whole object.
+ */
+export class ReplicaState implements SpaceOwner {
+  readonly space: Space;
+  machine: StateMachine;
+  applying: Applying;
+  /** The applied index that the store has durably flushed. */
+  durable: Index;
+  /** Up to this index the rows are in SSTables, so the store needs neither the node's WAL nor the engine's. */
+  #inTables: Index;
+  /** The log time of the state that the running flush writes. */
+  #frozenLogTimeMs = 0;
+  #jobs: readonly LeaderJob[];
+  readonly #node: NodeServices;
+  readonly #replica: ReplicaView & StateEvents;
+  readonly #requests: ReplicaRequests;
+
+  /** The caller must call `attach` as soon as `replica` refers to this state. */
+  constructor(node: NodeServices, replica: ReplicaView & StateEvents, requests: ReplicaRequests, space: Space) {
+    this.#node = node;
+    this.#replica = replica;
+    this.#requests = requests;
+    this.space = space;
+    this.machine = node.makeMachine(space);
+    this.durable = this.machine.applied.index;
+    this.#inTables = this.durable;
+    this.applying = new Applying(node, replica, space, this.machine, requests.proposals);
+    this.#jobs = this.machine.leaderJobs(node, requests);
+  }
+
+  attach(): void {
+    // A replica that applies nothing is never flushed, and a peer may still need a snapshot of it.
+    this.#replica.onFrozen(this.machine.applied);
+    this.space.setOwner(this);
+  }
+
+  /**
+   * The WAL may drop the entries up to this index. The engine can lose the end of its own log without an error (see `EngineWatcher`),
+   * so only rows in SSTables count. A replica whose rows are corrupt keeps every entry that it has acknowledged since.
+   */
+  get releasable(): Index {
+    return this.space.damage === undefined ? this.#inTables : (keptBehind(this.space) ?? this.#inTables);
+  }
+
+  tickJobs(nowMs: number): void {
+    for (const job of this.#jobs) job.tick(nowMs);
+  }
+
+  stopJobs(): void {
+    for (const job of this.#jobs) job.leadershipLost();
+  }
+
+  /** The store has discarded the corrupt rows. From now on the state is only the applied position and the membership. */
+  becomeVoteOnly(): void {
+    const { applied } = this.machine;
+    putVoterRows(this.space, applied, applied.confState, applied.logTimeMs, applied.index);
+    this.machine = this.#node.makeMachine(this.space);
+    this.applying = this.applying.goOnWith(this.machine);
+    this.stopJobs();
+    this.#jobs = this.machine.leaderJobs(this.#node, this.#requests);
+  }
+
+  // --- SpaceOwner
+
+  get hasRows(): boolean {
+    return this.machine.hasRows;
+  }
+
+  get isOnlyCopy(): boolean {
+    const { voters, votersOutgoing } = this.machine.applied.confState;
+    return voters.length === 1 && votersOutgoing.length === 0;
+  }
+
+  onFreeze(): void {
+    this.machine.freeze();
+    this.#frozenLogTimeMs = this.machine.applied.logTimeMs;
+    this.#replica.onFrozen(this.machine.applied);
+  }
+
+  onDurable(applied: Index): void {
+    this.durable = applied;
+    for (const job of this.#jobs) job.flushed?.(this.#frozenLogTimeMs);
+    if (this.applying.length > 0) this.#replica.wake();
+  }
+
+  onSettled(applied: Index): void {
+    this.#inTables = applied;
+    this.#replica.onReleasable();
+  }
+
+  onDamaged(error: SherdError): void {
+    this.#replica.onCorrupt(error);
+  }
+}
