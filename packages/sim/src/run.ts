@@ -126,7 +126,7 @@ class Run {
     this.#world = new World(options.seed, options.print);
     this.#profile = drawProfile(this.#world.random.stream("profile"), options.profile);
     const { nodes, shards, sabotage, engine = this.#profile.engine } = options;
-    const members = this.#profile.members && nodes >= COPIES;
+    const members = this.#profile.members && nodes === COPIES;
     // Members change from the newest level on.
     const newMarks = members ? NEW_MARKS : RollingUpgrade.marksOf(this.#world.random);
     const spares = members ? SPARES : 0;

@@ -246,7 +246,7 @@ export const memberBugs: readonly Bug[] = [
     what: "a queued membership entry is applied on top of a newer snapshot",
     make: () => staleMembership,
     profile: "stragglers",
-    foundBySeed: 1n,
+    foundBySeed: 3n,
   },
   {
     name: "conflict-acknowledged",
