@@ -1,5 +1,5 @@
 import { CHANNEL_BYTES_MAX, KEY_BYTES_MAX, latin1, latin1Bytes, utf8 } from "../base/index.ts";
-import { arityFits, type CommandSpec, channelsOf, detailsOf, keysOf } from "../command/index.ts";
+import { arityFits, type CommandSpec, channelsOf, keysOf } from "../command/index.ts";
 import { commandsOf } from "./known-commands.ts";
 import type { User } from "./user.ts";
 
@@ -81,7 +81,7 @@ const READS: Use = { read: true, write: false, varies: false };
 const usesOf: ReadonlyMap<CommandSpec, readonly Use[]> = new Map(
   (commandsOf("@all") ?? []).map((spec) => [
     spec,
-    (detailsOf(spec)?.keyUses ?? []).map((flags) => ({
+    spec.keyUses.map((flags) => ({
       read: flags.includes("access"),
       write: /update|insert|delete/.test(flags),
       varies: flags.includes("variable_flags"),

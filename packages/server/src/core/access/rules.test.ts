@@ -78,11 +78,11 @@ test("no message and no rule quotes a password", () => {
 });
 
 test("Redis categories that sherd lacks are accepted", () => {
-  expect(readUser({ name: "a", rules: rulesOf("+@hyperloglog +@geo") }).commands.size).toBe(0);
+  expect(readUser({ name: "a", rules: rulesOf("+@geo") }).commands.size).toBe(0);
 });
 
 test("rules from a newer version: unknown commands are ignored, and any other unknown rule disables the user", () => {
-  const newer = readUser({ name: "a", rules: "on nopass ~* &* -@all +get +pfadd" });
+  const newer = readUser({ name: "a", rules: "on nopass ~* &* -@all +get +futurecommand" });
   expect([...newer.commands].map(({ name }) => name)).toEqual(["get"]);
   expect(newer.enabled).toBe(true);
   const unreadable = readUser({ name: "a", rules: "on nopass ~* &* +@all (selector)" });

@@ -354,7 +354,7 @@ test("commands of operators that have no meaning name what has", () => {
   expect(client.ask("REPLICAOF", "NO", "ONE")).toMatch(/^-ERR REPLICAOF not allowed in cluster mode\. Leaders are/);
   expect(client.ask("BGSAVE")).toMatch(/^-ERR BGSAVE writes no file here/);
   expect(client.ask("SHUTDOWN", "NOSAVE")).toMatch(/SIGTERM/);
-  expect(client.ask("PFADD", "k", "1", "2")).toMatch(/^-ERR unknown command 'PFADD'.*no HyperLogLogs/);
+  expect(client.ask("DUMP", "k")).toMatch(/^-ERR unknown command 'DUMP'.*format is not supported/);
   expect(client.ask("NOSUCH", "a")).toBe("-ERR unknown command 'NOSUCH', with args beginning with: 'a' ");
   expect(client.ask("LASTSAVE")).toBe(Math.floor((WALL_MS + 5_000) / 1000));
   const three = world({ nodes: [7379, 7380, 7381].map((clusterPort) => ({ clusterPort })) });
@@ -381,7 +381,7 @@ test("MEMORY and OBJECT: some of their subcommands run on shards", () => {
   node.pass();
   expect(client.take()).toEqual(["OK", "int", 1, 51]);
   expect(client.ask("OBJECT", "nosuch", "k")).toBe("-ERR unknown subcommand 'nosuch'. Try OBJECT HELP.");
-  expect(client.ask("OBJECT", "HELP")).toContain("ENCODING");
+  expect(client.ask("OBJECT", "HELP")).toContain("ENCODING key");
   expect(client.ask("OBJECT", "ENCODING")).toBe("-ERR wrong number of arguments for 'object|encoding' command");
   expect(client.ask("MEMORY", "PURGE")).toBe("OK");
   expect(client.ask("MEMORY", "DOCTOR")).toMatch(/Nothing about this node's memory is unusual/);

@@ -108,7 +108,7 @@ test("COMMAND has ten fields for every command", () => {
     ["a", ["RW", "access", "delete"]],
     ["b", ["OW", "update"]],
   ]);
-  expect(client.ask("COMMAND", "DOCS", "GET")).toMatchObject({ get: { complexity: "O(1)" } });
+  expect(client.ask("COMMAND", "DOCS", "GET")).toMatchObject({ get: { complexity: "O(1)", syntax: "GET key" } });
 });
 
 test("INFO has Redis' sections with what is true", () => {

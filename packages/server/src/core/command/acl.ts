@@ -1,37 +1,115 @@
-import { container, rowsOf } from "./local.ts";
-import type { CommandFlag, CommandSpec } from "./types.ts";
-
-const family = "server";
-const ALWAYS: readonly CommandFlag[] = ["noscript", "loading", "stale"];
-const ADMIN: readonly CommandFlag[] = ["admin", ...ALWAYS];
-
-const sub = rowsOf(family, "acl");
-/** It is done when a majority has it. */
-const waiting = (spec: CommandSpec): CommandSpec => ({ ...spec, waits: true });
-
-const subcommands: readonly CommandSpec[] = [
-  sub("cat", -2, ALWAYS, "6.0.0", "All categories, or the commands of one."),
-  waiting(sub("deluser", -3, ADMIN, "6.0.0", "Removes users on all nodes and closes their connections.")),
-  sub("dryrun", -4, ADMIN, "7.0.0", "Whether a user may run a command, without running it."),
-  sub("genpass", -2, ALWAYS, "6.0.0", "A random password of 256 bits, or of so many."),
-  sub("getuser", 3, ADMIN, "6.0.0", "A user's flags, hashes of passwords, commands, keys and channels."),
-  sub("help", 2, ["loading", "stale"], "6.0.0", "Lists the subcommands."),
-  sub("list", 2, ADMIN, "6.0.0", "All users with their rules."),
-  sub("load", 2, ADMIN, "6.0.0", "An error: users are kept by the cluster, not in a file."),
-  sub("log", -2, ADMIN, "6.0.0", "What this node refused lately, newest first; RESET forgets it."),
-  sub("save", 2, ADMIN, "6.0.0", "OK: every change of users is durable when it is answered."),
-  waiting(sub("setuser", -3, ADMIN, "6.0.0", "Makes or changes a user on all nodes.")),
-  sub("users", 2, ADMIN, "6.0.0", "The names of all users."),
-  sub("whoami", 2, ALWAYS, "6.0.0", "The name of the connection's user."),
-];
+import { defineCommands, helpCommand } from "./define.ts";
+import type { CommandSpec } from "./types.ts";
 
 /** Of family "server": users and their rules, which are part of the cluster map. */
-export const aclCommands: readonly CommandSpec[] = [
-  container({
+export const aclCommands: readonly CommandSpec[] = defineCommands("server", [
+  {
     name: "acl",
+    syntax: "ACL subcommand [argument ...]",
+    summary: "Manages users and their permissions.",
     since: "6.0.0",
-    family,
-    summary: "Container of commands about users.",
-    subcommands,
-  }),
-];
+    arity: -2,
+    flags: [],
+    subcommands: [
+      {
+        name: "acl|cat",
+        syntax: "ACL CAT [category]",
+        summary: "Lists the ACL categories, or the commands in one category.",
+        since: "6.0.0",
+        arity: -2,
+        flags: ["noscript", "loading", "stale"],
+      },
+      {
+        name: "acl|deluser",
+        syntax: "ACL DELUSER username [username ...]",
+        summary: "Deletes users on all nodes and closes their connections.",
+        since: "6.0.0",
+        arity: -3,
+        flags: ["admin", "noscript", "loading", "stale"],
+        waits: true,
+      },
+      {
+        name: "acl|dryrun",
+        syntax: "ACL DRYRUN username command [argument ...]",
+        summary: "Checks whether a user may run a command, without running it.",
+        since: "7.0.0",
+        arity: -4,
+        flags: ["admin", "noscript", "loading", "stale"],
+      },
+      {
+        name: "acl|genpass",
+        syntax: "ACL GENPASS [bits]",
+        summary: "Generates a random password, with 256 bits by default.",
+        since: "6.0.0",
+        arity: -2,
+        flags: ["noscript", "loading", "stale"],
+      },
+      {
+        name: "acl|getuser",
+        syntax: "ACL GETUSER username",
+        summary: "Returns a user's flags, password hashes, and rules for commands, keys and channels.",
+        since: "6.0.0",
+        arity: 3,
+        flags: ["admin", "noscript", "loading", "stale"],
+      },
+      helpCommand("acl", "6.0.0"),
+      {
+        name: "acl|list",
+        syntax: "ACL LIST",
+        summary: "Lists all users with their rules.",
+        since: "6.0.0",
+        arity: 2,
+        flags: ["admin", "noscript", "loading", "stale"],
+      },
+      {
+        name: "acl|load",
+        syntax: "ACL LOAD",
+        summary: "Returns an error, because users are stored in the cluster and not in a file.",
+        since: "6.0.0",
+        arity: 2,
+        flags: ["admin", "noscript", "loading", "stale"],
+      },
+      {
+        name: "acl|log",
+        syntax: "ACL LOG [count | RESET]",
+        summary: "Lists the requests that this node denied recently, newest first. RESET clears the list.",
+        since: "6.0.0",
+        arity: -2,
+        flags: ["admin", "noscript", "loading", "stale"],
+      },
+      {
+        name: "acl|save",
+        syntax: "ACL SAVE",
+        summary: "Has no effect, because every change to a user is durable once it is acknowledged.",
+        since: "6.0.0",
+        arity: 2,
+        flags: ["admin", "noscript", "loading", "stale"],
+      },
+      {
+        name: "acl|setuser",
+        syntax: "ACL SETUSER username [rule ...]",
+        summary: "Creates or changes a user on all nodes.",
+        since: "6.0.0",
+        arity: -3,
+        flags: ["admin", "noscript", "loading", "stale"],
+        waits: true,
+      },
+      {
+        name: "acl|users",
+        syntax: "ACL USERS",
+        summary: "Lists the names of all users.",
+        since: "6.0.0",
+        arity: 2,
+        flags: ["admin", "noscript", "loading", "stale"],
+      },
+      {
+        name: "acl|whoami",
+        syntax: "ACL WHOAMI",
+        summary: "Returns the name of the connection's user.",
+        since: "6.0.0",
+        arity: 2,
+        flags: ["noscript", "loading", "stale"],
+      },
+    ],
+  },
+]);

@@ -11,6 +11,7 @@ import {
   writeNarrow,
 } from "./bitfield-value.ts";
 import { BIT_OFFSET_OUT_OF_RANGE, parseBitOffset } from "./bitmap.ts";
+import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { exact, parseShortInteger, parseWhole } from "./integer-text.ts";
 import { integer } from "./replies.ts";
@@ -150,29 +151,39 @@ function check(args: readonly Uint8Array[], readonly: boolean): Reply | undefine
 }
 
 /** Of family "bitmap": integers of any width within a value. */
-export const bitfieldCommands: readonly CommandSpec[] = [
+export const bitfieldCommands: readonly CommandSpec[] = defineCommands("bitmap", [
   {
     name: "bitfield",
+    syntax:
+      "BITFIELD key [GET encoding offset | SET encoding offset value | INCRBY encoding offset increment | OVERFLOW " +
+      "<WRAP | SAT | FAIL> ...]",
+    summary: "Reads and changes integers of 1 to 64 bits inside a string.",
+    since: "3.2.0",
+    complexity: "O(N) for a result of N bytes",
     opcode: 30,
+    level: 1,
     arity: -2,
     flags: ["write", "denyoom"],
     keys: ONE_KEY,
-    since: "3.2.0",
-    family: "bitmap",
-    summary: "Reads and changes integers of 1 to 64 bits within a value: GET, SET, INCRBY, OVERFLOW WRAP SAT FAIL.",
+    keyUses: ["RW access update variable_flags"],
+    replies: ["array"],
     check: (args) => check(args, false),
     run,
   },
   {
     name: "bitfield_ro",
+    syntax: "BITFIELD_RO key [GET encoding offset ...]",
+    summary: "Reads integers of 1 to 64 bits inside a string.",
+    since: "6.0.0",
+    complexity: "O(N) for N operations",
     opcode: 31,
+    level: 1,
     arity: -2,
     flags: ["readonly", "fast"],
     keys: ONE_KEY,
-    since: "6.0.0",
-    family: "bitmap",
-    summary: "Reads integers of 1 to 64 bits within a value.",
+    keyUses: ["RO access"],
+    replies: ["array"],
     check: (args) => check(args, true),
     run,
   },
-];
+]);

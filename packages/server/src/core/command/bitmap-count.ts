@@ -1,5 +1,6 @@
 import type { Slot } from "../base/index.ts";
 import { parseBit } from "./bitmap.ts";
+import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { onesIn, onesInAll } from "./ones.ts";
@@ -148,29 +149,37 @@ function checkFind(args: readonly Uint8Array[]): Reply | undefined {
 }
 
 /** Of family "bitmap": reads of many bits. As Redis since 7.2 they look at their arguments also when there is no key. */
-export const bitmapCountCommands: readonly CommandSpec[] = [
+export const bitmapCountCommands: readonly CommandSpec[] = defineCommands("bitmap", [
   {
     name: "bitcount",
+    syntax: "BITCOUNT key [start end [BYTE | BIT]]",
+    summary: "Counts the set bits in a string, or in a range of its bytes or bits.",
+    since: "2.6.0",
+    complexity: "O(N) for a string of N bytes",
     opcode: 27,
+    level: 1,
     arity: -2,
     flags: ["readonly"],
     keys: ONE_KEY,
-    since: "2.6.0",
-    family: "bitmap",
-    summary: "Ones in a value, or in a range of its bytes or bits (BYTE, BIT).",
+    keyUses: ["RO access"],
+    replies: ["integer"],
     check: checkCount,
     run: count,
   },
   {
     name: "bitpos",
+    syntax: "BITPOS key bit [start [end [BYTE | BIT]]]",
+    summary: "Returns the position of the first bit with the given value, or -1 if there is none.",
+    since: "2.8.7",
+    complexity: "O(N) for a string of N bytes",
     opcode: 28,
+    level: 1,
     arity: -3,
     flags: ["readonly"],
     keys: ONE_KEY,
-    since: "2.8.7",
-    family: "bitmap",
-    summary: "The first bit that is 0, or 1, in a value, or in a range of its bytes or bits; -1: none.",
+    keyUses: ["RO access"],
+    replies: ["integer"],
     check: checkFind,
     run: find,
   },
-];
+]);

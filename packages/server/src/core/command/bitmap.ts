@@ -1,4 +1,5 @@
 import { BITOP_BYTES_MAX, EMPTY_BYTES, type Slot, VALUE_BYTES_MAX } from "../base/index.ts";
+import { defineCommands } from "./define.ts";
 import { err, SYNTAX_ERROR } from "./errors.ts";
 import { parseInt64, parseShortInteger } from "./integer-text.ts";
 import { integer } from "./replies.ts";
@@ -156,16 +157,20 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
 }
 
 /** Group "bitmap": the bits of a string. Each write makes a new value, at the cost of its length. */
-export const bitmapCommands: readonly CommandSpec[] = [
+export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
   {
     name: "setbit",
+    syntax: "SETBIT key offset value",
+    summary: "Sets or clears one bit, padding the string with zero bytes if needed, and returns the previous bit.",
+    since: "2.2.0",
+    complexity: "O(N) for a result of N bytes",
     opcode: 25,
+    level: 1,
     arity: 4,
     flags: ["write", "denyoom"],
     keys: ONE_KEY,
-    since: "2.2.0",
-    family: "bitmap",
-    summary: "Sets or clears a bit of a value, which grows with zeros, and answers what it was.",
+    keyUses: ["RW access update"],
+    replies: ["integer"],
     check(args) {
       if (parseBitOffset(args[1] as Uint8Array) === undefined) return BIT_OFFSET_OUT_OF_RANGE;
       return parseBit(args[2] as Uint8Array) === undefined ? NOT_A_BIT : undefined;
@@ -174,13 +179,17 @@ export const bitmapCommands: readonly CommandSpec[] = [
   },
   {
     name: "getbit",
+    syntax: "GETBIT key offset",
+    summary: "Returns one bit of a string. Bits past the end of the string are 0.",
+    since: "2.2.0",
+    complexity: "O(1)",
     opcode: 26,
+    level: 1,
     arity: 3,
     flags: ["readonly", "fast"],
     keys: ONE_KEY,
-    since: "2.2.0",
-    family: "bitmap",
-    summary: "A bit of a value; 0 behind its end.",
+    keyUses: ["RO access"],
+    replies: ["integer"],
     check: (args) => (parseBitOffset(args[1] as Uint8Array) === undefined ? BIT_OFFSET_OUT_OF_RANGE : undefined),
     run(context, slot, args) {
       const row = context.get(slot, args[0] as Uint8Array);
@@ -193,14 +202,18 @@ export const bitmapCommands: readonly CommandSpec[] = [
   },
   {
     name: "bitop",
+    syntax: "BITOP <AND | OR | XOR | NOT> destination key [key ...]",
+    summary: "Stores the result of a bitwise operation on strings and returns its length in bytes.",
+    since: "2.6.0",
+    complexity: "O(N) for N bytes in all strings",
     opcode: 29,
+    level: 1,
     arity: -4,
     flags: ["write", "denyoom"],
     keys: { first: 2, last: -1, step: 1 },
-    since: "2.6.0",
-    family: "bitmap",
-    summary: "Combines the bits of values (AND OR XOR NOT) into a key and says how many bytes that are.",
+    keyUses: ["OW update", "RO access"],
+    replies: ["integer"],
     check: checkOperation,
     run: combine,
   },
-];
+]);

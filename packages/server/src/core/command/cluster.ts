@@ -1,99 +1,226 @@
-import { slotSubcommands } from "./keyspace.ts";
-import { container, local, rowsOf } from "./local.ts";
+import { defineCommands, helpCommand } from "./define.ts";
 import { CHANGES } from "./tips.ts";
-import type { CommandFlag, CommandSpec } from "./types.ts";
-
-const family = "cluster";
-const sub = rowsOf(family, "cluster");
-const READS: readonly CommandFlag[] = ["stale"];
-const ADMIN: readonly CommandFlag[] = ["admin", "stale"];
-const QUICK: readonly CommandFlag[] = ["fast", "loading", "stale"];
-
-const clusterSubcommands: readonly CommandSpec[] = [
-  ...slotSubcommands,
-  sub(
-    "count-failure-reports",
-    3,
-    ADMIN,
-    "3.0.0",
-    "1 when this node cannot reach the named one, else 0: nodes do not collect what others think.",
-    CHANGES,
-  ),
-  sub("drain-node", 3, ADMIN, "", "The node's data goes to others; it stays a member. `sherd cluster drain` does it."),
-  sub("fill-node", 3, ADMIN, "", "Ends what drain-node began: the node is given data again."),
-  sub(
-    "finish-upgrade",
-    -2,
-    ADMIN,
-    "",
-    "No node goes back to an older version from now on. Named nodes are dead for ever. `sherd cluster upgrade` says more.",
-  ),
-  sub("help", 2, ["loading", "stale"], "5.0.0", "Lists the subcommands."),
-  sub("info", 2, READS, "3.0.0", "State of the cluster as this node sees it.", CHANGES),
-  sub("join-token", 2, ADMIN, "", "A token that lets new nodes in for a day. `sherd cluster token` prints it."),
-  sub("keyslot", 3, READS, "3.0.0", "The slot of a key."),
-  sub("links", 2, READS, "7.0.0", "The other nodes that this one is connected with.", CHANGES),
-  sub("myid", 2, READS, "3.0.0", "The node's permanent id."),
-  sub("myshardid", 2, READS, "7.2.0", "The node's permanent id, too: a node belongs to many shards.", CHANGES),
-  sub("nodes", 2, READS, "3.0.0", "A line per node: addresses, and the slots of the shards that it leads.", CHANGES),
-  sub(
-    "remove-node",
-    3,
-    ADMIN,
-    "",
-    "The node's data goes to others, then it is no member. `sherd cluster remove` does it.",
-  ),
-  sub(
-    "replace-after",
-    3,
-    ADMIN,
-    "",
-    "Seconds, or off: what a node had that is gone for so long goes to others by itself. `sherd cluster heal` says more.",
-  ),
-  sub(
-    "replace-node",
-    3,
-    ADMIN,
-    "",
-    "The node's directory is lost, and an empty one may take its name. `sherd cluster replace` does it.",
-  ),
-  sub("replicas", 3, ADMIN, "5.0.0", "Empty: no node follows another in everything; see CLUSTER SHARDS.", CHANGES),
-  sub("shards", 2, READS, "7.0.0", "Each shard: its slots and its replicas.", CHANGES),
-  sub("slaves", 3, ADMIN, "3.0.0", "The same as CLUSTER REPLICAS.", CHANGES),
-  sub("slots", 2, READS, "3.0.0", "Each range of slots with the nodes that hold it, the leader first.", CHANGES),
-];
+import type { CommandSpec } from "./types.ts";
 
 /** Group "cluster": where slots are, and how a connection wants to be routed. */
-export const clusterCommands: readonly CommandSpec[] = [
-  local({
+export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster", [
+  {
     name: "asking",
+    syntax: "ASKING",
+    summary: "Has no effect, because slots do not migrate between shards and no node replies with ASK.",
+    since: "3.0.0",
     arity: 1,
     flags: ["fast"],
-    since: "3.0.0",
-    family,
-    summary: "Accepted and without effect: slots do not move between shards yet, so no node answers ASK.",
-  }),
-  container({
+    aclCategories: ["@connection"],
+  },
+  {
     name: "cluster",
+    syntax: "CLUSTER subcommand [argument ...]",
+    summary: "Inspects and manages the cluster.",
     since: "3.0.0",
-    family,
-    summary: "Container of commands about the cluster.",
-    subcommands: clusterSubcommands,
-  }),
-  local({
+    arity: -2,
+    flags: [],
+    subcommands: [
+      {
+        name: "cluster|countkeysinslot",
+        syntax: "CLUSTER COUNTKEYSINSLOT slot",
+        summary: "Returns the number of keys in a hash slot (0 to 16383).",
+        since: "3.0.0",
+        arity: 3,
+        flags: ["stale"],
+        waits: true,
+      },
+      {
+        name: "cluster|getkeysinslot",
+        syntax: "CLUSTER GETKEYSINSLOT slot count",
+        summary: "Returns up to count keys of a hash slot, in byte order.",
+        since: "3.0.0",
+        arity: 4,
+        flags: ["stale"],
+        tips: [CHANGES],
+        waits: true,
+      },
+      {
+        name: "cluster|count-failure-reports",
+        syntax: "CLUSTER COUNT-FAILURE-REPORTS node-id",
+        summary:
+          "Returns 1 if this node cannot reach the given node, and 0 otherwise. Nodes do not exchange failure reports.",
+        since: "3.0.0",
+        arity: 3,
+        flags: ["admin", "stale"],
+        tips: [CHANGES],
+      },
+      {
+        name: "cluster|drain-node",
+        syntax: "CLUSTER DRAIN-NODE node",
+        summary:
+          "Moves a node's replicas to other nodes. The node stays in the cluster. Used by `sherd cluster drain`.",
+        since: "",
+        arity: 3,
+        flags: ["admin", "stale"],
+      },
+      {
+        name: "cluster|fill-node",
+        syntax: "CLUSTER FILL-NODE node",
+        summary: "Undoes DRAIN-NODE, so that the node receives replicas again.",
+        since: "",
+        arity: 3,
+        flags: ["admin", "stale"],
+      },
+      {
+        name: "cluster|finish-upgrade",
+        syntax: "CLUSTER FINISH-UPGRADE [node ...]",
+        summary:
+          "Finishes an upgrade, after which no node can be downgraded. The given nodes are declared permanently " +
+          "lost. Used by `sherd cluster upgrade`.",
+        since: "",
+        arity: -2,
+        flags: ["admin", "stale"],
+      },
+      helpCommand("cluster", "5.0.0"),
+      {
+        name: "cluster|info",
+        syntax: "CLUSTER INFO",
+        summary: "Returns the state of the cluster as this node sees it.",
+        since: "3.0.0",
+        arity: 2,
+        flags: ["stale"],
+        tips: [CHANGES],
+      },
+      {
+        name: "cluster|join-token",
+        syntax: "CLUSTER JOIN-TOKEN",
+        summary: "Returns a token with which new nodes can join for one day. Used by `sherd cluster token`.",
+        since: "",
+        arity: 2,
+        flags: ["admin", "stale"],
+      },
+      {
+        name: "cluster|keyslot",
+        syntax: "CLUSTER KEYSLOT key",
+        summary: "Returns the hash slot of a key.",
+        since: "3.0.0",
+        arity: 3,
+        flags: ["stale"],
+      },
+      {
+        name: "cluster|links",
+        syntax: "CLUSTER LINKS",
+        summary: "Lists this node's connections to other nodes.",
+        since: "7.0.0",
+        arity: 2,
+        flags: ["stale"],
+        tips: [CHANGES],
+      },
+      {
+        name: "cluster|myid",
+        syntax: "CLUSTER MYID",
+        summary: "Returns the permanent ID of this node.",
+        since: "3.0.0",
+        arity: 2,
+        flags: ["stale"],
+      },
+      {
+        name: "cluster|myshardid",
+        syntax: "CLUSTER MYSHARDID",
+        summary: "Returns the permanent ID of this node, because a node belongs to many shards.",
+        since: "7.2.0",
+        arity: 2,
+        flags: ["stale"],
+        tips: [CHANGES],
+      },
+      {
+        name: "cluster|nodes",
+        syntax: "CLUSTER NODES",
+        summary: "Returns one line per node, with its addresses and the slots of the shards that it leads.",
+        since: "3.0.0",
+        arity: 2,
+        flags: ["stale"],
+        tips: [CHANGES],
+      },
+      {
+        name: "cluster|remove-node",
+        syntax: "CLUSTER REMOVE-NODE node",
+        summary: "Moves a node's replicas to other nodes and then removes the node. Used by `sherd cluster remove`.",
+        since: "",
+        arity: 3,
+        flags: ["admin", "stale"],
+      },
+      {
+        name: "cluster|replace-after",
+        syntax: "CLUSTER REPLACE-AFTER <seconds | off>",
+        summary:
+          "Sets how long a node may be down before its replicas are rebuilt on other nodes. Used by `sherd cluster " +
+          "heal`.",
+        since: "",
+        arity: 3,
+        flags: ["admin", "stale"],
+      },
+      {
+        name: "cluster|replace-node",
+        syntax: "CLUSTER REPLACE-NODE node",
+        summary:
+          "Declares a node's data directory lost, so that an empty one can take its name. Used by `sherd cluster " +
+          "replace`.",
+        since: "",
+        arity: 3,
+        flags: ["admin", "stale"],
+      },
+      {
+        name: "cluster|replicas",
+        syntax: "CLUSTER REPLICAS node-id",
+        summary: "Returns an empty list, because shards are replicated and not whole nodes. See CLUSTER SHARDS.",
+        since: "5.0.0",
+        arity: 3,
+        flags: ["admin", "stale"],
+        tips: [CHANGES],
+      },
+      {
+        name: "cluster|shards",
+        syntax: "CLUSTER SHARDS",
+        summary: "Lists the shards with their slots and replicas.",
+        since: "7.0.0",
+        arity: 2,
+        flags: ["stale"],
+        tips: [CHANGES],
+      },
+      {
+        name: "cluster|slaves",
+        syntax: "CLUSTER SLAVES node-id",
+        summary: "Works like CLUSTER REPLICAS.",
+        since: "3.0.0",
+        arity: 3,
+        flags: ["admin", "stale"],
+        tips: [CHANGES],
+      },
+      {
+        name: "cluster|slots",
+        syntax: "CLUSTER SLOTS",
+        summary: "Lists the slot ranges with the nodes that store them, leader first.",
+        since: "3.0.0",
+        arity: 2,
+        flags: ["stale"],
+        tips: [CHANGES],
+      },
+    ],
+  },
+  {
     name: "readonly",
-    arity: 1,
-    flags: QUICK,
+    syntax: "READONLY",
+    summary:
+      "Lets this connection read from the node's own replicas without contacting their leaders. Replies may be stale.",
     since: "3.0.0",
-    family,
-    summary: "Lets this connection read from any replica on the node, without asking the leader: answers may be stale.",
-  }),
-  local({
+    arity: 1,
+    flags: ["fast", "loading", "stale"],
+    aclCategories: ["@connection"],
+  },
+  {
     name: "readwrite",
-    arity: 1,
-    flags: QUICK,
+    syntax: "READWRITE",
+    summary: "Undoes READONLY, so that reads are linearizable again.",
     since: "3.0.0",
-    family,
-    summary: "Takes READONLY back: reads are linearizable again.",
-  }),
-];
+    arity: 1,
+    flags: ["fast", "loading", "stale"],
+    aclCategories: ["@connection"],
+  },
+]);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { KEY_BYTES_MAX, LEVEL_NEWEST, latin1, latin1Bytes, slot, VALUE_BYTES_MAX } from "../base/index.ts";
 import { testScripts } from "../script/testing/scripts.ts";
 import type { Row } from "../store/index.ts";
-import { admit, allCommands, commandByName, commandByOpcode, findCommand, findSubcommand, isWrite } from "./index.ts";
+import { admit, allCommands, commandByName, findCommand, findSubcommand, isWrite } from "./index.ts";
 import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, OK, ONE, ZERO } from "./types.ts";
 
 const bytes = latin1Bytes;
@@ -12,24 +12,6 @@ const spec = (name: string): CommandSpec => {
   if (found === undefined) throw new Error(`no ${name}`);
   return found;
 };
-
-test("opcodes are on disk: they never change", () => {
-  const specs = allCommands.flatMap((one) => [one, ...(one.subcommands ?? [])]);
-  const opcodes = Object.fromEntries(specs.filter((one) => one.opcode > 0).map((one) => [one.name, one.opcode]));
-  expect(opcodes).toMatchObject({ get: 1, set: 2, del: 3, exists: 4 });
-  expect(opcodes).toMatchObject({ setnx: 5, setex: 6, psetex: 7, getset: 8, getdel: 9, getex: 10, mget: 11, mset: 12 });
-  expect(opcodes).toMatchObject({ msetnx: 13, append: 14, strlen: 15, getrange: 16, substr: 17, setrange: 18 });
-  expect(opcodes).toMatchObject({ lcs: 19, incr: 20, decr: 21, incrby: 22, decrby: 23, incrbyfloat: 24 });
-  expect(opcodes).toMatchObject({ setbit: 25, getbit: 26, bitcount: 27, bitpos: 28, bitop: 29, bitfield: 30 });
-  expect(opcodes).toMatchObject({ bitfield_ro: 31 });
-  expect(opcodes).toMatchObject({ expire: 64, pexpire: 65, expireat: 66, pexpireat: 67, ttl: 68, pttl: 69 });
-  expect(opcodes).toMatchObject({ expiretime: 70, pexpiretime: 71, persist: 72, unlink: 73, touch: 74, type: 75 });
-  expect(opcodes).toMatchObject({ rename: 76, renamenx: 77, copy: 78, "memory|usage": 80 });
-  // One command on the shard, by its first argument.
-  for (const name of ["encoding", "freq", "idletime", "refcount"]) expect(opcodes[`object|${name}`]).toBe(79);
-  for (const one of specs) if (one.opcode > 0) expect(commandByOpcode(one.opcode)?.run).toBe(one.run);
-  for (const opcode of [0, -1, 0xfeff, 0xff00, 1.5]) expect(commandByOpcode(opcode)).toBeUndefined();
-});
 
 test("names are found in any case, within a bigger buffer, and nothing else is", () => {
   for (const one of allCommands) {

@@ -1,102 +1,94 @@
-import { clientCommand } from "./client.ts";
-import { local } from "./local.ts";
+import { defineCommands } from "./define.ts";
 import { ALL_SHARDS, ALL_SUCCEEDED, SMALLEST } from "./tips.ts";
-import type { CommandFlag, CommandSpec } from "./types.ts";
-
-const family = "connection";
-const QUICK: readonly CommandFlag[] = ["noscript", "loading", "stale", "fast"];
-/** They say who somebody is, or end the connection: before authentication, and whatever the user's rules are. */
-const ENTRY: readonly CommandFlag[] = [...QUICK, "no_auth"];
+import type { CommandSpec } from "./types.ts";
 
 /** Group "connection": what concerns one client's connection alone. */
-export const connectionCommands: readonly CommandSpec[] = [
-  local({
+export const connectionCommands: readonly CommandSpec[] = defineCommands("connection", [
+  {
     name: "auth",
-    arity: -2,
-    flags: ENTRY,
+    syntax: "AUTH [username] password",
+    summary: "Authenticates the connection. Without a username, it authenticates as the default user.",
     since: "1.0.0",
-    family,
-    summary: "Authenticates the connection as a user, the default one if only a password is given.",
-  }),
-  clientCommand,
-  local({
+    arity: -2,
+    flags: ["noscript", "loading", "stale", "fast", "no_auth"],
+  },
+  {
     name: "echo",
+    syntax: "ECHO message",
+    summary: "Returns the message.",
+    since: "1.0.0",
     arity: 2,
     flags: ["loading", "stale", "fast"],
-    since: "1.0.0",
-    family,
-    summary: "The argument.",
-  }),
-  local({
+  },
+  {
     name: "hello",
-    arity: -1,
-    flags: ENTRY,
+    syntax: "HELLO [protover [AUTH username password] [SETNAME name]]",
+    summary: "Selects RESP2 or RESP3, optionally authenticates and names the connection, and describes the node.",
     since: "6.0.0",
-    family,
-    summary: "Chooses RESP2 or RESP3, may authenticate and name the connection, and describes the node.",
-  }),
-  local({
+    arity: -1,
+    flags: ["noscript", "loading", "stale", "fast", "no_auth"],
+  },
+  {
     name: "ping",
+    syntax: "PING [message]",
+    summary: "Returns PONG, or the message.",
+    since: "1.0.0",
     arity: -1,
     flags: ["fast"],
-    since: "1.0.0",
-    family,
-    summary: "PONG, or the argument.",
     tips: [ALL_SHARDS, ALL_SUCCEEDED],
-  }),
-  local({
+  },
+  {
     name: "quit",
-    arity: -1,
-    flags: ENTRY,
-    since: "1.0.0",
-    family,
+    syntax: "QUIT",
     summary: "Closes the connection after all replies have been sent.",
-  }),
-  local({
+    since: "1.0.0",
+    arity: -1,
+    flags: ["noscript", "loading", "stale", "fast", "no_auth"],
+  },
+  {
     name: "reset",
-    arity: 1,
-    flags: ENTRY,
+    syntax: "RESET",
+    summary: "Resets the connection to its initial state.",
     since: "6.2.0",
-    family,
-    summary: "Puts the connection back into the state of a new one.",
-  }),
-  local({
+    arity: 1,
+    flags: ["noscript", "loading", "stale", "fast", "no_auth"],
+  },
+  {
     name: "select",
+    syntax: "SELECT database",
+    summary: "Selects the database (0 to 15) that this connection uses.",
+    since: "1.0.0",
     arity: 2,
     flags: ["loading", "stale", "fast"],
-    since: "1.0.0",
-    family,
-    summary: "Chooses the database, 0 to 15, in which this connection's keys are.",
-  }),
-  local({
+  },
+  {
     name: "sherd.forward",
-    arity: 1,
-    flags: QUICK,
+    syntax: "SHERD.FORWARD",
+    summary: "Makes the cluster port forward this connection's commands instead of replying with MOVED.",
     since: "",
-    family,
-    summary:
-      "On the cluster port: from now on the node forwards this connection's commands instead of answering MOVED.",
-  }),
-  local({
+    arity: 1,
+    flags: ["noscript", "loading", "stale", "fast"],
+  },
+  {
     name: "wait",
+    syntax: "WAIT numreplicas milliseconds",
+    summary:
+      "Waits until that many followers have this connection's writes on disk, and returns their number. An " +
+      "acknowledged write is already on a majority.",
+    since: "3.0.0",
     arity: 3,
     flags: ["noscript", "skip_slowlog"],
-    since: "3.0.0",
-    family,
-    summary:
-      "How many replicas besides the leader have this connection's writes on disk: waits for so many, at most so many ms. " +
-      "A write that was acknowledged is on a majority already.",
-    waits: true,
     tips: [ALL_SHARDS, SMALLEST],
-  }),
-  local({
+    waits: true,
+  },
+  {
     name: "waitaof",
+    syntax: "WAITAOF numlocal numreplicas milliseconds",
+    summary: "Works like WAIT, but first returns 1 if the leader of every shard has the writes on its own disk.",
+    since: "7.2.0",
     arity: 4,
     flags: ["noscript", "skip_slowlog"],
-    since: "7.2.0",
-    family,
-    summary: "The same, with the leader's own disk as the first number: 1 when it has all of them, in every shard.",
-    waits: true,
     tips: [ALL_SHARDS, SMALLEST],
-  }),
-];
+    waits: true,
+  },
+]);

@@ -1,5 +1,6 @@
 import { latin1Bytes, type Slot } from "../base/index.ts";
 import { addDecimals, decimalText, parseDecimal, rangeAt, ZERO } from "./decimal.ts";
+import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { exact, INT64_MIN, isInt64, parseInt64, parseShortInteger, parseWhole } from "./integer-text.ts";
 import { bulk } from "./replies.ts";
@@ -52,37 +53,51 @@ function addFloat(context: CommandContext, slot: Slot, args: readonly Uint8Array
   return bulk(payload);
 }
 
-const COUNTER = {
-  flags: ["write", "denyoom", "fast"],
-  keys: ONE_KEY,
-  since: "1.0.0",
-  family: "string",
-} as const;
-
 /** Of family "string": values that are numbers. */
-export const counterCommands: readonly CommandSpec[] = [
+export const counterCommands: readonly CommandSpec[] = defineCommands("string", [
   {
-    ...COUNTER,
     name: "incr",
+    syntax: "INCR key",
+    summary: "Adds 1 to a 64-bit integer and returns the result.",
+    since: "1.0.0",
+    complexity: "O(1)",
     opcode: 20,
+    level: 1,
     arity: 2,
-    summary: "Adds one to a 64-bit integer and answers the sum.",
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["integer"],
     run: (context, slot, args) => add(context, slot, args[0] as Uint8Array, 1),
   },
   {
-    ...COUNTER,
     name: "decr",
+    syntax: "DECR key",
+    summary: "Subtracts 1 from a 64-bit integer and returns the result.",
+    since: "1.0.0",
+    complexity: "O(1)",
     opcode: 21,
+    level: 1,
     arity: 2,
-    summary: "Subtracts one from a 64-bit integer and answers the difference.",
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["integer"],
     run: (context, slot, args) => add(context, slot, args[0] as Uint8Array, -1),
   },
   {
-    ...COUNTER,
     name: "incrby",
+    syntax: "INCRBY key increment",
+    summary: "Adds a number to a 64-bit integer and returns the result.",
+    since: "1.0.0",
+    complexity: "O(1)",
     opcode: 22,
+    level: 1,
     arity: 3,
-    summary: "Adds to a 64-bit integer and answers the sum.",
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["integer"],
     check: (args) => (parseWhole(args[1] as Uint8Array) === undefined ? NOT_AN_INTEGER : undefined),
     run(context, slot, args) {
       const by = parseWhole(args[1] as Uint8Array);
@@ -90,11 +105,18 @@ export const counterCommands: readonly CommandSpec[] = [
     },
   },
   {
-    ...COUNTER,
     name: "decrby",
+    syntax: "DECRBY key decrement",
+    summary: "Subtracts a number from a 64-bit integer and returns the result.",
+    since: "1.0.0",
+    complexity: "O(1)",
     opcode: 23,
+    level: 1,
     arity: 3,
-    summary: "Subtracts from a 64-bit integer and answers the difference.",
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["integer"],
     check(args) {
       const by = parseWhole(args[1] as Uint8Array);
       if (by === undefined) return NOT_AN_INTEGER;
@@ -107,13 +129,19 @@ export const counterCommands: readonly CommandSpec[] = [
     },
   },
   {
-    ...COUNTER,
     name: "incrbyfloat",
-    opcode: 24,
-    arity: 3,
+    syntax: "INCRBYFLOAT key increment",
+    summary: "Adds to a decimal number with exact arithmetic and returns the result, with at most 17 decimal places.",
     since: "2.6.0",
-    summary: "Adds to a decimal fraction, exactly, and answers the sum with at most 17 digits behind the point.",
+    complexity: "O(1)",
+    opcode: 24,
+    level: 1,
+    arity: 3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["bulk"],
     check: (args) => (parseDecimal(args[1] as Uint8Array) === undefined ? NOT_A_FLOAT : undefined),
     run: addFloat,
   },
-];
+]);

@@ -1,5 +1,6 @@
 import { DATABASES, databaseOf } from "../base/index.ts";
 import { newRow } from "../store/index.ts";
+import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { slotFor } from "./slots.ts";
@@ -20,17 +21,20 @@ export function databaseNamed(arg: Uint8Array): number | Reply {
 }
 
 /** Of family "generic": a key's database. */
-export const databaseCommands: readonly CommandSpec[] = [
+export const databaseCommands: readonly CommandSpec[] = defineCommands("generic", [
   {
     name: "move",
+    syntax: "MOVE key database",
+    summary: "Moves a key to another database, unless the key already exists there.",
+    since: "1.0.0",
+    complexity: "O(N) for a string of N bytes",
     opcode: 199,
-    level: LEVEL_OF_DATABASES,
+    level: 2,
     arity: 3,
     flags: ["write", "fast"],
     keys: ONE_KEY,
-    since: "1.0.0",
-    family: "generic",
-    summary: "Gives a key to another database, unless that has one of its name.",
+    keyUses: ["RW access update"],
+    replies: ["integer"],
     check(args) {
       const database = databaseNamed(args[1] as Uint8Array);
       return typeof database === "number" ? undefined : database;
@@ -51,4 +55,4 @@ export const databaseCommands: readonly CommandSpec[] = [
       return ONE;
     },
   },
-];
+]);

@@ -1,7 +1,7 @@
 import { keysOf } from "./admit.ts";
-import { detailsOf, type KeyUse, keyUsesOf } from "./details.ts";
+import { FAMILIES } from "./families.ts";
 import { array, bulkText, integer } from "./replies.ts";
-import type { CommandSpec, Reply } from "./types.ts";
+import type { CommandSpec, KeyPositions, Reply } from "./types.ts";
 
 const simple = (text: string): Reply => ({ type: "simple", text });
 const set = (items: readonly Reply[]): Reply => ({ type: "set", items });
@@ -24,7 +24,7 @@ export function commandEntry(spec: CommandSpec): Reply {
     array((spec.tips ?? []).map(bulkText)),
     // Keys that are counted stand behind all others.
     array(
-      usesOf(spec).map((use, at, uses) =>
+      keyRangesOf(spec).map((use, at, uses) =>
         spec.keyWord === undefined
           ? keySpecification(use, at === uses.length - 1 ? spec.keyCount : undefined)
           : keysBehindWord(use.flags, spec.keyWord),
@@ -44,41 +44,20 @@ function shownFlagsOf({ shownFlags, flags, keysIn }: CommandSpec): readonly stri
 const routedBy = ({ keys, channels }: CommandSpec): CommandSpec["keys"] =>
   channels?.sharded === true ? channels : keys;
 
-/** As in Redis, shard channels are among the keys, and are said to be none. */
-const usesOf = (spec: CommandSpec): KeyUse[] =>
-  spec.channels?.sharded === true ? [{ ...routedBy(spec), flags: ["not_key"] }] : keyUsesOf(spec);
+/** Consecutive keys that a command uses in the same way. */
+interface KeyRange extends KeyPositions {
+  readonly flags: readonly string[];
+}
 
-/** Categories whose name is not the family's. */
-const CATEGORY_OF_FAMILY: Readonly<Record<string, string>> = {
-  string: "@string",
-  bitmap: "@bitmap",
-  hash: "@hash",
-  list: "@list",
-  set: "@set",
-  "sorted-set": "@sortedset",
-  stream: "@stream",
-  generic: "@keyspace",
-  connection: "@connection",
-  sessions: "@connection",
-  transactions: "@transaction",
-  scripting: "@scripting",
-};
-
-/** What Redis counts a command among, beside what follows from the table. */
-const MORE_CATEGORIES: Readonly<Record<string, readonly string[]>> = {
-  asking: ["@connection"],
-  command: ["@connection"],
-  dbsize: ["@keyspace"],
-  flushall: ["@keyspace", "@dangerous"],
-  flushdb: ["@keyspace", "@dangerous"],
-  info: ["@dangerous"],
-  keys: ["@dangerous"],
-  lastsave: ["@admin", "@dangerous"],
-  readonly: ["@connection"],
-  readwrite: ["@connection"],
-  role: ["@admin", "@dangerous"],
-  swapdb: ["@keyspace", "@dangerous"],
-};
+function keyRangesOf(spec: CommandSpec): KeyRange[] {
+  const { first, last, step } = routedBy(spec);
+  // Redis lists shard channels among the key specifications, with the flag `not_key`.
+  if (spec.channels?.sharded === true) return [{ first, last, step, flags: ["not_key"] }];
+  return spec.keyUses.map((use, at, uses) => {
+    const from = first + at * step;
+    return { flags: use.split(" "), first: from, last: at === uses.length - 1 ? last : from, step };
+  });
+}
 
 /** Only its subcommands can be called. */
 const isContainer = (spec: CommandSpec): boolean => spec.subcommands !== undefined && spec.arity === -2;
@@ -90,17 +69,16 @@ export function categoriesOf(spec: CommandSpec): string[] {
   if ((spec.shownFlags ?? spec.flags).includes("write")) categories.push("@write");
   if (spec.flags.includes("readonly") && spec.family !== "scripting") categories.push("@read");
   if (spec.flags.includes("pubsub")) categories.push("@pubsub");
-  const ofFamily = CATEGORY_OF_FAMILY[spec.family];
-  if (ofFamily !== undefined) categories.push(ofFamily);
+  const ofFamily = spec.family === "internal" ? null : FAMILIES[spec.family].aclCategory;
+  if (ofFamily !== null) categories.push(ofFamily);
   if (spec.flags.includes("blocking")) categories.push("@blocking");
   if (spec.flags.includes("admin")) categories.push("@admin", "@dangerous");
-  const bar = spec.name.indexOf("|");
-  categories.push(...(MORE_CATEGORIES[bar < 0 ? spec.name : spec.name.slice(0, bar)] ?? []));
+  categories.push(...spec.aclCategories);
   categories.push(spec.flags.includes("fast") ? "@fast" : "@slow");
   return categories;
 }
 
-function keySpecification({ flags, first, last, step }: KeyUse, keyCount?: number): Reply {
+function keySpecification({ flags, first, last, step }: KeyRange, keyCount?: number): Reply {
   if (keyCount !== undefined) return countedKeys(flags, keyCount);
   return map([
     ["flags", set(flags.map(simple))],
@@ -187,7 +165,7 @@ function keysBehindWord(flags: readonly string[], { word, from }: NonNullable<Co
 
 /** `COMMAND GETKEYSANDFLAGS`: each key with what the command does to it. */
 export function keysAndFlags(spec: CommandSpec, args: readonly Uint8Array[]): Reply {
-  const uses = detailsOf(spec)?.keyUses ?? [];
+  const uses = spec.keyUses;
   return array(
     keysOf(spec, args).map((bytes, at) => {
       const use = uses[Math.min(at, uses.length - 1)] as string;
@@ -203,8 +181,8 @@ export function commandDocs(spec: CommandSpec): readonly [Reply, Reply] {
     ["since", bulkText(spec.since)],
     ["group", bulkText(spec.family)],
   ];
-  const details = detailsOf(spec);
-  if (details !== undefined) fields.push(["complexity", bulkText(details.complexity)]);
+  if (spec.complexity !== undefined) fields.push(["complexity", bulkText(spec.complexity)]);
+  fields.push(["syntax", bulkText(spec.syntax)]);
   if (spec.subcommands !== undefined) {
     fields.push(["subcommands", { type: "map", entries: spec.subcommands.map(commandDocs) }]);
   }

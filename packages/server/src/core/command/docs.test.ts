@@ -1,18 +1,22 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { commandsPage, errorsPage } from "../../../../../scripts/generate-docs.mjs";
+import { commandsPage, errorsPage, opcodesPage } from "../../../../../scripts/generate-docs.mjs";
 import { errorCatalogue } from "../base/index.ts";
-import { allCommands, detailsOf } from "./index.ts";
+import { allCommands, commandsByOpcode, FAMILIES } from "./index.ts";
 
 const committed = (page: string): string =>
   readFileSync(new URL(`../../../../../docs/${page}`, import.meta.url), "utf8");
 
-const REMEDY = "stale; run `node scripts/generate-docs.mjs`";
+const REMEDY = "The page is stale. Run `npm run docs`.";
 
-test("docs/use/commands.md is what the command table says", () => {
-  expect(committed("use/commands.md"), REMEDY).toBe(commandsPage(allCommands, detailsOf));
+test("docs/use/commands.md matches the command table", () => {
+  expect(committed("use/commands.md"), REMEDY).toBe(commandsPage(allCommands, FAMILIES));
 });
 
-test("docs/run/errors.md is what the error catalogue says", () => {
+test("docs/formats/opcodes.md matches the command table", () => {
+  expect(committed("formats/opcodes.md"), REMEDY).toBe(opcodesPage(commandsByOpcode));
+});
+
+test("docs/run/errors.md matches the error catalogue", () => {
   expect(committed("run/errors.md"), REMEDY).toBe(errorsPage(errorCatalogue));
 });

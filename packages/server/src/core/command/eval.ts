@@ -1,13 +1,17 @@
-import { assert, type Level, latin1, latin1Bytes, type Slot } from "../base/index.ts";
-import { alike } from "./alike.ts";
+import { assert, latin1, latin1Bytes, type Slot } from "../base/index.ts";
+import { defineCommands, defineInternalCommand, type KeyLayout, type ShardCommand } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { array, integer } from "./replies.ts";
-import { type CommandContext, type CommandSpec, NO_KEYS, type NOT_RESIDENT, OK, type Reply } from "./types.ts";
-
-const family = "scripting";
-/** From here on entries may hold scripts. */
-const LEVEL_OF_SCRIPTS: Level = 2;
+import {
+  type CommandContext,
+  type CommandSpec,
+  type Handler,
+  NO_KEYS,
+  type NOT_RESIDENT,
+  OK,
+  type Reply,
+} from "./types.ts";
 
 const TOO_MANY_KEYS = err("Number of keys can't be greater than number of args");
 const NEGATIVE_KEYS = err("Number of keys can't be negative");
@@ -24,13 +28,14 @@ function check([, count, ...rest]: readonly Uint8Array[]): Reply | undefined {
 const keysEnd = (args: readonly Uint8Array[]): number => 2 + Number(parseInt64(args[1] as Uint8Array));
 
 interface Kind {
-  readonly name: string;
-  readonly opcode: number;
   readonly bySha: boolean;
   readonly readOnly: boolean;
-  readonly since: string;
-  readonly summary: string;
 }
+
+const EVAL: Kind = { bySha: false, readOnly: false };
+const EVALSHA: Kind = { bySha: true, readOnly: false };
+const EVAL_RO: Kind = { bySha: false, readOnly: true };
+const EVALSHA_RO: Kind = { bySha: true, readOnly: true };
 
 function run(
   { bySha, readOnly }: Kind,
@@ -51,48 +56,7 @@ function run(
   });
 }
 
-const KINDS: readonly Kind[] = [
-  {
-    name: "eval",
-    opcode: 204,
-    bySha: false,
-    readOnly: false,
-    since: "2.6.0",
-    summary: "Runs a Lua script as one step. It may use all keys of the shard that its keys are in.",
-  },
-  {
-    name: "evalsha",
-    opcode: 205,
-    bySha: true,
-    readOnly: false,
-    since: "2.6.0",
-    summary: "The same by the SHA-1 of a script that SCRIPT LOAD or EVAL has brought.",
-  },
-  {
-    name: "eval_ro",
-    opcode: 206,
-    bySha: false,
-    readOnly: true,
-    since: "7.0.0",
-    summary: "Runs a script that changes nothing: quicker than EVAL, because nothing is written to the log.",
-  },
-  {
-    name: "evalsha_ro",
-    opcode: 207,
-    bySha: true,
-    readOnly: true,
-    since: "7.0.0",
-    summary: "The same by the script's SHA-1.",
-  },
-];
-
-/** EVAL and its kin. */
-export const evalCommands: readonly CommandSpec[] = KINDS.map((kind) => ({
-  name: kind.name,
-  opcode: kind.opcode,
-  level: LEVEL_OF_SCRIPTS,
-  arity: -3,
-  flags: kind.readOnly ? ["readonly", "noscript"] : ["write", "denyoom", "noscript"],
+const scriptCommand = (kind: Kind): KeyLayout & Pick<ShardCommand, "shownFlags" | "hidesKeys" | "check" | "run"> => ({
   keys: NO_KEYS,
   keysIn: (args) => args.slice(2, keysEnd(args)),
   keyCount: 2,
@@ -105,26 +69,88 @@ export const evalCommands: readonly CommandSpec[] = KINDS.map((kind) => ({
     "movablekeys",
   ],
   hidesKeys: true,
-  since: kind.since,
-  family,
-  summary: kind.summary,
   check,
   run: (context, slot, args) => run(kind, context, slot, args, undefined),
-}));
+});
 
-const shard = (name: string, opcode: number, arity: number, write: boolean, run: CommandSpec["run"]): CommandSpec =>
-  alike({
+/** The commands that run scripts. */
+export const evalCommands: readonly CommandSpec[] = defineCommands("scripting", [
+  {
+    name: "eval",
+    syntax: "EVAL script numkeys [key ...] [argument ...]",
+    summary: "Runs a Lua script atomically. The script may use any key of the shard that holds its declared keys.",
+    since: "2.6.0",
+    complexity: "Depends on the script",
+    opcode: 204,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "noscript"],
+    keyUses: ["RW access update"],
+    replies: ["simple", "bulk", "nil", "integer", "array", "map", "set", "double", "boolean", "verbatim", "bigNumber"],
+    ...scriptCommand(EVAL),
+  },
+  {
+    name: "evalsha",
+    syntax: "EVALSHA sha1 numkeys [key ...] [argument ...]",
+    summary: "Works like EVAL, but runs a script that SCRIPT LOAD or EVAL has cached.",
+    since: "2.6.0",
+    complexity: "Depends on the script",
+    opcode: 205,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "noscript"],
+    keyUses: ["RW access update"],
+    replies: ["simple", "bulk", "nil", "integer", "array", "map", "set", "double", "boolean", "verbatim", "bigNumber"],
+    ...scriptCommand(EVALSHA),
+  },
+  {
+    name: "eval_ro",
+    syntax: "EVAL_RO script numkeys [key ...] [argument ...]",
+    summary: "Runs a read-only Lua script. This is faster than EVAL, because nothing is written to the log.",
+    since: "7.0.0",
+    complexity: "Depends on the script",
+    opcode: 206,
+    level: 2,
+    arity: -3,
+    flags: ["readonly", "noscript"],
+    keyUses: ["RO access"],
+    replies: ["simple", "bulk", "nil", "integer", "array", "map", "set", "double", "boolean", "verbatim", "bigNumber"],
+    ...scriptCommand(EVAL_RO),
+  },
+  {
+    name: "evalsha_ro",
+    syntax: "EVALSHA_RO sha1 numkeys [key ...] [argument ...]",
+    summary: "Works like EVAL_RO, but runs a script that SCRIPT LOAD or EVAL has cached.",
+    since: "7.0.0",
+    complexity: "Depends on the script",
+    opcode: 207,
+    level: 2,
+    arity: -3,
+    flags: ["readonly", "noscript"],
+    keyUses: ["RO access"],
+    replies: ["simple", "bulk", "nil", "integer", "array", "map", "set", "double", "boolean", "verbatim", "bigNumber"],
+    ...scriptCommand(EVALSHA_RO),
+  },
+]);
+
+/** The opcodes of `evalCommands` in decimal, as a restricted script stores them in the log. */
+const KIND_BY_OPCODE: ReadonlyMap<string, Kind> = new Map([
+  ["204", EVAL],
+  ["205", EVALSHA],
+  ["206", EVAL_RO],
+  ["207", EVALSHA_RO],
+]);
+
+const shard = (name: string, opcode: number, arity: number, write: boolean, run: Handler): CommandSpec =>
+  defineInternalCommand({
     name,
     opcode,
-    level: LEVEL_OF_SCRIPTS,
+    level: 2,
     arity,
     flags: [write ? "write" : "readonly", "noscript"],
     keys: NO_KEYS,
     keysIn: () => [],
-    since: "",
-    family: "internal",
-    summary: "",
-    run: run as NonNullable<CommandSpec["run"]>,
+    run,
   });
 
 /** What SCRIPT is on each shard. No client names them. */
@@ -147,27 +173,26 @@ export const scripts: {
 
 /** The first argument: the rules of the user; the second: the opcode that the user's command has, in decimal. */
 function restricted(opcode: number, write: boolean): CommandSpec {
-  const kindOf = ([, number]: readonly Uint8Array[]): Kind | undefined =>
-    KINDS.find((kind) => String(kind.opcode) === latin1(number as Uint8Array) && kind.readOnly !== write);
-  return {
+  const kindOf = ([, number]: readonly Uint8Array[]): Kind | undefined => {
+    const kind = KIND_BY_OPCODE.get(latin1(number as Uint8Array));
+    return kind?.readOnly === write ? undefined : kind;
+  };
+  return defineInternalCommand({
     name: "eval",
     opcode,
-    level: LEVEL_OF_SCRIPTS,
+    level: 2,
     arity: -5,
     flags: write ? ["write", "denyoom", "noscript"] : ["readonly", "noscript"],
     keys: NO_KEYS,
     keysIn: (args) => args.slice(4, 2 + keysEnd(args.slice(2))),
     hidesKeys: true,
-    since: "",
-    family: "internal",
-    summary: "",
     check: (args) => (kindOf(args) === undefined ? err("no such kind of script") : check(args.slice(2))),
     run: (context, slot, args) => {
       const kind = kindOf(args);
       assert(kind !== undefined, "what kind of script it is was checked before it was replicated");
       return run(kind, context, slot, args.slice(2), latin1(args[0] as Uint8Array));
     },
-  };
+  });
 }
 
 /** A script as it goes to its shard for a user who may not do everything. `args`: those of `spec`, one of `evalCommands`. */

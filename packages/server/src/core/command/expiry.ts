@@ -1,10 +1,20 @@
 import type { Slot } from "../base/index.ts";
 import { newRow } from "../store/index.ts";
+import { defineCommands, type ShardCommand } from "./define.ts";
 import { err, NOT_AN_INTEGER, quoted } from "./errors.ts";
 import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "./expire-time.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { CHANGES } from "./tips.ts";
-import { type CommandContext, type CommandSpec, NOT_RESIDENT, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import {
+  type CommandContext,
+  type CommandSpec,
+  type Handler,
+  NOT_RESIDENT,
+  ONE,
+  ONE_KEY,
+  type Reply,
+  ZERO,
+} from "./types.ts";
 import { word } from "./words.ts";
 
 /** What TTL and its kin say of a key that does not exist, and of one that never expires. */
@@ -67,16 +77,8 @@ function expire(
   return ONE;
 }
 
-function expireCommand(name: string, opcode: number, form: ExpireForm, since: string, summary: string): CommandSpec {
+function setExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
   return {
-    name,
-    opcode,
-    arity: -3,
-    flags: ["write", "fast"],
-    keys: ONE_KEY,
-    since,
-    family: "generic",
-    summary,
     check(args) {
       const conditions = conditionsOf(args);
       if ("type" in conditions) return conditions;
@@ -88,49 +90,155 @@ function expireCommand(name: string, opcode: number, form: ExpireForm, since: st
   };
 }
 
-function timeCommand(name: string, opcode: number, form: ExpireForm, since: string, summary: string): CommandSpec {
-  return {
-    name,
-    opcode,
-    arity: 2,
-    flags: ["readonly", "fast"],
-    keys: ONE_KEY,
-    since,
-    family: "generic",
-    summary,
-    // What is left shrinks while one looks.
-    ...(form.relative && { tips: [CHANGES] }),
-    run(context, slot, args) {
-      const row = context.head(slot, args[0] as Uint8Array);
-      if (row === undefined) return NOT_RESIDENT;
-      if (row === null) return NO_KEY;
-      if (row.expiresAtMs === 0) return NO_EXPIRY;
-      const timeMs = form.relative ? row.expiresAtMs - context.nowMs : row.expiresAtMs;
-      // Rounded as Redis does: a key with 10 s to live has a TTL of 10 also a moment later.
-      return { type: "integer", value: Math.round(timeMs / form.unitMs) };
-    },
+function getExpiry(form: ExpireForm): Handler {
+  return (context, slot, args) => {
+    const row = context.head(slot, args[0] as Uint8Array);
+    if (row === undefined) return NOT_RESIDENT;
+    if (row === null) return NO_KEY;
+    if (row.expiresAtMs === 0) return NO_EXPIRY;
+    const timeMs = form.relative ? row.expiresAtMs - context.nowMs : row.expiresAtMs;
+    // Rounded as Redis does: a key with 10 s to live has a TTL of 10 also a moment later.
+    return { type: "integer", value: Math.round(timeMs / form.unitMs) };
   };
 }
 
 /** Of family "generic": when keys end. */
-export const expiryCommands: readonly CommandSpec[] = [
-  expireCommand("expire", 64, EX, "1.0.0", "Lets a key end in so many seconds."),
-  expireCommand("pexpire", 65, PX, "2.6.0", "Lets a key end in so many milliseconds."),
-  expireCommand("expireat", 66, EXAT, "1.2.0", "Lets a key end at a Unix time in seconds."),
-  expireCommand("pexpireat", 67, PXAT, "2.6.0", "Lets a key end at a Unix time in milliseconds."),
-  timeCommand("ttl", 68, EX, "1.0.0", "Seconds until a key ends; -1: never, -2: there is no such key."),
-  timeCommand("pttl", 69, PX, "2.6.0", "Milliseconds until a key ends; -1: never, -2: there is no such key."),
-  timeCommand("expiretime", 70, EXAT, "7.0.0", "The Unix time in seconds at which a key ends; -1: never."),
-  timeCommand("pexpiretime", 71, PXAT, "7.0.0", "The Unix time in milliseconds at which a key ends; -1: never."),
+export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", [
+  {
+    name: "expire",
+    syntax: "EXPIRE key seconds [NX | XX | GT | LT]",
+    summary: "Sets the TTL of a key in seconds.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 64,
+    level: 1,
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["integer"],
+    ...setExpiry("expire", EX),
+  },
+  {
+    name: "pexpire",
+    syntax: "PEXPIRE key milliseconds [NX | XX | GT | LT]",
+    summary: "Sets the TTL of a key in milliseconds.",
+    since: "2.6.0",
+    complexity: "O(1)",
+    opcode: 65,
+    level: 1,
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["integer"],
+    ...setExpiry("pexpire", PX),
+  },
+  {
+    name: "expireat",
+    syntax: "EXPIREAT key unix-time-seconds [NX | XX | GT | LT]",
+    summary: "Makes a key expire at a Unix time in seconds.",
+    since: "1.2.0",
+    complexity: "O(1)",
+    opcode: 66,
+    level: 1,
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["integer"],
+    ...setExpiry("expireat", EXAT),
+  },
+  {
+    name: "pexpireat",
+    syntax: "PEXPIREAT key unix-time-milliseconds [NX | XX | GT | LT]",
+    summary: "Makes a key expire at a Unix time in milliseconds.",
+    since: "2.6.0",
+    complexity: "O(1)",
+    opcode: 67,
+    level: 1,
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["integer"],
+    ...setExpiry("pexpireat", PXAT),
+  },
+  {
+    name: "ttl",
+    syntax: "TTL key",
+    summary: "Returns a key's TTL in seconds, -1 if it has no TTL, or -2 if it is missing.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 68,
+    level: 1,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["integer"],
+    tips: [CHANGES],
+    run: getExpiry(EX),
+  },
+  {
+    name: "pttl",
+    syntax: "PTTL key",
+    summary: "Returns a key's TTL in milliseconds, -1 if it has no TTL, or -2 if it is missing.",
+    since: "2.6.0",
+    complexity: "O(1)",
+    opcode: 69,
+    level: 1,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["integer"],
+    tips: [CHANGES],
+    run: getExpiry(PX),
+  },
+  {
+    name: "expiretime",
+    syntax: "EXPIRETIME key",
+    summary: "Returns a key's expiry as a Unix time in seconds, -1 if it has no TTL, or -2 if it is missing.",
+    since: "7.0.0",
+    complexity: "O(1)",
+    opcode: 70,
+    level: 1,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["integer"],
+    run: getExpiry(EXAT),
+  },
+  {
+    name: "pexpiretime",
+    syntax: "PEXPIRETIME key",
+    summary: "Returns a key's expiry as a Unix time in milliseconds, -1 if it has no TTL, or -2 if it is missing.",
+    since: "7.0.0",
+    complexity: "O(1)",
+    opcode: 71,
+    level: 1,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["integer"],
+    run: getExpiry(PXAT),
+  },
   {
     name: "persist",
+    syntax: "PERSIST key",
+    summary: "Removes the TTL of a key.",
+    since: "2.2.0",
+    complexity: "O(1)",
     opcode: 72,
+    level: 1,
     arity: 2,
     flags: ["write", "fast"],
     keys: ONE_KEY,
-    since: "2.2.0",
-    family: "generic",
-    summary: "Lets a key that would have ended stay.",
+    keyUses: ["RW update"],
+    replies: ["integer"],
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
@@ -140,4 +248,4 @@ export const expiryCommands: readonly CommandSpec[] = [
       return ONE;
     },
   },
-];
+]);

@@ -1,17 +1,26 @@
 import { bytesEqual, databaseOf, LEVEL_FIRST, type Slot } from "../base/index.ts";
 import { newRow, RowKind } from "../store/index.ts";
 import { databaseNamed, LEVEL_OF_DATABASES, SAME_OBJECTS } from "./databases.ts";
+import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { integer } from "./replies.ts";
 import { slotFor } from "./slots.ts";
 import { MULTI_SHARD, SUM } from "./tips.ts";
-import { type CommandContext, type CommandSpec, NOT_RESIDENT, OK, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
+import {
+  ALL_KEYS,
+  type CommandContext,
+  type CommandSpec,
+  NOT_RESIDENT,
+  OK,
+  ONE,
+  ONE_KEY,
+  type Reply,
+  TWO_KEYS,
+  ZERO,
+} from "./types.ts";
 import { copied, renamed } from "./values/copied.ts";
 import { word } from "./words.ts";
 
-const TWO_KEYS = { first: 1, last: 2, step: 1 } as const;
-const ANY_NUMBER_OF_KEYS = { first: 1, last: -1, step: 1 } as const;
-const SUM_OF_SHARDS = [MULTI_SHARD, SUM] as const;
 const NO_SUCH_KEY: Reply = err("no such key");
 const NONE: Reply = { type: "simple", text: "none" };
 /** What TYPE says. */
@@ -104,64 +113,84 @@ function copyOptions(args: readonly Uint8Array[]): CopyOptions | Reply {
 }
 
 /** Group "generic": keys of any type. */
-export const genericCommands: readonly CommandSpec[] = [
+export const genericCommands: readonly CommandSpec[] = defineCommands("generic", [
   {
     name: "del",
+    syntax: "DEL key [key ...]",
+    summary: "Deletes keys and returns how many existed.",
+    since: "1.0.0",
+    complexity: "O(N) for N keys",
     opcode: 3,
+    level: 1,
     arity: -2,
     flags: ["write"],
-    keys: ANY_NUMBER_OF_KEYS,
-    since: "1.0.0",
-    family: "generic",
-    summary: "Removes keys and says how many there were.",
-    tips: SUM_OF_SHARDS,
+    keys: ALL_KEYS,
+    keyUses: ["RM delete"],
+    replies: ["integer"],
+    tips: [MULTI_SHARD, SUM],
     run: remove,
   },
   {
     name: "unlink",
+    syntax: "UNLINK key [key ...]",
+    summary: "Works like DEL. Both commands free large values in the background.",
+    since: "4.0.0",
+    complexity: "O(N) for N keys",
     opcode: 73,
+    level: 1,
     arity: -2,
     flags: ["write", "fast"],
-    keys: ANY_NUMBER_OF_KEYS,
-    since: "4.0.0",
-    family: "generic",
-    summary: "As DEL, whose cost does not depend on the size of a value here either.",
-    tips: SUM_OF_SHARDS,
+    keys: ALL_KEYS,
+    keyUses: ["RM delete"],
+    replies: ["integer"],
+    tips: [MULTI_SHARD, SUM],
     run: remove,
   },
   {
     name: "exists",
+    syntax: "EXISTS key [key ...]",
+    summary: "Returns how many of the keys exist. A key that is given twice counts twice.",
+    since: "1.0.0",
+    complexity: "O(N) for N keys",
     opcode: 4,
+    level: 1,
     arity: -2,
     flags: ["readonly", "fast"],
-    keys: ANY_NUMBER_OF_KEYS,
-    since: "1.0.0",
-    family: "generic",
-    summary: "How many of the given keys exist; a key given twice counts twice.",
-    tips: SUM_OF_SHARDS,
+    keys: ALL_KEYS,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    tips: [MULTI_SHARD, SUM],
     run: countExisting,
   },
   {
     name: "touch",
+    syntax: "TOUCH key [key ...]",
+    summary: "Works like EXISTS, because access times are not recorded.",
+    since: "3.2.1",
+    complexity: "O(N) for N keys",
     opcode: 74,
+    level: 1,
     arity: -2,
     flags: ["readonly", "fast"],
-    keys: ANY_NUMBER_OF_KEYS,
-    since: "3.2.1",
-    family: "generic",
-    summary: "As EXISTS; nothing is evicted here, so the time of the last use is not kept.",
-    tips: SUM_OF_SHARDS,
+    keys: ALL_KEYS,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    tips: [MULTI_SHARD, SUM],
     run: countExisting,
   },
   {
     name: "type",
+    syntax: "TYPE key",
+    summary: "Returns the type of a value: string, hash, list, set, zset or stream, or none for a missing key.",
+    since: "1.0.0",
+    complexity: "O(1)",
     opcode: 75,
+    level: 1,
     arity: 2,
     flags: ["readonly", "fast"],
     keys: ONE_KEY,
-    since: "1.0.0",
-    family: "generic",
-    summary: "What a key holds: string, hash, list, set, zset or stream; none if there is no such key.",
+    keyUses: ["RO"],
+    replies: ["simple"],
     run(context, slot, args) {
       const row = context.head(slot, args[0] as Uint8Array);
       if (row === undefined) return NOT_RESIDENT;
@@ -170,35 +199,47 @@ export const genericCommands: readonly CommandSpec[] = [
   },
   {
     name: "rename",
+    syntax: "RENAME key newkey",
+    summary: "Renames a key within its shard. An existing key with the new name is overwritten.",
+    since: "1.0.0",
+    complexity: "O(1)",
     opcode: 76,
+    level: 1,
     arity: 3,
     flags: ["write"],
     keys: TWO_KEYS,
-    since: "1.0.0",
-    family: "generic",
-    summary: "Gives a key another name in its slot, replacing what has that name.",
+    keyUses: ["RW access delete", "OW update"],
+    replies: ["simple"],
     run: (context, slot, args) => rename(context, slot, args, false),
   },
   {
     name: "renamenx",
+    syntax: "RENAMENX key newkey",
+    summary: "Renames a key within its shard, but only if the new name is unused.",
+    since: "1.0.0",
+    complexity: "O(1)",
     opcode: 77,
+    level: 1,
     arity: 3,
     flags: ["write", "fast"],
     keys: TWO_KEYS,
-    since: "1.0.0",
-    family: "generic",
-    summary: "Gives a key another name in its slot, unless that name is taken.",
+    keyUses: ["RW access delete", "OW insert"],
+    replies: ["integer"],
     run: (context, slot, args) => rename(context, slot, args, true),
   },
   {
     name: "copy",
+    syntax: "COPY source destination [DB database] [REPLACE]",
+    summary: "Copies a value and its TTL to another key of the same shard. REPLACE overwrites an existing key.",
+    since: "6.2.0",
+    complexity: "O(N) for a string of N bytes",
     opcode: 78,
+    level: 1,
     arity: -3,
     flags: ["write", "denyoom"],
     keys: TWO_KEYS,
-    since: "6.2.0",
-    family: "generic",
-    summary: "Copies a key, with its expiry, to another name in its slot; REPLACE takes a name that is taken.",
+    keyUses: ["RO access", "OW update"],
+    replies: ["integer"],
     levelWith(args) {
       const { database = 0 } = copyOptions(args) as CopyOptions;
       return database === 0 ? LEVEL_FIRST : LEVEL_OF_DATABASES;
@@ -224,4 +265,4 @@ export const genericCommands: readonly CommandSpec[] = [
       return ONE;
     },
   },
-];
+]);

@@ -21,12 +21,11 @@ export {
   lastKey,
   type ShardOf,
 } from "./admit.ts";
-export { alike } from "./alike.ts";
 export { type Answer, type Answers, Later } from "./answer.ts";
 export { databaseNamed } from "./databases.ts";
 export { NUMBER_BYTES_MAX } from "./decimal.ts";
+export { alike, defineInternalCommand, type FixedLevel } from "./define.ts";
 export { categoriesOf, commandDocs, commandEntry, keysAndFlags } from "./describe.ts";
-export { detailsOf } from "./details.ts";
 export {
   crossShard,
   crossSlot,
@@ -45,6 +44,7 @@ export {
   wrongForm,
 } from "./errors.ts";
 export { restrictedScript, scripts } from "./eval.ts";
+export { FAMILIES, type Family, type FamilyName } from "./families.ts";
 export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./integer-text.ts";
 export { levelOf } from "./level.ts";
 export { exceedsValues, needsSeveralValues, VALUES_TOO_LARGE, valuePositions, valuesOf } from "./level-1/values.ts";
@@ -61,6 +61,7 @@ export {
   allCommands,
   commandByName,
   commandByOpcode,
+  commandsByOpcode,
   findCommand,
   findSubcommand,
   isWrite,

@@ -1,17 +1,16 @@
 import { latin1, type Slot, utf8Bytes } from "../base/index.ts";
 import { type Row, RowKind } from "../store/index.ts";
+import { defineCommands, helpCommand } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
-import { container, rowsOf } from "./local.ts";
 import { integer } from "./replies.ts";
 import { ALL_SHARDS, ALL_SUCCEEDED, CHANGES, SPECIAL_REPLY } from "./tips.ts";
-import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, ONE, type Reply } from "./types.ts";
+import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, ONE, type Reply, SUBCOMMAND_KEY } from "./types.ts";
 import { valueEncoding } from "./values/encoding.ts";
 import { pagesBytes } from "./values/memory.ts";
 import { type Answer, onValues } from "./values/value.ts";
 import { word } from "./words.ts";
 
-const KEY_BEHIND_SUBCOMMAND = { first: 2, last: 2, step: 1 } as const;
 /** Up to here Redis keeps a string together with its header. */
 const EMBEDDED_BYTES_MAX = 44;
 /** What a row costs in memory beside its key and value: its head, and its entry in a table that is half full. */
@@ -52,21 +51,8 @@ function describeObject(context: CommandContext, slot: Slot, args: readonly Uint
   }
 }
 
+/** The OBJECT subcommands share one opcode and this handler, which dispatches on the first argument. */
 const runObject = onValues(describeObject);
-
-/** All of them are one command on the shard, which looks at its first argument. */
-const object = (name: string, summary: string): CommandSpec => ({
-  name: `object|${name}`,
-  opcode: 79,
-  arity: 3,
-  flags: ["readonly"],
-  keys: KEY_BEHIND_SUBCOMMAND,
-  since: "2.2.3",
-  family: "generic",
-  summary,
-  tips: [CHANGES],
-  run: runObject,
-});
 
 const SAMPLES_DEFAULT = 5;
 
@@ -86,69 +72,162 @@ function bytesOf(context: CommandContext, slot: Slot, args: readonly Uint8Array[
   return integer(bytes + pagesBytes(context, slot, key, row, samplesOf(args), ROW_OVERHEAD_BYTES));
 }
 
-const memoryUsage: CommandSpec = {
-  name: "memory|usage",
-  opcode: 80,
-  arity: -3,
-  flags: ["readonly"],
-  keys: KEY_BEHIND_SUBCOMMAND,
-  since: "4.0.0",
-  family: "server",
-  summary:
-    "Bytes that the key and its value take in memory when they are there; of a large hash, list, set or the like estimated from some " +
-    "members: 5, or as many as SAMPLES says, 0 for all.",
-  check(args) {
-    for (let at = 2; at < args.length; at += 2) {
-      if (word(args[at] as Uint8Array) !== "samples" || at + 1 === args.length) return SYNTAX_ERROR;
-      const samples = parseInt64(args[at + 1] as Uint8Array);
-      if (samples === undefined) return NOT_AN_INTEGER;
-      if (samples < 0n) return SYNTAX_ERROR;
-    }
-    return undefined;
-  },
-  run: onValues(bytesOf),
-};
-
-const objectRow = rowsOf("generic", "object");
-const memoryRow = rowsOf("server", "memory");
-const memory = (name: string, summary: string, ...tips: readonly string[]): CommandSpec =>
-  memoryRow(name, 2, [], "4.0.0", summary, ...tips);
+function checkSamples(args: readonly Uint8Array[]): Reply | undefined {
+  for (let at = 2; at < args.length; at += 2) {
+    if (word(args[at] as Uint8Array) !== "samples" || at + 1 === args.length) return SYNTAX_ERROR;
+    const samples = parseInt64(args[at + 1] as Uint8Array);
+    if (samples === undefined) return NOT_AN_INTEGER;
+    if (samples < 0n) return SYNTAX_ERROR;
+  }
+  return undefined;
+}
 
 /** Of family "generic" and "server": containers of which some subcommands run on shards, others on the connection. */
 export const inspectCommands: readonly CommandSpec[] = [
-  container({
-    name: "object",
-    since: "2.2.3",
-    family: "generic",
-    summary: "Container of commands about how a value is kept.",
-    subcommands: [
-      object(
-        "encoding",
-        "How Redis would keep the value: int, embstr, raw, listpack, hashtable, intset, skiplist, quicklist or stream.",
-      ),
-      object("freq", "About how often the key was used lately, on a scale up to 255."),
-      objectRow("help", 2, ["loading", "stale"], "6.2.0", "Lists the subcommands."),
-      object("idletime", "Refused: nothing is evicted, so times of access are not kept."),
-      object("refcount", "Always 1."),
-    ],
-  }),
-  container({
-    name: "memory",
-    since: "4.0.0",
-    family: "server",
-    summary: "Container of commands about memory.",
-    subcommands: [
-      memory("doctor", "Whether the node's memory is as it should be, in words.", CHANGES, ALL_SHARDS, SPECIAL_REPLY),
-      memoryRow("help", 2, ["loading", "stale"], "4.0.0", "Lists the subcommands."),
-      memory("malloc-stats", "Says that there is no such allocator here.", CHANGES, ALL_SHARDS, SPECIAL_REPLY),
-      memory(
-        "purge",
-        "Accepted and without effect: the collector gives memory back by itself.",
-        ALL_SHARDS,
-        ALL_SUCCEEDED,
-      ),
-      memory("stats", "What the node's memory is used for.", CHANGES, ALL_SHARDS, SPECIAL_REPLY),
-      memoryUsage,
-    ],
-  }),
+  ...defineCommands("generic", [
+    {
+      name: "object",
+      syntax: "OBJECT subcommand [argument ...]",
+      summary: "Inspects how values are stored.",
+      since: "2.2.3",
+      arity: -2,
+      flags: [],
+      subcommands: [
+        {
+          name: "object|encoding",
+          syntax: "OBJECT ENCODING key",
+          summary:
+            "Returns the encoding that Redis would use: int, embstr, raw, listpack, hashtable, intset, skiplist, " +
+            "quicklist or stream.",
+          since: "2.2.3",
+          complexity: "O(1)",
+          opcode: 79,
+          level: 1,
+          arity: 3,
+          flags: ["readonly"],
+          keys: SUBCOMMAND_KEY,
+          keyUses: ["RO"],
+          replies: ["bulk", "nil"],
+          tips: [CHANGES],
+          run: runObject,
+        },
+        {
+          name: "object|freq",
+          syntax: "OBJECT FREQ key",
+          summary: "Returns an estimate of how often a key was accessed recently, on a scale up to 255.",
+          since: "2.2.3",
+          complexity: "O(1)",
+          opcode: 79,
+          level: 1,
+          arity: 3,
+          flags: ["readonly"],
+          keys: SUBCOMMAND_KEY,
+          keyUses: ["RO"],
+          replies: ["integer", "nil"],
+          tips: [CHANGES],
+          run: runObject,
+        },
+        helpCommand("object", "6.2.0"),
+        {
+          name: "object|idletime",
+          syntax: "OBJECT IDLETIME key",
+          summary: "Returns an error for an existing key, because access times are not recorded.",
+          since: "2.2.3",
+          complexity: "O(1)",
+          opcode: 79,
+          level: 1,
+          arity: 3,
+          flags: ["readonly"],
+          keys: SUBCOMMAND_KEY,
+          keyUses: ["RO"],
+          replies: ["nil"],
+          tips: [CHANGES],
+          run: runObject,
+        },
+        {
+          name: "object|refcount",
+          syntax: "OBJECT REFCOUNT key",
+          summary: "Returns 1 for every existing key.",
+          since: "2.2.3",
+          complexity: "O(1)",
+          opcode: 79,
+          level: 1,
+          arity: 3,
+          flags: ["readonly"],
+          keys: SUBCOMMAND_KEY,
+          keyUses: ["RO"],
+          replies: ["integer", "nil"],
+          tips: [CHANGES],
+          run: runObject,
+        },
+      ],
+    },
+  ]),
+  ...defineCommands("server", [
+    {
+      name: "memory",
+      syntax: "MEMORY subcommand [argument ...]",
+      summary: "Inspects memory usage.",
+      since: "4.0.0",
+      arity: -2,
+      flags: [],
+      subcommands: [
+        {
+          name: "memory|doctor",
+          syntax: "MEMORY DOCTOR",
+          summary: "Returns a readable analysis of this node's memory usage.",
+          since: "4.0.0",
+          arity: 2,
+          flags: [],
+          tips: [CHANGES, ALL_SHARDS, SPECIAL_REPLY],
+        },
+        helpCommand("memory", "4.0.0"),
+        {
+          name: "memory|malloc-stats",
+          syntax: "MEMORY MALLOC-STATS",
+          summary: "Reports that allocator statistics are not available.",
+          since: "4.0.0",
+          arity: 2,
+          flags: [],
+          tips: [CHANGES, ALL_SHARDS, SPECIAL_REPLY],
+        },
+        {
+          name: "memory|purge",
+          syntax: "MEMORY PURGE",
+          summary: "Has no effect, because the garbage collector releases memory by itself.",
+          since: "4.0.0",
+          arity: 2,
+          flags: [],
+          tips: [ALL_SHARDS, ALL_SUCCEEDED],
+        },
+        {
+          name: "memory|stats",
+          syntax: "MEMORY STATS",
+          summary: "Returns a breakdown of this node's memory usage.",
+          since: "4.0.0",
+          arity: 2,
+          flags: [],
+          tips: [CHANGES, ALL_SHARDS, SPECIAL_REPLY],
+        },
+        {
+          name: "memory|usage",
+          syntax: "MEMORY USAGE key [SAMPLES count]",
+          summary:
+            "Estimates the bytes that a key and its value occupy when cached. Large collections are sampled: 5 " +
+            "elements by default, or all with SAMPLES 0.",
+          since: "4.0.0",
+          complexity: "O(N) for N samples",
+          opcode: 80,
+          level: 1,
+          arity: -3,
+          flags: ["readonly"],
+          keys: SUBCOMMAND_KEY,
+          keyUses: ["RO"],
+          replies: ["integer", "nil"],
+          check: checkSamples,
+          run: onValues(bytesOf),
+        },
+      ],
+    },
+  ]),
 ];

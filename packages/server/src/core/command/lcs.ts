@@ -1,10 +1,11 @@
 import { EMPTY_BYTES, LCS_CELL_WORK_BYTES, type Slot, utf8Bytes, VALUE_BYTES_MAX } from "../base/index.ts";
 import { CommonSubsequence, type Match } from "./common-subsequence.ts";
+import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { bulk, integer } from "./replies.ts";
 import { isString } from "./string-row.ts";
-import { type CommandContext, type CommandSpec, NOT_RESIDENT, type Reply } from "./types.ts";
+import { type CommandContext, type CommandSpec, NOT_RESIDENT, type Reply, TWO_KEYS } from "./types.ts";
 import { word } from "./words.ts";
 
 const LEN_OR_IDX = err("If you want both the length and indexes, please just use IDX.");
@@ -92,20 +93,24 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
 }
 
 /** Of family "string": what two values have in common. */
-export const lcsCommands: readonly CommandSpec[] = [
+export const lcsCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "lcs",
+    syntax: "LCS key1 key2 [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]",
+    summary: "Returns the longest common subsequence of two strings, its length (LEN) or its positions (IDX).",
+    since: "7.0.0",
+    complexity: "O(N*M) for strings of N and M bytes",
     opcode: 19,
+    level: 1,
     arity: -3,
     flags: ["readonly"],
-    keys: { first: 1, last: 2, step: 1 },
-    since: "7.0.0",
-    family: "string",
-    summary: "The longest common subsequence of two values; LEN: its length, IDX: where its runs are.",
+    keys: TWO_KEYS,
+    keyUses: ["RO access"],
+    replies: ["bulk", "integer", "map"],
     check(args) {
       const options = optionsOf(args);
       return "type" in options ? options : undefined;
     },
     run,
   },
-];
+]);

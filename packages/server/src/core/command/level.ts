@@ -1,4 +1,4 @@
-import { databaseOf, LEVEL_FIRST, type Level, type Slot, saysAnySlots } from "../base/index.ts";
+import { databaseOf, type Level, type Slot, saysAnySlots } from "../base/index.ts";
 import { LEVEL_OF_DATABASES } from "./databases.ts";
 import type { CommandSpec } from "./types.ts";
 
@@ -17,5 +17,5 @@ export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array
   return level;
 }
 
-const levelAlone = ({ level = LEVEL_FIRST, levelWith }: CommandSpec, args: readonly Uint8Array[]): Level =>
+const levelAlone = ({ level, levelWith }: CommandSpec, args: readonly Uint8Array[]): Level =>
   levelWith?.(args) ?? level;

@@ -1,45 +1,50 @@
-import { local } from "./local.ts";
-import type { CommandFlag, CommandSpec } from "./types.ts";
-
-const family = "transactions";
-const QUICK: readonly CommandFlag[] = ["noscript", "loading", "stale", "fast"];
+import { defineCommands } from "./define.ts";
+import { ALL_KEYS, type CommandSpec } from "./types.ts";
 
 /** Group "transactions": the connection queues; what runs on the shard is in `transaction.ts`. */
-export const multiCommands: readonly CommandSpec[] = [
-  local({ name: "discard", arity: 1, flags: QUICK, since: "2.0.0", family, summary: "Forgets what MULTI has queued." }),
-  local({
+export const multiCommands: readonly CommandSpec[] = defineCommands("transactions", [
+  {
+    name: "discard",
+    syntax: "DISCARD",
+    summary: "Abandons a transaction and its queued commands.",
+    since: "2.0.0",
+    arity: 1,
+    flags: ["noscript", "loading", "stale", "fast"],
+  },
+  {
     name: "exec",
+    syntax: "EXEC",
+    summary: "Runs the queued commands atomically and returns their replies, or null if a watched key has changed.",
+    since: "1.2.0",
     arity: 1,
     flags: ["noscript", "loading", "stale", "skip_slowlog"],
-    since: "1.2.0",
-    family,
-    summary: "Runs what MULTI has queued as one step, and answers with all replies; null if a watched key has changed.",
-  }),
-  local({
-    name: "multi",
-    arity: 1,
-    flags: QUICK,
-    since: "1.2.0",
-    family,
-    summary: "The commands that follow are queued until EXEC. Their keys are in one slot.",
-  }),
-  local({
-    name: "unwatch",
-    arity: 1,
-    flags: QUICK,
-    since: "2.2.0",
-    family,
-    summary: "Forgets what WATCH watches.",
-  }),
-  {
-    ...local({
-      name: "watch",
-      arity: -2,
-      flags: QUICK,
-      since: "2.2.0",
-      family,
-      summary: "The next EXEC runs nothing if one of these keys, of its slot, has been changed since.",
-    }),
-    keys: { first: 1, last: -1, step: 1 },
   },
-];
+  {
+    name: "multi",
+    syntax: "MULTI",
+    summary: "Starts a transaction: the following commands are queued until EXEC. Their keys must belong to one shard.",
+    since: "1.2.0",
+    arity: 1,
+    flags: ["noscript", "loading", "stale", "fast"],
+  },
+  {
+    name: "unwatch",
+    syntax: "UNWATCH",
+    summary: "Stops watching all keys.",
+    since: "2.2.0",
+    arity: 1,
+    flags: ["noscript", "loading", "stale", "fast"],
+  },
+  {
+    name: "watch",
+    syntax: "WATCH key [key ...]",
+    summary: "Makes the next EXEC fail if one of these keys changes before it.",
+    since: "2.2.0",
+    complexity: "O(N) for N keys",
+    arity: -2,
+    flags: ["noscript", "loading", "stale", "fast"],
+    keys: ALL_KEYS,
+    keyUses: ["RO"],
+    replies: ["simple"],
+  },
+]);

@@ -1,121 +1,157 @@
-import { container, rowsOf } from "./local.ts";
+import { defineCommands, helpCommand } from "./define.ts";
 import { ALL_NODES, ALL_SUCCEEDED, CHANGES, SPECIAL_REPLY, SUM } from "./tips.ts";
-import type { CommandFlag, CommandSpec } from "./types.ts";
-
-const family = "server";
-const row = rowsOf(family);
-const slowlogRow = rowsOf(family, "slowlog");
-const latencyRow = rowsOf(family, "latency");
-const READS: readonly CommandFlag[] = ["loading", "stale"];
-const ADMIN: readonly CommandFlag[] = ["admin", "noscript", "loading", "stale"];
-const SLOWLOG: readonly CommandFlag[] = ["admin", "loading", "stale"];
-
-const slowlog = container({
-  name: "slowlog",
-  since: "2.2.12",
-  family,
-  summary: "Container of commands about slow commands.",
-  subcommands: [
-    slowlogRow(
-      "get",
-      -2,
-      SLOWLOG,
-      "2.2.12",
-      "The latest commands that took longer than slowlog-log-slower-than, from arrival to reply.",
-      ALL_NODES,
-      CHANGES,
-    ),
-    slowlogRow("help", 2, READS, "6.2.0", "Lists the subcommands."),
-    slowlogRow("len", 2, SLOWLOG, "2.2.12", "How many are kept.", ALL_NODES, SUM, CHANGES),
-    slowlogRow("reset", 2, SLOWLOG, "2.2.12", "Forgets them.", ALL_NODES, ALL_SUCCEEDED),
-  ],
-});
-
-const latency = container({
-  name: "latency",
-  since: "2.8.13",
-  family,
-  summary: "Container of commands about moments in which the node was slow.",
-  subcommands: [
-    latencyRow(
-      "doctor",
-      2,
-      ADMIN,
-      "2.8.13",
-      "What was slow, in words, and what to look at.",
-      CHANGES,
-      ALL_NODES,
-      SPECIAL_REPLY,
-    ),
-    latencyRow("graph", 3, ADMIN, "2.8.13", "An event's history, drawn.", CHANGES, ALL_NODES, SPECIAL_REPLY),
-    latencyRow("help", 2, READS, "2.8.13", "Lists the subcommands."),
-    latencyRow(
-      "histogram",
-      -2,
-      ADMIN,
-      "7.0.0",
-      "How long all or the named commands took: counts by powers of two of microseconds.",
-      CHANGES,
-      ALL_NODES,
-      SPECIAL_REPLY,
-    ),
-    latencyRow(
-      "history",
-      3,
-      ADMIN,
-      "2.8.13",
-      "Moment and milliseconds of an event's last 160 times.",
-      CHANGES,
-      ALL_NODES,
-      SPECIAL_REPLY,
-    ),
-    latencyRow(
-      "latest",
-      2,
-      ADMIN,
-      "2.8.13",
-      "Each event with its last and its longest time.",
-      CHANGES,
-      ALL_NODES,
-      SPECIAL_REPLY,
-    ),
-    latencyRow("reset", -2, ADMIN, "2.8.13", "Forgets all or the named events.", ALL_NODES, ALL_SUCCEEDED),
-  ],
-});
+import type { CommandSpec } from "./types.ts";
 
 /** What people who run nodes ask of one. */
-export const operationsCommands: readonly CommandSpec[] = [
-  slowlog,
-  latency,
-  row(
-    "debug",
-    -2,
-    ADMIN,
-    "1.0.0",
-    "SLEEP seconds stops the node for that time, SET-ACTIVE-EXPIRE 0|1 stops or continues the removal of ended keys. " +
-      "Refused unless the node was started with enable-debug-command.",
-  ),
-  row(
-    "lastsave",
-    1,
-    ["loading", "stale", "fast"],
-    "1.0.0",
-    "The present moment: what is acknowledged is always on disk.",
-    CHANGES,
-  ),
-  row("lolwut", -1, ["readonly", "fast"], "5.0.0", "The versions."),
-  row(
-    "monitor",
-    1,
-    ADMIN,
-    "1.0.0",
-    "Shows every command that this node's clients send. Closed when it cannot keep up.",
-  ),
-  row(
-    "role",
-    1,
-    ["noscript", "loading", "stale", "fast"],
-    "2.8.12",
-    "`master`, entries applied by the shards that this node leads, and the other nodes with what they are known to have of them.",
-  ),
-];
+export const operationsCommands: readonly CommandSpec[] = defineCommands("server", [
+  {
+    name: "slowlog",
+    syntax: "SLOWLOG subcommand [argument ...]",
+    summary: "Inspects the slow log of this node.",
+    since: "2.2.12",
+    arity: -2,
+    flags: [],
+    subcommands: [
+      {
+        name: "slowlog|get",
+        syntax: "SLOWLOG GET [count]",
+        summary: "Returns the latest commands that took longer than slowlog-log-slower-than from arrival to reply.",
+        since: "2.2.12",
+        arity: -2,
+        flags: ["admin", "loading", "stale"],
+        tips: [ALL_NODES, CHANGES],
+      },
+      helpCommand("slowlog", "6.2.0"),
+      {
+        name: "slowlog|len",
+        syntax: "SLOWLOG LEN",
+        summary: "Returns the number of entries in the slow log.",
+        since: "2.2.12",
+        arity: 2,
+        flags: ["admin", "loading", "stale"],
+        tips: [ALL_NODES, SUM, CHANGES],
+      },
+      {
+        name: "slowlog|reset",
+        syntax: "SLOWLOG RESET",
+        summary: "Clears the slow log.",
+        since: "2.2.12",
+        arity: 2,
+        flags: ["admin", "loading", "stale"],
+        tips: [ALL_NODES, ALL_SUCCEEDED],
+      },
+    ],
+  },
+  {
+    name: "latency",
+    syntax: "LATENCY subcommand [argument ...]",
+    summary: "Inspects the latency spikes of this node.",
+    since: "2.8.13",
+    arity: -2,
+    flags: [],
+    subcommands: [
+      {
+        name: "latency|doctor",
+        syntax: "LATENCY DOCTOR",
+        summary: "Returns a readable analysis of the latency spikes, with advice.",
+        since: "2.8.13",
+        arity: 2,
+        flags: ["admin", "noscript", "loading", "stale"],
+        tips: [CHANGES, ALL_NODES, SPECIAL_REPLY],
+      },
+      {
+        name: "latency|graph",
+        syntax: "LATENCY GRAPH event",
+        summary: "Returns a text graph of an event's latency spikes.",
+        since: "2.8.13",
+        arity: 3,
+        flags: ["admin", "noscript", "loading", "stale"],
+        tips: [CHANGES, ALL_NODES, SPECIAL_REPLY],
+      },
+      helpCommand("latency", "2.8.13"),
+      {
+        name: "latency|histogram",
+        syntax: "LATENCY HISTOGRAM [command-name ...]",
+        summary: "Returns latency histograms of commands. The buckets are powers of two, in microseconds.",
+        since: "7.0.0",
+        arity: -2,
+        flags: ["admin", "noscript", "loading", "stale"],
+        tips: [CHANGES, ALL_NODES, SPECIAL_REPLY],
+      },
+      {
+        name: "latency|history",
+        syntax: "LATENCY HISTORY event",
+        summary: "Returns the time and the duration in milliseconds of an event's last 160 spikes.",
+        since: "2.8.13",
+        arity: 3,
+        flags: ["admin", "noscript", "loading", "stale"],
+        tips: [CHANGES, ALL_NODES, SPECIAL_REPLY],
+      },
+      {
+        name: "latency|latest",
+        syntax: "LATENCY LATEST",
+        summary: "Returns the latest and the longest spike of each event.",
+        since: "2.8.13",
+        arity: 2,
+        flags: ["admin", "noscript", "loading", "stale"],
+        tips: [CHANGES, ALL_NODES, SPECIAL_REPLY],
+      },
+      {
+        name: "latency|reset",
+        syntax: "LATENCY RESET [event ...]",
+        summary: "Clears the history of the given events, or of all events.",
+        since: "2.8.13",
+        arity: -2,
+        flags: ["admin", "noscript", "loading", "stale"],
+        tips: [ALL_NODES, ALL_SUCCEEDED],
+      },
+    ],
+  },
+  {
+    name: "debug",
+    syntax: "DEBUG subcommand [argument ...]",
+    summary:
+      "SLEEP seconds stalls the node. SET-ACTIVE-EXPIRE 0 or 1 turns active expiry off or on. Requires the setting " +
+      "enable-debug-command.",
+    since: "1.0.0",
+    arity: -2,
+    flags: ["admin", "noscript", "loading", "stale"],
+  },
+  {
+    name: "lastsave",
+    syntax: "LASTSAVE",
+    summary: "Returns the current time, because every acknowledged write is already on disk.",
+    since: "1.0.0",
+    arity: 1,
+    flags: ["loading", "stale", "fast"],
+    aclCategories: ["@admin", "@dangerous"],
+    tips: [CHANGES],
+  },
+  {
+    name: "lolwut",
+    syntax: "LOLWUT",
+    summary: "Returns version information.",
+    since: "5.0.0",
+    arity: -1,
+    flags: ["readonly", "fast"],
+  },
+  {
+    name: "monitor",
+    syntax: "MONITOR",
+    summary: "Streams every command that this node's clients send. The connection is closed if it cannot keep up.",
+    since: "1.0.0",
+    arity: 1,
+    flags: ["admin", "noscript", "loading", "stale"],
+  },
+  {
+    name: "role",
+    syntax: "ROLE",
+    summary:
+      "Returns `master`, the number of entries applied by the shards that this node leads, and each other node's " +
+      "replication progress.",
+    since: "2.8.12",
+    arity: 1,
+    flags: ["noscript", "loading", "stale", "fast"],
+    aclCategories: ["@admin", "@dangerous"],
+  },
+]);

@@ -1,127 +1,130 @@
-import { container, local, rowsOf } from "./local.ts";
-import type { ChannelSpec, CommandFlag, CommandSpec } from "./types.ts";
-
-const family = "pubsub";
-const sub = rowsOf(family, "pubsub");
-const SUBSCRIBE: readonly CommandFlag[] = ["pubsub", "noscript", "loading", "stale"];
-const PUBLISH: readonly CommandFlag[] = ["pubsub", "loading", "stale", "fast"];
-const LOOK: readonly CommandFlag[] = ["pubsub", "loading", "stale"];
-
-const ALL = { first: 1, last: -1, step: 1 } as const;
-const ONE = { first: 1, last: 1, step: 1 } as const;
-
-const withChannels = (spec: CommandSpec, channels: ChannelSpec): CommandSpec => ({ ...spec, channels });
-
-const pubsubSubcommands: readonly CommandSpec[] = [
-  sub("channels", -2, LOOK, "2.8.0", "Channels with subscribers at this node, or those that match a pattern."),
-  sub("help", 2, ["loading", "stale"], "6.2.0", "Lists the subcommands."),
-  sub("numpat", 2, LOOK, "2.8.0", "How many different patterns there are subscribers for at this node."),
-  sub("numsub", -2, LOOK, "2.8.0", "How many subscribers each of the channels has at this node."),
-  sub(
-    "shardchannels",
-    -2,
-    LOOK,
-    "7.0.0",
-    "Shard channels with subscribers at this node, or those that match a pattern.",
-  ),
-  sub("shardnumsub", -2, LOOK, "7.0.0", "How many subscribers each of the shard channels has at this node."),
-];
+import { defineCommands, helpCommand } from "./define.ts";
+import type { CommandSpec } from "./types.ts";
 
 /** Group "pubsub": messages to whoever listens now, at any node. Nothing of it is kept or replicated. */
-export const pubsubCommands: readonly CommandSpec[] = [
-  withChannels(
-    local({
-      name: "psubscribe",
-      arity: -2,
-      flags: SUBSCRIBE,
-      since: "2.0.0",
-      family,
-      summary: "Listens to all channels whose names match one of the patterns.",
-    }),
-    { ...ALL, use: "pattern", sharded: false },
-  ),
-  withChannels(
-    local({
-      name: "publish",
-      arity: 3,
-      flags: PUBLISH,
-      since: "2.0.0",
-      family,
-      summary: "Sends a message to the channel's subscribers at all nodes; answers how many this node has.",
-    }),
-    { ...ONE, use: "publish", sharded: false },
-  ),
-  container({
+export const pubsubCommands: readonly CommandSpec[] = defineCommands("pubsub", [
+  {
+    name: "publish",
+    syntax: "PUBLISH channel message",
+    summary: "Sends a message to a channel's subscribers on all nodes. Returns the number of subscribers on this node.",
+    since: "2.0.0",
+    arity: 3,
+    flags: ["pubsub", "loading", "stale", "fast"],
+    channels: { first: 1, last: 1, step: 1, use: "publish", sharded: false },
+  },
+  {
+    name: "subscribe",
+    syntax: "SUBSCRIBE channel [channel ...]",
+    summary: "Subscribes to channels. In RESP2, the connection accepts few other commands until it unsubscribes.",
+    since: "2.0.0",
+    arity: -2,
+    flags: ["pubsub", "noscript", "loading", "stale"],
+    channels: { first: 1, last: -1, step: 1, use: "subscribe", sharded: false },
+  },
+  {
+    name: "unsubscribe",
+    syntax: "UNSUBSCRIBE [channel ...]",
+    summary: "Unsubscribes from the given channels, or from all channels.",
+    since: "2.0.0",
+    arity: -1,
+    flags: ["pubsub", "noscript", "loading", "stale"],
+    channels: { first: 1, last: -1, step: 1, use: "unsubscribe", sharded: false },
+  },
+  {
+    name: "psubscribe",
+    syntax: "PSUBSCRIBE pattern [pattern ...]",
+    summary: "Subscribes to all channels that match one of the patterns.",
+    since: "2.0.0",
+    arity: -2,
+    flags: ["pubsub", "noscript", "loading", "stale"],
+    channels: { first: 1, last: -1, step: 1, use: "pattern", sharded: false },
+  },
+  {
+    name: "punsubscribe",
+    syntax: "PUNSUBSCRIBE [pattern ...]",
+    summary: "Unsubscribes from the given patterns, or from all patterns.",
+    since: "2.0.0",
+    arity: -1,
+    flags: ["pubsub", "noscript", "loading", "stale"],
+    channels: { first: 1, last: -1, step: 1, use: "unsubscribe", sharded: false },
+  },
+  {
+    name: "spublish",
+    syntax: "SPUBLISH shardchannel message",
+    summary:
+      "Sends a message to a shard channel's subscribers on all nodes. Returns the number of subscribers on this node.",
+    since: "7.0.0",
+    arity: 3,
+    flags: ["pubsub", "loading", "stale", "fast"],
+    channels: { first: 1, last: 1, step: 1, use: "publish", sharded: true },
+  },
+  {
+    name: "ssubscribe",
+    syntax: "SSUBSCRIBE shardchannel [shardchannel ...]",
+    summary: "Subscribes to shard channels. On the cluster port they must be in one slot that this node leads.",
+    since: "7.0.0",
+    arity: -2,
+    flags: ["pubsub", "noscript", "loading", "stale"],
+    channels: { first: 1, last: -1, step: 1, use: "subscribe", sharded: true },
+  },
+  {
+    name: "sunsubscribe",
+    syntax: "SUNSUBSCRIBE [shardchannel ...]",
+    summary: "Unsubscribes from the given shard channels, or from all shard channels.",
+    since: "7.0.0",
+    arity: -1,
+    flags: ["pubsub", "noscript", "loading", "stale"],
+    channels: { first: 1, last: -1, step: 1, use: "unsubscribe", sharded: true },
+  },
+  {
     name: "pubsub",
+    syntax: "PUBSUB subcommand [argument ...]",
+    summary: "Inspects the subscriptions on this node.",
     since: "2.8.0",
-    family,
-    summary: "Container of commands about channels.",
-    subcommands: pubsubSubcommands,
-  }),
-  withChannels(
-    local({
-      name: "punsubscribe",
-      arity: -1,
-      flags: SUBSCRIBE,
-      since: "2.0.0",
-      family,
-      summary: "Listens no longer to channels by these patterns, or by any.",
-    }),
-    { ...ALL, use: "unsubscribe", sharded: false },
-  ),
-  withChannels(
-    local({
-      name: "spublish",
-      arity: 3,
-      flags: PUBLISH,
-      since: "7.0.0",
-      family,
-      summary: "Sends a message to the shard channel's subscribers at all nodes; answers how many this node has.",
-    }),
-    { ...ONE, use: "publish", sharded: true },
-  ),
-  withChannels(
-    local({
-      name: "ssubscribe",
-      arity: -2,
-      flags: SUBSCRIBE,
-      since: "7.0.0",
-      family,
-      summary: "Listens to shard channels. On the cluster port they are in one slot, which this node leads.",
-    }),
-    { ...ALL, use: "subscribe", sharded: true },
-  ),
-  withChannels(
-    local({
-      name: "subscribe",
-      arity: -2,
-      flags: SUBSCRIBE,
-      since: "2.0.0",
-      family,
-      summary: "Listens to channels. In RESP2 the connection can do little else until it unsubscribes.",
-    }),
-    { ...ALL, use: "subscribe", sharded: false },
-  ),
-  withChannels(
-    local({
-      name: "sunsubscribe",
-      arity: -1,
-      flags: SUBSCRIBE,
-      since: "7.0.0",
-      family,
-      summary: "Listens no longer to these shard channels, or to any.",
-    }),
-    { ...ALL, use: "unsubscribe", sharded: true },
-  ),
-  withChannels(
-    local({
-      name: "unsubscribe",
-      arity: -1,
-      flags: SUBSCRIBE,
-      since: "2.0.0",
-      family,
-      summary: "Listens no longer to these channels, or to any.",
-    }),
-    { ...ALL, use: "unsubscribe", sharded: false },
-  ),
-];
+    arity: -2,
+    flags: [],
+    subcommands: [
+      {
+        name: "pubsub|channels",
+        syntax: "PUBSUB CHANNELS [pattern]",
+        summary: "Lists the channels that have subscribers on this node.",
+        since: "2.8.0",
+        arity: -2,
+        flags: ["pubsub", "loading", "stale"],
+      },
+      helpCommand("pubsub", "6.2.0"),
+      {
+        name: "pubsub|numpat",
+        syntax: "PUBSUB NUMPAT",
+        summary: "Returns the number of distinct patterns that have subscribers on this node.",
+        since: "2.8.0",
+        arity: 2,
+        flags: ["pubsub", "loading", "stale"],
+      },
+      {
+        name: "pubsub|numsub",
+        syntax: "PUBSUB NUMSUB [channel ...]",
+        summary: "Returns the number of subscribers that each channel has on this node.",
+        since: "2.8.0",
+        arity: -2,
+        flags: ["pubsub", "loading", "stale"],
+      },
+      {
+        name: "pubsub|shardchannels",
+        syntax: "PUBSUB SHARDCHANNELS [pattern]",
+        summary: "Lists the shard channels that have subscribers on this node.",
+        since: "7.0.0",
+        arity: -2,
+        flags: ["pubsub", "loading", "stale"],
+      },
+      {
+        name: "pubsub|shardnumsub",
+        syntax: "PUBSUB SHARDNUMSUB [shardchannel ...]",
+        summary: "Returns the number of subscribers that each shard channel has on this node.",
+        since: "7.0.0",
+        arity: -2,
+        flags: ["pubsub", "loading", "stale"],
+      },
+    ],
+  },
+]);

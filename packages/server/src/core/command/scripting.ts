@@ -1,4 +1,4 @@
-import { container, local, rowsOf } from "./local.ts";
+import { defineCommands, helpCommand } from "./define.ts";
 import {
   ALL_NODES,
   ALL_SHARDS,
@@ -11,91 +11,135 @@ import {
 } from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
-const family = "scripting";
-const functionRow = rowsOf(family, "function");
-const scriptRow = rowsOf(family, "script");
-/** All shards are asked. */
-const waiting = (spec: CommandSpec): CommandSpec => ({ ...spec, waits: true });
-
 /**
  * Group "scripting" but for EVAL and its kin (`eval.ts`). There are no functions, and FUNCTION says so: clients ask what there is,
  * and tests of clients remove all before they begin. FCALL is an unknown command.
  */
-export const scriptingCommands: readonly CommandSpec[] = [
-  container({
-    name: "function",
-    since: "7.0.0",
-    family,
-    summary: "Container of commands about functions, which are not there.",
-    subcommands: [
-      functionRow("delete", 3, ["write", "noscript"], "7.0.0", "There is no such library.", ALL_SHARDS, ALL_SUCCEEDED),
-      functionRow("flush", -2, ["write", "noscript"], "7.0.0", "OK: there are none.", ALL_SHARDS, ALL_SUCCEEDED),
-      functionRow("help", 2, ["loading", "stale"], "7.0.0", "Lists the subcommands."),
-      functionRow("kill", 2, ["noscript", "allow_busy"], "7.0.0", "None is running.", ALL_SHARDS, ONE_SUCCEEDED),
-      functionRow("list", -2, ["noscript"], "7.0.0", "Empty.", UNORDERED),
-      functionRow("load", -3, ["write", "denyoom", "noscript"], "7.0.0", "Refused.", ALL_SHARDS, ALL_SUCCEEDED),
-      functionRow(
-        "stats",
-        2,
-        ["noscript", "allow_busy"],
-        "7.0.0",
-        "No script runs, there are no engines.",
-        CHANGES,
-        ALL_SHARDS,
-        SPECIAL_REPLY,
-      ),
-    ],
-  }),
-  waiting(
-    local({
-      name: "sherd.scripts",
-      arity: -1,
-      flags: ["noscript"],
-      since: "",
-      family,
-      summary:
-        "[sha]: the scripts that SCRIPT LOAD brought, each behind its SHA-1, about 1 MiB at a time: the first ones, or those behind one.",
-    }),
-  ),
-  container({
+export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripting", [
+  {
     name: "script",
+    syntax: "SCRIPT subcommand [argument ...]",
+    summary: "Manages the script cache of all shards.",
     since: "2.6.0",
-    family,
-    summary: "Container of commands about the scripts that all shards keep.",
+    arity: -2,
+    flags: [],
     subcommands: [
-      waiting(
-        scriptRow(
-          "exists",
-          -3,
-          ["noscript"],
-          "2.6.0",
-          "Whether EVALSHA finds each of these scripts.",
-          ALL_SHARDS,
-          ALL_TRUE,
-        ),
-      ),
-      waiting(scriptRow("flush", -2, ["noscript"], "2.6.0", "Forgets all scripts.", ALL_NODES, ALL_SUCCEEDED)),
-      scriptRow("help", 2, ["loading", "stale"], "5.0.0", "Lists the subcommands."),
-      scriptRow(
-        "kill",
-        2,
-        ["noscript", "allow_busy"],
-        "2.6.0",
-        "None is running: each ends by itself in time.",
-        ALL_SHARDS,
-        ONE_SUCCEEDED,
-      ),
-      waiting(
-        scriptRow(
-          "load",
-          3,
-          ["noscript", "stale"],
-          "2.6.0",
-          "Keeps a script for EVALSHA; answers with its SHA-1.",
-          ALL_NODES,
-          ALL_SUCCEEDED,
-        ),
-      ),
+      {
+        name: "script|exists",
+        syntax: "SCRIPT EXISTS sha1 [sha1 ...]",
+        summary: "Returns 1 for each script that EVALSHA can find, and 0 for each other one.",
+        since: "2.6.0",
+        arity: -3,
+        flags: ["noscript"],
+        tips: [ALL_SHARDS, ALL_TRUE],
+        waits: true,
+      },
+      {
+        name: "script|flush",
+        syntax: "SCRIPT FLUSH [ASYNC | SYNC]",
+        summary: "Removes all scripts from the cache.",
+        since: "2.6.0",
+        arity: -2,
+        flags: ["noscript"],
+        tips: [ALL_NODES, ALL_SUCCEEDED],
+        waits: true,
+      },
+      helpCommand("script", "5.0.0"),
+      {
+        name: "script|kill",
+        syntax: "SCRIPT KILL",
+        summary: "Reports that no script is running. A script that runs for too long is stopped automatically.",
+        since: "2.6.0",
+        arity: 2,
+        flags: ["noscript", "allow_busy"],
+        tips: [ALL_SHARDS, ONE_SUCCEEDED],
+      },
+      {
+        name: "script|load",
+        syntax: "SCRIPT LOAD script",
+        summary: "Caches a script for EVALSHA and returns its SHA-1.",
+        since: "2.6.0",
+        arity: 3,
+        flags: ["noscript", "stale"],
+        tips: [ALL_NODES, ALL_SUCCEEDED],
+        waits: true,
+      },
     ],
-  }),
-];
+  },
+  {
+    name: "sherd.scripts",
+    syntax: "SHERD.SCRIPTS [sha1]",
+    summary:
+      "Returns about 1 MiB of the scripts cached by SCRIPT LOAD, each after its SHA-1. Pass the last SHA-1 to " +
+      "continue.",
+    since: "",
+    arity: -1,
+    flags: ["noscript"],
+    waits: true,
+  },
+  {
+    name: "function",
+    syntax: "FUNCTION subcommand [argument ...]",
+    summary: "Exists for clients that ask about functions, which are not supported.",
+    since: "7.0.0",
+    arity: -2,
+    flags: [],
+    subcommands: [
+      {
+        name: "function|delete",
+        syntax: "FUNCTION DELETE library-name",
+        summary: "Returns an error, because no function libraries exist.",
+        since: "7.0.0",
+        arity: 3,
+        flags: ["write", "noscript"],
+        tips: [ALL_SHARDS, ALL_SUCCEEDED],
+      },
+      {
+        name: "function|flush",
+        syntax: "FUNCTION FLUSH [ASYNC | SYNC]",
+        summary: "Has no effect, because no function libraries exist.",
+        since: "7.0.0",
+        arity: -2,
+        flags: ["write", "noscript"],
+        tips: [ALL_SHARDS, ALL_SUCCEEDED],
+      },
+      helpCommand("function", "7.0.0"),
+      {
+        name: "function|kill",
+        syntax: "FUNCTION KILL",
+        summary: "Reports that no function is running.",
+        since: "7.0.0",
+        arity: 2,
+        flags: ["noscript", "allow_busy"],
+        tips: [ALL_SHARDS, ONE_SUCCEEDED],
+      },
+      {
+        name: "function|list",
+        syntax: "FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE]",
+        summary: "Returns an empty list, because no function libraries exist.",
+        since: "7.0.0",
+        arity: -2,
+        flags: ["noscript"],
+        tips: [UNORDERED],
+      },
+      {
+        name: "function|load",
+        syntax: "FUNCTION LOAD [REPLACE] code",
+        summary: "Returns an error, because functions are not supported.",
+        since: "7.0.0",
+        arity: -3,
+        flags: ["write", "denyoom", "noscript"],
+        tips: [ALL_SHARDS, ALL_SUCCEEDED],
+      },
+      {
+        name: "function|stats",
+        syntax: "FUNCTION STATS",
+        summary: "Reports that no function is running and that there are no engines.",
+        since: "7.0.0",
+        arity: 2,
+        flags: ["noscript", "allow_busy"],
+        tips: [CHANGES, ALL_SHARDS, SPECIAL_REPLY],
+      },
+    ],
+  },
+]);

@@ -1,94 +1,169 @@
-import { container, local, rowsOf } from "./local.ts";
+import { defineCommands, helpCommand } from "./define.ts";
 import { ALL_NODES, ALL_SHARDS, ALL_SUCCEEDED, CHANGES, SPECIAL_REPLY, UNORDERED } from "./tips.ts";
-import type { CommandFlag, CommandSpec } from "./types.ts";
-
-const family = "server";
-const commandRow = rowsOf(family, "command");
-const configRow = rowsOf(family, "config");
-const moduleRow = rowsOf(family, "module");
-const ALWAYS: readonly CommandFlag[] = ["loading", "stale"];
-const ADMIN: readonly CommandFlag[] = ["admin", "noscript", "loading", "stale"];
-
-const commandSubcommands: readonly CommandSpec[] = [
-  commandRow("count", 2, ALWAYS, "2.8.13", "How many commands there are."),
-  commandRow("docs", -2, ALWAYS, "7.0.0", "Descriptions of all or the named commands.", UNORDERED),
-  commandRow("getkeys", -4, ALWAYS, "2.8.13", "The keys in a command with its arguments."),
-  commandRow(
-    "getkeysandflags",
-    -4,
-    ALWAYS,
-    "7.0.0",
-    "The keys in a command with its arguments, each with what happens to it.",
-  ),
-  commandRow("help", 2, ALWAYS, "5.0.0", "Lists the subcommands."),
-  commandRow("info", -2, ALWAYS, "2.8.13", "Arity, flags and key positions of all or the named commands.", UNORDERED),
-  commandRow(
-    "list",
-    -2,
-    ALWAYS,
-    "7.0.0",
-    "The names of all commands, or of those that FILTERBY MODULE, ACLCAT or PATTERN leaves.",
-    UNORDERED,
-  ),
-];
-
-const configSubcommands: readonly CommandSpec[] = [
-  configRow("get", -3, ADMIN, "2.0.0", "Values of the settings that match the patterns."),
-  configRow("help", 2, ALWAYS, "5.0.0", "Lists the subcommands."),
-  configRow("resetstat", 2, ADMIN, "2.0.0", "Begins the counts of INFO again."),
-  configRow("rewrite", 2, ADMIN, "2.8.0", "Refused: what is to last is given when the node starts."),
-  configRow(
-    "set",
-    -4,
-    ADMIN,
-    "2.0.0",
-    "Sets all of the named settings or none, on this node until it stops.",
-    ALL_NODES,
-    ALL_SUCCEEDED,
-  ),
-];
-
-const moduleSubcommands: readonly CommandSpec[] = [
-  moduleRow("help", 2, ALWAYS, "5.0.0", "Lists the subcommands."),
-  moduleRow("list", 2, ["admin", "noscript"], "4.0.0", "Empty: there are no modules.", UNORDERED),
-  moduleRow("load", -3, ["admin", "noscript"], "4.0.0", "Refused."),
-  moduleRow("loadex", -3, ["admin", "noscript"], "7.0.0", "Refused."),
-  moduleRow("unload", 3, ["admin", "noscript"], "4.0.0", "Refused."),
-];
+import type { CommandSpec } from "./types.ts";
 
 /** Group "server": what concerns the node. */
-export const serverCommands: readonly CommandSpec[] = [
-  local({
+export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
+  {
     name: "command",
-    arity: -1,
-    flags: ALWAYS,
+    syntax: "COMMAND",
+    summary: "Describes all commands, in the format of COMMAND INFO.",
     since: "2.8.13",
-    family,
-    summary: "Describes all commands in Redis' ten fields.",
-    tips: [UNORDERED],
-    subcommands: commandSubcommands,
-  }),
-  container({
-    name: "config",
-    since: "2.0.0",
-    family,
-    summary: "Container of commands about settings.",
-    subcommands: configSubcommands,
-  }),
-  local({
-    name: "info",
     arity: -1,
-    flags: ALWAYS,
+    flags: ["loading", "stale"],
+    aclCategories: ["@connection"],
+    tips: [UNORDERED],
+    subcommands: [
+      {
+        name: "command|count",
+        syntax: "COMMAND COUNT",
+        summary: "Returns the number of commands.",
+        since: "2.8.13",
+        arity: 2,
+        flags: ["loading", "stale"],
+      },
+      {
+        name: "command|docs",
+        syntax: "COMMAND DOCS [command-name ...]",
+        summary: "Returns the syntax and summary of the given commands, or of all commands.",
+        since: "7.0.0",
+        arity: -2,
+        flags: ["loading", "stale"],
+        tips: [UNORDERED],
+      },
+      {
+        name: "command|getkeys",
+        syntax: "COMMAND GETKEYS command argument [argument ...]",
+        summary: "Returns the keys among the arguments of a command.",
+        since: "2.8.13",
+        arity: -4,
+        flags: ["loading", "stale"],
+      },
+      {
+        name: "command|getkeysandflags",
+        syntax: "COMMAND GETKEYSANDFLAGS command argument [argument ...]",
+        summary: "Returns the keys among the arguments of a command, and how the command accesses each.",
+        since: "7.0.0",
+        arity: -4,
+        flags: ["loading", "stale"],
+      },
+      helpCommand("command", "5.0.0"),
+      {
+        name: "command|info",
+        syntax: "COMMAND INFO [command-name ...]",
+        summary: "Returns the arity, flags and key positions of the given commands, or of all commands.",
+        since: "2.8.13",
+        arity: -2,
+        flags: ["loading", "stale"],
+        tips: [UNORDERED],
+      },
+      {
+        name: "command|list",
+        syntax: "COMMAND LIST [FILTERBY <MODULE name | ACLCAT category | PATTERN pattern>]",
+        summary: "Lists the names of commands.",
+        since: "7.0.0",
+        arity: -2,
+        flags: ["loading", "stale"],
+        tips: [UNORDERED],
+      },
+    ],
+  },
+  {
+    name: "config",
+    syntax: "CONFIG subcommand [argument ...]",
+    summary: "Reads and changes the settings of this node.",
+    since: "2.0.0",
+    arity: -2,
+    flags: [],
+    subcommands: [
+      {
+        name: "config|get",
+        syntax: "CONFIG GET parameter [parameter ...]",
+        summary: "Returns the settings whose names match the patterns.",
+        since: "2.0.0",
+        arity: -3,
+        flags: ["admin", "noscript", "loading", "stale"],
+      },
+      helpCommand("config", "5.0.0"),
+      {
+        name: "config|resetstat",
+        syntax: "CONFIG RESETSTAT",
+        summary: "Resets the statistics that INFO reports.",
+        since: "2.0.0",
+        arity: 2,
+        flags: ["admin", "noscript", "loading", "stale"],
+      },
+      {
+        name: "config|rewrite",
+        syntax: "CONFIG REWRITE",
+        summary: "Returns an error. Give permanent settings when the node starts.",
+        since: "2.8.0",
+        arity: 2,
+        flags: ["admin", "noscript", "loading", "stale"],
+      },
+      {
+        name: "config|set",
+        syntax: "CONFIG SET parameter value [parameter value ...]",
+        summary: "Changes settings atomically on this node. The changes last until the node stops.",
+        since: "2.0.0",
+        arity: -4,
+        flags: ["admin", "noscript", "loading", "stale"],
+        tips: [ALL_NODES, ALL_SUCCEEDED],
+      },
+    ],
+  },
+  {
+    name: "info",
+    syntax: "INFO [section ...]",
+    summary: "Returns the state and statistics of this node.",
     since: "1.0.0",
-    family,
-    summary: "Numbers about the node, in Redis' sections.",
+    arity: -1,
+    flags: ["loading", "stale"],
+    aclCategories: ["@dangerous"],
     tips: [CHANGES, ALL_SHARDS, SPECIAL_REPLY],
-  }),
-  container({
+  },
+  {
     name: "module",
+    syntax: "MODULE subcommand [argument ...]",
+    summary: "Exists for clients that ask about modules, which are not supported.",
     since: "4.0.0",
-    family,
-    summary: "Container of commands about modules, which are not there: clients ask which there are.",
-    subcommands: moduleSubcommands,
-  }),
-];
+    arity: -2,
+    flags: [],
+    subcommands: [
+      helpCommand("module", "5.0.0"),
+      {
+        name: "module|list",
+        syntax: "MODULE LIST",
+        summary: "Returns an empty list, because modules are not supported.",
+        since: "4.0.0",
+        arity: 2,
+        flags: ["admin", "noscript"],
+        tips: [UNORDERED],
+      },
+      {
+        name: "module|load",
+        syntax: "MODULE LOAD path [argument ...]",
+        summary: "Returns an error, because modules are not supported.",
+        since: "4.0.0",
+        arity: -3,
+        flags: ["admin", "noscript"],
+      },
+      {
+        name: "module|loadex",
+        syntax: "MODULE LOADEX path [argument ...]",
+        summary: "Returns an error, because modules are not supported.",
+        since: "7.0.0",
+        arity: -3,
+        flags: ["admin", "noscript"],
+      },
+      {
+        name: "module|unload",
+        syntax: "MODULE UNLOAD name",
+        summary: "Returns an error, because modules are not supported.",
+        since: "4.0.0",
+        arity: 3,
+        flags: ["admin", "noscript"],
+      },
+    ],
+  },
+]);

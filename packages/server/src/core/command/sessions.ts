@@ -1,45 +1,42 @@
-import { alike } from "./alike.ts";
-import { local } from "./local.ts";
-import { type CommandFlag, type CommandSpec, ONE_KEY } from "./types.ts";
-
-const family = "sessions";
-const FLAGS: readonly CommandFlag[] = ["noscript", "loading", "stale", "fast"];
+import { defineCommand } from "./define.ts";
+import { type CommandSpec, ONE_KEY } from "./types.ts";
 
 /** For libraries that send a write again by themselves: docs/use/clients.md. */
-export const once: CommandSpec = local({
+export const once: CommandSpec = defineCommand("sessions", {
   name: "sherd.once",
-  arity: -5,
-  flags: FLAGS,
-  since: "",
-  family,
+  syntax: "SHERD.ONCE session number acknowledged-below command [argument ...]",
   summary:
-    "session number acknowledged-below command [argument ...]: the write, or EXEC, takes effect once, however often it is sent " +
-    "under its number. `@sherd/client` does it.",
+    "Runs a write or EXEC at most once, however often it is resent with the same number. `@sherd/client` uses it for " +
+    "retries.",
+  since: "",
+  arity: -5,
+  flags: ["noscript", "loading", "stale", "fast"],
 });
 
-export const openSession: CommandSpec = alike({
-  ...local({
-    name: "sherd.open",
-    arity: 3,
-    flags: FLAGS,
-    since: "",
-    family,
-    summary:
-      "key base: opens a session with the key's shard for SHERD.ONCE. Its numbers begin behind base. Answers its id.",
-  }),
+export const openSession: CommandSpec = defineCommand("sessions", {
+  name: "sherd.open",
+  syntax: "SHERD.OPEN key base",
+  summary: "Opens a session for SHERD.ONCE on the key's shard and returns its ID. Sequence numbers start after base.",
+  since: "",
+  complexity: "O(1)",
+  arity: 3,
+  flags: ["noscript", "loading", "stale", "fast"],
   keys: ONE_KEY,
+  keyUses: ["RO"],
+  replies: ["integer"],
 });
 
-export const closeSession: CommandSpec = alike({
-  ...local({
-    name: "sherd.close",
-    arity: 4,
-    flags: FLAGS,
-    since: "",
-    family,
-    summary: "key session base: ends a session. One that is not used for half an hour ends by itself.",
-  }),
+export const closeSession: CommandSpec = defineCommand("sessions", {
+  name: "sherd.close",
+  syntax: "SHERD.CLOSE key session base",
+  summary: "Closes a session. A session that is unused for 30 minutes expires by itself.",
+  since: "",
+  complexity: "O(1)",
+  arity: 4,
+  flags: ["noscript", "loading", "stale", "fast"],
   keys: ONE_KEY,
+  keyUses: ["RO"],
+  replies: ["simple"],
 });
 
 export const sessionCommands: readonly CommandSpec[] = [once, openSession, closeSession];

@@ -1,10 +1,19 @@
 import { REPLY_BYTES_MAX, type Slot } from "../base/index.ts";
+import { defineCommands } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
 import { bulkOf, isString, putString, valueTooLong } from "./string-row.ts";
 import { ALL_SUCCEEDED, MULTI_SHARD } from "./tips.ts";
-import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, OK, ONE, type Reply, ZERO } from "./types.ts";
-
-const KEYS_AND_VALUES = { first: 1, last: -1, step: 2 } as const;
+import {
+  ALL_KEYS,
+  type CommandContext,
+  type CommandSpec,
+  NIL,
+  NOT_RESIDENT,
+  OK,
+  ONE,
+  type Reply,
+  ZERO,
+} from "./types.ts";
 
 const REPLY_TOO_LONG = err(`values are more than ${REPLY_BYTES_MAX} bytes together; ask for fewer keys at a time`);
 
@@ -54,28 +63,36 @@ function checkPairs(name: string, args: readonly Uint8Array[]): Reply | undefine
 }
 
 /** Of family "string": several keys at once. */
-export const stringManyCommands: readonly CommandSpec[] = [
+export const stringManyCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "mget",
+    syntax: "MGET key [key ...]",
+    summary: "Returns the strings stored at several keys, with null for each key that is missing or has another type.",
+    since: "1.0.0",
+    complexity: "O(N) for N keys",
     opcode: 11,
+    level: 1,
     arity: -2,
     flags: ["readonly", "fast"],
-    keys: { first: 1, last: -1, step: 1 },
-    since: "1.0.0",
-    family: "string",
-    summary: "The values of several keys; null for what does not exist or is no string.",
+    keys: ALL_KEYS,
+    keyUses: ["RO access"],
+    replies: ["array"],
     tips: [MULTI_SHARD],
     run: getAll,
   },
   {
     name: "mset",
+    syntax: "MSET key value [key value ...]",
+    summary: "Stores several strings.",
+    since: "1.0.1",
+    complexity: "O(N) for N keys",
     opcode: 12,
+    level: 1,
     arity: -3,
     flags: ["write", "denyoom"],
-    keys: KEYS_AND_VALUES,
-    since: "1.0.1",
-    family: "string",
-    summary: "Gives several keys their values.",
+    keys: { first: 1, last: -1, step: 2 },
+    keyUses: ["OW update"],
+    replies: ["simple"],
     tips: [MULTI_SHARD, ALL_SUCCEEDED],
     check: (args) => checkPairs("mset", args),
     run(context, slot, args) {
@@ -86,13 +103,17 @@ export const stringManyCommands: readonly CommandSpec[] = [
   },
   {
     name: "msetnx",
+    syntax: "MSETNX key value [key value ...]",
+    summary: "Stores several strings, but only if none of the keys exists.",
+    since: "1.0.1",
+    complexity: "O(N) for N keys",
     opcode: 13,
+    level: 1,
     arity: -3,
     flags: ["write", "denyoom"],
-    keys: KEYS_AND_VALUES,
-    since: "1.0.1",
-    family: "string",
-    summary: "Gives several keys their values if none of them exists.",
+    keys: { first: 1, last: -1, step: 2 },
+    keyUses: ["OW insert"],
+    replies: ["integer"],
     check: (args) => checkPairs("msetnx", args),
     run(context, slot, args) {
       const found = existing(context, slot, args);
@@ -102,4 +123,4 @@ export const stringManyCommands: readonly CommandSpec[] = [
       return ONE;
     },
   },
-];
+]);

@@ -1,4 +1,5 @@
 import { appended, EMPTY_BYTES, type Slot } from "../base/index.ts";
+import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { bulk, integer } from "./replies.ts";
@@ -65,30 +66,21 @@ function checkSetRange(args: readonly Uint8Array[]): Reply | undefined {
   return length === 0 ? undefined : growsTooLong(Number(offset) + length);
 }
 
-const rangeCommand = (name: string, opcode: number, since: string, summary: string): CommandSpec => ({
-  name,
-  opcode,
-  arity: 4,
-  flags: ["readonly"],
-  keys: ONE_KEY,
-  since,
-  family: "string",
-  summary,
-  check: checkRange,
-  run: getRange,
-});
-
 /** Of family "string": parts of a value. Rows never change, so each write makes a new one; only APPEND need not copy it. */
-export const stringRangeCommands: readonly CommandSpec[] = [
+export const stringRangeCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "append",
+    syntax: "APPEND key value",
+    summary: "Appends to a string, creating the key if needed, and returns the new length.",
+    since: "2.0.0",
+    complexity: "O(N) for a result of N bytes",
     opcode: 14,
+    level: 1,
     arity: 3,
     flags: ["write", "denyoom", "fast"],
     keys: ONE_KEY,
-    since: "2.0.0",
-    family: "string",
-    summary: "Appends to a value and says how long it is then.",
+    keyUses: ["RW insert"],
+    replies: ["integer"],
     check: (args) => valueTooLong(args[1] as Uint8Array),
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
@@ -109,13 +101,17 @@ export const stringRangeCommands: readonly CommandSpec[] = [
   },
   {
     name: "strlen",
+    syntax: "STRLEN key",
+    summary: "Returns the length of a string in bytes, or 0 if the key does not exist.",
+    since: "2.2.0",
+    complexity: "O(1)",
     opcode: 15,
+    level: 1,
     arity: 2,
     flags: ["readonly", "fast"],
     keys: ONE_KEY,
-    since: "2.2.0",
-    family: "string",
-    summary: "Bytes of a value; 0 if the key does not exist.",
+    keyUses: ["RO"],
+    replies: ["integer"],
     run(context, slot, args) {
       const row = context.head(slot, args[0] as Uint8Array);
       if (row === undefined) return NOT_RESIDENT;
@@ -123,24 +119,52 @@ export const stringRangeCommands: readonly CommandSpec[] = [
       return row === null ? ZERO : integer(row.payload.length);
     },
   },
-  rangeCommand(
-    "getrange",
-    16,
-    "2.4.0",
-    "Bytes of a value from one position to another, both included; negative: from the end.",
-  ),
-  rangeCommand("substr", 17, "1.0.0", "The older name of GETRANGE."),
+  {
+    name: "getrange",
+    syntax: "GETRANGE key start end",
+    summary: "Returns the bytes between two inclusive offsets. Negative offsets count from the end.",
+    since: "2.4.0",
+    complexity: "O(1)",
+    opcode: 16,
+    level: 1,
+    arity: 4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["bulk"],
+    check: checkRange,
+    run: getRange,
+  },
+  {
+    name: "substr",
+    syntax: "SUBSTR key start end",
+    summary: "Works like GETRANGE.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 17,
+    level: 1,
+    arity: 4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["bulk"],
+    check: checkRange,
+    run: getRange,
+  },
   {
     name: "setrange",
+    syntax: "SETRANGE key offset value",
+    summary: "Overwrites part of a string, padding it with zero bytes if needed, and returns the new length.",
+    since: "2.2.0",
+    complexity: "O(N) for a result of N bytes",
     opcode: 18,
+    level: 1,
     arity: 4,
     flags: ["write", "denyoom"],
     keys: ONE_KEY,
-    since: "2.2.0",
-    family: "string",
-    summary:
-      "Overwrites a value from a position on, with zeros before it where there was nothing, and says how long it is then.",
+    keyUses: ["RW update"],
+    replies: ["integer"],
     check: checkSetRange,
     run: setRange,
   },
-];
+]);

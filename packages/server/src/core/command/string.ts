@@ -1,5 +1,6 @@
 import { assert, type Slot } from "../base/index.ts";
 import { newRow, RowKind } from "../store/index.ts";
+import { defineCommands, type ShardCommand } from "./define.ts";
 import { SYNTAX_ERROR } from "./errors.ts";
 import { EX, type ExpireForm, PX } from "./expire-time.ts";
 import { endOf, stringOptions } from "./string-options.ts";
@@ -52,16 +53,8 @@ function checkSetOptions(args: readonly Uint8Array[]): Reply | undefined {
 }
 
 /** SETEX and PSETEX: key, time, value. */
-function setWithEnd(name: string, opcode: number, form: ExpireForm, since: string, summary: string): CommandSpec {
+function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
   return {
-    name,
-    opcode,
-    arity: 4,
-    flags: ["write", "denyoom"],
-    keys: ONE_KEY,
-    since,
-    family: "string",
-    summary,
     check(args) {
       const end = endOf(name, form, args[1] as Uint8Array, 0);
       return typeof end === "number" ? valueTooLong(args[2] as Uint8Array) : end;
@@ -98,16 +91,20 @@ function getAndSetEnd(context: CommandContext, slot: Slot, args: readonly Uint8A
 }
 
 /** Of family "string": one key, its whole value. */
-export const stringCommands: readonly CommandSpec[] = [
+export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "get",
+    syntax: "GET key",
+    summary: "Returns the string stored at a key, or null if the key does not exist.",
+    since: "1.0.0",
+    complexity: "O(1)",
     opcode: 1,
+    level: 1,
     arity: 2,
     flags: ["readonly", "fast"],
     keys: ONE_KEY,
-    since: "1.0.0",
-    family: "string",
-    summary: "The value of a key, or null if it does not exist.",
+    keyUses: ["RO access"],
+    replies: ["bulk", "nil"],
     run(context, slot, args) {
       const row = context.get(slot, args[0] as Uint8Array);
       if (row === undefined) return NOT_RESIDENT;
@@ -116,14 +113,21 @@ export const stringCommands: readonly CommandSpec[] = [
   },
   {
     name: "set",
+    syntax:
+      "SET key value [NX | XX] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT " +
+      "unix-time-milliseconds | KEEPTTL]",
+    summary:
+      "Stores a string, replacing a value of any type. NX requires a new key and XX an existing one. GET returns the " +
+      "previous string.",
+    since: "1.0.0",
+    complexity: "O(1)",
     opcode: 2,
+    level: 1,
     arity: -3,
     flags: ["write", "denyoom"],
     keys: ONE_KEY,
-    since: "1.0.0",
-    family: "string",
-    summary:
-      "Gives a key a value, whatever it held before. NX XX: if there is none, one; GET: answers the old one; EX PX EXAT PXAT KEEPTTL: its end.",
+    keyUses: ["RW access update variable_flags"],
+    replies: ["simple", "bulk", "nil"],
     check(args) {
       const refusal = valueTooLong(args[1] as Uint8Array);
       return refusal !== undefined || args.length === 2 ? refusal : checkSetOptions(args);
@@ -140,13 +144,17 @@ export const stringCommands: readonly CommandSpec[] = [
   },
   {
     name: "setnx",
+    syntax: "SETNX key value",
+    summary: "Stores a string, but only if the key does not exist.",
+    since: "1.0.0",
+    complexity: "O(1)",
     opcode: 5,
+    level: 1,
     arity: 3,
     flags: ["write", "denyoom", "fast"],
     keys: ONE_KEY,
-    since: "1.0.0",
-    family: "string",
-    summary: "Gives a key a value if it does not exist.",
+    keyUses: ["OW insert"],
+    replies: ["integer"],
     check: (args) => valueTooLong(args[1] as Uint8Array),
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
@@ -157,17 +165,49 @@ export const stringCommands: readonly CommandSpec[] = [
       return ONE;
     },
   },
-  setWithEnd("setex", 6, EX, "2.0.0", "Gives a key a value that ends in so many seconds."),
-  setWithEnd("psetex", 7, PX, "2.6.0", "Gives a key a value that ends in so many milliseconds."),
+  {
+    name: "setex",
+    syntax: "SETEX key seconds value",
+    summary: "Stores a string with a TTL in seconds.",
+    since: "2.0.0",
+    complexity: "O(1)",
+    opcode: 6,
+    level: 1,
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["OW update"],
+    replies: ["simple"],
+    ...setWithExpiry("setex", EX),
+  },
+  {
+    name: "psetex",
+    syntax: "PSETEX key milliseconds value",
+    summary: "Stores a string with a TTL in milliseconds.",
+    since: "2.6.0",
+    complexity: "O(1)",
+    opcode: 7,
+    level: 1,
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["OW update"],
+    replies: ["simple"],
+    ...setWithExpiry("psetex", PX),
+  },
   {
     name: "getset",
+    syntax: "GETSET key value",
+    summary: "Stores a string and returns the previous one.",
+    since: "1.0.0",
+    complexity: "O(1)",
     opcode: 8,
+    level: 1,
     arity: 3,
     flags: ["write", "denyoom", "fast"],
     keys: ONE_KEY,
-    since: "1.0.0",
-    family: "string",
-    summary: "Gives a key a value and answers with the old one.",
+    keyUses: ["RW access update"],
+    replies: ["bulk", "nil"],
     check: (args) => valueTooLong(args[1] as Uint8Array),
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
@@ -181,13 +221,17 @@ export const stringCommands: readonly CommandSpec[] = [
   },
   {
     name: "getdel",
+    syntax: "GETDEL key",
+    summary: "Deletes a key and returns the string that it held.",
+    since: "6.2.0",
+    complexity: "O(1)",
     opcode: 9,
+    level: 1,
     arity: 2,
     flags: ["write", "fast"],
     keys: ONE_KEY,
-    since: "6.2.0",
-    family: "string",
-    summary: "The value of a key, which is removed.",
+    keyUses: ["RW access delete"],
+    replies: ["bulk", "nil"],
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       const row = context.get(slot, key);
@@ -201,14 +245,18 @@ export const stringCommands: readonly CommandSpec[] = [
   },
   {
     name: "getex",
+    syntax: "GETEX key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
+    summary: "Returns the string stored at a key and optionally sets or removes its TTL.",
+    since: "6.2.0",
+    complexity: "O(1)",
     opcode: 10,
+    level: 1,
     arity: -2,
     flags: ["write", "fast"],
     keys: ONE_KEY,
-    since: "6.2.0",
-    family: "string",
-    summary: "The value of a key, and a new end for it (EX PX EXAT PXAT) or none (PERSIST).",
+    keyUses: ["RW access update"],
+    replies: ["bulk", "nil"],
     check: (args) => (stringOptions("getex", args) === undefined ? SYNTAX_ERROR : undefined),
     run: getAndSetEnd,
   },
-];
+]);

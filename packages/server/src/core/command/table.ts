@@ -1,9 +1,9 @@
 import { assert } from "../base/index.ts";
 import { aclCommands } from "./acl.ts";
-import { alike } from "./alike.ts";
 import { bitfieldCommands } from "./bitfield.ts";
 import { bitmapCommands } from "./bitmap.ts";
 import { bitmapCountCommands } from "./bitmap-count.ts";
+import { clientCommand } from "./client.ts";
 import { clusterCommands } from "./cluster.ts";
 import { connectionCommands } from "./connection.ts";
 import { counterCommands } from "./counter.ts";
@@ -29,6 +29,7 @@ import { type TransactionCommands, transactionCommands } from "./transaction.ts"
 import type { CommandSpec } from "./types.ts";
 import { blockingCommands } from "./values/blocking.ts";
 import { hashCommands } from "./values/hash.ts";
+import { hashEndCommands } from "./values/hash-ends.ts";
 import { listCommands } from "./values/list.ts";
 import { setCommands } from "./values/set.ts";
 import { sortedSetCommands } from "./values/sorted-set-commands.ts";
@@ -44,6 +45,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...bitmapCountCommands,
   ...bitfieldCommands,
   ...hashCommands,
+  ...hashEndCommands,
   ...blockingCommands,
   ...listCommands,
   ...setCommands,
@@ -57,6 +59,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...multiCommands,
   ...sessionCommands,
   ...connectionCommands,
+  clientCommand,
   ...pubsubCommands,
   ...serverCommands,
   ...aclCommands,
@@ -64,17 +67,10 @@ export const allCommands: readonly CommandSpec[] = [
   ...scriptingCommands,
   ...evalCommands,
   ...clusterCommands,
-]
-  .map(alike)
-  .sort((left, right) => (left.name < right.name ? -1 : 1));
+].sort((left, right) => (left.name < right.name ? -1 : 1));
 
 /** The replica's own commands (`machine/entry`) begin here. */
 const OPCODES_END = 0xff00;
-
-/** Between these, and above EXEC's, lie the opcodes of commands that the first level does not know. */
-const LEVEL_1_LAST = 80;
-const TRANSACTIONS_FIRST = 200;
-const TRANSACTIONS_LAST = 203;
 
 /** What EXEC and WATCH are on a shard. No client names them. */
 export const transactions: TransactionCommands = transactionCommands((opcode) => commandByOpcode(opcode));
@@ -89,15 +85,22 @@ function indexByOpcode(): (CommandSpec | undefined)[] {
   );
   for (const spec of [...allCommands, ...subcommands, ...internal]) {
     if (spec.opcode === 0) continue;
-    assert(spec.run !== undefined && spec.opcode < OPCODES_END, `${spec.name} has an opcode, so it runs on a shard`);
-    const old = spec.opcode <= LEVEL_1_LAST || (spec.opcode >= TRANSACTIONS_FIRST && spec.opcode <= TRANSACTIONS_LAST);
-    assert(old || spec.level !== undefined, `${spec.name} came after the first level, so it names its own`);
+    assert(
+      spec.run !== undefined && spec.opcode < OPCODES_END,
+      `${spec.name} needs a handler and an opcode below ${OPCODES_END}`,
+    );
     const other = index[spec.opcode];
-    assert(other === undefined || other.run === spec.run, `opcode ${spec.opcode} names one command`);
+    assert(
+      other === undefined || other.run === spec.run,
+      `${spec.name} and ${other?.name} must not share opcode ${spec.opcode}`,
+    );
     index[spec.opcode] = other ?? spec;
   }
   return index;
 }
+
+/** One command for each opcode, in ascending order. */
+export const commandsByOpcode: readonly CommandSpec[] = byOpcode.filter((spec) => spec !== undefined);
 
 const writes: readonly boolean[] = Array.from(byOpcode, (spec) => spec?.flags.includes("write") === true);
 

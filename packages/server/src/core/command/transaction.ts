@@ -1,13 +1,21 @@
 import { assert, LEVEL_FIRST, REPLY_BYTES_MAX, SherdError, type Slot, WORK_PER_ARGUMENT_BYTES } from "../base/index.ts";
 import { arityFits } from "./admit.ts";
-import { alike } from "./alike.ts";
+import { defineInternalCommand } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
 import { runAtFirst } from "./level-1/transaction.ts";
 import { Overlay } from "./overlay.ts";
 import { replyBytes } from "./replies.ts";
 import { CostsTogether } from "./transaction-costs.ts";
 import { decodeTransaction, type Transaction } from "./transaction-format.ts";
-import { type CommandContext, type CommandSpec, NIL_ARRAY, NO_KEYS, NOT_RESIDENT, type Reply } from "./types.ts";
+import {
+  ALL_KEYS,
+  type CommandContext,
+  type CommandSpec,
+  NIL_ARRAY,
+  NO_KEYS,
+  NOT_RESIDENT,
+  type Reply,
+} from "./types.ts";
 import { isUnchanged, watch } from "./watch.ts";
 
 /**
@@ -56,15 +64,13 @@ export function transactionCommands(commandOf: CommandOf): TransactionCommands {
     return transaction;
   };
   const internal = (opcode: number, flags: Flags): CommandSpec =>
-    alike({
+    defineInternalCommand({
       name: "exec",
       opcode,
+      level: 1,
       arity: 2,
       flags,
       keys: NO_KEYS,
-      since: "",
-      family: "internal",
-      summary: "",
       keysIn: (args) => keysIn(decode(args)),
       commandsIn: (args) => decode(args).commands,
       check: (args) => check(decodeMaybe(args), flags.includes("write")),
@@ -75,17 +81,15 @@ export function transactionCommands(commandOf: CommandOf): TransactionCommands {
     read: internal(200, ["readonly"]),
     write: internal(201, ["write"]),
     grow: internal(202, ["write", "denyoom"]),
-    watch: {
+    watch: defineInternalCommand({
       name: "watch",
       opcode: 203,
+      level: 1,
       arity: -2,
       flags: ["readonly", "fast"],
-      keys: { first: 1, last: -1, step: 1 },
-      since: "",
-      family: "internal",
-      summary: "",
+      keys: ALL_KEYS,
       run: watch,
-    },
+    }),
   };
 }
 

@@ -1,6 +1,7 @@
 import type { Level, Slot } from "../base/index.ts";
 import type { FoundKey, Row, RowHead, RowKind } from "../store/index.ts";
 import type { CutPage, PageEdit } from "../tree/index.ts";
+import type { FamilyName } from "./families.ts";
 
 /** An answer, before any protocol: RESP2, RESP3 and gRPC each write it in their way. */
 export type Reply =
@@ -46,8 +47,11 @@ export interface KeyPositions {
   readonly step: number;
 }
 
-/** Position of the key of a command that has one, behind its name. */
 export const ONE_KEY = { first: 1, last: 1, step: 1 } as const;
+export const TWO_KEYS = { first: 1, last: 2, step: 1 } as const;
+export const ALL_KEYS = { first: 1, last: -1, step: 1 } as const;
+/** One key, after the name of a subcommand. */
+export const SUBCOMMAND_KEY = { first: 2, last: 2, step: 1 } as const;
 export const NO_KEYS = { first: 0, last: 0, step: 0 } as const;
 
 /** A row that the command needs is not in memory. The command has had no effect; it is run again when it is there. */
@@ -243,19 +247,14 @@ export interface ChannelSpec {
   readonly sharded: boolean;
 }
 
-type Shape = Exclude<Reply["type"], "error">;
+export type ReplyType = Exclude<Reply["type"], "error">;
 
-/** What COMMAND and the documentation say beyond the table, for commands with keys. */
-export interface CommandDetails {
-  /** What a command that succeeds may answer with. */
-  readonly replies: readonly Shape[];
-  readonly complexity: string;
-  /**
-   * Redis' flags of the keys: RO, RW, OW (overwritten), RM (removed), and what happens to the value. One for all keys,
-   * or one for each, the last for all that follow.
-   */
-  readonly keyUses: readonly string[];
-}
+/**
+ * How a command uses a key, as the flags of a Redis key specification: RO (read), RW (read and write), OW (overwrite)
+ * or RM (remove), followed by the effects on the value. ACL rules for keys are checked against the effects.
+ */
+export type KeyUse =
+  `${"RO" | "RW" | "OW" | "RM"}${"" | " access"}${"" | " update" | " insert" | " delete"}${"" | " variable_flags"}`;
 
 /** What a command waits for when there is nothing to take. */
 export interface Blocking {
@@ -316,68 +315,89 @@ export interface CommandsIn extends Iterable<CommandIn> {
 }
 
 /**
- * One command, as data. `COMMAND` and docs/use/commands.md are made from it.
- * Commands without `run` live in the connection (client/) and are never replicated.
+ * Executes a command on a shard. `args` excludes the command name, and its views are valid only during the call. The
+ * caller has checked that all keys belong to `slot`, or to its shard if `slot` allows several slots.
+ */
+export type Handler = (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => Reply | typeof NOT_RESIDENT;
+
+/**
+ * Everything that the server knows about one command. Specs are created only by the functions of `define.ts`. COMMAND,
+ * the ACL categories and the command reference are all derived from them.
  */
 export interface CommandSpec {
-  /** Lower case. */
+  /** In lower case. A subcommand is named `container|subcommand`. */
   readonly name: string;
-  /** On disk and on the wire between nodes: never change or reuse one. 0 for commands of the connection. */
+  readonly family: FamilyName | "internal";
+  /** In the notation of Redis' command reference: `[optional]`, `<one | other>`, `[repeated ...]`. */
+  readonly syntax: string;
+  /** One or two sentences for the command reference, COMMAND DOCS and HELP. */
+  readonly summary: string;
+  /** The Redis version that introduced the command. Empty for sherd's own commands. */
+  readonly since: string;
+  /** The time complexity in sherd, which can differ from that in Redis. */
+  readonly complexity?: string;
+  /**
+   * Identifies the command in log entries and in messages between nodes, so it must never be changed or reused. It is 0
+   * for commands that the client's node handles itself.
+   */
   readonly opcode: number;
-  /** From this level on entries may hold the opcode: replicas of older versions would stop at it. Not given: the first. */
-  readonly level?: Level;
-  /** The same, where it follows from the arguments. */
+  /** The lowest format level whose entries may contain the opcode. A replica of an older release would stop at it. */
+  readonly level: Level;
+  /** Replaces `level` for a command whose arguments determine the format level. */
   readonly levelWith?: (args: readonly Uint8Array[]) => Level;
-  /** As in Redis: the name counts; negative: at least so many. */
+  /** The number of arguments including the name, as in Redis. A negative arity -N means at least N. */
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
-  readonly keys: KeyPositions;
-  /** Where the keys are if positions can not tell: `keys` is all 0 then. */
-  readonly keysIn?: (args: readonly Uint8Array[]) => readonly Uint8Array[];
-  /** Of those: the position of the argument that says how many keys follow it, if there is one. */
-  readonly keyCount?: number;
-  /** What COMMAND says instead of `flags`, which are ours: whether a script writes, only running it tells. */
-  readonly shownFlags?: readonly string[];
-  /** It may look at other keys besides: a script. */
-  readonly hidesKeys?: boolean;
-  /** Of a transaction: the commands that it is made of, in order. */
-  readonly commandsIn?: (args: readonly Uint8Array[]) => CommandsIn;
-  readonly channels?: ChannelSpec;
-  readonly since: string;
-  readonly family: string;
-  readonly summary: string;
-  /** What there is to say of it beyond the table; of older commands it stands in `details.ts`. */
-  readonly details?: CommandDetails;
-  /** Of those: the word behind which they stand, as the first half of the rest; it is looked for from a position on. */
-  readonly keyWord?: { readonly word: string; readonly from: number };
   /**
-   * On a shard it answers at once, with null if there is nothing; its client's node waits then for what this says. Undefined: with
-   * these arguments it waits for nothing.
+   * The flags that COMMAND reports, if they differ from `flags`. sherd treats EVAL as a write, but Redis reports no such
+   * flag, because only running a script shows whether it writes.
+   */
+  readonly shownFlags?: readonly string[];
+  /** ACL categories in addition to those implied by the family and the flags. Subcommands inherit them. */
+  readonly aclCategories: readonly `@${string}`[];
+  readonly keys: KeyPositions;
+  /** Returns all keys of a command whose keys have no fixed positions. It takes precedence over `keys`. */
+  readonly keysIn?: (args: readonly Uint8Array[]) => readonly Uint8Array[];
+  /** Describes `keysIn` to clients: the position of the `numkeys` argument. */
+  readonly keyCount?: number;
+  /**
+   * Describes `keysIn` to clients: the keys are the first half of the arguments after the keyword `word`, which is
+   * searched for from position `from`.
+   */
+  readonly keyWord?: { readonly word: string; readonly from: number };
+  /** How the command uses each key, in order. The last item applies to all remaining keys. */
+  readonly keyUses: readonly KeyUse[];
+  /** True if the command may access keys that it does not declare, as a script does. */
+  readonly hidesKeys?: boolean;
+  readonly channels?: ChannelSpec;
+  /** The types that a successful reply can have. It is empty for commands without keys. */
+  readonly replies: readonly ReplyType[];
+  /** Redis' command tips, which tell cluster clients how to route the command (see `tips.ts`). */
+  readonly tips?: readonly string[];
+  /** The subcommands of a container such as CLUSTER. The first argument selects one. */
+  readonly subcommands?: readonly CommandSpec[];
+  /** Returns the commands inside a transaction, in order. Only the internal EXEC commands have this. */
+  readonly commandsIn?: (args: readonly Uint8Array[]) => CommandsIn;
+  /**
+   * Makes this a blocking command. `run` never blocks: it returns null if there is no data, and the client's node then
+   * waits for what this function describes. It returns undefined if the command does not block with these arguments.
    */
   readonly blocks?: (args: readonly Uint8Array[]) => Blocking | undefined;
-  /** What routing clients may do with it across shards; Redis' words (`request_policy:multi_shard`). */
-  readonly tips?: readonly string[];
-  /** Of a container (`CLUSTER`): the first argument chooses. Their names are `container|name`. */
-  readonly subcommands?: readonly CommandSpec[];
-  /** Of a command of the connection: its answer may not be there at once, so it cannot be queued behind MULTI. */
+  /** True for a command without an opcode whose reply may be asynchronous. It cannot be queued in a transaction. */
   readonly waits?: boolean;
   /**
-   * Refuses arguments that no state could make valid, before anything is replicated. What it accepts is replicated and
-   * must mean the same for ever, so a form that a later version will give a meaning is refused here until then.
+   * Returns an error for arguments that are invalid in every state, before the command is replicated. Arguments that it
+   * accepts enter the log and must keep their meaning for ever, so it must reject options that are not implemented yet.
    */
   readonly check?: (args: readonly Uint8Array[]) => Reply | undefined;
-  /** Replaces `check` from level 3 on, and refuses more. Scripts in older entries must see the answers of `check`. */
+  /** Replaces `check` from level 3 on, and rejects more. Scripts in older entries must still see the errors of `check`. */
   readonly checkFromLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
+  readonly run?: Handler;
   /**
-   * `args` without the name; views that are valid during the call only (what is kept is copied).
-   * All keys are in `slot`: the caller has checked.
-   */
-  readonly run?: (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => Reply | typeof NOT_RESIDENT;
-  /**
-   * No bytes of its reply stand in a page of a value: those that it has read may be changed where they stand. What it answers is sent at some
-   * later time.
+   * True if the reply holds no references into page memory. Replies are sent later, so otherwise the next write must copy
+   * the pages that this command read.
    */
   readonly isReplyOwn?: boolean;
-  /** It works on hashes, lists, sets, sorted sets or streams. */
+  /** True if the command works on a collection: a hash, list, set, sorted set or stream. */
   readonly isOnMembers?: boolean;
 }

@@ -1,5 +1,5 @@
 import { type GroupId, META_GROUP, type NodeId, type ReplicaId, type Slot } from "../base/index.ts";
-import { type CommandSpec, integer, NOT_RESIDENT, type Reply } from "../command/index.ts";
+import { type CommandSpec, defineInternalCommand, integer, NOT_RESIDENT, type Reply } from "../command/index.ts";
 import { Opcode } from "../machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
@@ -25,15 +25,13 @@ interface HoldingSite {
  * is answered as every read. It is not the state that it looks at, and it has an opcode that no client can name.
  */
 export function holdingCommand(site: HoldingSite): CommandSpec {
-  return {
+  return defineInternalCommand({
     name: "replicas.holding",
     opcode: Opcode.holding,
+    level: 1,
     arity: 1,
     flags: ["readonly"],
     keys: { first: 0, last: 0, step: 0 },
-    since: "",
-    family: "internal",
-    summary: "",
     run(_context, slot) {
       const group = site.shardOf(slot);
       const replica = group === undefined ? undefined : site.replicaOf(group);
@@ -46,7 +44,7 @@ export function holdingCommand(site: HoldingSite): CommandSpec {
       const applied = done > 0 ? index + 1 : index;
       return { type: "array", items: [applied, own, ...others].map(integer) };
     },
-  };
+  });
 }
 
 /** Over all shards that are led here. */

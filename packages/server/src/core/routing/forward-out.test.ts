@@ -10,7 +10,7 @@ import {
   utf8,
   utf8Bytes,
 } from "../base/index.ts";
-import type { CommandSpec, Reply } from "../command/index.ts";
+import { type CommandSpec, defineInternalCommand, type Reply } from "../command/index.ts";
 import { ClockWatch } from "../leadership/clock-watch.ts";
 import { Fitness } from "../leadership/fitness.ts";
 import { Opcode, Sessions } from "../machine/index.ts";
@@ -22,16 +22,14 @@ import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 const GROUP = groupId(1);
 const A = nodeId("a".repeat(40));
 const B = nodeId("b".repeat(40));
-const SPEC: CommandSpec = {
+const SPEC: CommandSpec = defineInternalCommand({
   name: "append",
   opcode: 99,
+  level: 1,
   arity: 2,
   flags: ["write"],
   keys: { first: 1, last: 1, step: 1 },
-  since: "1.0.0",
-  family: "test",
-  summary: "",
-};
+});
 
 /** A shard whose state survives its leaders: a list of what was applied, and the sessions. */
 class Shard {

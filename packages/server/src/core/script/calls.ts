@@ -129,7 +129,7 @@ export class Calls implements LuaHost {
     const spec = shardCommandOf(found, args);
     if (!arityFits(spec, args.length)) return WRONG_ARITY;
     const { readOnly, user, context, trace } = this.#run;
-    if (spec.flags.includes("noscript") || (spec.level ?? 0) > context.level) return NOT_FROM_SCRIPT;
+    if (spec.flags.includes("noscript") || spec.level > context.level) return NOT_FROM_SCRIPT;
     const denied = user === undefined ? undefined : denialIn(user, spec, args);
     if (denied !== undefined) return denied;
     if (readOnly && (isWrite(spec) || isPublish(spec))) return NO_WRITES;

@@ -87,7 +87,7 @@ const simple = (text: string): Reply => ({ type: "simple", text });
 function help(container: CommandSpec): Reply {
   const lines = [`${container.name.toUpperCase()} <subcommand> [<arg> ...]. Subcommands are:`];
   for (const spec of container.subcommands ?? []) {
-    lines.push(spec.name.slice(spec.name.indexOf("|") + 1).toUpperCase(), `    ${spec.summary}`);
+    lines.push(spec.syntax.slice(container.name.length + 1), `    ${spec.summary}`);
   }
   return { type: "array", items: lines.map(simple) };
 }

@@ -1,23 +1,22 @@
 import { word } from "../../command/index.ts";
 
-/** Commands of Redis on what no value is here, and what to say of them. */
-const MISSING: readonly (readonly [names: string, what: string])[] = [
-  [
-    "hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl",
-    "Fields of a hash have no end of their own: EXPIRE gives one to all of it.",
-  ],
+/** Redis commands that sherd does not implement, each group with the explanation that clients receive. */
+const UNSUPPORTED: readonly (readonly [names: string, explanation: string])[] = [
   [
     `geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore`,
-    "Places are not computed with: keep them as hashes.",
+    "Geospatial commands are not supported. Store coordinates in hashes and compute distances in the client.",
   ],
-  ["pfadd pfcount pfmerge", "There are no HyperLogLogs: SETBIT and BITCOUNT count what has small numbers."],
-  ["sort sort_ro", "Nothing is sorted here: sorted sets are in order, and clients can sort the others."],
-  ["dump restore migrate", "Values have no serial form: `sherd copy` takes keys elsewhere."],
+  ["pfadd pfcount pfmerge", "HyperLogLogs are not supported. Count distinct values with a set or a bitmap."],
+  ["sort sort_ro", "SORT is not supported. Use a sorted set, or sort in the client."],
+  [
+    "dump restore migrate",
+    "Redis' serialization format is not supported. Use `sherd copy` to copy keys to another server.",
+  ],
 ];
 
 const byName: ReadonlyMap<string, string> = new Map(
-  MISSING.flatMap(([names, what]) => names.split(/\s+/).map((name) => [name, what] as const)),
+  UNSUPPORTED.flatMap(([names, explanation]) => names.split(/\s+/).map((name) => [name, explanation] as const)),
 );
 
-/** What is not there that a command of this name would need; undefined: it is no such command. */
+/** Explains why a Redis command is not available. Returns undefined for any other name. */
 export const missingFor = (name: Uint8Array): string | undefined => byName.get(word(name));

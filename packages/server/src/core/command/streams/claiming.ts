@@ -1,11 +1,12 @@
 import { compareBytes, type Slot } from "../../base/index.ts";
+import { defineCommands } from "../define.ts";
 import { err, quoted, SYNTAX_ERROR } from "../errors.ts";
 import { array } from "../replies.ts";
 import { CHANGES } from "../tips.ts";
-import type { CommandContext, Reply } from "../types.ts";
+import { type CommandContext, type CommandSpec, ONE_KEY, type Reply } from "../types.ts";
+import { arg } from "../values/arguments.ts";
 import { parseFrom } from "../values/members.ts";
 import { Items, Refusal } from "../values/value.ts";
-import { arg, command, type ValueCommand } from "../values/value-command.ts";
 import { word } from "../words.ts";
 import { entryReply } from "./entry.ts";
 import { type Consumer, Group, type Pending } from "./groups.ts";
@@ -204,33 +205,42 @@ function sweep(context: CommandContext, slot: Slot, args: Args): Reply {
   return array([idReply(next), array(taking.items.items), array(deleted.items)]);
 }
 
-const CLAIMED = "O(M log N) with M entries that are looked at and N pending ones";
-
-export const claimingCommands: readonly ValueCommand[] = [
-  command(
-    "xclaim",
-    468,
-    -6,
-    "write fast",
-    "5.0.0",
-    "array",
-    CLAIMED,
-    "RW update",
-    "Gives a consumer pending entries of others, if they were given them long enough ago. IDLE TIME RETRYCOUNT: what is written down; FORCE: also what is not pending; JUSTID.",
-    claim,
-    { tips: [CHANGES] },
-  ),
-  command(
-    "xautoclaim",
-    469,
-    -6,
-    "write fast",
-    "6.2.0",
-    "array",
-    CLAIMED,
-    "RW delete",
-    "The same of all that are pending, about COUNT at once: where to go on, the entries, and ids of deleted ones.",
-    sweep,
-    { parse: sweepOptions, tips: [CHANGES] },
-  ),
-];
+export const claimingCommands: readonly CommandSpec[] = defineCommands("stream", [
+  {
+    name: "xclaim",
+    syntax:
+      "XCLAIM key group consumer min-idle-time id [id ...] [IDLE ms] [TIME unix-time-milliseconds] [RETRYCOUNT " +
+      "count] [FORCE] [JUSTID] [LASTID id]",
+    summary: "Transfers pending entries to a consumer if they have been idle for long enough.",
+    since: "5.0.0",
+    complexity: "O(M log N) to scan M of N pending entries",
+    opcode: 468,
+    level: 2,
+    arity: -6,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["array"],
+    tips: [CHANGES],
+    run: claim,
+  },
+  {
+    name: "xautoclaim",
+    syntax: "XAUTOCLAIM key group consumer min-idle-time start [COUNT count] [JUSTID]",
+    summary:
+      "Scans for idle pending entries and claims them. Returns the next cursor, the entries, and the IDs of deleted " +
+      "entries.",
+    since: "6.2.0",
+    complexity: "O(M log N) to scan M of N pending entries",
+    opcode: 469,
+    level: 2,
+    arity: -6,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["array"],
+    tips: [CHANGES],
+    parse: sweepOptions,
+    run: sweep,
+  },
+]);

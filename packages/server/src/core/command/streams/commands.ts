@@ -1,5 +1,4 @@
 import type { CommandSpec } from "../types.ts";
-import { valueCommands } from "../values/value-command.ts";
 import { claimingCommands } from "./claiming.ts";
 import { groupContainer } from "./group-commands.ts";
 import { groupReadingCommands } from "./group-reading.ts";
@@ -10,13 +9,11 @@ import { writingCommands } from "./writing.ts";
 
 /** Family "stream". */
 export const streamCommands: readonly CommandSpec[] = [
-  ...valueCommands("stream", [
-    ...writingCommands,
-    ...readingCommands,
-    ...groupReadingCommands,
-    ...pendingCommands,
-    ...claimingCommands,
-  ]),
+  ...writingCommands,
+  ...readingCommands,
+  ...groupReadingCommands,
+  ...pendingCommands,
+  ...claimingCommands,
   groupContainer,
   infoContainer,
 ];

@@ -1,11 +1,11 @@
 import { latin1 } from "../../base/index.ts";
+import { defineCommand, helpCommand } from "../define.ts";
 import { err, errorReply, quoted, wrongForm } from "../errors.ts";
-import { container, rowsOf } from "../local.ts";
 import { integer } from "../replies.ts";
-import { type CommandSpec, OK, ONE, type Reply, ZERO } from "../types.ts";
+import { type CommandSpec, type Handler, OK, ONE, type Reply, SUBCOMMAND_KEY, ZERO } from "../types.ts";
+import { arg } from "../values/arguments.ts";
 import { parseFrom, parseInteger } from "../values/members.ts";
 import { Refusal } from "../values/value.ts";
-import { arg, command, type ValueCommand, valueCommands } from "../values/value-command.ts";
 import { word } from "../words.ts";
 import { Group } from "./groups.ts";
 import { type EntryId, parseAnyId, parseId } from "./id.ts";
@@ -55,7 +55,7 @@ type RunInGroup = (stream: Stream, group: Group, args: Args, nowMs: number) => R
 
 /** Runs with a group that must be there, and saves what changes: an answer of 0 says that nothing has. */
 const inGroup =
-  (run: RunInGroup): ValueCommand["run"] =>
+  (run: RunInGroup): Handler =>
   (context, slot, args) => {
     const stream = Stream.find(context, slot, arg(args, 1));
     if (stream === undefined) throw new Refusal(NO_KEY);
@@ -66,7 +66,7 @@ const inGroup =
     return reply;
   };
 
-const create: ValueCommand["run"] = (context, slot, args) => {
+const create: Handler = (context, slot, args) => {
   const { makes, read } = groupOptions(args, true);
   const stream = Stream.of(context, slot, arg(args, 1));
   if (stream.value.row === null && !makes) throw new Refusal(NO_KEY);
@@ -84,7 +84,7 @@ const setId: RunInGroup = (stream, group, args) => {
   return OK;
 };
 
-const destroy: ValueCommand["run"] = (context, slot, args) => {
+const destroy: Handler = (context, slot, args) => {
   const stream = Stream.find(context, slot, arg(args, 1));
   if (stream === undefined) throw new Refusal(NO_KEY);
   const group = Group.find(stream, arg(args, 2));
@@ -105,84 +105,91 @@ const deleteConsumer: RunInGroup = (_stream, group, args) => {
   return consumer === undefined ? ZERO : integer(group.deleteConsumer(consumer));
 };
 
-const LOG = "O(log N) with N pending entries";
-const KEY = { keys: { first: 2, last: 2, step: 1 } } as const;
-
-const subcommands: readonly ValueCommand[] = [
-  command(
-    "xgroup|create",
-    462,
-    -5,
-    "write denyoom",
-    "5.0.0",
-    "simple",
-    LOG,
-    "RW insert",
-    "A new group, which is given what comes behind an id ($: the last one). MKSTREAM: also where there is no stream.",
-    create,
-    { ...KEY, parse: (args) => groupOptions(args, true) },
-  ),
-  command(
-    "xgroup|createconsumer",
-    463,
-    5,
-    "write denyoom",
-    "6.2.0",
-    "integer",
-    LOG,
-    "RW insert",
-    "A new consumer; XREADGROUP makes them, too.",
-    inGroup(createConsumer),
-    KEY,
-  ),
-  command(
-    "xgroup|delconsumer",
-    464,
-    5,
-    "write",
-    "5.0.0",
-    "integer",
-    "O(M log N) with M pending entries of the consumer and N of the group",
-    "RW delete",
-    "Removes a consumer and forgets its pending entries, and answers how many those were.",
-    inGroup(deleteConsumer),
-    KEY,
-  ),
-  command(
-    "xgroup|destroy",
-    465,
-    4,
-    "write",
-    "5.0.0",
-    "integer",
-    LOG,
-    "RW delete",
-    "Removes a group; what it knew costs nothing.",
-    destroy,
-    KEY,
-  ),
-  command(
-    "xgroup|setid",
-    466,
-    -5,
-    "write",
-    "5.0.0",
-    "simple",
-    LOG,
-    "RW update",
-    "The group is given what comes behind this id, whatever it was given before.",
-    inGroup(setId),
-    { ...KEY, parse: (args) => groupOptions(args, false) },
-  ),
-];
-
-export const groupContainer: CommandSpec = container({
+export const groupContainer: CommandSpec = defineCommand("stream", {
   name: "xgroup",
+  syntax: "XGROUP subcommand [argument ...]",
+  summary: "Manages consumer groups.",
   since: "5.0.0",
-  family: "stream",
-  summary: "Container of commands about groups of consumers.",
+  arity: -2,
+  flags: [],
   subcommands: [
-    ...valueCommands("stream", subcommands),
-    rowsOf("stream", "xgroup")("help", 2, ["loading", "stale"], "5.0.0", "Lists the subcommands."),
+    {
+      name: "xgroup|create",
+      syntax: "XGROUP CREATE key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]",
+      summary: "Creates a consumer group that starts after an ID. MKSTREAM creates the stream if needed.",
+      since: "5.0.0",
+      complexity: "O(log N) for N pending entries",
+      opcode: 462,
+      level: 2,
+      arity: -5,
+      flags: ["write", "denyoom"],
+      keys: SUBCOMMAND_KEY,
+      keyUses: ["RW insert"],
+      replies: ["simple"],
+      parse: (args) => groupOptions(args, true),
+      run: create,
+    },
+    {
+      name: "xgroup|createconsumer",
+      syntax: "XGROUP CREATECONSUMER key group consumer",
+      summary: "Creates a consumer in a group. XREADGROUP also creates consumers as needed.",
+      since: "6.2.0",
+      complexity: "O(log N) for N pending entries",
+      opcode: 463,
+      level: 2,
+      arity: 5,
+      flags: ["write", "denyoom"],
+      keys: SUBCOMMAND_KEY,
+      keyUses: ["RW insert"],
+      replies: ["integer"],
+      run: inGroup(createConsumer),
+    },
+    {
+      name: "xgroup|delconsumer",
+      syntax: "XGROUP DELCONSUMER key group consumer",
+      summary: "Deletes a consumer and returns the number of pending entries that were discarded with it.",
+      since: "5.0.0",
+      complexity: "O(M log N) if the consumer has M of the group's N pending entries",
+      opcode: 464,
+      level: 2,
+      arity: 5,
+      flags: ["write"],
+      keys: SUBCOMMAND_KEY,
+      keyUses: ["RW delete"],
+      replies: ["integer"],
+      run: inGroup(deleteConsumer),
+    },
+    {
+      name: "xgroup|destroy",
+      syntax: "XGROUP DESTROY key group",
+      summary: "Deletes a consumer group. Its state is freed in the background.",
+      since: "5.0.0",
+      complexity: "O(log N) for N pending entries",
+      opcode: 465,
+      level: 2,
+      arity: 4,
+      flags: ["write"],
+      keys: SUBCOMMAND_KEY,
+      keyUses: ["RW delete"],
+      replies: ["integer"],
+      run: destroy,
+    },
+    {
+      name: "xgroup|setid",
+      syntax: "XGROUP SETID key group <id | $> [ENTRIESREAD entries-read]",
+      summary: "Sets the last delivered ID of a consumer group.",
+      since: "5.0.0",
+      complexity: "O(log N) for N pending entries",
+      opcode: 466,
+      level: 2,
+      arity: -5,
+      flags: ["write"],
+      keys: SUBCOMMAND_KEY,
+      keyUses: ["RW update"],
+      replies: ["simple"],
+      parse: (args) => groupOptions(args, false),
+      run: inGroup(setId),
+    },
+    helpCommand("xgroup", "5.0.0"),
   ],
 });

@@ -1,10 +1,11 @@
 import { compareBytes, latin1, type Slot } from "../../base/index.ts";
+import { defineCommands } from "../define.ts";
 import { err, errorReply, quoted } from "../errors.ts";
 import { integer } from "../replies.ts";
-import { type CommandContext, type Reply, ZERO } from "../types.ts";
+import { type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "../types.ts";
+import { arg } from "../values/arguments.ts";
 import { packer } from "../values/packer.ts";
 import { Refusal, saveAll } from "../values/value.ts";
-import { arg, command, type ValueCommand } from "../values/value-command.ts";
 import { BATCH_ENTRIES_MAX, Batch } from "./batch.ts";
 import { packDeleted, packEntry } from "./entry.ts";
 import { type Consumer, Group } from "./groups.ts";
@@ -148,30 +149,38 @@ function acknowledge(context: CommandContext, slot: Slot, args: Args): Reply {
   return integer(acknowledged);
 }
 
-export const groupReadingCommands: readonly ValueCommand[] = [
-  command(
-    "xreadgroup",
-    460,
-    -7,
-    "write blocking",
-    "5.0.0",
-    "named nilArray",
-    "O(M log N) with M entries in the answer and N in the stream",
-    "RO access",
-    "Gives a consumer of a group entries that nobody in it was given (>), or those behind an id that it has not acknowledged. COUNT and BLOCK as in XREAD; NOACK: they need no XACK.",
-    readGroup,
-    waitsForEntries(true),
-  ),
-  command(
-    "xack",
-    461,
-    -4,
-    "write fast",
-    "5.0.0",
-    "integer",
-    "O(M log N) with M ids and N pending entries",
-    "RW update",
-    "Says that entries are done with, and answers how many were pending.",
-    acknowledge,
-  ),
-];
+export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stream", [
+  {
+    name: "xreadgroup",
+    syntax:
+      "XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
+    summary:
+      "Delivers new entries to a consumer (ID >), or returns its pending entries after an ID. With NOACK, the " +
+      "entries need no XACK.",
+    since: "5.0.0",
+    complexity: "O(M log N) to return M of N entries",
+    opcode: 460,
+    level: 2,
+    arity: -7,
+    flags: ["write", "blocking"],
+    keyUses: ["RO access"],
+    replies: ["named", "nilArray"],
+    ...waitsForEntries(true),
+    run: readGroup,
+  },
+  {
+    name: "xack",
+    syntax: "XACK key group id [id ...]",
+    summary: "Acknowledges entries for a consumer group and returns how many of them were pending.",
+    since: "5.0.0",
+    complexity: "O(M log N) for M IDs and N pending entries",
+    opcode: 461,
+    level: 2,
+    arity: -4,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["integer"],
+    run: acknowledge,
+  },
+]);

@@ -1,11 +1,11 @@
+import { defineCommand, helpCommand } from "../define.ts";
 import { err, quoted, wrongForm } from "../errors.ts";
-import { container, rowsOf } from "../local.ts";
 import { array, bulk, integer, mapOf } from "../replies.ts";
 import { CHANGES } from "../tips.ts";
-import { type CommandSpec, NIL, type Reply } from "../types.ts";
+import { type CommandSpec, type Handler, NIL, type Reply, SUBCOMMAND_KEY } from "../types.ts";
+import { arg } from "../values/arguments.ts";
 import { parseInteger } from "../values/members.ts";
 import { Items, Refusal } from "../values/value.ts";
-import { arg, command, type ValueCommand, valueCommands } from "../values/value-command.ts";
 import { word } from "../words.ts";
 import { entryReply } from "./entry.ts";
 import { noGroupOf } from "./group-commands.ts";
@@ -27,7 +27,7 @@ const NODE_ENTRIES = 100;
 type RunOnStream = (stream: Stream, args: Args, nowMs: number) => Reply;
 
 const onStream =
-  (run: RunOnStream): ValueCommand["run"] =>
+  (run: RunOnStream): Handler =>
   (context, slot, args) => {
     const stream = Stream.find(context, slot, arg(args, 1));
     if (stream === undefined) throw new Refusal(NO_SUCH_KEY);
@@ -161,58 +161,61 @@ const about: RunOnStream = (stream, args) => {
   return mapOf([...whole, ["entries", entries(stream, count)], ["groups", array(found.items)]]);
 };
 
-const KEY = { keys: { first: 2, last: 2, step: 1 } } as const;
-const ACCESS = "RO access";
-
-const subcommands: readonly ValueCommand[] = [
-  command(
-    "xinfo|consumers",
-    470,
-    4,
-    "readonly",
-    "5.0.0",
-    "array",
-    "O(M log N) with M consumers and N pending entries",
-    ACCESS,
-    "The consumers of a group, how many entries each has, and how long it has been idle.",
-    onStream(consumers),
-    { ...KEY, tips: [CHANGES] },
-  ),
-  command(
-    "xinfo|groups",
-    471,
-    3,
-    "readonly",
-    "5.0.0",
-    "array",
-    "O(M log N) with M groups and N pending entries",
-    ACCESS,
-    "The groups, what each was given last, and how many entries are pending or still to come.",
-    onStream(groups),
-    KEY,
-  ),
-  command(
-    "xinfo|stream",
-    472,
-    -3,
-    "readonly",
-    "5.0.0",
-    "map",
-    "O(log N) with N entries; FULL: O(M log N) with M entries, groups and consumers in the answer",
-    ACCESS,
-    "Length, ids and ends of a stream. FULL: with all groups, and the first COUNT entries of each list.",
-    onStream(about),
-    KEY,
-  ),
-];
-
-export const infoContainer: CommandSpec = container({
+export const infoContainer: CommandSpec = defineCommand("stream", {
   name: "xinfo",
+  syntax: "XINFO subcommand [argument ...]",
+  summary: "Inspects streams and consumer groups.",
   since: "5.0.0",
-  family: "stream",
-  summary: "Container of commands about what a stream is made of.",
+  arity: -2,
+  flags: [],
   subcommands: [
-    ...valueCommands("stream", subcommands),
-    rowsOf("stream", "xinfo")("help", 2, ["loading", "stale"], "5.0.0", "Lists the subcommands."),
+    {
+      name: "xinfo|consumers",
+      syntax: "XINFO CONSUMERS key group",
+      summary: "Lists the consumers of a group, with their pending counts and idle times.",
+      since: "5.0.0",
+      complexity: "O(M log N) for M consumers and N pending entries",
+      opcode: 470,
+      level: 2,
+      arity: 4,
+      flags: ["readonly"],
+      keys: SUBCOMMAND_KEY,
+      keyUses: ["RO access"],
+      replies: ["array"],
+      tips: [CHANGES],
+      run: onStream(consumers),
+    },
+    {
+      name: "xinfo|groups",
+      syntax: "XINFO GROUPS key",
+      summary: "Lists the consumer groups of a stream, with their last delivered IDs, pending counts and lag.",
+      since: "5.0.0",
+      complexity: "O(M log N) for M groups and N pending entries",
+      opcode: 471,
+      level: 2,
+      arity: 3,
+      flags: ["readonly"],
+      keys: SUBCOMMAND_KEY,
+      keyUses: ["RO access"],
+      replies: ["array"],
+      run: onStream(groups),
+    },
+    {
+      name: "xinfo|stream",
+      syntax: "XINFO STREAM key [FULL [COUNT count]]",
+      summary:
+        "Returns a stream's length, IDs, and first and last entry. FULL returns its entries and consumer groups.",
+      since: "5.0.0",
+      complexity: "O(log N) for N entries; FULL: O(M log N) to return M entries, groups and consumers",
+      opcode: 472,
+      level: 2,
+      arity: -3,
+      flags: ["readonly"],
+      keys: SUBCOMMAND_KEY,
+      keyUses: ["RO access"],
+      replies: ["map"],
+      run: onStream(about),
+    },
+    helpCommand("xinfo", "5.0.0"),
   ],
 });

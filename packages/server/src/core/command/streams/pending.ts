@@ -1,11 +1,12 @@
 import { compareBytes, type Slot } from "../../base/index.ts";
+import { defineCommands } from "../define.ts";
 import { errorReply, quoted, SYNTAX_ERROR } from "../errors.ts";
 import { array, bulk, bulkText, integer } from "../replies.ts";
 import { CHANGES } from "../tips.ts";
-import { type CommandContext, NIL, NIL_ARRAY, type Reply } from "../types.ts";
+import { type CommandContext, type CommandSpec, NIL, NIL_ARRAY, ONE_KEY, type Reply } from "../types.ts";
+import { arg } from "../values/arguments.ts";
 import { parseInteger } from "../values/members.ts";
 import { Items, Refusal } from "../values/value.ts";
-import { arg, command, type ValueCommand } from "../values/value-command.ts";
 import { word } from "../words.ts";
 import { Group, type Pending } from "./groups.ts";
 import { type EntryId, idReply, parseEnd, parseStart } from "./id.ts";
@@ -108,18 +109,22 @@ function pending(context: CommandContext, slot: Slot, args: Args): Reply {
   return search === undefined ? summary(group) : list(group, search, context.nowMs);
 }
 
-export const pendingCommands: readonly ValueCommand[] = [
-  command(
-    "xpending",
-    467,
-    -3,
-    "readonly",
-    "5.0.0",
-    "array",
-    "O(log N + M) with N pending entries and M in the answer, or M consumers",
-    "RO access",
-    "How many entries of a group are pending, and with whom; with a range and a number: which ones. IDLE: that were given long ago.",
-    pending,
-    { parse: searchOf, tips: [CHANGES] },
-  ),
-];
+export const pendingCommands: readonly CommandSpec[] = defineCommands("stream", [
+  {
+    name: "xpending",
+    syntax: "XPENDING key group [[IDLE min-idle-time] start end count [consumer]]",
+    summary: "Summarizes the pending entries of a consumer group, or lists those in a range of IDs.",
+    since: "5.0.0",
+    complexity: "O(log N + M) for N pending entries and M returned entries or consumers",
+    opcode: 467,
+    level: 2,
+    arity: -3,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    tips: [CHANGES],
+    parse: searchOf,
+    run: pending,
+  },
+]);

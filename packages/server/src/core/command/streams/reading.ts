@@ -1,11 +1,12 @@
 import { compareBytes, latin1, type Slot } from "../../base/index.ts";
+import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
 import { array, integer } from "../replies.ts";
-import { type CommandContext, NIL_ARRAY, type Reply } from "../types.ts";
+import { type CommandContext, type CommandSpec, type Handler, NIL_ARRAY, ONE_KEY, type Reply } from "../types.ts";
+import { arg, refuseSyntax } from "../values/arguments.ts";
 import { parseInteger } from "../values/members.ts";
 import { packer } from "../values/packer.ts";
 import { Refusal } from "../values/value.ts";
-import { arg, command, refuseSyntax, type ValueCommand } from "../values/value-command.ts";
 import { isWord } from "../words.ts";
 import { Batch } from "./batch.ts";
 import { packEntry } from "./entry.ts";
@@ -47,7 +48,7 @@ function packEntries(from: EntryId, to: EntryId, isReverse: boolean, count: numb
 }
 
 const range =
-  (isReverse: boolean): ValueCommand["run"] =>
+  (isReverse: boolean): Handler =>
   (context, slot, args) => {
     const { from, to, count } = rangeOf(args, isReverse);
     if (!reading.find(context, slot, arg(args, 0))) return array([]);
@@ -85,59 +86,69 @@ function read(context: CommandContext, slot: Slot, args: Args): Reply {
   return batch.reply;
 }
 
-const TAKEN = "O(log N + M) with N entries in the stream and M in the answer";
-const ACCESS = "RO access";
-
-export const readingCommands: readonly ValueCommand[] = [
-  command(
-    "xlen",
-    454,
-    2,
-    "readonly fast",
-    "5.0.0",
-    "integer",
-    "O(1)",
-    "RO",
-    "How many entries there are.",
-    (context, slot, args) => integer(reading.count(context, slot, arg(args, 0))),
-  ),
-  command(
-    "xrange",
-    455,
-    -4,
-    "readonly",
-    "5.0.0",
-    "array nilArray",
-    TAKEN,
-    ACCESS,
-    "Entries from one id to another; - and +: the first and the last one; COUNT: so many.",
-    range(false),
-    { parse: (args) => rangeOf(args, false), isReplyOwn: true },
-  ),
-  command(
-    "xrevrange",
-    456,
-    -4,
-    "readonly",
-    "5.0.0",
-    "array nilArray",
-    TAKEN,
-    ACCESS,
-    "The same from the last one back, whose id comes first.",
-    range(true),
-    { parse: (args) => rangeOf(args, true), isReplyOwn: true },
-  ),
-  command(
-    "xread",
-    457,
-    -4,
-    "readonly blocking",
-    "5.0.0",
-    "named nilArray",
-    TAKEN,
-    ACCESS,
-    "Entries behind an id of each of several streams ($: the last one). COUNT: so many of each; BLOCK: waits for so many milliseconds until there are some.",
-    read,
-    waitsForEntries(false),
-  ),
-];
+export const readingCommands: readonly CommandSpec[] = defineCommands("stream", [
+  {
+    name: "xlen",
+    syntax: "XLEN key",
+    summary: "Returns the number of entries in a stream.",
+    since: "5.0.0",
+    complexity: "O(1)",
+    opcode: 454,
+    level: 2,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    run: (context, slot, args) => integer(reading.count(context, slot, arg(args, 0))),
+  },
+  {
+    name: "xrange",
+    syntax: "XRANGE key start end [COUNT count]",
+    summary: "Returns the entries between two IDs. The IDs - and + are the lowest and the highest one.",
+    since: "5.0.0",
+    complexity: "O(log N + M) to return M of N entries",
+    opcode: 455,
+    level: 2,
+    arity: -4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array", "nilArray"],
+    isReplyOwn: true,
+    parse: (args) => rangeOf(args, false),
+    run: range(false),
+  },
+  {
+    name: "xrevrange",
+    syntax: "XREVRANGE key end start [COUNT count]",
+    summary: "Returns the entries between two IDs, newest first.",
+    since: "5.0.0",
+    complexity: "O(log N + M) to return M of N entries",
+    opcode: 456,
+    level: 2,
+    arity: -4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array", "nilArray"],
+    isReplyOwn: true,
+    parse: (args) => rangeOf(args, true),
+    run: range(true),
+  },
+  {
+    name: "xread",
+    syntax: "XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
+    summary: "Returns the entries after an ID in each stream. The ID $ is the last one. BLOCK waits for new entries.",
+    since: "5.0.0",
+    complexity: "O(log N + M) to return M of N entries",
+    opcode: 457,
+    level: 2,
+    arity: -4,
+    flags: ["readonly", "blocking"],
+    keyUses: ["RO access"],
+    replies: ["named", "nilArray"],
+    ...waitsForEntries(false),
+    run: read,
+  },
+]);

@@ -1,9 +1,20 @@
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { RowKind } from "../../store/index.ts";
+import { defineInternalCommand, type KeyLayout, type ShardCommand } from "../define.ts";
 import { array, integer } from "../replies.ts";
-import { type Blocking, type CommandSpec, NIL, type Reply, ZERO } from "../types.ts";
-import { checked } from "../values/value.ts";
-import { arg, type ValueCommand, valueCommands } from "../values/value-command.ts";
+import {
+  ALL_KEYS,
+  type Blocking,
+  type CommandSpec,
+  type Handler,
+  type KeyPositions,
+  NIL,
+  ONE_KEY,
+  type Reply,
+  ZERO,
+} from "../types.ts";
+import { arg } from "../values/arguments.ts";
+import { checked, onValues } from "../values/value.ts";
 import { Group } from "./groups.ts";
 import { type EntryId, ID_ZERO, idOf, idReply, nextId } from "./id.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
@@ -28,17 +39,24 @@ function mark(kind: number, rest: Uint8Array): Uint8Array {
 /** Whether everybody who waits for this gets it. What a group is given, one of its consumers gets. */
 export const isForAll = (given: Uint8Array): boolean => given[0] === BEHIND_ID;
 
-/** Reads that no client names. */
-const internal = (name: string, opcode: number, arity: number, run: ValueCommand["run"]): CommandSpec => {
-  const about = { flags: "readonly", since: "", summary: "", replies: "array integer", complexity: "", uses: ["RO"] };
-  return valueCommands("internal", [{ name, opcode, arity, run, ...about }])[0] as CommandSpec;
-};
+/** Declares a read on streams that nodes send and clients cannot. */
+const internal = (name: string, opcode: number, arity: number, keys: KeyPositions, run: Handler): CommandSpec =>
+  defineInternalCommand({
+    name,
+    opcode,
+    level: 2,
+    arity,
+    flags: ["readonly"],
+    keys,
+    isOnMembers: true,
+    run: onValues(run),
+  });
 
 /**
  * Of a key and a mark, how many entries there are for those who wait for this. Null: there is no such group any more. The shard's leader
  * asks itself.
  */
-export const entriesReady: CommandSpec = internal("streams.ready", 0, 3, (context, slot, args) => {
+export const entriesReady: CommandSpec = internal("streams.ready", 0, 3, ONE_KEY, (context, slot, args) => {
   const given = arg(args, 1);
   const stream = Stream.find(context, slot, arg(args, 0));
   const rest = given.subarray(1);
@@ -49,12 +67,9 @@ export const entriesReady: CommandSpec = internal("streams.ready", 0, 3, (contex
 });
 
 /** The last ids of streams, which `$` means at the moment at which a client begins to wait. */
-const lastIds: CommandSpec = {
-  ...internal("streams.last", 458, -2, (context, slot, args) =>
-    array(args.map((key) => idReply(Stream.find(context, slot, key)?.lastId ?? ID_ZERO))),
-  ),
-  keys: { first: 1, last: -1, step: 1 },
-};
+const lastIds = internal("streams.last", 458, -2, ALL_KEYS, (context, slot, args) =>
+  array(args.map((key) => idReply(Stream.find(context, slot, key)?.lastId ?? ID_ZERO))),
+);
 
 export const streamInternals: { readonly lastIds: CommandSpec } = { lastIds };
 
@@ -94,7 +109,9 @@ function waitOf(args: Args, isOfGroup: boolean): Blocking | undefined {
 }
 
 /** Of XREAD and XREADGROUP, whose keys are the first half of what stands behind STREAMS. */
-export const waitsForEntries = (isOfGroup: boolean): Partial<ValueCommand> => ({
+export const waitsForEntries = (
+  isOfGroup: boolean,
+): KeyLayout & Pick<ShardCommand, "parse" | "checkFromLevel3" | "blocks"> => ({
   keys: { first: 0, last: 0, step: 0 },
   keysIn: (args) => readOptions(args, isOfGroup).keys,
   keyWord: { word: "STREAMS", from: isOfGroup ? 4 : 1 },

@@ -1,11 +1,12 @@
 import { compareBytes } from "../../base/index.ts";
+import { defineCommands } from "../define.ts";
 import { err, SYNTAX_ERROR, wrongArity } from "../errors.ts";
 import { integer } from "../replies.ts";
 import { CHANGES } from "../tips.ts";
-import { NIL, OK, type Reply, ZERO } from "../types.ts";
+import { type CommandSpec, type Handler, NIL, OK, ONE_KEY, type Reply, ZERO } from "../types.ts";
+import { arg } from "../values/arguments.ts";
 import { parseFrom, parseInteger } from "../values/members.ts";
 import { Refusal } from "../values/value.ts";
-import { arg, command, type ValueCommand } from "../values/value-command.ts";
 import { word } from "../words.ts";
 import { encodeFields } from "./entry.ts";
 import { type EntryId, firstAlike, ID_ZERO, idAt, idReply, isZero, type NewId, nextId, parseId } from "./id.ts";
@@ -46,7 +47,7 @@ function idFor({ lastId }: Pick<Stream, "lastId">, given: NewId, nowMs: number):
   throw new Refusal(NOT_ABOVE_LAST);
 }
 
-const add: ValueCommand["run"] = (context, slot, args) => {
+const add: Handler = (context, slot, args) => {
   const { trimming, onlyOld, id: given, fields } = addition(args);
   if (reading.begin(context, slot, arg(args, 0)) && staysWhole(reading.tree, reading.tree.count + 1, trimming)) {
     const id = idFor(reading, given, context.nowMs);
@@ -61,7 +62,7 @@ const add: ValueCommand["run"] = (context, slot, args) => {
   return idReply(id);
 };
 
-const trimNow: ValueCommand["run"] = (context, slot, args) => {
+const trimNow: Handler = (context, slot, args) => {
   const { trimming } = trimOptions(args, false);
   const stream = Stream.find(context, slot, arg(args, 0));
   if (stream === undefined || trimming === undefined) return ZERO;
@@ -70,7 +71,7 @@ const trimNow: ValueCommand["run"] = (context, slot, args) => {
   return integer(gone);
 };
 
-const remove: ValueCommand["run"] = (context, slot, args) => {
+const remove: Handler = (context, slot, args) => {
   const stream = Stream.find(context, slot, arg(args, 0));
   if (stream === undefined) return ZERO;
   let removed = 0;
@@ -117,7 +118,7 @@ function setting(args: Args): Setting {
   return { id, added, deletedId };
 }
 
-const setId: ValueCommand["run"] = (context, slot, args): Reply => {
+const setId: Handler = (context, slot, args): Reply => {
   const { id, added, deletedId } = setting(args);
   const stream = Stream.find(context, slot, arg(args, 0));
   if (stream === undefined) throw new Refusal(NO_SUCH_KEY);
@@ -133,58 +134,73 @@ const setId: ValueCommand["run"] = (context, slot, args): Reply => {
   return OK;
 };
 
-const LOG = "O(log N) with N entries in the stream";
-
-export const writingCommands: readonly ValueCommand[] = [
-  command(
-    "xadd",
-    450,
-    -5,
-    "write denyoom fast",
-    "5.0.0",
-    "bulk nil",
-    LOG,
-    "RW update",
-    "Appends an entry and answers its id: *, ms-* or a given one. NOMKSTREAM: only to an old stream; MAXLEN MINID: cuts off the first ones (~: only when a hundred are too many).",
-    add,
-    { parse: addition, tips: [CHANGES], isReplyOwn: true },
-  ),
-  command(
-    "xtrim",
-    451,
-    -4,
-    "write",
-    "5.0.0",
-    "integer",
-    LOG,
-    "RW delete",
-    "Cuts off the first entries: all but MAXLEN, or those below MINID; what it removes costs nothing.",
-    trimNow,
-    { parse: (args) => trimOptions(args, false), tips: [CHANGES] },
-  ),
-  command(
-    "xdel",
-    452,
-    -3,
-    "write fast",
-    "5.0.0",
-    "integer",
-    "O(M log N) with M ids and N entries in the stream",
-    "RW delete",
-    "Deletes entries, and answers how many there were.",
-    remove,
-  ),
-  command(
-    "xsetid",
-    453,
-    -3,
-    "write denyoom fast",
-    "5.0.0",
-    "simple",
-    LOG,
-    "RW update",
-    "Says what the last id was; ENTRIESADDED, MAXDELETEDID: how many entries there were, and the highest deleted one.",
-    setId,
-    { parse: setting },
-  ),
-];
+export const writingCommands: readonly CommandSpec[] = defineCommands("stream", [
+  {
+    name: "xadd",
+    syntax:
+      "XADD key [NOMKSTREAM] [<MAXLEN | MINID> [= | ~] threshold [LIMIT count]] <* | id> field value [field value ...]",
+    summary:
+      "Appends an entry to a stream and returns its ID. With ~, trimming waits until 100 entries can be removed.",
+    since: "5.0.0",
+    complexity: "O(log N) for a stream of N entries",
+    opcode: 450,
+    level: 2,
+    arity: -5,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["bulk", "nil"],
+    tips: [CHANGES],
+    isReplyOwn: true,
+    parse: addition,
+    run: add,
+  },
+  {
+    name: "xtrim",
+    syntax: "XTRIM key <MAXLEN | MINID> [= | ~] threshold [LIMIT count]",
+    summary: "Removes the oldest entries, down to a length or up to an ID. They are freed in the background.",
+    since: "5.0.0",
+    complexity: "O(log N) for a stream of N entries",
+    opcode: 451,
+    level: 2,
+    arity: -4,
+    flags: ["write"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["integer"],
+    tips: [CHANGES],
+    parse: (args) => trimOptions(args, false),
+    run: trimNow,
+  },
+  {
+    name: "xdel",
+    syntax: "XDEL key id [id ...]",
+    summary: "Deletes entries and returns how many existed.",
+    since: "5.0.0",
+    complexity: "O(M log N) for M IDs in a stream of N entries",
+    opcode: 452,
+    level: 2,
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["integer"],
+    run: remove,
+  },
+  {
+    name: "xsetid",
+    syntax: "XSETID key last-id [ENTRIESADDED entries-added] [MAXDELETEDID max-deleted-id]",
+    summary: "Sets the last generated ID of a stream.",
+    since: "5.0.0",
+    complexity: "O(log N) for a stream of N entries",
+    opcode: 453,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["simple"],
+    parse: setting,
+    run: setId,
+  },
+]);

@@ -19,7 +19,6 @@ import {
   type CommandContext,
   type CommandSpec,
   commandByName,
-  detailsOf,
   NOT_RESIDENT,
   type Reply,
   type RowChange,
@@ -140,8 +139,8 @@ export class Rows implements CommandContext {
     const reply = spec.run?.(this, at, bytes) as Reply | typeof NOT_RESIDENT;
     if (reply !== NOT_RESIDENT) this.scripts.commit();
     this.#values = undefined;
-    if (reply !== NOT_RESIDENT && reply.type !== "error" && !detailsOf(spec)?.replies.includes(reply.type)) {
-      throw new Error(`the details of ${name} do not name ${reply.type}`);
+    if (reply !== NOT_RESIDENT && reply.type !== "error" && !spec.replies.includes(reply.type)) {
+      throw new Error(`${name} does not declare the reply type ${reply.type}`);
     }
     return reply;
   }

@@ -1,8 +1,10 @@
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import { RowKind } from "../../store/index.ts";
+import { defineCommands, type KeyLayout, type ShardCommand } from "../define.ts";
 import { array } from "../replies.ts";
 import { secondsOutOfRange, TIMEOUT_NEGATIVE, TIMEOUT_NOT_A_FLOAT, TIMEOUT_TEXT_BYTES_MAX } from "../timeouts.ts";
-import { type Blocking, type CommandSpec, NIL_ARRAY, type Reply } from "../types.ts";
+import { type Blocking, type CommandSpec, type Handler, NIL_ARRAY, type Reply, TWO_KEYS } from "../types.ts";
+import { arg } from "./arguments.ts";
 import {
   manyPop as manyElements,
   moveElement,
@@ -12,9 +14,8 @@ import {
   popFromMany as takeFromMany,
 } from "./list-ends.ts";
 import { keysBehindNumber } from "./numbered-keys.ts";
-import { manyPop as manyMembers, popFromMany } from "./sorted-set-basic.ts";
-import { Refusal } from "./value.ts";
-import { arg, command, type ValueCommand, valueCommands } from "./value-command.ts";
+import { manyPop as manyMembers, popFromMany } from "./sorted-set-pop.ts";
+import { checked, Refusal } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -36,7 +37,7 @@ const keysBefore = (args: Args): Args => args.slice(0, -1);
 
 /** The first element or member of the first key that has some: the key, and what `take` answers of it. */
 const popFirst =
-  (side: Side): ValueCommand["run"] =>
+  (side: Side): Handler =>
   (context, slot, args) => {
     const taken = takeFromMany(context, slot, { keys: keysBefore(args), side, count: 1 });
     const [key, items] = itemsOf(taken);
@@ -44,7 +45,7 @@ const popFirst =
   };
 
 const popBest =
-  (isMax: boolean): ValueCommand["run"] =>
+  (isMax: boolean): Handler =>
   (context, slot, args) => {
     const taken = popFromMany(context, slot, { keys: keysBefore(args), isMax, count: 1 });
     const [key, items] = itemsOf(taken);
@@ -65,15 +66,19 @@ const LIST_KEYS = waitsForOne(RowKind.list);
 const SORTED_KEYS = waitsForOne(RowKind.sortedSet);
 const FIRST_KEY = (args: Args): Blocking => ({ ...LIST_KEYS([arg(args, 0), last(args)]), from: () => args });
 
-const TAKE = "RW access delete";
-const MOVE = [TAKE, "RW insert"];
-const TAKEN = "O(M log N) with M elements that are taken and N in the key";
-const UNTIL = "waits until there is one, or for so many seconds";
-const ALL_BUT_LAST = { keys: { first: 1, last: -2, step: 1 } } as const;
-const TWO = { keys: { first: 1, last: 2, step: 1 } } as const;
-
 type Blocks = NonNullable<CommandSpec["blocks"]>;
-const checked = (blocks: Blocks): Pick<ValueCommand, "blocks" | "parse"> => ({ blocks, parse: blocks });
+type BlockingHooks = Pick<ShardCommand, "blocks" | "parse" | "checkFromLevel3">;
+
+/** The hooks of a blocking command. From level 3 on, the timeout must be in range. As in Valkey, it is checked last. */
+function blockingHooks(blocks: Blocks, parse: (args: Args) => unknown = blocks, timeoutOf = last): BlockingHooks {
+  const check = checked(parse);
+  const checkFromLevel3 = (args: Args): Reply | undefined => {
+    const refusal = check(args);
+    if (refusal !== undefined && refusal !== TIMEOUT_NOT_A_FLOAT) return refusal;
+    return secondsOutOfRange(timeoutOf(args)) ?? refusal;
+  };
+  return { blocks, parse, checkFromLevel3 };
+}
 
 const ONE = latin1Bytes("1");
 const COUNT = latin1Bytes("COUNT");
@@ -82,9 +87,8 @@ const COUNT = latin1Bytes("COUNT");
 const timeoutFirst = (
   kind: RowKind,
   parse: (args: Args) => { readonly keys: Args; readonly count: number },
-): Partial<ValueCommand> => ({
-  ...keysBehindNumber(1),
-  ...checked((args) => {
+): BlockingHooks & KeyLayout => {
+  const blocks: Blocks = (args) => {
     const { keys, count } = parse(args);
     const end = arg(args, 2 + keys.length);
     const from = (at: number, most: number): Args => [
@@ -96,132 +100,141 @@ const timeoutFirst = (
       latin1Bytes(`${Math.min(count, most)}`),
     ];
     return { kind, keys, timeoutMs: parseTimeout(arg(args, 0)), most: count, from };
-  }),
-});
-
-const listCommands: readonly ValueCommand[] = [
-  command(
-    "blpop",
-    420,
-    -3,
-    "write noscript blocking",
-    "2.0.0",
-    "array nilArray",
-    TAKEN,
-    TAKE,
-    `As LPOP from the first list that has an element; ${UNTIL}.`,
-    popFirst("left"),
-    { ...ALL_BUT_LAST, ...checked(LIST_KEYS) },
-  ),
-  command(
-    "brpop",
-    421,
-    -3,
-    "write noscript blocking",
-    "2.0.0",
-    "array nilArray",
-    TAKEN,
-    TAKE,
-    `As RPOP from the first list that has an element; ${UNTIL}.`,
-    popFirst("right"),
-    { ...ALL_BUT_LAST, ...checked(LIST_KEYS) },
-  ),
-  command(
-    "brpoplpush",
-    422,
-    4,
-    "write denyoom noscript blocking",
-    "2.2.0",
-    "bulk nil nilArray",
-    TAKEN,
-    MOVE,
-    `As RPOPLPUSH; ${UNTIL}.`,
-    (context, slot, args) => moveElement(context, slot, popAndPush(args)),
-    { ...TWO, ...checked(FIRST_KEY) },
-  ),
-  command(
-    "blmove",
-    423,
-    6,
-    "write denyoom noscript blocking",
-    "6.2.0",
-    "bulk nil nilArray",
-    TAKEN,
-    MOVE,
-    `As LMOVE; ${UNTIL}.`,
-    (context, slot, args) => moveElement(context, slot, moveOf(args)),
-    { ...TWO, blocks: FIRST_KEY, parse: (args) => [moveOf(args), FIRST_KEY(args)] },
-  ),
-  command(
-    "blmpop",
-    424,
-    -5,
-    "write blocking",
-    "7.0.0",
-    "array nilArray",
-    TAKEN,
-    TAKE,
-    `As LMPOP; ${UNTIL}, which come first.`,
-    (context, slot, args) => takeFromMany(context, slot, manyElements(args, 1)),
-    timeoutFirst(RowKind.list, (args) => manyElements(args, 1)),
-  ),
-];
-
-const sortedSetCommands: readonly ValueCommand[] = [
-  command(
-    "bzpopmin",
-    380,
-    -3,
-    "write noscript blocking fast",
-    "5.0.0",
-    "array nilArray",
-    TAKEN,
-    TAKE,
-    `As ZPOPMIN from the first sorted set that has a member; ${UNTIL}.`,
-    popBest(false),
-    { ...ALL_BUT_LAST, ...checked(SORTED_KEYS) },
-  ),
-  command(
-    "bzpopmax",
-    381,
-    -3,
-    "write noscript blocking fast",
-    "5.0.0",
-    "array nilArray",
-    TAKEN,
-    TAKE,
-    `As ZPOPMAX from the first sorted set that has a member; ${UNTIL}.`,
-    popBest(true),
-    { ...ALL_BUT_LAST, ...checked(SORTED_KEYS) },
-  ),
-  command(
-    "bzmpop",
-    382,
-    -5,
-    "write blocking",
-    "7.0.0",
-    "array nilArray",
-    TAKEN,
-    TAKE,
-    `As ZMPOP; ${UNTIL}, which come first.`,
-    (context, slot, args) => popFromMany(context, slot, manyMembers(args, 1)),
-    timeoutFirst(RowKind.sortedSet, (args) => manyMembers(args, 1)),
-  ),
-];
-
-/** From level 3 on a timeout must be in range. As in Valkey, it is the last argument to be checked. */
-function withTimeoutInRange(spec: CommandSpec): CommandSpec {
-  const checkFromLevel3 = (args: Args): Reply | undefined => {
-    const refusal = spec.check?.(args);
-    if (refusal !== undefined && refusal !== TIMEOUT_NOT_A_FLOAT) return refusal;
-    // Where the keys follow their number, the timeout comes first.
-    return secondsOutOfRange(spec.keysIn === undefined ? last(args) : arg(args, 0)) ?? refusal;
   };
-  return { ...spec, checkFromLevel3 };
-}
+  return { ...keysBehindNumber(1), ...blockingHooks(blocks, blocks, (args) => arg(args, 0)) };
+};
 
-/** Of families "list" and "sorted-set": those that wait. What runs on a shard answers at once; the client's node waits (`keyspace/blocking`). */
-export const blockingCommands: readonly CommandSpec[] = [
-  ...valueCommands("list", listCommands),
-  ...valueCommands("sorted-set", sortedSetCommands),
-].map(withTimeoutInRange);
+const listCommands: readonly CommandSpec[] = defineCommands("list", [
+  {
+    name: "blpop",
+    syntax: "BLPOP key [key ...] timeout",
+    summary: "Pops the head of the first non-empty list. Blocks for up to timeout seconds while all are empty.",
+    since: "2.0.0",
+    complexity: "O(M log N) to pop M of N elements",
+    opcode: 420,
+    level: 2,
+    arity: -3,
+    flags: ["write", "noscript", "blocking"],
+    keys: { first: 1, last: -2, step: 1 },
+    keyUses: ["RW access delete"],
+    replies: ["array", "nilArray"],
+    ...blockingHooks(LIST_KEYS),
+    run: popFirst("left"),
+  },
+  {
+    name: "brpop",
+    syntax: "BRPOP key [key ...] timeout",
+    summary: "Pops the tail of the first non-empty list. Blocks for up to timeout seconds while all are empty.",
+    since: "2.0.0",
+    complexity: "O(M log N) to pop M of N elements",
+    opcode: 421,
+    level: 2,
+    arity: -3,
+    flags: ["write", "noscript", "blocking"],
+    keys: { first: 1, last: -2, step: 1 },
+    keyUses: ["RW access delete"],
+    replies: ["array", "nilArray"],
+    ...blockingHooks(LIST_KEYS),
+    run: popFirst("right"),
+  },
+  {
+    name: "brpoplpush",
+    syntax: "BRPOPLPUSH source destination timeout",
+    summary: "Works like RPOPLPUSH, but blocks for up to timeout seconds while the source is empty.",
+    since: "2.2.0",
+    complexity: "O(M log N) to pop M of N elements",
+    opcode: 422,
+    level: 2,
+    arity: 4,
+    flags: ["write", "denyoom", "noscript", "blocking"],
+    keys: TWO_KEYS,
+    keyUses: ["RW access delete", "RW insert"],
+    replies: ["bulk", "nil", "nilArray"],
+    ...blockingHooks(FIRST_KEY),
+    run: (context, slot, args) => moveElement(context, slot, popAndPush(args)),
+  },
+  {
+    name: "blmove",
+    syntax: "BLMOVE source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
+    summary: "Works like LMOVE, but blocks for up to timeout seconds while the source is empty.",
+    since: "6.2.0",
+    complexity: "O(M log N) to pop M of N elements",
+    opcode: 423,
+    level: 2,
+    arity: 6,
+    flags: ["write", "denyoom", "noscript", "blocking"],
+    keys: TWO_KEYS,
+    keyUses: ["RW access delete", "RW insert"],
+    replies: ["bulk", "nil", "nilArray"],
+    ...blockingHooks(FIRST_KEY, (args) => [moveOf(args), FIRST_KEY(args)]),
+    run: (context, slot, args) => moveElement(context, slot, moveOf(args)),
+  },
+  {
+    name: "blmpop",
+    syntax: "BLMPOP timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
+    summary: "Works like LMPOP, but blocks for up to timeout seconds while all lists are empty.",
+    since: "7.0.0",
+    complexity: "O(M log N) to pop M of N elements",
+    opcode: 424,
+    level: 2,
+    arity: -5,
+    flags: ["write", "blocking"],
+    keyUses: ["RW access delete"],
+    replies: ["array", "nilArray"],
+    ...timeoutFirst(RowKind.list, (args) => manyElements(args, 1)),
+    run: (context, slot, args) => takeFromMany(context, slot, manyElements(args, 1)),
+  },
+]);
+
+const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
+  {
+    name: "bzpopmin",
+    syntax: "BZPOPMIN key [key ...] timeout",
+    summary: "Runs ZPOPMIN on the first non-empty sorted set. Blocks for up to timeout seconds while all are empty.",
+    since: "5.0.0",
+    complexity: "O(M log N) to pop M of N elements",
+    opcode: 380,
+    level: 2,
+    arity: -3,
+    flags: ["write", "noscript", "blocking", "fast"],
+    keys: { first: 1, last: -2, step: 1 },
+    keyUses: ["RW access delete"],
+    replies: ["array", "nilArray"],
+    ...blockingHooks(SORTED_KEYS),
+    run: popBest(false),
+  },
+  {
+    name: "bzpopmax",
+    syntax: "BZPOPMAX key [key ...] timeout",
+    summary: "Runs ZPOPMAX on the first non-empty sorted set. Blocks for up to timeout seconds while all are empty.",
+    since: "5.0.0",
+    complexity: "O(M log N) to pop M of N elements",
+    opcode: 381,
+    level: 2,
+    arity: -3,
+    flags: ["write", "noscript", "blocking", "fast"],
+    keys: { first: 1, last: -2, step: 1 },
+    keyUses: ["RW access delete"],
+    replies: ["array", "nilArray"],
+    ...blockingHooks(SORTED_KEYS),
+    run: popBest(true),
+  },
+  {
+    name: "bzmpop",
+    syntax: "BZMPOP timeout numkeys key [key ...] <MIN | MAX> [COUNT count]",
+    summary: "Works like ZMPOP, but blocks for up to timeout seconds while all sorted sets are empty.",
+    since: "7.0.0",
+    complexity: "O(M log N) to pop M of N elements",
+    opcode: 382,
+    level: 2,
+    arity: -5,
+    flags: ["write", "blocking"],
+    keyUses: ["RW access delete"],
+    replies: ["array", "nilArray"],
+    ...timeoutFirst(RowKind.sortedSet, (args) => manyMembers(args, 1)),
+    run: (context, slot, args) => popFromMany(context, slot, manyMembers(args, 1)),
+  },
+]);
+
+/** Blocking pops. The handlers never block: they return null, and the client's node waits (`keyspace/blocking.ts`). */
+export const blockingCommands: readonly CommandSpec[] = [...listCommands, ...sortedSetCommands];

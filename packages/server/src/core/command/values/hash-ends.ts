@@ -1,17 +1,18 @@
 import type { Slot } from "../../base/index.ts";
 import { missPage } from "../../tree/index.ts";
+import { defineCommands, type ShardCommand } from "../define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "../errors.ts";
 import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "../expire-time.ts";
 import { type Conditions, conditionsOf, holds } from "../expiry.ts";
 import { parseInt64 } from "../integer-text.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { CHANGES } from "../tips.ts";
-import { type CommandContext, type CommandSpec, NIL, ONE, type Reply, ZERO } from "../types.ts";
+import { type CommandContext, type CommandSpec, type Handler, NIL, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { word } from "../words.ts";
+import { arg, refuseSyntax } from "./arguments.ts";
 import { Hash } from "./hash-value.ts";
 import { HASH } from "./types.ts";
 import { type Answer, eachMember, Items, onValues, Refusal } from "./value.ts";
-import { arg, command, refuseSyntax, type ValueCommand, valueCommands } from "./value-command.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -88,18 +89,13 @@ function expireOptions(args: Args): { readonly conditions: Conditions; readonly 
   return { conditions, fields: fieldsBehind(args, at) };
 }
 
-function expireCommand(name: string, opcode: number, form: ExpireForm, summary: string): ValueCommand {
-  return command(
-    name,
-    opcode,
-    -6,
-    "write denyoom fast",
-    "7.4.0",
-    "array",
-    OF_FIELDS,
-    "RW update",
-    `${summary} NX XX GT LT; FIELDS and how many follow. Answers for each 1, 0 (not changed), 2 (removed) or -2.`,
-    (context, slot, args) => {
+function setExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "parse" | "run"> {
+  return {
+    parse(args) {
+      expireOptions(args);
+      momentOf(name, form, arg(args, 1), 0);
+    },
+    run(context, slot, args) {
       const { conditions, fields } = expireOptions(args);
       const momentMs = momentOf(name, form, arg(args, 1), context.nowMs);
       return eachField(context, slot, arg(args, 0), fields, NO_FIELD, (hash, field) => {
@@ -107,33 +103,15 @@ function expireCommand(name: string, opcode: number, form: ExpireForm, summary: 
         return giveEnd(hash, field, momentMs) ? ONE : REMOVED;
       });
     },
-    {
-      parse(args) {
-        expireOptions(args);
-        momentOf(name, form, arg(args, 1), 0);
-      },
-    },
-  );
+  };
 }
 
-function timeCommand(name: string, opcode: number, form: ExpireForm, summary: string): ValueCommand {
-  return command(
-    name,
-    opcode,
-    -5,
-    "readonly fast",
-    "7.4.0",
-    "array",
-    OF_FIELDS,
-    "RO access",
-    `${summary} -1: never, -2: there is no such field. FIELDS and how many follow.`,
-    (context, slot, args) =>
-      eachField(context, slot, arg(args, 0), timedFields(args), NO_FIELD, ({ endsAtMs }) => {
-        if (endsAtMs === 0) return NO_END;
-        return integer(Math.round((form.relative ? endsAtMs - context.nowMs : endsAtMs) / form.unitMs));
-      }),
-    { parse: timedFields, ...(form.relative && { tips: [CHANGES] }) },
-  );
+function getExpiry(form: ExpireForm): Handler {
+  return (context, slot, args) =>
+    eachField(context, slot, arg(args, 0), timedFields(args), NO_FIELD, ({ endsAtMs }) => {
+      if (endsAtMs === 0) return NO_END;
+      return integer(Math.round((form.relative ? endsAtMs - context.nowMs : endsAtMs) / form.unitMs));
+    });
 }
 
 const FORMS: Readonly<Record<string, ExpireForm>> = { ex: EX, px: PX, exat: EXAT, pxat: PXAT };
@@ -247,81 +225,213 @@ export const lookForEndedFields = (context: CommandContext, slot: Slot, key: Uin
     return ZERO;
   })(context, slot, []);
 
-const OF_FIELDS = "O(N log M) with N fields that are named and M in the hash";
-
-const commands: readonly ValueCommand[] = [
-  expireCommand("hexpire", 316, EX, "Lets fields of a hash end in so many seconds."),
-  expireCommand("hpexpire", 317, PX, "Lets fields of a hash end in so many milliseconds."),
-  expireCommand("hexpireat", 318, EXAT, "Lets fields of a hash end at a Unix time in seconds."),
-  expireCommand("hpexpireat", 319, PXAT, "Lets fields of a hash end at a Unix time in milliseconds."),
-  timeCommand("httl", 320, EX, "Seconds until each field ends;"),
-  timeCommand("hpttl", 321, PX, "Milliseconds until each field ends;"),
-  timeCommand("hexpiretime", 322, EXAT, "The Unix time in seconds at which each field ends;"),
-  timeCommand("hpexpiretime", 323, PXAT, "The Unix time in milliseconds at which each field ends;"),
-  command(
-    "hpersist",
-    324,
-    -5,
-    "write fast",
-    "7.4.0",
-    "array",
-    OF_FIELDS,
-    "RW update",
-    "Lets fields stay that would have ended. FIELDS and how many follow. Answers for each 1, -1 (it does not end) or -2 (there is none).",
-    (context, slot, args) =>
+export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
+  {
+    name: "hexpire",
+    syntax: "HEXPIRE key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
+    summary:
+      "Sets the TTL of fields in seconds. Returns 1 (set), 0 (condition not met), 2 (deleted) or -2 (missing) for " +
+      "each.",
+    since: "7.4.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 316,
+    level: 2,
+    arity: -6,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["array"],
+    ...setExpiry("hexpire", EX),
+  },
+  {
+    name: "hpexpire",
+    syntax: "HPEXPIRE key milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
+    summary: "Sets the TTL of fields in milliseconds. The reply is that of HEXPIRE.",
+    since: "7.4.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 317,
+    level: 2,
+    arity: -6,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["array"],
+    ...setExpiry("hpexpire", PX),
+  },
+  {
+    name: "hexpireat",
+    syntax: "HEXPIREAT key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
+    summary: "Makes fields expire at a Unix time in seconds. The reply is that of HEXPIRE.",
+    since: "7.4.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 318,
+    level: 2,
+    arity: -6,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["array"],
+    ...setExpiry("hexpireat", EXAT),
+  },
+  {
+    name: "hpexpireat",
+    syntax: "HPEXPIREAT key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
+    summary: "Makes fields expire at a Unix time in milliseconds. The reply is that of HEXPIRE.",
+    since: "7.4.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 319,
+    level: 2,
+    arity: -6,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["array"],
+    ...setExpiry("hpexpireat", PXAT),
+  },
+  {
+    name: "httl",
+    syntax: "HTTL key FIELDS numfields field [field ...]",
+    summary: "Returns each field's TTL in seconds, -1 if it has no TTL, or -2 if it is missing.",
+    since: "7.4.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 320,
+    level: 2,
+    arity: -5,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    tips: [CHANGES],
+    parse: timedFields,
+    run: getExpiry(EX),
+  },
+  {
+    name: "hpttl",
+    syntax: "HPTTL key FIELDS numfields field [field ...]",
+    summary: "Returns each field's TTL in milliseconds, -1 if it has no TTL, or -2 if it is missing.",
+    since: "7.4.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 321,
+    level: 2,
+    arity: -5,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    tips: [CHANGES],
+    parse: timedFields,
+    run: getExpiry(PX),
+  },
+  {
+    name: "hexpiretime",
+    syntax: "HEXPIRETIME key FIELDS numfields field [field ...]",
+    summary: "Returns each field's expiry as a Unix time in seconds, -1 if it has no TTL, or -2 if it is missing.",
+    since: "7.4.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 322,
+    level: 2,
+    arity: -5,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    parse: timedFields,
+    run: getExpiry(EXAT),
+  },
+  {
+    name: "hpexpiretime",
+    syntax: "HPEXPIRETIME key FIELDS numfields field [field ...]",
+    summary: "Returns each field's expiry as a Unix time in milliseconds, -1 if it has no TTL, or -2 if it is missing.",
+    since: "7.4.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 323,
+    level: 2,
+    arity: -5,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    parse: timedFields,
+    run: getExpiry(PXAT),
+  },
+  {
+    name: "hpersist",
+    syntax: "HPERSIST key FIELDS numfields field [field ...]",
+    summary: "Removes the TTL of fields. Returns 1 (removed), -1 (no TTL) or -2 (missing) for each.",
+    since: "7.4.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 324,
+    level: 2,
+    arity: -5,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["array"],
+    parse: (args) => onlyFields(args),
+    run: (context, slot, args) =>
       eachField(context, slot, arg(args, 0), onlyFields(args), NO_FIELD, (hash, field) => {
         if (hash.endsAtMs === 0) return NO_END;
         hash.setEnd(field, 0);
         return ONE;
       }),
-    { parse: (args) => onlyFields(args) },
-  ),
-  command(
-    "hgetex",
-    325,
-    -5,
-    "write fast",
-    "8.0.0",
-    "array",
-    OF_FIELDS,
-    "RW access update",
-    "The values of fields, and a new end for these (EX PX EXAT PXAT) or none (PERSIST). FIELDS and how many follow.",
-    getAndSetEnds,
-    { parse: getOptions },
-  ),
-  command(
-    "hsetex",
-    326,
-    -6,
-    "write denyoom fast",
-    "8.0.0",
-    "integer",
-    OF_FIELDS,
-    "RW insert",
-    "Gives fields values and an end (EX PX EXAT PXAT, KEEPTTL: as before), if there is no key (NX) or one (XX), none of the fields (FNX) " +
-      "or all (FXX). FIELDS and how many follow.",
-    setWithEnds,
-    { parse: setOptions },
-  ),
-  command(
-    "hgetdel",
-    327,
-    -5,
-    "write fast",
-    "8.0.0",
-    "array",
-    OF_FIELDS,
-    "RW access delete",
-    "The values of fields, which are removed. FIELDS and how many follow.",
-    (context, slot, args) =>
+  },
+  {
+    name: "hgetex",
+    syntax:
+      "HGETEX key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] " +
+      "FIELDS numfields field [field ...]",
+    summary: "Returns the values of fields and optionally sets or removes their TTL.",
+    since: "8.0.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 325,
+    level: 2,
+    arity: -5,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["array"],
+    parse: getOptions,
+    run: getAndSetEnds,
+  },
+  {
+    name: "hsetex",
+    syntax:
+      "HSETEX key [NX | XX] [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT " +
+      "unix-time-milliseconds | KEEPTTL] FIELDS numfields field value [field value ...]",
+    summary:
+      "Sets fields and their TTL. NX and XX require a new or an existing key; FNX and FXX require that none or all " +
+      "of the fields exist.",
+    since: "8.0.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 326,
+    level: 2,
+    arity: -6,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    parse: setOptions,
+    run: setWithEnds,
+  },
+  {
+    name: "hgetdel",
+    syntax: "HGETDEL key FIELDS numfields field [field ...]",
+    summary: "Deletes fields and returns their values.",
+    since: "8.0.0",
+    complexity: "O(M log N) for M given fields in a hash of N",
+    opcode: 327,
+    level: 2,
+    arity: -5,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access delete"],
+    replies: ["array"],
+    parse: (args) => onlyFields(args),
+    run: (context, slot, args) =>
       eachField(context, slot, arg(args, 0), onlyFields(args), NIL, (hash, field) => {
         const value = bulk(hash.shown);
         hash.remove(field);
         return value;
       }),
-    { parse: (args) => onlyFields(args) },
-  ),
-];
-
-/** Of family "hash": fields that end. */
-export const hashEndCommands: readonly CommandSpec[] = valueCommands("hash", commands);
+  },
+]);

@@ -3,10 +3,10 @@ import { err } from "../errors.ts";
 import { array } from "../replies.ts";
 import { type CommandContext, NIL, type Reply } from "../types.ts";
 import { word } from "../words.ts";
+import { arg, refuseSyntax } from "./arguments.ts";
 import { Hash } from "./hash-value.ts";
 import { eachRandom, parseInteger, RANDOM_MAX } from "./members.ts";
 import { Items, Refusal } from "./value.ts";
-import { arg, refuseSyntax } from "./value-command.ts";
 
 type Args = readonly Uint8Array[];
 

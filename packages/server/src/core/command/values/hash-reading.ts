@@ -1,11 +1,11 @@
 import type { Slot } from "../../base/index.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { type CommandContext, NIL, type Reply, ZERO } from "../types.ts";
+import { arg } from "./arguments.ts";
 import { endOfField, HashChanging, headBytesOf } from "./hash-value.ts";
 import { packer } from "./packer.ts";
 import { HASH } from "./types.ts";
 import { eachMember } from "./value.ts";
-import { arg } from "./value-command.ts";
 
 type Args = readonly Uint8Array[];
 

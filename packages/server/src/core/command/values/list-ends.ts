@@ -1,14 +1,25 @@
 import { bytesEqual, EMPTY_BYTES, type Slot } from "../../base/index.ts";
+import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
 import { array, bulk, integer } from "../replies.ts";
-import { type CommandContext, NIL, NIL_ARRAY, type Reply, ZERO } from "../types.ts";
+import {
+  type CommandContext,
+  type CommandSpec,
+  type Handler,
+  NIL,
+  NIL_ARRAY,
+  ONE_KEY,
+  type Reply,
+  TWO_KEYS,
+  ZERO,
+} from "../types.ts";
 import { word } from "../words.ts";
+import { arg, refuseSyntax } from "./arguments.ts";
 import { Changing } from "./changing.ts";
 import { parseCount, parseFrom } from "./members.ts";
 import { keysBehindNumber, NUMKEYS_POSITIVE, numberedKeys } from "./numbered-keys.ts";
 import { LIST } from "./types.ts";
 import { findValue, Items, mustFit, rowOf, saveAll, Value, valueOf } from "./value.ts";
-import { arg, command, refuseSyntax, type ValueCommand } from "./value-command.ts";
 
 type Args = readonly Uint8Array[];
 export type Side = "left" | "right";
@@ -28,7 +39,7 @@ export const pushOne = (list: Value, side: Side, element: Uint8Array): void =>
 const changing = new Changing(LIST);
 
 const push =
-  (side: Side, onlyOld: boolean): ValueCommand["run"] =>
+  (side: Side, onlyOld: boolean): Handler =>
   (context, slot, args) => {
     if (args.length === 2 && changing.begin(context, slot, arg(args, 0))) {
       const { tree } = changing;
@@ -70,7 +81,7 @@ function popCount(args: Args): number | undefined {
 }
 
 const pop =
-  (side: Side): ValueCommand["run"] =>
+  (side: Side): Handler =>
   (context, slot, args) => {
     const count = popCount(args);
     if (count === undefined && changing.begin(context, slot, arg(args, 0))) {
@@ -156,126 +167,148 @@ export function moveElement(context: CommandContext, slot: Slot, { from, to, fro
   return element;
 }
 
-const CONSTANT = "O(log N) with N elements in the list";
-const PUSHED = "O(M log N) with M elements that are given and N in the list";
-const TAKEN = "O(M) with M elements in the answer";
-const TAKE = "RW access delete";
-const MOVE = [TAKE, "RW insert"];
-const TWO = { keys: { first: 1, last: 2, step: 1 } } as const;
-const PUSH = "write denyoom fast";
-
-export const endCommands: readonly ValueCommand[] = [
-  command(
-    "lpush",
-    400,
-    -3,
-    PUSH,
-    "1.0.0",
-    "integer",
-    PUSHED,
-    "RW insert",
-    "Puts elements before the first one, and answers how many there are.",
-    push("left", false),
-  ),
-  command(
-    "rpush",
-    401,
-    -3,
-    PUSH,
-    "1.0.0",
-    "integer",
-    PUSHED,
-    "RW insert",
-    "Puts elements behind the last one, and answers how many there are.",
-    push("right", false),
-  ),
-  command(
-    "lpushx",
-    402,
-    -3,
-    PUSH,
-    "2.2.0",
-    "integer",
-    PUSHED,
-    "RW insert",
-    "As LPUSH, if there is a list.",
-    push("left", true),
-  ),
-  command(
-    "rpushx",
-    403,
-    -3,
-    PUSH,
-    "2.2.0",
-    "integer",
-    PUSHED,
-    "RW insert",
-    "As RPUSH, if there is a list.",
-    push("right", true),
-  ),
-  command(
-    "lpop",
-    404,
-    -2,
-    "write fast",
-    "1.0.0",
-    "bulk nil array nilArray",
-    TAKEN,
-    TAKE,
-    "Takes the first element, or several.",
-    pop("left"),
-    { parse: popCount, isReplyOwn: true },
-  ),
-  command(
-    "rpop",
-    405,
-    -2,
-    "write fast",
-    "1.0.0",
-    "bulk nil array nilArray",
-    TAKEN,
-    TAKE,
-    "Takes the last element, or several.",
-    pop("right"),
-    { parse: popCount, isReplyOwn: true },
-  ),
-  command(
-    "lmpop",
-    406,
-    -4,
-    "write",
-    "7.0.0",
-    "array nilArray",
-    TAKEN,
-    TAKE,
-    "Takes elements from the LEFT or RIGHT end of the first of several lists that has some.",
-    (context, slot, args) => popFromMany(context, slot, manyPop(args, 0)),
-    { parse: (args) => manyPop(args, 0), ...keysBehindNumber(0) },
-  ),
-  command(
-    "lmove",
-    407,
-    5,
-    "write denyoom",
-    "6.2.0",
-    "bulk nil",
-    CONSTANT,
-    MOVE,
-    "Takes an element from one end of a list, and puts it to an end of the same or another one.",
-    (context, slot, args) => moveElement(context, slot, moveOf(args)),
-    { parse: moveOf, isReplyOwn: true, ...TWO },
-  ),
-  command(
-    "rpoplpush",
-    408,
-    3,
-    "write denyoom",
-    "1.2.0",
-    "bulk nil",
-    CONSTANT,
-    MOVE,
-    "As LMOVE from the RIGHT to the LEFT.",
-    (context, slot, args) => moveElement(context, slot, popAndPush(args)),
-    { isReplyOwn: true, ...TWO },
-  ),
-];
+export const endCommands: readonly CommandSpec[] = defineCommands("list", [
+  {
+    name: "lpush",
+    syntax: "LPUSH key element [element ...]",
+    summary: "Adds elements at the head of a list and returns the new length.",
+    since: "1.0.0",
+    complexity: "O(M log N) to add M elements to a list of N",
+    opcode: 400,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    run: push("left", false),
+  },
+  {
+    name: "rpush",
+    syntax: "RPUSH key element [element ...]",
+    summary: "Adds elements at the tail of a list and returns the new length.",
+    since: "1.0.0",
+    complexity: "O(M log N) to add M elements to a list of N",
+    opcode: 401,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    run: push("right", false),
+  },
+  {
+    name: "lpushx",
+    syntax: "LPUSHX key element [element ...]",
+    summary: "Works like LPUSH, but only if the list exists.",
+    since: "2.2.0",
+    complexity: "O(M log N) to add M elements to a list of N",
+    opcode: 402,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    run: push("left", true),
+  },
+  {
+    name: "rpushx",
+    syntax: "RPUSHX key element [element ...]",
+    summary: "Works like RPUSH, but only if the list exists.",
+    since: "2.2.0",
+    complexity: "O(M log N) to add M elements to a list of N",
+    opcode: 403,
+    level: 2,
+    arity: -3,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    run: push("right", true),
+  },
+  {
+    name: "lpop",
+    syntax: "LPOP key [count]",
+    summary: "Removes and returns elements from the head of a list.",
+    since: "1.0.0",
+    complexity: "O(N) for N returned elements",
+    opcode: 404,
+    level: 2,
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access delete"],
+    replies: ["bulk", "nil", "array", "nilArray"],
+    isReplyOwn: true,
+    parse: popCount,
+    run: pop("left"),
+  },
+  {
+    name: "rpop",
+    syntax: "RPOP key [count]",
+    summary: "Removes and returns elements from the tail of a list.",
+    since: "1.0.0",
+    complexity: "O(N) for N returned elements",
+    opcode: 405,
+    level: 2,
+    arity: -2,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access delete"],
+    replies: ["bulk", "nil", "array", "nilArray"],
+    isReplyOwn: true,
+    parse: popCount,
+    run: pop("right"),
+  },
+  {
+    name: "lmpop",
+    syntax: "LMPOP numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
+    summary: "Pops elements from the first non-empty list.",
+    since: "7.0.0",
+    complexity: "O(N) for N returned elements",
+    opcode: 406,
+    level: 2,
+    arity: -4,
+    flags: ["write"],
+    keyUses: ["RW access delete"],
+    replies: ["array", "nilArray"],
+    parse: (args) => manyPop(args, 0),
+    ...keysBehindNumber(0),
+    run: (context, slot, args) => popFromMany(context, slot, manyPop(args, 0)),
+  },
+  {
+    name: "lmove",
+    syntax: "LMOVE source destination <LEFT | RIGHT> <LEFT | RIGHT>",
+    summary: "Pops an element from a list, pushes it onto the same or another list, and returns it.",
+    since: "6.2.0",
+    complexity: "O(log N) for a list of N elements",
+    opcode: 407,
+    level: 2,
+    arity: 5,
+    flags: ["write", "denyoom"],
+    keys: TWO_KEYS,
+    keyUses: ["RW access delete", "RW insert"],
+    replies: ["bulk", "nil"],
+    isReplyOwn: true,
+    parse: moveOf,
+    run: (context, slot, args) => moveElement(context, slot, moveOf(args)),
+  },
+  {
+    name: "rpoplpush",
+    syntax: "RPOPLPUSH source destination",
+    summary: "Moves the tail of a list to the head of the same or another list, and returns the element.",
+    since: "1.2.0",
+    complexity: "O(log N) for a list of N elements",
+    opcode: 408,
+    level: 2,
+    arity: 3,
+    flags: ["write", "denyoom"],
+    keys: TWO_KEYS,
+    keyUses: ["RW access delete", "RW insert"],
+    replies: ["bulk", "nil"],
+    isReplyOwn: true,
+    run: (context, slot, args) => moveElement(context, slot, popAndPush(args)),
+  },
+]);

@@ -1,16 +1,17 @@
 import { bytesEqual, EMPTY_BYTES, type Slot } from "../../base/index.ts";
 import type { Tree } from "../../tree/index.ts";
+import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
 import { array, bulk, integer } from "../replies.ts";
-import { type CommandContext, NIL, OK, type Reply, ZERO } from "../types.ts";
+import { type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { word } from "../words.ts";
+import { arg, refuseSyntax } from "./arguments.ts";
 import { Changing } from "./changing.ts";
 import { insertAt } from "./list-ends.ts";
 import { parseFrom, parseInteger } from "./members.ts";
 import { packer } from "./packer.ts";
 import { LIST } from "./types.ts";
 import { findValue, mustFit, Refusal } from "./value.ts";
-import { arg, command, refuseSyntax, type ValueCommand } from "./value-command.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -173,119 +174,134 @@ function position(context: CommandContext, slot: Slot, args: Args): Reply {
   return indexes[0] === undefined ? NIL : integer(indexes[0]);
 }
 
-const CONSTANT = "O(log N) with N elements in the list";
-const TAKEN = "O(M) with M elements in the answer";
-const WALK = "O(N) with N elements that are looked at";
-const ACCESS = "RO access";
-
-export const insideCommands: readonly ValueCommand[] = [
-  command(
-    "llen",
-    409,
-    2,
-    "readonly fast",
-    "1.0.0",
-    "integer",
-    "O(1)",
-    "RO",
-    "How many elements there are.",
-    (context, slot, args) => integer(reading.count(context, slot, arg(args, 0))),
-  ),
-  command(
-    "lindex",
-    410,
-    3,
-    "readonly",
-    "1.0.0",
-    "bulk nil",
-    CONSTANT,
-    ACCESS,
-    "The element at a place; the last one is at -1.",
-    elementAt,
-    { parse: (args) => parseInteger(arg(args, 1)) },
-  ),
-  command(
-    "lrange",
-    411,
-    4,
-    "readonly",
-    "1.0.0",
-    "array",
-    TAKEN,
-    ACCESS,
-    "The elements from one place to another.",
-    range,
-    {
-      parse: (args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))],
-      isReplyOwn: true,
-    },
-  ),
-  command(
-    "ltrim",
-    412,
-    4,
-    "write",
-    "1.0.0",
-    "simple",
-    CONSTANT,
-    "RW delete",
-    "Keeps the elements from one place to another; what it removes costs nothing.",
-    trim,
-    {
-      parse: (args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))],
-    },
-  ),
-  command(
-    "lrem",
-    413,
-    4,
-    "write",
-    "1.0.0",
-    "integer",
-    WALK,
-    "RW delete",
-    "Removes elements that are equal to one: all, or so many from the first one on, or (negative) from the last one back.",
-    removeEqual,
-    {
-      parse: (args) => parseInteger(arg(args, 1)),
-    },
-  ),
-  command(
-    "lset",
-    414,
-    4,
-    "write denyoom",
-    "1.0.0",
-    "simple",
-    CONSTANT,
-    "RW update",
-    "Replaces the element at a place.",
-    setAt,
-  ),
-  command(
-    "linsert",
-    415,
-    5,
-    "write denyoom",
-    "2.2.0",
-    "integer",
-    WALK,
-    "RW insert",
-    "Puts an element BEFORE or AFTER the first one that is equal to another.",
-    insertBeside,
-    { parse: insertOptions },
-  ),
-  command(
-    "lpos",
-    416,
-    -3,
-    "readonly",
-    "6.0.6",
-    "integer nil array",
-    WALK,
-    ACCESS,
-    "Where an element is: RANK which of several, COUNT how many, MAXLEN how far to look.",
-    position,
-    { parse: searchOf },
-  ),
-];
+export const insideCommands: readonly CommandSpec[] = defineCommands("list", [
+  {
+    name: "llen",
+    syntax: "LLEN key",
+    summary: "Returns the number of elements in a list.",
+    since: "1.0.0",
+    complexity: "O(1)",
+    opcode: 409,
+    level: 2,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    run: (context, slot, args) => integer(reading.count(context, slot, arg(args, 0))),
+  },
+  {
+    name: "lindex",
+    syntax: "LINDEX key index",
+    summary: "Returns the element at an index. Negative indexes count from the tail.",
+    since: "1.0.0",
+    complexity: "O(log N) for a list of N elements",
+    opcode: 410,
+    level: 2,
+    arity: 3,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["bulk", "nil"],
+    parse: (args) => parseInteger(arg(args, 1)),
+    run: elementAt,
+  },
+  {
+    name: "lrange",
+    syntax: "LRANGE key start stop",
+    summary: "Returns the elements between two inclusive indexes.",
+    since: "1.0.0",
+    complexity: "O(N) for N returned elements",
+    opcode: 411,
+    level: 2,
+    arity: 4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    isReplyOwn: true,
+    parse: (args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))],
+    run: range,
+  },
+  {
+    name: "ltrim",
+    syntax: "LTRIM key start stop",
+    summary: "Keeps only the elements between two inclusive indexes. The rest is freed in the background.",
+    since: "1.0.0",
+    complexity: "O(log N) for a list of N elements",
+    opcode: 412,
+    level: 2,
+    arity: 4,
+    flags: ["write"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["simple"],
+    parse: (args) => [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))],
+    run: trim,
+  },
+  {
+    name: "lrem",
+    syntax: "LREM key count element",
+    summary:
+      "Removes up to count occurrences of an element, from the head (count > 0) or the tail (count < 0). 0 removes " +
+      "all.",
+    since: "1.0.0",
+    complexity: "O(N) for N scanned elements",
+    opcode: 413,
+    level: 2,
+    arity: 4,
+    flags: ["write"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["integer"],
+    parse: (args) => parseInteger(arg(args, 1)),
+    run: removeEqual,
+  },
+  {
+    name: "lset",
+    syntax: "LSET key index element",
+    summary: "Replaces the element at an index.",
+    since: "1.0.0",
+    complexity: "O(log N) for a list of N elements",
+    opcode: 414,
+    level: 2,
+    arity: 4,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["simple"],
+    run: setAt,
+  },
+  {
+    name: "linsert",
+    syntax: "LINSERT key <BEFORE | AFTER> pivot element",
+    summary: "Inserts an element before or after the first occurrence of the pivot.",
+    since: "2.2.0",
+    complexity: "O(N) for N scanned elements",
+    opcode: 415,
+    level: 2,
+    arity: 5,
+    flags: ["write", "denyoom"],
+    keys: ONE_KEY,
+    keyUses: ["RW insert"],
+    replies: ["integer"],
+    parse: insertOptions,
+    run: insertBeside,
+  },
+  {
+    name: "lpos",
+    syntax: "LPOS key element [RANK rank] [COUNT num-matches] [MAXLEN len]",
+    summary: "Returns the indexes at which an element occurs.",
+    since: "6.0.6",
+    complexity: "O(N) for N scanned elements",
+    opcode: 416,
+    level: 2,
+    arity: -3,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["integer", "nil", "array"],
+    parse: searchOf,
+    run: position,
+  },
+]);

@@ -5,8 +5,8 @@ import { parseInt64, parseShortInteger } from "../integer-text.ts";
 import { array, bulkText } from "../replies.ts";
 import type { Reply } from "../types.ts";
 import { word } from "../words.ts";
+import { arg, refuseSyntax } from "./arguments.ts";
 import { Items, Refusal, type Value } from "./value.ts";
-import { arg, refuseSyntax } from "./value-command.ts";
 
 const INVALID_CURSOR = err("invalid cursor");
 const PATTERN_TOO_LONG = err(`a pattern is at most ${PATTERN_BYTES_MAX} bytes long`);

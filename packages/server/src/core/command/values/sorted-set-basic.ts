@@ -1,17 +1,27 @@
 import type { Slot } from "../../base/index.ts";
+import { defineCommands } from "../define.ts";
 import { err, SYNTAX_ERROR } from "../errors.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { CHANGES } from "../tips.ts";
-import { type CommandContext, NIL, NIL_ARRAY, ONE, type Reply, ZERO } from "../types.ts";
+import {
+  type CommandContext,
+  type CommandSpec,
+  type Handler,
+  NIL,
+  NIL_ARRAY,
+  ONE,
+  ONE_KEY,
+  type Reply,
+  ZERO,
+} from "../types.ts";
 import { word } from "../words.ts";
-import { eachRandom, parseCount, parseFrom, parseInteger, scanMembers, scanOptions, scanWhole } from "./members.ts";
-import { keysBehindNumber, NUMKEYS_POSITIVE, numberedKeys } from "./numbered-keys.ts";
+import { arg, refuseSyntax } from "./arguments.ts";
+import { eachRandom, parseInteger, scanMembers, scanOptions, scanWhole } from "./members.ts";
 import { parseScore, scoreOfKey } from "./score.ts";
 import { sorted } from "./sorted-changing.ts";
-import { eachFrom } from "./sorted-places.ts";
 import { double, SortedSet, scoreText } from "./sorted-set.ts";
+import type { Pair } from "./sorted-set-pop.ts";
 import { eachMember, Items, Refusal } from "./value.ts";
-import { arg, command, refuseSyntax, type ValueCommand } from "./value-command.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -19,7 +29,6 @@ const NX_AND_XX = err("XX and NX options at the same time are not compatible");
 const GT_AND_LT = err("GT, LT, and/or NX options at the same time are not compatible");
 const ONE_PAIR = err("INCR option supports a single increment-element pair");
 const NOT_A_NUMBER = err("resulting score is not a number (NaN)");
-const COUNT_POSITIVE = err("count should be greater than 0");
 const OUT_OF_RANGE = err("value is out of range");
 
 const FLAGS = ["nx", "xx", "gt", "lt", "ch", "incr"] as const;
@@ -157,75 +166,12 @@ function rankOptions(args: Args): boolean {
 }
 
 const rank =
-  (isReverse: boolean): ValueCommand["run"] =>
+  (isReverse: boolean): Handler =>
   (context, slot, args) => {
     const withScore = rankOptions(args);
     if (!sorted.find(context, slot, arg(args, 0))) return withScore ? NIL_ARRAY : NIL;
     return sorted.rank(arg(args, 1), isReverse, withScore);
   };
-
-type Pair = readonly [Reply, Reply];
-
-/** Takes so many members from one end. */
-export function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
-  const { count: size } = set.tree;
-  const taken = Math.min(count, size);
-  const found = new Items();
-  const entries: Pair[] = [];
-  const { tree } = set;
-  eachFrom(tree, isMax ? size - 1 : 0, taken, isMax ? -1 : 1, () => {
-    const { tail } = tree;
-    found.bulk(tail);
-    entries.push([bulk(tail), double(scoreOfKey(tree.key))]);
-  });
-  set.removeRange(isMax ? size - taken : 0, isMax ? size : taken);
-  if (taken > 0) set.value.save();
-  return entries;
-}
-
-function popCount(args: Args): number | undefined {
-  if (args.length === 1) return undefined;
-  if (args.length > 2) refuseSyntax();
-  return parseCount(arg(args, 1));
-}
-
-const pop =
-  (isMax: boolean): ValueCommand["run"] =>
-  (context, slot, args) => {
-    const count = popCount(args);
-    const set = SortedSet.find(context, slot, arg(args, 0));
-    if (set === undefined) return array([]);
-    const entries = popMembers(set, count ?? 1, isMax);
-    return count === undefined ? array(entries.flat()) : { type: "pairs", entries };
-  };
-
-interface ManyPop {
-  readonly keys: Args;
-  readonly isMax: boolean;
-  readonly count: number;
-}
-
-/** `numkeys key [key ...] MIN|MAX [COUNT count]`. */
-export function manyPop(args: Args, at: number): ManyPop {
-  const { keys, end } = numberedKeys(args, at, NUMKEYS_POSITIVE);
-  const where = end < args.length ? word(arg(args, end)) : "";
-  if (where !== "min" && where !== "max") refuseSyntax();
-  let count = 1;
-  if (args.length > end + 1) {
-    if (args.length !== end + 3 || word(arg(args, end + 1)) !== "count") refuseSyntax();
-    count = parseFrom(arg(args, end + 2), 1, COUNT_POSITIVE);
-  }
-  return { keys, isMax: where === "max", count };
-}
-
-export function popFromMany(context: CommandContext, slot: Slot, { keys, isMax, count }: ManyPop): Reply {
-  for (const key of keys) {
-    const set = SortedSet.find(context, slot, key);
-    if (set === undefined) continue;
-    return array([bulk(key), array(popMembers(set, count, isMax).map(array))]);
-  }
-  return NIL_ARRAY;
-}
 
 interface RandomOptions {
   readonly count: number | undefined;
@@ -270,183 +216,172 @@ function scan(context: CommandContext, slot: Slot, args: Args): Reply {
   });
 }
 
-const OF_MEMBERS = "O(M log N) with M members that are named and N in the set";
-const LOG = "O(log N) with N members in the set";
-const POPPED = "O(M log N) with M members that are taken and N in the set";
-const ACCESS = "RO access";
-const TAKE = "RW access delete";
-
-export const basicCommands: readonly ValueCommand[] = [
-  command(
-    "zadd",
-    340,
-    -4,
-    "write denyoom fast",
-    "1.2.0",
-    "integer double nil",
-    OF_MEMBERS,
-    "RW update",
-    "Gives members scores, and answers how many are new. NX XX: only new, only old ones; GT LT: only higher, only lower scores; CH: answers how many changed; INCR: adds.",
-    add,
-    { parse: adding },
-  ),
-  command(
-    "zincrby",
-    341,
-    4,
-    "write denyoom fast",
-    "1.2.0",
-    "double",
-    LOG,
-    "RW access update",
-    "Adds to a member's score, and answers the sum.",
-    incrementBy,
-    { parse: (args) => parseScore(arg(args, 1)) },
-  ),
-  command(
-    "zrem",
-    342,
-    -3,
-    "write fast",
-    "1.2.0",
-    "integer",
-    OF_MEMBERS,
-    "RW delete",
-    "Removes members, and the key with the last one; answers how many there were.",
-    remove,
-  ),
-  command(
-    "zcard",
-    343,
-    2,
-    "readonly fast",
-    "1.2.0",
-    "integer",
-    "O(1)",
-    "RO",
-    "How many members there are.",
-    (context, slot, args) => integer(sorted.count(context, slot, arg(args, 0))),
-  ),
-  command(
-    "zscore",
-    344,
-    3,
-    "readonly fast",
-    "1.2.0",
-    "double nil",
-    LOG,
-    ACCESS,
-    "A member's score, or null.",
-    (context, slot, args) =>
+export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
+  {
+    name: "zadd",
+    syntax: "ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]",
+    summary:
+      "Adds members or updates their scores, and returns how many are new. NX only adds, XX only updates, GT only " +
+      "raises and LT only lowers a score.",
+    since: "1.2.0",
+    complexity: "O(M log N) for M given members in a set of N",
+    opcode: 340,
+    level: 2,
+    arity: -4,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW update"],
+    replies: ["integer", "double", "nil"],
+    parse: adding,
+    run: add,
+  },
+  {
+    name: "zincrby",
+    syntax: "ZINCRBY key increment member",
+    summary: "Adds to the score of a member and returns the new score.",
+    since: "1.2.0",
+    complexity: "O(log N) for a set of N members",
+    opcode: 341,
+    level: 2,
+    arity: 4,
+    flags: ["write", "denyoom", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW access update"],
+    replies: ["double"],
+    parse: (args) => parseScore(arg(args, 1)),
+    run: incrementBy,
+  },
+  {
+    name: "zrem",
+    syntax: "ZREM key member [member ...]",
+    summary: "Removes members and returns how many existed. Removing the last member deletes the key.",
+    since: "1.2.0",
+    complexity: "O(M log N) for M given members in a set of N",
+    opcode: 342,
+    level: 2,
+    arity: -3,
+    flags: ["write", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["integer"],
+    run: remove,
+  },
+  {
+    name: "zcard",
+    syntax: "ZCARD key",
+    summary: "Returns the number of members in a sorted set.",
+    since: "1.2.0",
+    complexity: "O(1)",
+    opcode: 343,
+    level: 2,
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO"],
+    replies: ["integer"],
+    run: (context, slot, args) => integer(sorted.count(context, slot, arg(args, 0))),
+  },
+  {
+    name: "zscore",
+    syntax: "ZSCORE key member",
+    summary: "Returns the score of a member, or null if the member does not exist.",
+    since: "1.2.0",
+    complexity: "O(log N) for a set of N members",
+    opcode: 344,
+    level: 2,
+    arity: 3,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["double", "nil"],
+    run: (context, slot, args) =>
       sorted.find(context, slot, arg(args, 0)) && sorted.seekMember(arg(args, 1)) ? double(sorted.score) : NIL,
-  ),
-  command(
-    "zmscore",
-    345,
-    -3,
-    "readonly fast",
-    "6.2.0",
-    "array",
-    OF_MEMBERS,
-    ACCESS,
-    "The scores of members, null for those that are not there.",
-    (context, slot, args) => {
+  },
+  {
+    name: "zmscore",
+    syntax: "ZMSCORE key member [member ...]",
+    summary: "Returns the scores of several members, with null for each missing member.",
+    since: "6.2.0",
+    complexity: "O(M log N) for M given members in a set of N",
+    opcode: 345,
+    level: 2,
+    arity: -3,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    run: (context, slot, args) => {
       const members = args.slice(1);
       if (!sorted.find(context, slot, arg(args, 0))) return array(members.map(() => NIL));
       const scores: Reply[] = [];
       eachMember(sorted, members, (member) => scores.push(sorted.seekMember(member) ? double(sorted.score) : NIL));
       return array(scores);
     },
-  ),
-  command(
-    "zrank",
-    346,
-    -3,
-    "readonly fast",
-    "2.0.0",
-    "integer nil array nilArray",
-    LOG,
-    ACCESS,
-    "How many members have a lower place; WITHSCORE: with the score.",
-    rank(false),
-    { parse: rankOptions },
-  ),
-  command(
-    "zrevrank",
-    347,
-    -3,
-    "readonly fast",
-    "2.0.0",
-    "integer nil array nilArray",
-    LOG,
-    ACCESS,
-    "How many members have a higher place; WITHSCORE: with the score.",
-    rank(true),
-    { parse: rankOptions },
-  ),
-  command(
-    "zpopmin",
-    348,
-    -2,
-    "write fast",
-    "5.0.0",
-    "array pairs",
-    POPPED,
-    TAKE,
-    "Takes the member with the lowest score, or several.",
-    pop(false),
-    { parse: popCount },
-  ),
-  command(
-    "zpopmax",
-    349,
-    -2,
-    "write fast",
-    "5.0.0",
-    "array pairs",
-    POPPED,
-    TAKE,
-    "Takes the member with the highest score, or several.",
-    pop(true),
-    { parse: popCount },
-  ),
-  command(
-    "zmpop",
-    350,
-    -4,
-    "write",
-    "7.0.0",
-    "array nilArray",
-    POPPED,
-    TAKE,
-    "Takes members with the lowest (MIN) or highest (MAX) scores from the first of several keys that has some.",
-    (context, slot, args) => popFromMany(context, slot, manyPop(args, 0)),
-    { parse: (args) => manyPop(args, 0), ...keysBehindNumber(0) },
-  ),
-  command(
-    "zrandmember",
-    351,
-    -2,
-    "readonly",
-    "6.2.0",
-    "bulk nil array pairs",
-    "O(M log N) with M members in the answer",
-    ACCESS,
-    "A random member, or several: different ones, or with a negative count perhaps the same again. WITHSCORES.",
-    randomMembers,
-    { parse: randomOptions, tips: [CHANGES] },
-  ),
-  command(
-    "zscan",
-    352,
-    -3,
-    "readonly",
-    "2.8.0",
-    "array",
-    "O(N) with N members in the answer",
-    ACCESS,
-    "Some members with their scores, and a cursor for those behind them: MATCH a pattern, COUNT about so many.",
-    scan,
-    { parse: scanOptions, tips: [CHANGES] },
-  ),
-];
+  },
+  {
+    name: "zrank",
+    syntax: "ZRANK key member [WITHSCORE]",
+    summary: "Returns the rank of a member, counted from the lowest score.",
+    since: "2.0.0",
+    complexity: "O(log N) for a set of N members",
+    opcode: 346,
+    level: 2,
+    arity: -3,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["integer", "nil", "array", "nilArray"],
+    parse: rankOptions,
+    run: rank(false),
+  },
+  {
+    name: "zrevrank",
+    syntax: "ZREVRANK key member [WITHSCORE]",
+    summary: "Returns the rank of a member, counted from the highest score.",
+    since: "2.0.0",
+    complexity: "O(log N) for a set of N members",
+    opcode: 347,
+    level: 2,
+    arity: -3,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["integer", "nil", "array", "nilArray"],
+    parse: rankOptions,
+    run: rank(true),
+  },
+  {
+    name: "zrandmember",
+    syntax: "ZRANDMEMBER key [count [WITHSCORES]]",
+    summary: "Returns random members. With a negative count, the same member may be returned more than once.",
+    since: "6.2.0",
+    complexity: "O(M log N) to return M of N members",
+    opcode: 351,
+    level: 2,
+    arity: -2,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["bulk", "nil", "array", "pairs"],
+    tips: [CHANGES],
+    parse: randomOptions,
+    run: randomMembers,
+  },
+  {
+    name: "zscan",
+    syntax: "ZSCAN key cursor [MATCH pattern] [COUNT count]",
+    summary: "Returns a batch of members with their scores, and the cursor for the next batch.",
+    since: "2.8.0",
+    complexity: "O(N) for N returned members",
+    opcode: 352,
+    level: 2,
+    arity: -3,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array"],
+    tips: [CHANGES],
+    parse: scanOptions,
+    run: scan,
+  },
+]);

@@ -1,11 +1,13 @@
 import { LEVEL_3, type Level, type Slot } from "../../base/index.ts";
 import { RowKind } from "../../store/index.ts";
 import { eachTogether, MemberList, missPage, NO_STORE, type Tree, TreeValue } from "../../tree/index.ts";
+import { defineCommands } from "../define.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
 import { array, integer } from "../replies.ts";
 import { WRONG_TYPE } from "../string-row.ts";
-import type { CommandContext } from "../types.ts";
+import type { CommandContext, CommandSpec, Handler } from "../types.ts";
 import { word } from "../words.ts";
+import { arg, refuseSyntax } from "./arguments.ts";
 import { parseFrom } from "./members.ts";
 import { keysBehindNumber, NUMKEYS_POSITIVE, numberedKeys, TOO_MANY_KEYS } from "./numbered-keys.ts";
 import { parseScore, SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "./score.ts";
@@ -13,7 +15,6 @@ import { double, HASH_BYTES, inOrderOfScores, SortedSet } from "./sorted-set.ts"
 import { storeSet } from "./sorted-set-store.ts";
 import { SET, SORTED_SET } from "./types.ts";
 import { Items, Refusal, Value } from "./value.ts";
-import { arg, command, refuseSyntax, type ValueCommand } from "./value-command.ts";
 
 type Args = readonly Uint8Array[];
 type Operation = "union" | "inter" | "diff";
@@ -160,7 +161,7 @@ function combine(context: CommandContext, slot: Slot, operation: Operation, give
 }
 
 const answered =
-  (name: string, operation: Operation): ValueCommand["run"] =>
+  (name: string, operation: Operation): Handler =>
   (context, slot, args) => {
     const given = combination(name, operation, args, 0);
     const members = inOrderOfScores(combine(context, slot, operation, given));
@@ -177,7 +178,7 @@ const answered =
   };
 
 const storedAs =
-  (name: string, operation: Operation): ValueCommand["run"] =>
+  (name: string, operation: Operation): Handler =>
   (context, slot, args) => {
     const given = combination(name, operation, args, 1);
     const members = combine(context, slot, operation, given);
@@ -192,101 +193,121 @@ export function cardOptions(args: Args): { readonly keys: Args; readonly limit: 
   return { keys, limit: parseFrom(arg(args, end + 1), 0, LIMIT_NEGATIVE) };
 }
 
-const PRODUCT = "O(N K log M) with K sets, N members in the smallest one and M in the largest";
-const TOTAL = "O(N log N) with N members in all sets";
-const ACCESS = "RO access";
-
-const answer = (
-  name: string,
-  opcode: number,
-  operation: Operation,
-  complexity: string,
-  summary: string,
-): ValueCommand =>
-  command(
-    name,
-    opcode,
-    -3,
-    "readonly",
-    "6.2.0",
-    "array pairs",
-    complexity,
-    ACCESS,
-    summary,
-    answered(name, operation),
-    {
-      parse: (args) => combination(name, operation, args, 0),
-      ...keysBehindNumber(0),
-    },
-  );
-const store = (
-  name: string,
-  opcode: number,
-  operation: Operation,
-  since: string,
-  complexity: string,
-  summary: string,
-): ValueCommand =>
-  command(
-    name,
-    opcode,
-    -4,
-    "write denyoom",
-    since,
-    "integer",
-    complexity,
-    ["OW update", ACCESS],
-    summary,
-    storedAs(name, operation),
-    {
-      parse: (args) => combination(name, operation, args, 1),
-      ...keysBehindNumber(1, true),
-    },
-  );
-
-export const combineCommands: readonly ValueCommand[] = [
-  answer("zunion", 370, "union", TOTAL, "The members of all sets: WEIGHTS, AGGREGATE SUM, MIN or MAX, WITHSCORES."),
-  answer("zinter", 371, "inter", PRODUCT, "The members that all sets have: options as of ZUNION."),
-  answer("zdiff", 372, "diff", PRODUCT, "The members of the first set that no other has; WITHSCORES."),
-  store(
-    "zunionstore",
-    373,
-    "union",
-    "2.0.0",
-    TOTAL,
-    "Stores what ZUNION would answer, and answers how many members that is.",
-  ),
-  store(
-    "zinterstore",
-    374,
-    "inter",
-    "2.0.0",
-    PRODUCT,
-    "Stores what ZINTER would answer, and answers how many members that is.",
-  ),
-  store(
-    "zdiffstore",
-    375,
-    "diff",
-    "6.2.0",
-    PRODUCT,
-    "Stores what ZDIFF would answer, and answers how many members that is.",
-  ),
-  command(
-    "zintercard",
-    376,
-    -3,
-    "readonly",
-    "7.0.0",
-    "integer",
-    PRODUCT,
-    ACCESS,
-    "How many members all sets have; LIMIT: up to so many.",
-    (context, slot, args) => {
+export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
+  {
+    name: "zunion",
+    syntax: "ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
+    summary: "Returns the union of sorted sets.",
+    since: "6.2.0",
+    complexity: "O(N log N) for N members in all sets",
+    opcode: 370,
+    level: 2,
+    arity: -3,
+    flags: ["readonly"],
+    keyUses: ["RO access"],
+    replies: ["array", "pairs"],
+    ...keysBehindNumber(0),
+    parse: (args) => combination("zunion", "union", args, 0),
+    run: answered("zunion", "union"),
+  },
+  {
+    name: "zinter",
+    syntax: "ZINTER numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>] [WITHSCORES]",
+    summary: "Returns the intersection of sorted sets.",
+    since: "6.2.0",
+    complexity: "O(N K log M) for K sets of N (smallest) to M (largest) members",
+    opcode: 371,
+    level: 2,
+    arity: -3,
+    flags: ["readonly"],
+    keyUses: ["RO access"],
+    replies: ["array", "pairs"],
+    ...keysBehindNumber(0),
+    parse: (args) => combination("zinter", "inter", args, 0),
+    run: answered("zinter", "inter"),
+  },
+  {
+    name: "zdiff",
+    syntax: "ZDIFF numkeys key [key ...] [WITHSCORES]",
+    summary: "Returns the members of the first sorted set that are in none of the others.",
+    since: "6.2.0",
+    complexity: "O(N K log M) for K sets of N (smallest) to M (largest) members",
+    opcode: 372,
+    level: 2,
+    arity: -3,
+    flags: ["readonly"],
+    keyUses: ["RO access"],
+    replies: ["array", "pairs"],
+    ...keysBehindNumber(0),
+    parse: (args) => combination("zdiff", "diff", args, 0),
+    run: answered("zdiff", "diff"),
+  },
+  {
+    name: "zunionstore",
+    syntax: "ZUNIONSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
+    summary: "Stores the union of sorted sets and returns its size.",
+    since: "2.0.0",
+    complexity: "O(N log N) for N members in all sets",
+    opcode: 373,
+    level: 2,
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keyUses: ["OW update", "RO access"],
+    replies: ["integer"],
+    ...keysBehindNumber(1, true),
+    parse: (args) => combination("zunionstore", "union", args, 1),
+    run: storedAs("zunionstore", "union"),
+  },
+  {
+    name: "zinterstore",
+    syntax: "ZINTERSTORE destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE <SUM | MIN | MAX>]",
+    summary: "Stores the intersection of sorted sets and returns its size.",
+    since: "2.0.0",
+    complexity: "O(N K log M) for K sets of N (smallest) to M (largest) members",
+    opcode: 374,
+    level: 2,
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keyUses: ["OW update", "RO access"],
+    replies: ["integer"],
+    ...keysBehindNumber(1, true),
+    parse: (args) => combination("zinterstore", "inter", args, 1),
+    run: storedAs("zinterstore", "inter"),
+  },
+  {
+    name: "zdiffstore",
+    syntax: "ZDIFFSTORE destination numkeys key [key ...]",
+    summary: "Stores the result of ZDIFF and returns its size.",
+    since: "6.2.0",
+    complexity: "O(N K log M) for K sets of N (smallest) to M (largest) members",
+    opcode: 375,
+    level: 2,
+    arity: -4,
+    flags: ["write", "denyoom"],
+    keyUses: ["OW update", "RO access"],
+    replies: ["integer"],
+    ...keysBehindNumber(1, true),
+    parse: (args) => combination("zdiffstore", "diff", args, 1),
+    run: storedAs("zdiffstore", "diff"),
+  },
+  {
+    name: "zintercard",
+    syntax: "ZINTERCARD numkeys key [key ...] [LIMIT limit]",
+    summary: "Returns the size of the intersection of sorted sets. Counting stops at the limit.",
+    since: "7.0.0",
+    complexity: "O(N K log M) for K sets of N (smallest) to M (largest) members",
+    opcode: 376,
+    level: 2,
+    arity: -3,
+    flags: ["readonly"],
+    keyUses: ["RO access"],
+    replies: ["integer"],
+    parse: cardOptions,
+    ...keysBehindNumber(0),
+    run: (context, slot, args) => {
       const { keys, limit } = cardOptions(args);
       const given: Combination = { keys, weights: keys.map(() => 1), aggregate: "sum", withScores: false };
       return integer(intersect(sourcesOf(context, slot, keys), given, limit).count);
     },
-    { parse: cardOptions, ...keysBehindNumber(0) },
-  ),
-];
+  },
+]);

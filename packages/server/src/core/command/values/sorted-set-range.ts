@@ -1,9 +1,11 @@
 import { EMPTY_BYTES, type Level, type Slot } from "../../base/index.ts";
 import { MemberList, type Places } from "../../tree/index.ts";
+import { defineCommands, type ShardCommand } from "../define.ts";
 import { err } from "../errors.ts";
 import { integer } from "../replies.ts";
-import { type CommandContext, type Reply, ZERO } from "../types.ts";
+import { type CommandContext, type CommandSpec, type Handler, ONE_KEY, type Reply, TWO_KEYS, ZERO } from "../types.ts";
 import { isWord } from "../words.ts";
+import { arg, refuseSyntax } from "./arguments.ts";
 import { parseInteger } from "./members.ts";
 import { packer } from "./packer.ts";
 import { type MemberBound, parseMemberBound, parseScoreBound, SCORE_KEY_BYTES, type ScoreBound } from "./score.ts";
@@ -13,7 +15,6 @@ import { eachFrom, indexOfMember, indexOfScore, keyBehind } from "./sorted-place
 import { SortedSet } from "./sorted-set.ts";
 import { storeSet } from "./sorted-set-store.ts";
 import { Refusal } from "./value.ts";
-import { arg, command, refuseSyntax, type ValueCommand } from "./value-command.ts";
 
 type Args = readonly Uint8Array[];
 type By = "rank" | "score" | "member";
@@ -146,7 +147,7 @@ function goBack(tree: Places, members: number): boolean {
 }
 
 const ranged =
-  (form: Form): ValueCommand["run"] =>
+  (form: Form): Handler =>
   (context, slot, args) => {
     const range = rangeOf(args.slice(1), form);
     const { withScores } = range;
@@ -185,7 +186,7 @@ function countIn(tree: Places, bounds: Bounds, level: Level): number {
 }
 
 const counted =
-  (by: By): ValueCommand["run"] =>
+  (by: By): Handler =>
   (context, slot, args) => {
     const bounds = boundsOf(by, arg(args, 1), arg(args, 2));
     return sorted.find(context, slot, arg(args, 0)) ? integer(countIn(sorted.tree, bounds, context.level)) : ZERO;
@@ -208,7 +209,7 @@ function removeIn(set: SortedSet, bounds: Bounds, level: Level): number {
 }
 
 const removed =
-  (by: By): ValueCommand["run"] =>
+  (by: By): Handler =>
   (context, slot, args) => {
     const bounds = boundsOf(by, arg(args, 1), arg(args, 2));
     const set = SortedSet.find(context, slot, arg(args, 0));
@@ -218,71 +219,207 @@ const removed =
     return integer(count);
   };
 
-const LOG_AND = "O(log N + M) with N members in the set and M in the answer";
-const LOG = "O(log N) with N members in the set";
-const REMOVED = "O(M log N) with M members that are removed and N in the set";
-const ACCESS = "RO access";
-const FLAGS = "readonly";
+const readRange = (form: Form): Pick<ShardCommand, "parse" | "run"> => ({
+  parse: (args) => rangeOf(args.slice(1), form),
+  run: ranged(form),
+});
 
-const range = (name: string, opcode: number, since: string, summary: string, form: Form): ValueCommand =>
-  command(name, opcode, -4, FLAGS, since, "array pairs", LOG_AND, ACCESS, summary, ranged(form), {
-    parse: (args) => rangeOf(args.slice(1), form),
+const parseBounds =
+  (by: By) =>
+  (args: readonly Uint8Array[]): unknown =>
+    boundsOf(by, arg(args, 1), arg(args, 2));
+
+export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
+  {
+    name: "zrange",
+    syntax: "ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]",
+    summary: "Returns the members in a range of ranks, of scores (BYSCORE) or of names (BYLEX).",
+    since: "1.2.0",
+    complexity: "O(log N + M) to return M of N members",
+    opcode: 355,
+    level: 2,
+    arity: -4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array", "pairs"],
     isReplyOwn: true,
-  });
-const count = (name: string, opcode: number, since: string, summary: string, by: By): ValueCommand =>
-  command(name, opcode, 4, "readonly fast", since, "integer", LOG, ACCESS, summary, counted(by), {
-    parse: (args) => boundsOf(by, arg(args, 1), arg(args, 2)),
-  });
-const removal = (name: string, opcode: number, since: string, summary: string, by: By): ValueCommand =>
-  command(name, opcode, 4, "write", since, "integer", REMOVED, "RW delete", summary, removed(by), {
-    parse: (args) => boundsOf(by, arg(args, 1), arg(args, 2)),
-  });
-
-export const rangeCommands: readonly ValueCommand[] = [
-  range(
-    "zrange",
-    355,
-    "1.2.0",
-    "Members from one place to another: by rank, BYSCORE or BYLEX; REV, LIMIT, WITHSCORES.",
-    FREE,
-  ),
-  range("zrevrange", 356, "1.2.0", "Members by rank, from the highest score down.", { isReverse: true }),
-  range("zrangebyscore", 357, "1.0.5", "Members from one score to another.", { by: "score" }),
-  range("zrevrangebyscore", 358, "2.2.0", "The same from the highest score down.", { by: "score", isReverse: true }),
-  range("zrangebylex", 359, "2.8.9", "Members in a lexicographical range; O(N) if scores differ.", {
-    by: "member",
-    withScores: false,
-  }),
-  range("zrevrangebylex", 360, "2.8.9", "The same from the last one back.", {
-    by: "member",
-    isReverse: true,
-    withScores: false,
-  }),
-  command(
-    "zrangestore",
-    361,
-    -5,
-    "write denyoom",
-    "6.2.0",
-    "integer",
-    LOG_AND,
-    ["OW update", ACCESS],
-    "Stores what ZRANGE would answer, and answers how many members that is.",
-    storeRange,
-    {
-      keys: { first: 1, last: 2, step: 1 },
-      parse: (args) => rangeOf(args.slice(2), { ...FREE, withScores: false }),
-    },
-  ),
-  count("zcount", 362, "2.0.0", "How many members have scores from one to another.", "score"),
-  count("zlexcount", 363, "2.8.9", "How many members are in a lexicographical range; O(N) if scores differ.", "member"),
-  removal("zremrangebyrank", 364, "2.0.0", "Removes members from one place to another.", "rank"),
-  removal("zremrangebyscore", 365, "1.2.0", "Removes members with scores from one to another.", "score"),
-  removal(
-    "zremrangebylex",
-    366,
-    "2.8.9",
-    "Removes the members in a lexicographical range; O(N) if scores differ.",
-    "member",
-  ),
-];
+    ...readRange(FREE),
+  },
+  {
+    name: "zrevrange",
+    syntax: "ZREVRANGE key start stop [WITHSCORES]",
+    summary: "Returns the members in a range of ranks, counted from the highest score.",
+    since: "1.2.0",
+    complexity: "O(log N + M) to return M of N members",
+    opcode: 356,
+    level: 2,
+    arity: -4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array", "pairs"],
+    isReplyOwn: true,
+    ...readRange({ isReverse: true }),
+  },
+  {
+    name: "zrangebyscore",
+    syntax: "ZRANGEBYSCORE key min max [WITHSCORES] [LIMIT offset count]",
+    summary: "Returns the members whose scores are in a range, lowest score first.",
+    since: "1.0.5",
+    complexity: "O(log N + M) to return M of N members",
+    opcode: 357,
+    level: 2,
+    arity: -4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array", "pairs"],
+    isReplyOwn: true,
+    ...readRange({ by: "score" }),
+  },
+  {
+    name: "zrevrangebyscore",
+    syntax: "ZREVRANGEBYSCORE key max min [WITHSCORES] [LIMIT offset count]",
+    summary: "Returns the members whose scores are in a range, highest score first.",
+    since: "2.2.0",
+    complexity: "O(log N + M) to return M of N members",
+    opcode: 358,
+    level: 2,
+    arity: -4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array", "pairs"],
+    isReplyOwn: true,
+    ...readRange({ by: "score", isReverse: true }),
+  },
+  {
+    name: "zrangebylex",
+    syntax: "ZRANGEBYLEX key min max [LIMIT offset count]",
+    summary: "Returns the members in a lexicographical range. Takes O(N) if their scores differ.",
+    since: "2.8.9",
+    complexity: "O(log N + M) to return M of N members",
+    opcode: 359,
+    level: 2,
+    arity: -4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array", "pairs"],
+    isReplyOwn: true,
+    ...readRange({ by: "member", withScores: false }),
+  },
+  {
+    name: "zrevrangebylex",
+    syntax: "ZREVRANGEBYLEX key max min [LIMIT offset count]",
+    summary: "Returns the members in a lexicographical range, in descending order. Takes O(N) if their scores differ.",
+    since: "2.8.9",
+    complexity: "O(log N + M) to return M of N members",
+    opcode: 360,
+    level: 2,
+    arity: -4,
+    flags: ["readonly"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["array", "pairs"],
+    isReplyOwn: true,
+    ...readRange({ by: "member", isReverse: true, withScores: false }),
+  },
+  {
+    name: "zrangestore",
+    syntax: "ZRANGESTORE destination source min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]",
+    summary: "Stores the result of ZRANGE and returns its size.",
+    since: "6.2.0",
+    complexity: "O(log N + M) to return M of N members",
+    opcode: 361,
+    level: 2,
+    arity: -5,
+    flags: ["write", "denyoom"],
+    keys: TWO_KEYS,
+    keyUses: ["OW update", "RO access"],
+    replies: ["integer"],
+    parse: (args) => rangeOf(args.slice(2), { ...FREE, withScores: false }),
+    run: storeRange,
+  },
+  {
+    name: "zcount",
+    syntax: "ZCOUNT key min max",
+    summary: "Counts the members whose scores are in a range.",
+    since: "2.0.0",
+    complexity: "O(log N) for a set of N members",
+    opcode: 362,
+    level: 2,
+    arity: 4,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["integer"],
+    parse: parseBounds("score"),
+    run: counted("score"),
+  },
+  {
+    name: "zlexcount",
+    syntax: "ZLEXCOUNT key min max",
+    summary: "Counts the members in a lexicographical range. Takes O(N) if their scores differ.",
+    since: "2.8.9",
+    complexity: "O(log N) for a set of N members",
+    opcode: 363,
+    level: 2,
+    arity: 4,
+    flags: ["readonly", "fast"],
+    keys: ONE_KEY,
+    keyUses: ["RO access"],
+    replies: ["integer"],
+    parse: parseBounds("member"),
+    run: counted("member"),
+  },
+  {
+    name: "zremrangebyrank",
+    syntax: "ZREMRANGEBYRANK key start stop",
+    summary: "Removes the members in a range of ranks.",
+    since: "2.0.0",
+    complexity: "O(M log N) to remove M of N members",
+    opcode: 364,
+    level: 2,
+    arity: 4,
+    flags: ["write"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["integer"],
+    parse: parseBounds("rank"),
+    run: removed("rank"),
+  },
+  {
+    name: "zremrangebyscore",
+    syntax: "ZREMRANGEBYSCORE key min max",
+    summary: "Removes the members whose scores are in a range.",
+    since: "1.2.0",
+    complexity: "O(M log N) to remove M of N members",
+    opcode: 365,
+    level: 2,
+    arity: 4,
+    flags: ["write"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["integer"],
+    parse: parseBounds("score"),
+    run: removed("score"),
+  },
+  {
+    name: "zremrangebylex",
+    syntax: "ZREMRANGEBYLEX key min max",
+    summary: "Removes the members in a lexicographical range. Takes O(N) if their scores differ.",
+    since: "2.8.9",
+    complexity: "O(M log N) to remove M of N members",
+    opcode: 366,
+    level: 2,
+    arity: 4,
+    flags: ["write"],
+    keys: ONE_KEY,
+    keyUses: ["RW delete"],
+    replies: ["integer"],
+    parse: parseBounds("member"),
+    run: removed("member"),
+  },
+]);

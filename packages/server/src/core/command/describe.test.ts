@@ -1,14 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../base/index.ts";
-import {
-  allCommands,
-  type CommandSpec,
-  commandByName,
-  commandEntry,
-  detailsOf,
-  keysAndFlags,
-  type Reply,
-} from "./index.ts";
+import { allCommands, type CommandSpec, commandByName, commandEntry, keysAndFlags, type Reply } from "./index.ts";
 import { RedisOracle, redisVersion } from "./testing/redis.ts";
 
 /** As plain data. A set's order means nothing. */
@@ -51,11 +43,6 @@ test("each key of a command with what happens to it", () => {
     ["a", ["RO", "access"]],
     ["b", ["OW", "update"]],
   ]);
-});
-
-test("every command with keys has details", () => {
-  for (const spec of allCommands)
-    expect(detailsOf(spec) !== undefined, spec.name).toBe(spec.keys.first > 0 || spec.keysIn !== undefined);
 });
 
 /** Whether the table says that the installed Redis has the command. Commands that are ours alone have no version. */
