@@ -152,7 +152,7 @@ async function openParts(given: NodeConfig, opened: Opened): Promise<Parts> {
     savedMap,
     savedUsers,
   });
-  if (!bootstrapped) node.firstContact.whenBegun(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
+  if (!bootstrapped) node.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
   return { config, env, scheduler, tls, disk, network, log, store, raft, peers, node };
 }
 
@@ -268,14 +268,14 @@ class LateEvents implements LogHandler, PeersHandler {
   readonly onUp: PeersHandler["onUp"] = (peer) => this.#node?.peerMessages.onUp(peer);
   readonly onDown: PeersHandler["onDown"] = (peer, gone) => this.#node?.peerMessages.onDown(peer, gone);
   readonly onAddresses = (info: NodeInfo): void => this.#node?.onAddresses(info);
-  readonly hasBegun = (): boolean => this.#bootstrapped || this.#node?.firstContact.unmet.length === 0;
+  readonly hasBegun = (): boolean => this.#bootstrapped || this.#node?.bootstrapBarrier.missingNodes.length === 0;
   readonly onKnock: NonNullable<PeersHandler["onKnock"]> = (knock, answer) => {
     const { token } = knock;
     const tokenHash = token === undefined ? undefined : platformSecrets.sha256Hex(utf8Bytes(token));
     // With TLS, whoever gets as far as to speak here has a certificate of the cluster's authority.
     const certified = this.#config.tls?.peers !== undefined || (token !== undefined && token === this.#config.proof);
     const claim = { certified, tokenHash, nowMs: Date.now() };
-    this.#node?.mapChanges.knocked(knock, claim, this.hasBegun(), answer);
+    this.#node?.mapChanges.onJoinRequest(knock, claim, this.hasBegun(), answer);
   };
   readonly onRefused: PeersHandler["onRefused"] = (code, detail) => {
     if (code === "SHERD_NODE_REMOVED") this.#disk.writeFile(REMOVED, new Uint8Array(0));
@@ -302,7 +302,7 @@ class ComposedNode implements RunningNode {
     const rescue = new RescueWatch(parts.config.dataDirectory, node);
     let lookedMs = env.monotonicMs();
     const timer = new LoopTimer(() => {
-      clock.ring();
+      clock.onTimer();
       // With the ticks, so that an idle process is not woken for it.
       if (env.monotonicMs() - lookedMs >= DISK_CHECK_MS) {
         lookedMs = env.monotonicMs();
@@ -317,7 +317,7 @@ class ComposedNode implements RunningNode {
     const clock = new TickClock(env, peers, node, (ms) => timer.set(ms));
     scheduler.start(() => {
       node.pass();
-      clock.look();
+      clock.afterIteration();
     });
     scheduler.request();
     this.#checkDisk();

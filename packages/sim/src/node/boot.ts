@@ -207,7 +207,7 @@ export class Boot {
 
   #ready(node: Node, peers: Peers, env: SimEnv, store: Store, events: LateEvents, bootstrapped: boolean): void {
     const { world, random, disk, watcher, self, serves } = this.#options;
-    if (!bootstrapped) node.firstContact.whenBegun(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
+    if (!bootstrapped) node.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
     events.attach(node);
     for (const info of peers.known().values()) {
       node.onAddresses(info);
@@ -218,13 +218,13 @@ export class Boot {
       timers += 1;
       const timer = timers;
       const ring = (): void => {
-        if (timer === timers) clock.ring();
+        if (timer === timers) clock.onTimer();
       };
       this.#after(Math.max(0, ms + random.between(-TICK_JITTER_MS, TICK_JITTER_MS)), ring);
     });
     env.pass = () => {
       node.pass();
-      clock.look();
+      clock.afterIteration();
       checkLevels(node);
       watcher.onPassEnd(node);
     };
@@ -314,11 +314,11 @@ class LateEvents implements LogHandler, PeersHandler {
   };
 
   readonly hasBegun = (): boolean =>
-    this.#options.disk.readFile(BOOTSTRAPPED) !== undefined || this.#node?.firstContact.unmet.length === 0;
+    this.#options.disk.readFile(BOOTSTRAPPED) !== undefined || this.#node?.bootstrapBarrier.missingNodes.length === 0;
 
   readonly onKnock: NonNullable<PeersHandler["onKnock"]> = (knock, answer) => {
     const claim = { certified: true, tokenHash: undefined, nowMs: 0 };
-    this.#node?.mapChanges.knocked(knock, claim, this.hasBegun(), answer);
+    this.#node?.mapChanges.onJoinRequest(knock, claim, this.hasBegun(), answer);
   };
 
   readonly onRefused: PeersHandler["onRefused"] = (code, detail) => {

@@ -11,7 +11,7 @@ const MIB = 1024 * 1024;
  */
 export const PUBLISHED_QUEUE_BYTES_MAX: number = 8 * MIB;
 
-interface BroadcastSite {
+interface BroadcastDependencies {
   readonly self: NodeId;
   readonly env: Pick<Env, "requestPass">;
   readonly links: PeerLinks;
@@ -25,13 +25,13 @@ interface BroadcastSite {
  * behind by the time that it takes to travel, and a client whose SUBSCRIBE was answered would miss messages.
  */
 export class Broadcast {
-  readonly #site: BroadcastSite;
+  readonly #deps: BroadcastDependencies;
   readonly #listeners: ((published: Published) => void)[] = [];
   /** Since it last flushed the links. */
   #unflushedBytes = 0;
 
-  constructor(site: BroadcastSite) {
-    this.#site = site;
+  constructor(deps: BroadcastDependencies) {
+    this.#deps = deps;
   }
 
   onPublished(listener: (published: Published) => void): void {
@@ -39,7 +39,7 @@ export class Broadcast {
   }
 
   publish(published: Published): void {
-    const { self, env, links, map } = this.#site;
+    const { self, env, links, map } = this.#deps;
     let message: Uint8Array | undefined;
     for (const node of map.current.nodes.keys()) {
       if (node === self) continue;

@@ -17,14 +17,14 @@ import type { LeaderHints } from "../leadership/index.ts";
 import { ANNOUNCE, MAP_VERSION, MEMBERS, USERS } from "../machine/index.ts";
 import type { Request } from "../replica/index.ts";
 import type { Requests } from "../routing/index.ts";
-import type { MapKeeper } from "./map-keeper.ts";
+import type { LocalMap } from "./local-map.ts";
 import { type ChangeMembers, MemberChanges } from "./member-changes.ts";
 import { type ChangeUsers, UserChanges } from "./user-changes.ts";
 
 /** What a change of the cluster map goes through. */
-interface MapChangesSite {
+interface MapChangesDependencies {
   readonly env: Pick<Env, "monotonicMs" | "random32">;
-  readonly map: MapKeeper;
+  readonly map: LocalMap;
   readonly hints: Pick<LeaderHints, "reachableLeader">;
   readonly requests: Pick<Requests, "route">;
 }
@@ -32,23 +32,23 @@ interface MapChangesSite {
 /** What this node asks of the meta group: that the cluster map says where it is, other users, other members. */
 export class MapChanges {
   readonly #self: NodeInfo;
-  readonly #site: MapChangesSite;
+  readonly #deps: MapChangesDependencies;
   readonly #userChanges: UserChanges;
   readonly #memberChanges: MemberChanges;
 
-  constructor(self: NodeInfo, site: MapChangesSite) {
+  constructor(self: NodeInfo, deps: MapChangesDependencies) {
     this.#self = self;
-    this.#site = site;
+    this.#deps = deps;
     const wantMap = (version: number): void => {
-      const leader = site.hints.reachableLeader(META_GROUP);
-      if (leader !== undefined && leader !== self.id) site.map.peerHas(leader, version);
+      const leader = deps.hints.reachableLeader(META_GROUP);
+      if (leader !== undefined && leader !== self.id) deps.map.peerHas(leader, version);
     };
-    this.#userChanges = new UserChanges(site.env, site.map, {
-      propose: (argument, { complete, retried }) => this.#ask(USERS, [argument], complete, retried),
+    this.#userChanges = new UserChanges(deps.env, deps.map, {
+      propose: (argument, { complete, retried }) => this.#submit(USERS, [argument], complete, retried),
       wantMap,
     });
-    this.#memberChanges = new MemberChanges(site.env, site.map, {
-      askVersion: (complete) => this.#ask(MAP_VERSION, [], complete),
+    this.#memberChanges = new MemberChanges(deps.env, deps.map, {
+      askVersion: (complete) => this.#submit(MAP_VERSION, [], complete),
       propose: (change, complete) => this.proposeMembers(change, complete),
       wantMap,
     });
@@ -59,34 +59,35 @@ export class MapChanges {
   }
 
   /** A new directory asks for a place in the cluster. `begun`: this node's own directory is not new. */
-  knocked(knock: Knock, claim: Claim, begun: boolean, answer: (verdict: Verdict) => void): void {
-    const { map } = this.#site;
-    const say = (verdict: Omit<Verdict, "cluster">): void => answer({ ...verdict, cluster: map.current.clusterId });
+  onJoinRequest(knock: Knock, claim: Claim, begun: boolean, answer: (verdict: Verdict) => void): void {
+    const { map } = this.#deps;
+    const reply = (verdict: Omit<Verdict, "cluster">): void => answer({ ...verdict, cluster: map.current.clusterId });
     const { info, plan } = knock;
     if (plan !== undefined && plan.cluster !== firstIdOf(map.current)) {
       // Where both are new, their greeting says what is wrong.
-      return say(begun ? { kind: "other", detail: this.#self.name } : { kind: "begin" });
+      return reply(begun ? { kind: "other", detail: this.#self.name } : { kind: "begin" });
     }
-    if (mayBegin(map.current, knock)) return say({ kind: begun ? "free" : "begin" });
+    if (mayBegin(map.current, knock)) return reply({ kind: begun ? "free" : "begin" });
     this.changeMembers(
       (draft) => letIn(draft, info, { ...claim, founder: plan !== undefined }),
-      (reply) => {
+      (result) => {
         // Of all errors this one alone says that the cluster has decided.
-        if (reply.type === "error") say(reply.kind === "ERR" ? { kind: "no", detail: reply.text } : { kind: "later" });
+        if (result.type === "error")
+          reply(result.kind === "ERR" ? { kind: "no", detail: result.text } : { kind: "later" });
         // The first change gives the cluster another id, which the newcomer has to know.
-        else say({ kind: map.current.nodes.has(info.id) ? "in" : "later" });
+        else reply({ kind: map.current.nodes.has(info.id) ? "in" : "later" });
       },
     );
   }
 
   proposeMembers(change: MembersChange, complete: (reply: Reply) => void): void {
-    const isFirst = this.#site.map.current.membership === undefined;
+    const isFirst = this.#deps.map.current.membership === undefined;
     const named = isFirst ? { ...change, clusterId: this.#drawClusterId() } : change;
-    this.#ask(MEMBERS, [encodeMembersChange(named)], complete);
+    this.#submit(MEMBERS, [encodeMembersChange(named)], complete);
   }
 
   #drawClusterId(): ClusterId {
-    const word = (): string => (this.#site.env.random32() >>> 0).toString(16).padStart(8, "0");
+    const word = (): string => (this.#deps.env.random32() >>> 0).toString(16).padStart(8, "0");
     return clusterId(Array.from({ length: 5 }, word).join(""));
   }
 
@@ -104,21 +105,21 @@ export class MapChanges {
   }
 
   /** What the map should hold by now and does not. Nothing to do on failure: it is called again. */
-  repeat(): void {
+  retry(): void {
     this.#memberChanges.retry();
     const self = this.#self;
-    const { nodes, users } = this.#site.map.current;
-    if (this.#site.hints.reachableLeader(META_GROUP) === undefined) return;
+    const { nodes, users } = this.#deps.map.current;
+    if (this.#deps.hints.reachableLeader(META_GROUP) === undefined) return;
     const known = nodes.get(self.id);
     // Until the map holds this start's addresses: other nodes and clients find them there.
     if (known === undefined || known.bootCounter < self.bootCounter) {
-      this.#ask(ANNOUNCE, [utf8Bytes(JSON.stringify(self))], () => {});
+      this.#submit(ANNOUNCE, [utf8Bytes(JSON.stringify(self))], () => {});
     }
     // Until the map holds users, those that this node was started with are offered: the first who are taken stay.
-    if (users?.version === 0) this.#ask(USERS, [encodeUsersChange({ expected: 0, list: users.list })], () => {});
+    if (users?.version === 0) this.#submit(USERS, [encodeUsersChange({ expected: 0, list: users.list })], () => {});
   }
 
-  #ask(
+  #submit(
     spec: CommandSpec,
     args: readonly Uint8Array[],
     complete: Request["complete"],
@@ -133,6 +134,6 @@ export class MapChanges {
       complete,
       ...(retried !== undefined && { retried }),
     };
-    this.#site.requests.route(META_GROUP, request, args);
+    this.#deps.requests.route(META_GROUP, request, args);
   }
 }

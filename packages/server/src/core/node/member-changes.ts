@@ -10,7 +10,7 @@ const MEMBER_CHANGES_WAITING_MAX = 64;
 export type ChangeMembers = (draft: MembersDraft) => string | undefined;
 
 /** The way to the group of the cluster map, and back. */
-export interface MembersWay {
+export interface MembersProposer {
   /** Answered with the version of the map, at least as new as when it was asked for. */
   askVersion(complete: (reply: Reply) => void): void;
   propose(change: MembersChange, complete: (reply: Reply) => void): void;
@@ -18,7 +18,7 @@ export interface MembersWay {
   wantMap(version: number): void;
 }
 
-interface Waiting {
+interface PendingChange {
   readonly make: ChangeMembers;
   readonly complete: (reply: Reply) => void;
   readonly untilMs: number;
@@ -39,22 +39,22 @@ const UNKNOWN: ErrorReply = errorReply(
 export class MemberChanges {
   readonly #env: Pick<Env, "monotonicMs">;
   readonly #map: CurrentMap;
-  readonly #way: MembersWay;
-  #waiting: readonly Waiting[] = [];
+  readonly #proposer: MembersProposer;
+  #waiting: readonly PendingChange[] = [];
 
-  constructor(env: Pick<Env, "monotonicMs">, map: CurrentMap, way: MembersWay) {
+  constructor(env: Pick<Env, "monotonicMs">, map: CurrentMap, proposer: MembersProposer) {
     this.#env = env;
     this.#map = map;
-    this.#way = way;
+    this.#proposer = proposer;
   }
 
   /** Answers OK, or an error; bounded by REQUEST_MS_MAX. */
   change(make: ChangeMembers, complete: (reply: Reply) => void): void {
     if (this.#waiting.length >= MEMBER_CHANGES_WAITING_MAX) return complete(TOO_MANY);
     const untilMs = this.#env.monotonicMs() + REQUEST_MS_MAX;
-    const waiting: Waiting = { make, complete, untilMs, awaited: undefined };
+    const waiting: PendingChange = { make, complete, untilMs, awaited: undefined };
     this.#waiting = [...this.#waiting, waiting];
-    this.#way.askVersion((reply) => {
+    this.#proposer.askVersion((reply) => {
       if (reply.type === "integer") this.#await(waiting, Number(reply.value));
       else this.#finish(waiting, reply);
     });
@@ -69,26 +69,26 @@ export class MemberChanges {
     }
   }
 
-  #await(waiting: Waiting, version: number): void {
+  #await(waiting: PendingChange, version: number): void {
     waiting.awaited = version;
-    this.#way.wantMap(version);
+    this.#proposer.wantMap(version);
     this.retry();
   }
 
-  #attempt(waiting: Waiting): void {
+  #attempt(waiting: PendingChange): void {
     waiting.awaited = undefined;
     const draft = new MembersDraft(this.#map.current);
     const problem = waiting.make(draft);
     if (problem !== undefined) return this.#finish(waiting, err(problem));
     if (draft.change === undefined) return this.#finish(waiting, OK);
-    this.#way.propose(draft.change, (reply) => {
+    this.#proposer.propose(draft.change, (reply) => {
       if (reply.type !== "error") this.#finish(waiting, OK);
       else if (reply.kind === MAP_CONFLICT) this.#await(waiting, Number(reply.text));
       else this.#finish(waiting, reply);
     });
   }
 
-  #finish(waiting: Waiting, reply: Reply): void {
+  #finish(waiting: PendingChange, reply: Reply): void {
     if (!this.#waiting.includes(waiting)) return;
     this.#waiting = this.#waiting.filter((other) => other !== waiting);
     waiting.complete(reply);

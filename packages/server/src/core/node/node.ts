@@ -22,24 +22,24 @@ import { Requests } from "../routing/index.ts";
 import type { Effect } from "../script/index.ts";
 import type { Space, Store } from "../store/index.ts";
 import { Upgrade } from "../upgrade/index.ts";
-import { AwakeReplicas } from "./awake-replicas.ts";
-import { BootNumbers } from "./boot-numbers.ts";
+import { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import { Broadcast } from "./broadcast.ts";
-import { CoreEvents } from "./core-events.ts";
 import { Figures } from "./figures.ts";
-import { FirstContact } from "./first-contact.ts";
-import { Hosting } from "./hosting.ts";
+import { LocalMap } from "./local-map.ts";
 import { logOfScript, makeMachine } from "./machines.ts";
 import { MapChanges } from "./map-changes.ts";
-import { MapKeeper } from "./map-keeper.ts";
-import { Members } from "./members.ts";
+import { MembershipController } from "./membership-controller.ts";
 import { type NodeMetrics, nodeMetrics } from "./metrics.ts";
 import { PeerMessages } from "./peer-messages.ts";
 import { PersistQueue } from "./persist.ts";
+import { RaftEventRouter } from "./raft-events.ts";
+import { ReplicaReconciler } from "./replica-reconciler.ts";
+import { ReplicaScheduler } from "./replica-scheduler.ts";
 import { nodeStatus } from "./status.ts";
-import { RESTING_TICKS, Ticks } from "./ticks.ts";
+import { QUIESCENT_TICK_INTERVAL, TickSchedule } from "./tick-schedule.ts";
 import { TransferTurns } from "./transfer-turns.ts";
 import type { NodeApi, NodeOptions, NodeStatus, Problem, TickListener } from "./types.ts";
+import { UniqueNumbers } from "./unique-numbers.ts";
 import type { ChangeUsers } from "./user-changes.ts";
 import { WriteCosts } from "./write-costs.ts";
 
@@ -68,14 +68,14 @@ export class Node implements NodeApi, NodeSite, LogHandler {
   readonly #persists: Map<GroupId, PersistQueue> = new Map();
   readonly #requests: Requests;
   readonly #leadership: Leadership;
-  readonly #map: MapKeeper;
-  readonly #events: CoreEvents;
+  readonly #map: LocalMap;
+  readonly #events: RaftEventRouter;
   /** What comes from other nodes is given to this. */
   readonly peerMessages: PeerMessages;
   readonly #hints: LeaderHints;
   readonly #upgrade: Upgrade;
   /** New replicas wait for it before they begin: one of them may be one whose disk was emptied. */
-  readonly firstContact: FirstContact;
+  readonly bootstrapBarrier: BootstrapBarrier;
   readonly transferTurns: TransferTurns = new TransferTurns();
   readonly #broadcast: Broadcast;
   readonly #complaints: Complaints;
@@ -83,14 +83,14 @@ export class Node implements NodeApi, NodeSite, LogHandler {
   readonly #onMap: (() => void)[] = [];
   readonly #writeCosts: WriteCosts = new WriteCosts(this);
   readonly mapChanges: MapChanges;
-  readonly #hosting: Hosting;
-  readonly #members: Members;
+  readonly #hosting: ReplicaReconciler;
+  readonly #members: MembershipController;
   /** The meta group's leader is here and has made a map: all nodes are told with this pass, not with the next hints. */
   #mapMade = false;
-  readonly #awake: AwakeReplicas;
-  readonly #ticks: Ticks = new Ticks();
+  readonly #awake: ReplicaScheduler;
+  readonly #ticks: TickSchedule = new TickSchedule();
   readonly #passes: DurationHistogram = new DurationHistogram();
-  readonly #numbers: BootNumbers;
+  readonly #numbers: UniqueNumbers;
   #transferSentBytes = 0;
 
   constructor(options: NodeOptions) {
@@ -100,52 +100,52 @@ export class Node implements NodeApi, NodeSite, LogHandler {
     this.log = options.log;
     this.store = options.store;
     this.gate = new Gate(this, options.gateLimits);
-    this.#awake = new AwakeReplicas(options.env);
+    this.#awake = new ReplicaScheduler(options.env);
     this.#options = options;
     this.links = options.links;
-    this.#numbers = new BootNumbers(options.self.bootCounter);
+    this.#numbers = new UniqueNumbers(options.self.bootCounter);
     this.figures = new Figures(this, this.#passes);
     const { holding } = this.figures;
     this.#commandOf = (opcode) => (opcode === holding.opcode ? holding : options.commandOf(opcode));
-    this.#map = new MapKeeper(options.self, options.map, this.links, (map) => {
+    this.#map = new LocalMap(options.self, options.map, this.links, (map) => {
       options.onMap?.(map);
       this.mapChanges.onMap();
-      this.firstContact.look();
+      this.bootstrapBarrier.check();
       for (const listener of this.#onMap) listener();
     });
-    this.firstContact = new FirstContact(this.id, this.#map, this.env, (late) =>
+    this.bootstrapBarrier = new BootstrapBarrier(this.id, this.#map, this.env, (late) =>
       // They may come with this version, and the others need not wait for that to use the newest level.
       options.levels.raise(options.levels.marks.least, late),
     );
     this.#complaints = new Complaints(this.env);
     const { env, raft, log, links, store } = this;
     const [replicas, persists, map, numbers] = [this.#replicas, this.#persists, this.#map, this.#numbers];
-    const site = { self: this.id, name: options.self.name, env, raft, log, links, map, replicas, persists, numbers };
-    const upgrade = new Upgrade(site, options.levels);
-    const hints = new LeaderHints({ ...site, upgrade }, (group) => this.#leaderFound(group));
-    const requests = new Requests({ ...site, hints, upgrade }, this.#commandOf, this.#complaints);
-    const broadcast = new Broadcast(site);
+    const deps = { self: this.id, name: options.self.name, env, raft, log, links, map, replicas, persists, numbers };
+    const upgrade = new Upgrade(deps, options.levels);
+    const hints = new LeaderHints({ ...deps, upgrade }, (group) => this.#leaderFound(group));
+    const requests = new Requests({ ...deps, hints, upgrade }, this.#commandOf, this.#complaints);
+    const broadcast = new Broadcast(deps);
     this.#upgrade = upgrade;
     this.#hints = hints;
     this.#requests = requests;
     this.#broadcast = broadcast;
-    this.mapChanges = new MapChanges(options.self, { ...site, hints, requests });
-    this.#hosting = new Hosting({
-      ...site,
+    this.mapChanges = new MapChanges(options.self, { ...deps, hints, requests });
+    this.#hosting = new ReplicaReconciler({
+      ...deps,
       store,
       open: (space, start) => this.open(space, start),
       close: (replica) => this.#close(replica),
     });
-    this.#members = new Members({
-      ...site,
+    this.#members = new MembershipController({
+      ...deps,
       hints,
       upgrade,
       propose: (change, complete) => this.mapChanges.proposeMembers(change, complete),
     });
-    this.#leadership = new Leadership({ ...site, hints });
-    this.#events = new CoreEvents(site);
+    this.#leadership = new Leadership({ ...deps, hints });
+    this.#events = new RaftEventRouter(deps);
     this.peerMessages = new PeerMessages(
-      { ...site, hints, upgrade, requests, broadcast, members: this.#members, complaints: this.#complaints },
+      { ...deps, hints, upgrade, requests, broadcast, members: this.#members, complaints: this.#complaints },
       this,
     );
   }
@@ -267,7 +267,7 @@ export class Node implements NodeApi, NodeSite, LogHandler {
       requestsForwarded: this.#requests.forwarded,
       forwardsTotal: this.#requests.forwardedTotal,
       transferSentBytes: this.#transferSentBytes,
-      damagedCleared: this.#hosting.damagedCleared,
+      damagedCleared: this.#hosting.corruptReplicasRemoved,
       clockOffsetMs: this.#hints.clock.offsetMs,
     });
   }
@@ -302,7 +302,7 @@ export class Node implements NodeApi, NodeSite, LogHandler {
   #leaderFound(group: GroupId): void {
     this.#requests.retry(group);
     // Clients wait until this start is in the map.
-    if (group === META_GROUP && !this.mapIsCurrent) this.mapChanges.repeat();
+    if (group === META_GROUP && !this.mapIsCurrent) this.mapChanges.retry();
   }
 
   // --- the pass
@@ -357,9 +357,9 @@ export class Node implements NodeApi, NodeSite, LogHandler {
       const ticks = this.raft.tick(replica.group, this.#hints.calm.restAfterTicks(replica, now));
       if (ticks) rests = false;
       // Those that rest take turns.
-      if (ticks || (count + replica.group * RESTING_TICKS) % HINT_TICKS === 0) replica.tick(now);
+      if (ticks || (count + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0) replica.tick(now);
     }
-    if (rests) this.#ticks.rest();
+    if (rests) this.#ticks.quiesce();
     // Every tick: log time follows a leader's clock from its first entry on, and never goes back.
     if (this.#hints.clock.changed(this.env)) this.#hints.send();
     if (this.#hints.clock.saidAstray) this.#leadership.handOver();
@@ -367,30 +367,30 @@ export class Node implements NodeApi, NodeSite, LogHandler {
     this.log.roomIsScarce(this.diskFull);
     this.log.tick();
     this.store.tick();
-    this.firstContact.look();
+    this.bootstrapBarrier.check();
     this.mapChanges.tick();
-    this.#hosting.settle();
+    this.#hosting.reconcile();
     this.#upgrade.tick();
     this.#requests.tick();
     this.gate.others.tick(now);
-    this.#ticks.tellTime(now);
+    this.#ticks.notifyListeners(now);
     if (count % HINT_TICKS === 0) {
       this.#hints.send();
       this.#members.tick();
       if (this.diskFull) this.#leadership.handOver();
-      if (!this.shuttingDown) this.mapChanges.repeat();
+      if (!this.shuttingDown) this.mapChanges.retry();
     }
   }
 
   // --- peers
 
   onLinkUp(node: NodeId): void {
-    this.firstContact.met(node);
+    this.bootstrapBarrier.onHandshake(node);
     this.#hints.linkUp(node);
     this.#hints.send();
     this.#leadership.claim();
     for (const replica of this.replicas()) this.#requests.retry(replica.group);
-    if (!this.mapIsCurrent) this.mapChanges.repeat();
+    if (!this.mapIsCurrent) this.mapChanges.retry();
   }
 
   onLinkDown(node: NodeId, gone: boolean): void {
@@ -403,7 +403,7 @@ export class Node implements NodeApi, NodeSite, LogHandler {
 
   /** A handshake told where a node is now. */
   onAddresses(info: NodeInfo): void {
-    this.#map.heard(info);
+    this.#map.onHandshake(info);
   }
 
   // --- what replicas ask for

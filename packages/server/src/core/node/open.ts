@@ -13,7 +13,7 @@ export interface OpenNodeOptions extends NodeOptions {
   readonly bootstrapped: boolean;
 }
 
-interface Planned {
+interface PlannedReplica {
   readonly group: GroupId;
   readonly replica: ReplicaId;
   readonly rows: () => Map<string, Uint8Array>;
@@ -21,9 +21,9 @@ interface Planned {
 
 /**
  * Brings a node up from its log and store. The first time it makes the replicas that the plan gives it, each durable
- * before the next; interrupted, it continues with those that are missing. Once members have changed, `Hosting` makes what is new,
+ * before the next; interrupted, it continues with those that are missing. Once members have changed, `ReplicaReconciler` makes what is new,
  * and what the map names as removed is cleared here: its log may be gone already. `ready` comes when all replicas are there. New ones
- * begin when others have met the node (`FirstContact`); the caller records it then (`FirstContact.whenBegun`). What stands in the way is thrown, or, once something had to be
+ * begin when others have met the node (`BootstrapBarrier`); the caller records it then (`BootstrapBarrier.whenOpen`). What stands in the way is thrown, or, once something had to be
  * waited for, given to `failed`.
  */
 export function openNode(
@@ -33,23 +33,23 @@ export function openNode(
 ): void {
   const { map, self, store } = options;
   const removed = store.spaces.filter(({ group, replica }) => isRemoved(map, self.id, group, replica));
-  clearRemoved(options, removed, () => {
+  dropRemoved(options, removed, () => {
     const missing = missingHere(options, new Set(removed.map(({ group }) => group)));
-    const begin = (): void => {
+    const start = (): void => {
       try {
         recover(new Node(options), options, ready);
       } catch (error) {
         failed(error);
       }
     };
-    if (missing.length === 0) return begin();
+    if (missing.length === 0) return start();
     // No log of the node says that they were made.
-    createMissing(options, missing, () => store.settle(begin));
+    createMissing(options, missing, () => store.settle(start));
   });
 }
 
-/** First the log's records, as `Hosting` does it. `done` is called at once when there is nothing to clear. */
-function clearRemoved({ log, store }: OpenNodeOptions, removed: readonly Space[], done: () => void): void {
+/** First the log's records, as `ReplicaReconciler` does it. `done` is called at once when there is nothing to clear. */
+function dropRemoved({ log, store }: OpenNodeOptions, removed: readonly Space[], done: () => void): void {
   let left = removed.length;
   if (left === 0) return done();
   for (const space of removed) {
@@ -64,11 +64,11 @@ function clearRemoved({ log, store }: OpenNodeOptions, removed: readonly Space[]
 }
 
 /** What has to be made before the node begins. Throws if it is not there because it was lost. */
-function missingHere(options: OpenNodeOptions, cleared: ReadonlySet<GroupId>): Planned[] {
+function missingHere(options: OpenNodeOptions, cleared: ReadonlySet<GroupId>): PlannedReplica[] {
   const { map, self, store, log, bootstrapped } = options;
   const present = new Set(store.spaces.map(({ group }) => group));
   const missing = plannedHere(options).filter(({ group }) => !present.has(group));
-  // Later replicas are made by `Hosting`, and have no part in how their group began.
+  // Later replicas are made by `ReplicaReconciler`, and have no part in how their group began.
   const changed = map.membership !== undefined;
   const lost = missing.find(
     ({ group }) => bootstrapped && (!changed || (log.recovered.has(group) && !cleared.has(group))),
@@ -79,9 +79,9 @@ function missingHere(options: OpenNodeOptions, cleared: ReadonlySet<GroupId>): P
   return changed ? [] : missing;
 }
 
-function plannedHere(options: OpenNodeOptions): Planned[] {
+function plannedHere(options: OpenNodeOptions): PlannedReplica[] {
   const { map, self } = options;
-  const planned: Planned[] = [];
+  const planned: PlannedReplica[] = [];
   for (const member of map.metaReplicas) {
     if (member.node === self.id) {
       planned.push({ group: META_GROUP, replica: member.replica, rows: () => metaSystemRows(map) });
@@ -97,7 +97,7 @@ function plannedHere(options: OpenNodeOptions): Planned[] {
   return planned;
 }
 
-function createMissing(options: OpenNodeOptions, missing: readonly Planned[], done: () => void): void {
+function createMissing(options: OpenNodeOptions, missing: readonly PlannedReplica[], done: () => void): void {
   const [next, ...rest] = missing;
   if (next === undefined) return done();
   options.store.createSpace(next.group, next.replica, next.rows(), () => createMissing(options, rest, done));
@@ -122,14 +122,14 @@ function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => vo
       });
     }
     const start = groupStart(space, applied, plan, options);
-    if (!options.bootstrapped && isUntouched(start)) node.firstContact.wait(() => node.open(space, start));
+    if (!options.bootstrapped && isUntouched(start)) node.bootstrapBarrier.wait(() => node.open(space, start));
     else node.open(space, start);
     const kept = keptBehind(space);
     if (kept !== undefined && plan.truncated.index > kept) node.replicaOf(space.group)?.stopVoting();
   }
-  const { unmet } = node.firstContact;
-  if (unmet.length > 0) {
-    const nodes = unmet.map((id) => options.map.nodes.get(id)?.name ?? id);
+  const { missingNodes } = node.bootstrapBarrier;
+  if (missingNodes.length > 0) {
+    const nodes = missingNodes.map((id) => options.map.nodes.get(id)?.name ?? id);
     options.env.log("info", "new replicas begin when these nodes have been met", { nodes });
   }
   log.flush();
@@ -152,7 +152,7 @@ function openApplied(space: Space, log: RecoveredGroup | undefined, map: Cluster
   const known = lost ? undefined : read();
   if (known !== undefined && log.truncated.index <= known.index) return known;
   const voters = membersOf(map, space.group).map(({ replica }) => replica);
-  const error = known === undefined ? space.damage : gapBehind(space, known, log);
+  const error = known === undefined ? space.damage : logGapError(space, known, log);
   // What can still be read stays where it is.
   if ((known?.confState.voters ?? voters).length === 1) throw error;
   space.giveUp(error as SherdError);
@@ -169,7 +169,7 @@ function openApplied(space: Space, log: RecoveredGroup | undefined, map: Cluster
   return read();
 }
 
-function gapBehind({ group }: Space, known: AppliedState, log: RecoveredGroup): SherdError {
+function logGapError({ group }: Space, known: AppliedState, log: RecoveredGroup): SherdError {
   const detail = `Group ${group}: the store holds index ${known.index}, the log begins behind ${log.truncated.index}.`;
   return new SherdError("SHERD_LOG_GAP", detail);
 }
@@ -186,8 +186,9 @@ function groupStart(
   plan: ReturnType<typeof recoverGroup>,
   options: OpenNodeOptions,
 ): GroupStart {
-  const behind: Index = index(applied.index + 1);
-  const entries = plan.last >= behind ? options.log.readNow(space.group, behind, index(plan.last + 1)) : [];
+  const firstUnapplied: Index = index(applied.index + 1);
+  const entries =
+    plan.last >= firstUnapplied ? options.log.readNow(space.group, firstUnapplied, index(plan.last + 1)) : [];
   return {
     group: space.group,
     replica: space.replica,

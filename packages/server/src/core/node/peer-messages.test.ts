@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { groupId, nodeId, replicaId, slot, utf8Bytes } from "../base/index.ts";
 import { encodeAnswer, encodeForward, encodeMapMessage, encodeRaft, encodeTransferMessage } from "../messages/index.ts";
-import { PeerMessages, type PeerMessagesSite } from "./peer-messages.ts";
+import { PeerMessages, type PeerMessagesDependencies } from "./peer-messages.ts";
 
 const PEER = nodeId("a".repeat(40));
 const GROUP = groupId(3);
@@ -20,15 +20,15 @@ beforeEach(() => {
     taken.push(what);
   };
   const replica = { group: GROUP, id: replicaId(7), stopped: undefined, transfers: { receive: take } };
-  const site = {
+  const deps = {
     env: { requestPass: () => {}, monotonicMs: () => 0 },
     complaints: { log: () => (warned += 1) },
     raft: { step: take },
     requests: { onForward: take, onAnswer: take },
     map: { receive: take, sendTo: take },
     replicas: new Map([[GROUP, replica]]),
-  } as unknown as PeerMessagesSite;
-  messages = new PeerMessages(site, { onLinkUp: take, onLinkDown: take });
+  } as unknown as PeerMessagesDependencies;
+  messages = new PeerMessages(deps, { onLinkUp: take, onLinkDown: take });
 });
 
 const forward = encodeForward({ id: 1, group: GROUP, opcode: 9, slot: slot(1), origin: undefined, args: [] });

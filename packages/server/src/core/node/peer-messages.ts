@@ -7,20 +7,20 @@ import type { Replica } from "../replica/index.ts";
 import type { Requests } from "../routing/index.ts";
 import type { Upgrade } from "../upgrade/index.ts";
 import type { Broadcast } from "./broadcast.ts";
-import type { MapKeeper } from "./map-keeper.ts";
-import type { Members } from "./members.ts";
+import type { LocalMap } from "./local-map.ts";
+import type { MembershipController } from "./membership-controller.ts";
 
 /** Whom the messages of other nodes are for. */
-export interface PeerMessagesSite {
+export interface PeerMessagesDependencies {
   readonly env: Env;
   readonly links: Pick<PeerLinks, "flush">;
   readonly raft: RaftCore;
   readonly requests: Requests;
-  readonly map: MapKeeper;
+  readonly map: LocalMap;
   readonly hints: LeaderHints;
   readonly upgrade: Upgrade;
   readonly broadcast: Broadcast;
-  readonly members: Members;
+  readonly members: MembershipController;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly complaints: Complaints;
 }
@@ -33,19 +33,19 @@ export interface LinkListener {
 
 /** What other nodes say. A message that cannot be read is dropped and reported; it never harms this node. */
 export class PeerMessages implements PeerLinksHandler {
-  readonly #site: PeerMessagesSite;
+  readonly #deps: PeerMessagesDependencies;
   readonly #listener: LinkListener;
 
-  constructor(site: PeerMessagesSite, listener: LinkListener) {
-    this.#site = site;
+  constructor(deps: PeerMessagesDependencies, listener: LinkListener) {
+    this.#deps = deps;
     this.#listener = listener;
   }
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
     const message = this.#decode(from, bytes);
     // Outside of the `try`: what fails here is this node's failure, and must not pass for a malformed message.
-    if (message !== undefined) this.#take(from, message);
-    const { requests, links, env } = this.#site;
+    if (message !== undefined) this.#dispatch(from, message);
+    const { requests, links, env } = this.#deps;
     // They come all the time, and must not end a node's rest: what they made it say leaves without a pass.
     if (message?.tag === MessageTag.hints && requests.waiting + requests.forwarded === 0) links.flush();
     else env.requestPass();
@@ -53,55 +53,55 @@ export class PeerMessages implements PeerLinksHandler {
 
   onUp(node: NodeId): void {
     this.#listener.onLinkUp(node);
-    this.#site.env.requestPass();
+    this.#deps.env.requestPass();
   }
 
   onDown(node: NodeId, refused: boolean): void {
     this.#listener.onLinkDown(node, refused);
-    this.#site.env.requestPass();
+    this.#deps.env.requestPass();
   }
 
   #decode(from: NodeId, bytes: Uint8Array): PeerMessage | undefined {
     try {
       return decodeMessage(bytes);
     } catch (error) {
-      const { complaints, env } = this.#site;
+      const { complaints, env } = this.#deps;
       const fields = { from, detail: String(error) };
       complaints.log(env.monotonicMs(), "warn", `malformed ${from}`, "a peer's message is malformed", fields);
       return undefined;
     }
   }
 
-  #take(from: NodeId, message: PeerMessage): void {
-    const site = this.#site;
+  #dispatch(from: NodeId, message: PeerMessage): void {
+    const deps = this.#deps;
     switch (message.tag) {
       case MessageTag.raft: {
-        const replica = site.replicas.get(message.group);
+        const replica = deps.replicas.get(message.group);
         if (replica === undefined || replica.stopped !== undefined) return;
-        return site.raft.step(replica.group, message.message);
+        return deps.raft.step(replica.group, message.message);
       }
       case MessageTag.transfer: {
-        const replica = site.replicas.get(message.group);
+        const replica = deps.replicas.get(message.group);
         // A part meant for a replica that was here before (etcd 17814): its rows must not reach its successor.
         if (replica === undefined || replica.id !== message.to) return;
         return replica.transfers.receive(message.from, message.part);
       }
       case MessageTag.forward:
-        return site.requests.onForward(from, message.forward);
+        return deps.requests.onForward(from, message.forward);
       case MessageTag.answer:
-        return site.requests.onAnswer(message.answer);
+        return deps.requests.onAnswer(message.answer);
       case MessageTag.hints:
-        site.map.peerHas(from, message.hints.mapVersion);
-        site.upgrade.heard(from, message.hints.levels);
-        return site.hints.receive(from, message.hints);
+        deps.map.peerHas(from, message.hints.mapVersion);
+        deps.upgrade.heard(from, message.hints.levels);
+        return deps.hints.receive(from, message.hints);
       case MessageTag.mapWanted:
-        return site.map.sendTo(from);
+        return deps.map.sendTo(from);
       case MessageTag.map:
-        return site.map.receive(message.map);
+        return deps.map.receive(message.map);
       case MessageTag.published:
-        return site.broadcast.receive(message.published);
+        return deps.broadcast.receive(message.published);
       case MessageTag.members:
-        return site.members.receive(message.members);
+        return deps.members.receive(message.members);
     }
   }
 }

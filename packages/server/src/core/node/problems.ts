@@ -28,9 +28,9 @@ export function problemsOf(node: Node, { catchUp, clock }: Watches): Problem[] {
   const nameOf = (id: NodeId): string => node.map.nodes.get(id)?.name ?? id;
 
   if (node.shuttingDown) add("stopping", true, "it stops, and other nodes take over from it");
-  const { unmet } = node.firstContact;
-  if (unmet.length > 0) {
-    add("not-met", true, `new replicas begin when these nodes have been met: ${listed(unmet.map(nameOf))}`);
+  const { missingNodes } = node.bootstrapBarrier;
+  if (missingNodes.length > 0) {
+    add("not-met", true, `new replicas begin when these nodes have been met: ${listed(missingNodes.map(nameOf))}`);
   }
   if (!node.mapIsCurrent) {
     add(
@@ -42,7 +42,7 @@ export function problemsOf(node: Node, { catchUp, clock }: Watches): Problem[] {
   const leaderless = leaderlessGroups(node);
   if (leaderless.size > 0) add("no-leader", true, `no leader can be reached for ${shards([...leaderless])}`);
   const behind: GroupId[] = [];
-  const catchingUp: GroupId[] = unmet.length > 0 ? [] : notMade(node);
+  const catchingUp: GroupId[] = missingNodes.length > 0 ? [] : notMade(node);
   let entries = 0;
   for (const replica of node.replicas()) {
     const { group, stopped, damage } = replica;

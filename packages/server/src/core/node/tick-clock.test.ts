@@ -25,7 +25,7 @@ class World {
 
   /** The node has a pass. */
   pass(): void {
-    this.#clock.look();
+    this.#clock.afterIteration();
   }
 
   /** The process does nothing until then. */
@@ -33,11 +33,11 @@ class World {
     this.nowMs = untilMs;
   }
 
-  /** Ticks until then: when, and how many had passed. */
+  /** TickSchedule until then: when, and how many had passed. */
   run(untilMs: number): [atMs: number, passed: number][] {
     while (this.#dueMs <= untilMs) {
       this.nowMs = Math.max(this.nowMs, this.#dueMs);
-      this.#clock.ring();
+      this.#clock.onTimer();
       this.pass();
     }
     this.nowMs = untilMs;

@@ -2,7 +2,7 @@ import { TICK_MS } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 
 /** What the clock tells the time: how many ticks have passed since it did so last. */
-interface Ticked {
+interface Tickable {
   tick(passed: number): void;
 }
 
@@ -15,50 +15,50 @@ interface Ticked {
  */
 export class TickClock {
   readonly #env: Pick<Env, "monotonicMs">;
-  readonly #peers: Ticked;
-  readonly #node: Ticked & { readonly ticksAhead: number };
+  readonly #peers: Tickable;
+  readonly #node: Tickable & { readonly ticksAhead: number };
   /** Sets the one timer, in place of what it was set to. */
   readonly #setTimer: (ms: number) => void;
-  #rangMs = 0;
+  #firedMs = 0;
   /** For how many ticks the timer is set; 0: the next pass sets it. */
   #setFor = 0;
 
   constructor(
     env: Pick<Env, "monotonicMs">,
-    peers: Ticked,
-    node: Ticked & { readonly ticksAhead: number },
+    peers: Tickable,
+    node: Tickable & { readonly ticksAhead: number },
     setTimer: (ms: number) => void,
   ) {
     this.#env = env;
     this.#peers = peers;
     this.#node = node;
     this.#setTimer = setTimer;
-    this.#rangMs = env.monotonicMs();
-    this.#set(1, this.#rangMs);
+    this.#firedMs = env.monotonicMs();
+    this.#set(1, this.#firedMs);
   }
 
   /** The timer is over. The node asks for a pass, which is followed by `look`. */
-  ring(): void {
+  onTimer(): void {
     const passed = this.#setFor;
     this.#setFor = 0;
-    this.#rangMs = this.#env.monotonicMs();
+    this.#firedMs = this.#env.monotonicMs();
     this.#peers.tick(passed);
     this.#node.tick(passed);
   }
 
   /** The node has had a pass. */
-  look(): void {
+  afterIteration(): void {
     if (this.#setFor === 1) return;
     const ahead = this.#node.ticksAhead;
     if (ahead === this.#setFor) return;
     const nowMs = this.#env.monotonicMs();
     // Something ended the rest: the next tick is the first one that is not over yet.
-    const over = this.#setFor === 0 ? 0 : Math.floor((nowMs - this.#rangMs) / TICK_MS);
-    if (this.#setFor === 0 || over + ahead < this.#setFor) this.#set(over + ahead, nowMs);
+    const elapsed = this.#setFor === 0 ? 0 : Math.floor((nowMs - this.#firedMs) / TICK_MS);
+    if (this.#setFor === 0 || elapsed + ahead < this.#setFor) this.#set(elapsed + ahead, nowMs);
   }
 
   #set(ticks: number, nowMs: number): void {
     this.#setFor = ticks;
-    this.#setTimer(Math.max(1, this.#rangMs + ticks * TICK_MS - nowMs));
+    this.#setTimer(Math.max(1, this.#firedMs + ticks * TICK_MS - nowMs));
   }
 }

@@ -18,17 +18,17 @@ export const USER_CHANGES_WAITING_MAX = 64;
 export type ChangeUsers = (users: readonly UserInfo[]) => readonly UserInfo[] | ErrorReply;
 
 /** The way to the group of the cluster map, and back. */
-export interface UsersWay {
+export interface UsersProposer {
   /** To the meta group's leader, wherever it is. `retried`: it is sent again, and may have been done already. */
   propose(argument: Uint8Array, on: Pick<Request, "complete"> & Required<Pick<Request, "retried">>): void;
   /** There is a map of at least this version. */
   wantMap(version: number): void;
 }
 
-interface Waiting {
+interface PendingChange {
   readonly change: ChangeUsers;
   readonly complete: (reply: Reply) => void;
-  readonly bornMs: number;
+  readonly arrivalMs: number;
   /** It was proposed and may take effect, or may have, whatever is heard from now on. */
   uncertain: boolean;
   /** An attempt was sent more than once: a refusal, also of a later attempt, says nothing of all that were sent. */
@@ -54,22 +54,22 @@ const NOT_DONE: Reply = errorReply("CLUSTERDOWN", "The users could not be change
 export class UserChanges {
   readonly #env: Pick<Env, "monotonicMs">;
   readonly #map: CurrentMap;
-  readonly #way: UsersWay;
-  #waiting: Waiting[] = [];
+  readonly #proposer: UsersProposer;
+  #waiting: PendingChange[] = [];
 
-  constructor(env: Pick<Env, "monotonicMs">, map: CurrentMap, way: UsersWay) {
+  constructor(env: Pick<Env, "monotonicMs">, map: CurrentMap, proposer: UsersProposer) {
     this.#env = env;
     this.#map = map;
-    this.#way = way;
+    this.#proposer = proposer;
   }
 
   change(change: ChangeUsers, complete: (reply: Reply) => void): void {
     if (this.#waiting.length >= USER_CHANGES_WAITING_MAX) return complete(TOO_MANY);
-    const bornMs = this.#env.monotonicMs();
+    const arrivalMs = this.#env.monotonicMs();
     this.#waiting.push({
       change,
       complete,
-      bornMs,
+      arrivalMs,
       uncertain: false,
       resent: false,
       awaited: undefined,
@@ -88,7 +88,7 @@ export class UserChanges {
 
   tick(): void {
     const limit = this.#env.monotonicMs() - REQUEST_MS_MAX;
-    const expired = this.#waiting.filter(({ bornMs }) => bornMs <= limit);
+    const expired = this.#waiting.filter(({ arrivalMs }) => arrivalMs <= limit);
     if (expired.length === 0) return;
     this.#waiting = this.#waiting.slice(expired.length);
     for (const { complete, reply, uncertain } of expired) {
@@ -109,27 +109,27 @@ export class UserChanges {
     if (problem !== undefined) return this.#finish(first.resent ? UNKNOWN : err(problem));
     first.uncertain = true;
     first.awaited = undefined;
-    this.#way.propose(encodeUsersChange({ expected: users?.version ?? 0, list }), {
-      complete: (reply) => this.#answered(first, reply),
+    this.#proposer.propose(encodeUsersChange({ expected: users?.version ?? 0, list }), {
+      complete: (reply) => this.#onReply(first, reply),
       retried: () => {
         first.resent = true;
       },
     });
   }
 
-  #answered(asked: Waiting, reply: Reply): void {
+  #onReply(pending: PendingChange, reply: Reply): void {
     // Late: it has been told that nobody knows.
-    if (asked !== this.#waiting[0]) return;
-    asked.uncertain = asked.resent;
+    if (pending !== this.#waiting[0]) return;
+    pending.uncertain = pending.resent;
     if (reply.type === "integer") {
-      asked.reply = OK;
-      asked.awaited = Number(reply.value);
+      pending.reply = OK;
+      pending.awaited = Number(reply.value);
     } else if (reply.type === "error" && reply.kind === MAP_CONFLICT) {
-      asked.awaited = Number(reply.text);
+      pending.awaited = Number(reply.text);
     } else {
-      return this.#finish(asked.resent ? UNKNOWN : reply);
+      return this.#finish(pending.resent ? UNKNOWN : reply);
     }
-    this.#way.wantMap(asked.awaited);
+    this.#proposer.wantMap(pending.awaited);
     this.onMap();
   }
 

@@ -3,7 +3,7 @@ import { type CurrentMap, contactsNeeded } from "../cluster/index.ts";
 import type { Env } from "../env/index.ts";
 
 /** For the others, once enough have met: whoever can be reached has answered by then. */
-export const LATECOMERS_MS = 5_000;
+export const GRACE_PERIOD_MS = 5_000;
 
 /**
  * Replicas of a new data directory. They begin when all other nodes of the cluster have met this directory, or enough of them and the
@@ -13,74 +13,75 @@ export const LATECOMERS_MS = 5_000;
  * several such nodes would found the cluster anew, beside the one that went on without them. Whoever knew the old directory refuses
  * the new one (`peer/`), but some may be away, and others may never have met it (`contactsNeeded`).
  */
-export class FirstContact {
+export class BootstrapBarrier {
   readonly #self: NodeId;
   readonly #map: CurrentMap;
   readonly #env: Pick<Env, "monotonicMs" | "log">;
-  readonly #leaveOut: (nodes: readonly NodeId[]) => void;
-  readonly #met: Set<NodeId> = new Set();
+  readonly #onExcluded: (nodes: readonly NodeId[]) => void;
+  readonly #handshaken: Set<NodeId> = new Set();
   #waiting: (() => void)[] = [];
   #enoughSinceMs: number | undefined;
 
-  /** `leaveOut` is told of those that did not come, before anything begins without them. */
+  /** `onExcluded` is told of those that did not come, before anything begins without them. */
   constructor(
     self: NodeId,
     map: CurrentMap,
     env: Pick<Env, "monotonicMs" | "log">,
-    leaveOut: (nodes: readonly NodeId[]) => void,
+    onExcluded: (nodes: readonly NodeId[]) => void,
   ) {
     this.#env = env;
-    this.#leaveOut = leaveOut;
+    this.#onExcluded = onExcluded;
     this.#self = self;
     this.#map = map;
   }
 
   /** `begin` is called at once when nobody has to be waited for. */
-  wait(begin: () => void): void {
-    this.#waiting.push(begin);
-    this.look();
+  wait(start: () => void): void {
+    this.#waiting.push(start);
+    this.check();
   }
 
   /** A handshake both ways: each knows the other's directory, durably. */
-  met(node: NodeId): void {
-    this.#met.add(node);
-    this.look();
+  onHandshake(node: NodeId): void {
+    this.#handshaken.add(node);
+    this.check();
   }
 
   /** `done` is called when nothing waits any more: at once, perhaps. */
-  whenBegun(done: () => void): void {
+  whenOpen(done: () => void): void {
     if (this.#waiting.length === 0) done();
     else this.#waiting.push(done);
   }
 
   /** Nodes that are waited for: all but those that an operator has called lost. */
-  get unmet(): NodeId[] {
+  get missingNodes(): NodeId[] {
     if (this.#waiting.length === 0) return [];
     const { nodes, membership } = this.#map.current;
     const lost = new Set(membership?.leaving.filter(({ why }) => why === "replaced").map(({ node }) => node));
-    return [...nodes.keys()].filter((node) => node !== this.#self && !this.#met.has(node) && !lost.has(node));
+    return [...nodes.keys()].filter((node) => node !== this.#self && !this.#handshaken.has(node) && !lost.has(node));
   }
 
   /** Perhaps there is nobody left to wait for. Called with every tick, too. */
-  look(): void {
-    if (this.#waiting.length === 0 || !this.#mayBegin()) return;
+  check(): void {
+    if (this.#waiting.length === 0 || !this.#mayOpen()) return;
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const begin of waiting) begin();
+    for (const start of waiting) start();
   }
 
-  #mayBegin(): boolean {
-    const { unmet } = this;
-    if (unmet.length === 0) return true;
+  #mayOpen(): boolean {
+    const { missingNodes } = this;
+    if (missingNodes.length === 0) return true;
     const { nodes } = this.#map.current;
-    if ([...nodes.keys()].filter((node) => this.#met.has(node)).length < contactsNeeded(nodes.size)) return false;
+    if ([...nodes.keys()].filter((node) => this.#handshaken.has(node)).length < contactsNeeded(nodes.size))
+      return false;
     const nowMs = this.#env.monotonicMs();
     this.#enoughSinceMs ??= nowMs;
-    if (nowMs - this.#enoughSinceMs < LATECOMERS_MS) return false;
+    if (nowMs - this.#enoughSinceMs < GRACE_PERIOD_MS) return false;
     this.#env.log("warn", "the cluster begins without nodes that did not come", {
-      nodes: unmet.map((node) => nodes.get(node)?.name ?? node),
+      nodes: missingNodes.map((node) => nodes.get(node)?.name ?? node),
     });
-    this.#leaveOut(unmet);
+    this.#onExcluded(missingNodes);
     return true;
   }
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { bootCounter, clusterId, directoryId, nodeId } from "../base/index.ts";
 import { announceNode, type ClusterMap, emptyMap, type NodeInfo, type UserInfo } from "../cluster/index.ts";
-import { MapKeeper } from "./map-keeper.ts";
+import { LocalMap } from "./local-map.ts";
 
 const base = emptyMap(clusterId("ab".repeat(20)));
 const user = (name: string): UserInfo => ({ name, rules: "on" });
@@ -17,7 +17,7 @@ function info(boot: number, letter = "a"): NodeInfo {
 }
 
 /** Of a node's third start. */
-const keeperOf = (map: ClusterMap): MapKeeper => new MapKeeper(info(3), map, { send: () => {} }, () => {});
+const keeperOf = (map: ClusterMap): LocalMap => new LocalMap(info(3), map, { send: () => {} }, () => {});
 
 test("a map is of now once it holds the announcement of this start, however new it is otherwise", () => {
   const nodes = new Map([info(0), info(0, "b")].map((node) => [node.id, node]));
@@ -28,7 +28,7 @@ test("a map is of now once it holds the announcement of this start, however new 
   keeper.update(announceNode(keeper.current, info(9, "b"), 6));
   expect(keeper.isCurrent).toBe(false);
   // It said so itself, and nobody who decides has heard.
-  keeper.heard(info(3));
+  keeper.onHandshake(info(3));
   expect(keeper.isCurrent).toBe(false);
   keeper.update(announceNode(keeper.current, info(3), 7));
   expect(keeper.isCurrent).toBe(true);

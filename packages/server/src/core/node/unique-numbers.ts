@@ -6,7 +6,7 @@ const NUMBERS_PER_BOOT = 2 ** 36;
 const BOOTS = 2 ** 17;
 
 /** Numbers for what a node asks and proposes: each is used once. */
-export class BootNumbers {
+export class UniqueNumbers {
   readonly #boot: number;
   #number = 0;
 

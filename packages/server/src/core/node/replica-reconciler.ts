@@ -8,7 +8,7 @@ import type { Replica } from "../replica/index.ts";
 import type { Space, Store } from "../store/index.ts";
 
 /** The node whose replicas come and go. */
-export interface HostingSite {
+export interface ReconcilerDependencies {
   readonly self: NodeId;
   readonly env: Pick<Env, "log" | "requestPass">;
   readonly map: CurrentMap;
@@ -24,20 +24,20 @@ export interface HostingSite {
  * Makes the replicas that the map of now gives this node, and clears those that it names as gone. A map that does not speak of a
  * replica says nothing about it: it may be older than the replica.
  */
-export class Hosting {
-  readonly #site: HostingSite;
+export class ReplicaReconciler {
+  readonly #deps: ReconcilerDependencies;
   /** Groups whose rows are being made or cleared. */
   readonly #busy: Set<GroupId> = new Set();
   /** Damaged replicas that were cleared, since the start of the process. */
-  damagedCleared = 0;
+  corruptReplicasRemoved = 0;
 
-  constructor(site: HostingSite) {
-    this.#site = site;
+  constructor(deps: ReconcilerDependencies) {
+    this.#deps = deps;
   }
 
   /** There may be something to do. Called again and again: what cannot be done now is done later. */
-  settle(): void {
-    const { self, map, replicas, store } = this.#site;
+  reconcile(): void {
+    const { self, map, replicas, store } = this.#deps;
     // Until members change, every replica is there from the first start on.
     if (map.current.membership === undefined) return;
     for (const { group, replicas: members } of placementsOf(map.current)) {
@@ -49,14 +49,14 @@ export class Hosting {
       }
       const planned = members.find(({ node }) => node === self);
       if (planned === undefined) continue;
-      // One that has rows and does not run waits for others (`FirstContact`).
-      const waits = store.spaces.some((space) => space.group === group);
-      if (!waits) this.#make(group, planned.replica);
+      // One that has rows and does not run waits for others (`BootstrapBarrier`).
+      const isAtBarrier = store.spaces.some((space) => space.group === group);
+      if (!isAtBarrier) this.#create(group, planned.replica);
     }
   }
 
-  #make(group: GroupId, replica: ReplicaId): void {
-    const { store, map, env } = this.#site;
+  #create(group: GroupId, replica: ReplicaId): void {
+    const { store, map, env } = this.#deps;
     this.#busy.add(group);
     const rows = group === META_GROUP ? waitingMetaRows(map.current) : waitingSystemRows();
     store.createSpace(group, replica, rows, (space) =>
@@ -64,7 +64,7 @@ export class Hosting {
       store.settle(() => {
         this.#busy.delete(group);
         env.log("info", "replica made", { group, replica });
-        this.#site.open(space, startOfNothing(group, replica));
+        this.#deps.open(space, emptyGroupStart(group, replica));
       }),
     );
     env.requestPass();
@@ -72,18 +72,18 @@ export class Hosting {
 
   /** First the log's record, then the rows: rows without a log are cleared at the next start, a log without rows is damage. */
   #remove(replica: Replica): void {
-    const { log, store, env } = this.#site;
+    const { log, store, env } = this.#deps;
     const { group, space } = replica;
     this.#busy.add(group);
-    if (replica.damage !== undefined) this.damagedCleared += 1;
-    this.#site.close(replica);
+    if (replica.damage !== undefined) this.corruptReplicasRemoved += 1;
+    this.#deps.close(replica);
     log.remove(group, () => store.dropSpace(space, () => this.#busy.delete(group)));
     env.requestPass();
   }
 }
 
 /** A replica that waits for its snapshot. */
-const startOfNothing = (group: GroupId, replica: ReplicaId): GroupStart => ({
+const emptyGroupStart = (group: GroupId, replica: ReplicaId): GroupStart => ({
   group,
   replica,
   hardState: { term: term(0), vote: NO_REPLICA, commit: index(0) },

@@ -2,32 +2,32 @@ import { TICK_MS } from "../base/index.ts";
 import type { TickListener } from "./types.ts";
 
 /** While the whole node rests it takes one tick in so many. */
-export const RESTING_TICKS = 5;
+export const QUIESCENT_TICK_INTERVAL = 5;
 
 /**
  * Which ticks a node takes. One in which no group had anything to do, and that no pass has followed, says that the node rests:
- * then those that are no multiple of RESTING_TICKS are only counted, and nobody is woken for them.
+ * then those that are no multiple of QUIESCENT_TICK_INTERVAL are only counted, and nobody is woken for them.
  */
-export class Ticks {
+export class TickSchedule {
   /** All, also those that were not taken. */
   count = 0;
   /** By passes. */
   taken = 0;
   /** The next pass takes one. */
   due = false;
-  #rests = false;
+  #isQuiescent = false;
   readonly #listeners: TickListener[] = [];
   /** In how many ticks one of them wants to be told the time again. */
-  #wanted = Number.POSITIVE_INFINITY;
+  #listenersDueIn = Number.POSITIVE_INFINITY;
 
   onTick(listener: TickListener): void {
     this.#listeners.push(listener);
   }
 
-  tellTime(nowMs: number): void {
+  notifyListeners(nowMs: number): void {
     let againMs = Number.POSITIVE_INFINITY;
     for (const listener of this.#listeners) againMs = Math.min(againMs, listener(nowMs) ?? againMs);
-    this.#wanted = Math.max(1, Math.ceil((againMs - nowMs) / TICK_MS));
+    this.#listenersDueIn = Math.max(1, Math.ceil((againMs - nowMs) / TICK_MS));
   }
 
   /** So many of TICK_MS have passed since the last one that was taken. */
@@ -40,18 +40,20 @@ export class Ticks {
   take(): boolean {
     const { due } = this;
     this.due = false;
-    this.#rests = false;
+    this.#isQuiescent = false;
     if (due) this.taken += 1;
     return due;
   }
 
   /** In this tick no group had anything to do, and nobody waits for anything. */
-  rest(): void {
-    this.#rests = true;
+  quiesce(): void {
+    this.#isQuiescent = true;
   }
 
   /** The one after the last is the first: how many ticks from it on the next one is taken. */
   get ahead(): number {
-    return this.#rests ? Math.min(this.#wanted, RESTING_TICKS - (this.count % RESTING_TICKS)) : 1;
+    return this.#isQuiescent
+      ? Math.min(this.#listenersDueIn, QUIESCENT_TICK_INTERVAL - (this.count % QUIESCENT_TICK_INTERVAL))
+      : 1;
   }
 }

@@ -7,14 +7,14 @@ import { encodeMapMessage, encodeMapWanted } from "../messages/index.ts";
  * This node's copy of the cluster map. A node with a replica of the meta group learns a new map by applying it; the
  * others see a newer version in a peer's hints and fetch it.
  */
-export class MapKeeper implements CurrentMap {
+export class LocalMap implements CurrentMap {
   readonly #self: NodeInfo;
   readonly #links: Pick<PeerLinks, "send">;
   readonly #changed: (map: ClusterMap) => void;
   readonly #groups: Uint32Array = new Uint32Array(SLOT_COUNT);
   #current: ClusterMap;
   /** Addresses heard in handshakes, newer than the map's: used until the meta group has them. */
-  readonly #heard: Map<NodeId, NodeInfo> = new Map();
+  readonly #handshakeInfo: Map<NodeId, NodeInfo> = new Map();
 
   constructor(self: NodeInfo, map: ClusterMap, links: Pick<PeerLinks, "send">, changed: (map: ClusterMap) => void) {
     this.#self = self;
@@ -43,18 +43,18 @@ export class MapKeeper implements CurrentMap {
     if (newer.version <= this.#current.version) return;
     // A replica that starts shows older maps once more: who was locked out must not get in meanwhile.
     const { users } = this.#current;
-    const map = users !== undefined && usersAge(newer) < users.version ? { ...newer, users } : newer;
+    const map = users !== undefined && usersVersionOf(newer) < users.version ? { ...newer, users } : newer;
     this.#current = map;
     this.#changed(map);
-    for (const info of this.#heard.values()) this.#overlay(info);
+    for (const info of this.#handshakeInfo.values()) this.#overlay(info);
     this.#index();
   }
 
   /** A node said where it is, in a handshake. */
-  heard(info: NodeInfo): void {
-    const before = this.#heard.get(info.id);
+  onHandshake(info: NodeInfo): void {
+    const before = this.#handshakeInfo.get(info.id);
     if (before !== undefined && before.bootCounter >= info.bootCounter) return;
-    this.#heard.set(info.id, info);
+    this.#handshakeInfo.set(info.id, info);
     this.#overlay(info);
   }
 
@@ -88,4 +88,4 @@ export class MapKeeper implements CurrentMap {
 }
 
 /** Version 0, what the node was started with, is newer than nothing. */
-const usersAge = ({ users }: ClusterMap): number => users?.version ?? -1;
+const usersVersionOf = ({ users }: ClusterMap): number => users?.version ?? -1;

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { AwakeReplicas, LEADERS_FIRST_MS_MAX } from "./awake-replicas.ts";
+import { LEADERS_FIRST_MS_MAX, ReplicaScheduler } from "./replica-scheduler.ts";
 
 /** Replicas that note their turns. */
 class World {
   readonly worked: string[] = [];
   passes = 0;
   nowMs = 0;
-  readonly awake: AwakeReplicas = new AwakeReplicas({
+  readonly awake: ReplicaScheduler = new ReplicaScheduler({
     monotonicMs: () => this.nowMs,
     requestPass: () => void (this.passes += 1),
   });

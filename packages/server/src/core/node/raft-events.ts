@@ -11,7 +11,7 @@ import type { PersistQueue } from "./persist.ts";
 const MSG_SNAPSHOT = 7;
 
 /** What the Raft core's reports go to. */
-export interface CoreEventsSite {
+export interface RaftEventsDependencies {
   readonly env: Pick<Env, "requestPass">;
   readonly raft: RaftCore;
   readonly log: Log;
@@ -23,23 +23,23 @@ export interface CoreEventsSite {
 }
 
 /** Takes what the Raft core reports to the replica, the log or the peer that it concerns. */
-export class CoreEvents implements RaftEvents {
-  readonly #site: CoreEventsSite;
+export class RaftEventRouter implements RaftEvents {
+  readonly #deps: RaftEventsDependencies;
 
-  constructor(site: CoreEventsSite) {
-    this.#site = site;
+  constructor(deps: RaftEventsDependencies) {
+    this.#deps = deps;
   }
 
   onProposed(group: GroupId, ticket: number, term: Term, index: Index): void {
-    this.#site.replicas.get(group)?.onProposed(ticket, term, index);
+    this.#deps.replicas.get(group)?.onProposed(ticket, term, index);
   }
 
   onDropped(group: GroupId, ticket: number, reason: DropReason): void {
-    this.#site.replicas.get(group)?.onDropped(ticket, reason);
+    this.#deps.replicas.get(group)?.onDropped(ticket, reason);
   }
 
   onMessage(group: GroupId, message: OutMessage): void {
-    const { links, map, replicas } = this.#site;
+    const { links, map, replicas } = this.#deps;
     const replica = replicas.get(group);
     if (replica === undefined) return;
     if (message.type === MSG_SNAPSHOT) {
@@ -54,30 +54,30 @@ export class CoreEvents implements RaftEvents {
   }
 
   onReady(ready: Ready): void {
-    const replica = this.#site.replicas.get(ready.group);
+    const replica = this.#deps.replicas.get(ready.group);
     if (replica === undefined || replica.stopped !== undefined) return;
     replica.onReady(ready);
-    this.#site.persists.get(ready.group)?.push(ready);
+    this.#deps.persists.get(ready.group)?.push(ready);
   }
 
   onCommitted(group: GroupId, entries: readonly Entry[]): void {
-    this.#site.replicas.get(group)?.onCommitted(entries);
+    this.#deps.replicas.get(group)?.onCommitted(entries);
   }
 
   onReadReady(group: GroupId, context: number, index: Index): void {
-    this.#site.replicas.get(group)?.requests.onReadReady(context, index);
+    this.#deps.replicas.get(group)?.requests.onReadReady(context, index);
   }
 
   onReadDropped(group: GroupId, context: number): void {
-    this.#site.replicas.get(group)?.requests.onReadDropped(context);
+    this.#deps.replicas.get(group)?.requests.onReadDropped(context);
   }
 
   onRole(group: GroupId, role: Role, leader: ReplicaId, term: Term): void {
-    this.#site.replicas.get(group)?.onRole(role, leader, term);
+    this.#deps.replicas.get(group)?.onRole(role, leader, term);
   }
 
   onEntriesWanted(group: GroupId, peer: ReplicaId, from: Index, to: Index, bytesMax: number): void {
-    const { env, log, raft } = this.#site;
+    const { env, log, raft } = this.#deps;
     log.read(group, from, to, bytesMax, (entries) => {
       raft.provideEntries(group, peer, entries);
       env.requestPass();
@@ -85,10 +85,10 @@ export class CoreEvents implements RaftEvents {
   }
 
   onSnapshotWanted(group: GroupId, peer: ReplicaId, atLeast: Index): void {
-    this.#site.replicas.get(group)?.onSnapshotWanted(peer, atLeast);
+    this.#deps.replicas.get(group)?.onSnapshotWanted(peer, atLeast);
   }
 
   onConfState(group: GroupId, confState: ConfState): void {
-    this.#site.replicas.get(group)?.onConfState(confState);
+    this.#deps.replicas.get(group)?.onConfState(confState);
   }
 }

@@ -17,7 +17,7 @@ import type { PeerLinks } from "../env/index.ts";
 import { decodeMessage, type MembersMessage, MessageTag } from "../messages/index.ts";
 import type { PeerProgress, RaftCore } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
-import { Members } from "./members.ts";
+import { MembershipController } from "./membership-controller.ts";
 
 const [SELF, SECOND, THIRD, FOURTH] = ["a", "b", "c", "d"].map((digit) => nodeId(digit.repeat(40))) as [
   NodeId,
@@ -66,7 +66,7 @@ class World {
   /** Changes that a group led here was told to make. */
   reconfigured = 0;
   readonly replicas: Map<GroupId, Replica> = new Map();
-  readonly members: Members;
+  readonly members: MembershipController;
 
   constructor() {
     const links: PeerLinks = {
@@ -79,7 +79,7 @@ class World {
       queuedBytes: () => 0,
       isUp: () => true,
     };
-    this.members = new Members({
+    this.members = new MembershipController({
       self: SELF,
       env: { monotonicMs: () => this.nowMs, log: () => undefined, requestPass: () => undefined },
       raft: { progress: () => this.progress, wake: (group: GroupId) => this.woken.push(group) } as unknown as RaftCore,

@@ -5,16 +5,16 @@ import type { Replica } from "../replica/index.ts";
 export const LEADERS_FIRST_MS_MAX = 5_000;
 
 /** What it does with a replica. */
-type Awake = Pick<Replica, "feed" | "work" | "wantsFeed" | "isAwaited" | "mayWait">;
+type Schedulable = Pick<Replica, "feed" | "work" | "wantsFeed" | "isAwaited" | "mayWait">;
 
 /** The replicas that have something to do in a pass. */
-export class AwakeReplicas {
+export class ReplicaScheduler {
   readonly #env: Pick<Env, "requestPass" | "monotonicMs">;
-  #awake: Set<Awake> = new Set();
+  #runnable: Set<Schedulable> = new Set();
   /** The pass has not come to what replicas do: who is woken now has its turn in it. */
   #collecting = false;
   /** New leaders that have the engine to themselves, because a shard serves as soon as its leader has caught up, ... */
-  readonly #awaited: Set<Awake> = new Set();
+  readonly #awaited: Set<Schedulable> = new Set();
   /** ... and until when at most: what followers have not applied stays in memory, and a leader may wait for rows that they keep. */
   #awaitedUntilMs = 0;
 
@@ -22,15 +22,15 @@ export class AwakeReplicas {
     this.#env = env;
   }
 
-  wake(replica: Awake): void {
-    this.#awake.add(replica);
+  wake(replica: Schedulable): void {
+    this.#runnable.add(replica);
     if (!this.#collecting) this.#env.requestPass();
   }
 
   /** As the pass begins: what waits goes to the core. */
   feed(): void {
     this.#collecting = true;
-    for (const replica of this.#awake) replica.feed();
+    for (const replica of this.#runnable) replica.feed();
   }
 
   /**
@@ -38,24 +38,24 @@ export class AwakeReplicas {
    * the next.
    */
   work(): void {
-    const awake = this.#awake;
-    this.#awake = new Set();
+    const runnable = this.#runnable;
+    this.#runnable = new Set();
     this.#collecting = false;
-    const later: Awake[] = [];
+    const later: Schedulable[] = [];
     const leadersFirst = this.#leadersFirst();
-    let usedUp = false;
-    for (const replica of awake) {
-      if (usedUp || (leadersFirst && replica.mayWait)) later.push(replica);
+    let isOutOfTime = false;
+    for (const replica of runnable) {
+      if (isOutOfTime || (leadersFirst && replica.mayWait)) later.push(replica);
       else {
-        usedUp = replica.work();
+        isOutOfTime = replica.work();
         if (replica.isAwaited) this.#await(replica);
         if (replica.wantsFeed) this.wake(replica);
       }
     }
-    if (later.length > 0) this.#awake = new Set([...later, ...this.#awake]);
+    if (later.length > 0) this.#runnable = new Set([...later, ...this.#runnable]);
   }
 
-  #await(leader: Awake): void {
+  #await(leader: Schedulable): void {
     if (this.#awaited.size === 0) this.#awaitedUntilMs = this.#env.monotonicMs() + LEADERS_FIRST_MS_MAX;
     this.#awaited.add(leader);
   }
