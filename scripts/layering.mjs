@@ -114,7 +114,7 @@ const below = {
   ],
 };
 /** Folders of core whose files import each other's types in circles. */
-const circular = ["store", "node"];
+const circular = ["store"];
 /** Outside core. */
 const outer = {
   platform: ["core"],

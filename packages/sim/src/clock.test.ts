@@ -5,7 +5,7 @@ import { Story } from "./testing/story.ts";
 
 const FAR_MS = CLOCK_OFFSET_MS_MAX * 4;
 
-const offsetOf = (machine: Machine): number => Math.abs(machine.node?.metrics().clockOffsetMs ?? 0);
+const offsetOf = (machine: Machine): number => Math.abs(machine.node?.inspect().clock.offsetMs ?? 0);
 
 test("a leader whose clock runs away from the others' hands over, and leads again when it is right", () => {
   const story = new Story(21n);

@@ -152,7 +152,7 @@ async function openParts(given: NodeConfig, opened: Opened): Promise<Parts> {
     savedMap,
     savedUsers,
   });
-  if (!bootstrapped) node.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
+  if (!bootstrapped) node.components.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
   return { config, env, scheduler, tls, disk, network, log, store, raft, peers, node };
 }
 
@@ -235,8 +235,8 @@ async function openNodeOn(
   );
   events.attach(node);
   for (const info of peers.known().values()) {
-    node.onAddresses(info);
-    if (peers.isUp(info.id)) node.peerMessages.onUp(info.id);
+    node.components.peerEvents.onAddresses(info);
+    if (peers.isUp(info.id)) node.components.peerEvents.onUp(info.id);
   }
   return { peers, node };
 }
@@ -248,7 +248,7 @@ class LateEvents implements LogHandler, PeersHandler {
   readonly #disk: Disk;
   /** At an earlier start. */
   readonly #bootstrapped: boolean;
-  #node: Node | undefined;
+  #components: Node["components"] | undefined;
 
   constructor(fatal: (error: Error) => never, config: NodeConfig, disk: Disk) {
     this.#bootstrapped = disk.readFile(BOOTSTRAPPED) !== undefined;
@@ -258,24 +258,25 @@ class LateEvents implements LogHandler, PeersHandler {
   }
 
   attach(node: Node): void {
-    this.#node = node;
+    this.#components = node.components;
   }
 
-  readonly onTruncated: LogHandler["onTruncated"] = (group, index) => this.#node?.onTruncated(group, index);
-  readonly onSlowWrite: LogHandler["onSlowWrite"] = (runningMs) => this.#node?.onSlowWrite(runningMs);
-  readonly onPressure: LogHandler["onPressure"] = (groups) => this.#node?.onPressure(groups);
-  readonly onMessage: PeersHandler["onMessage"] = (from, bytes) => this.#node?.peerMessages.onMessage(from, bytes);
-  readonly onUp: PeersHandler["onUp"] = (peer) => this.#node?.peerMessages.onUp(peer);
-  readonly onDown: PeersHandler["onDown"] = (peer, gone) => this.#node?.peerMessages.onDown(peer, gone);
-  readonly onAddresses = (info: NodeInfo): void => this.#node?.onAddresses(info);
-  readonly hasBegun = (): boolean => this.#bootstrapped || this.#node?.bootstrapBarrier.missingNodes.length === 0;
+  readonly onTruncated: LogHandler["onTruncated"] = (group, index) =>
+    this.#components?.logEvents.onTruncated(group, index);
+  readonly onSlowWrite: LogHandler["onSlowWrite"] = (runningMs) => this.#components?.logEvents.onSlowWrite(runningMs);
+  readonly onPressure: LogHandler["onPressure"] = (groups) => this.#components?.logEvents.onPressure(groups);
+  readonly onMessage: PeersHandler["onMessage"] = (from, bytes) => this.#components?.peerEvents.onMessage(from, bytes);
+  readonly onUp: PeersHandler["onUp"] = (peer) => this.#components?.peerEvents.onUp(peer);
+  readonly onDown: PeersHandler["onDown"] = (peer, gone) => this.#components?.peerEvents.onDown(peer, gone);
+  readonly onAddresses = (info: NodeInfo): void => this.#components?.peerEvents.onAddresses(info);
+  readonly hasBegun = (): boolean => this.#bootstrapped || this.#components?.bootstrapBarrier.missingNodes.length === 0;
   readonly onKnock: NonNullable<PeersHandler["onKnock"]> = (knock, answer) => {
     const { token } = knock;
     const tokenHash = token === undefined ? undefined : platformSecrets.sha256Hex(utf8Bytes(token));
     // With TLS, whoever gets as far as to speak here has a certificate of the cluster's authority.
     const certified = this.#config.tls?.peers !== undefined || (token !== undefined && token === this.#config.proof);
     const claim = { certified, tokenHash, nowMs: Date.now() };
-    this.#node?.mapChanges.onJoinRequest(knock, claim, this.hasBegun(), answer);
+    this.#components?.mapChanges.onJoinRequest(knock, claim, this.hasBegun(), answer);
   };
   readonly onRefused: PeersHandler["onRefused"] = (code, detail) => {
     if (code === "SHERD_NODE_REMOVED") this.#disk.writeFile(REMOVED, new Uint8Array(0));
@@ -314,9 +315,9 @@ class ComposedNode implements RunningNode {
         markReady();
       }
     });
-    const clock = new TickClock(env, peers, node, (ms) => timer.set(ms));
+    const clock = new TickClock(env, peers, node.components.loop, (ms) => timer.set(ms));
     scheduler.start(() => {
-      node.pass();
+      node.components.loop.runIteration();
       clock.afterIteration();
     });
     scheduler.request();
@@ -363,9 +364,10 @@ class ComposedNode implements RunningNode {
     const { users } = node.map;
     const names = users === undefined ? [] : notInForce(config.users ?? [], users.list);
     const text = `requirePass or aclFile is not in force for ${names.join(", ")}: the cluster has users of its own. Change them with ACL SETUSER or \`sherd acl load\`, or leave the setting out`;
-    const before = node.daemonProblems.length;
-    node.daemonProblems = names.length === 0 ? [] : [{ kind: "setting-ignored", unready: false, text }];
-    if (node.daemonProblems.length > before) env.log("warn", text);
+    const { collector } = node.components;
+    const before = collector.daemonProblems.length;
+    collector.daemonProblems = names.length === 0 ? [] : [{ kind: "setting-ignored", unready: false, text }];
+    if (collector.daemonProblems.length > before) env.log("warn", text);
   }
 
   #checkDisk(): void {
@@ -375,7 +377,7 @@ class ComposedNode implements RunningNode {
       if (full !== node.diskFull)
         env.log("warn", full ? "the disk is nearly full" : "the disk has room again", { free });
       node.diskFull = full;
-      node.diskFreeBytes = free;
+      node.components.collector.diskFreeBytes = free;
     });
   }
 }

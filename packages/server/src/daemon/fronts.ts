@@ -1,5 +1,5 @@
 import { Connections } from "../core/client/index.ts";
-import type { NodeApi, NodeMetrics } from "../core/node/index.ts";
+import type { NodeApi } from "../core/node/index.ts";
 import {
   type CallOptions,
   type FinishedCall,
@@ -35,11 +35,7 @@ function grpcOptions({ grpc, logger }: NodeConfig, statistics: GrpcStatistics): 
 }
 
 /** Opens all ports, or none: what was opened before one that fails is closed again. */
-export async function openFronts(
-  config: NodeConfig,
-  node: NodeApi & { metrics(): NodeMetrics },
-  tls: NodeTls,
-): Promise<Fronts> {
+export async function openFronts(config: NodeConfig, node: NodeApi, tls: NodeTls): Promise<Fronts> {
   const { addresses, logger } = config;
   const onError = (error: Error): void =>
     logger.warn({ component: "front", error: error.message }, "a connection could not be accepted");
@@ -49,12 +45,11 @@ export async function openFronts(
   const { access } = connections;
   const grpc = new GrpcStatistics();
   const metrics = new MetricsPage({
-    name: config.name,
     version: VERSION,
     connections,
     grpc,
     certificates: () => tls.facts,
-    metrics: () => node.metrics(),
+    inspect: () => node.inspect(),
   });
   const open: Front[] = [];
   const close = async (): Promise<void> => {

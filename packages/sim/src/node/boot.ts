@@ -207,14 +207,14 @@ export class Boot {
 
   #ready(node: Node, peers: Peers, env: SimEnv, store: Store, events: LateEvents, bootstrapped: boolean): void {
     const { world, random, disk, watcher, self, serves } = this.#options;
-    if (!bootstrapped) node.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
+    if (!bootstrapped) node.components.bootstrapBarrier.whenOpen(() => disk.writeFile(BOOTSTRAPPED, new Uint8Array(0)));
     events.attach(node);
     for (const info of peers.known().values()) {
-      node.onAddresses(info);
-      if (peers.isUp(info.id)) node.peerMessages.onUp(info.id);
+      node.components.peerEvents.onAddresses(info);
+      if (peers.isUp(info.id)) node.components.peerEvents.onUp(info.id);
     }
     let timers = 0;
-    const clock = new TickClock({ monotonicMs: () => env.timerMs() }, peers, node, (ms) => {
+    const clock = new TickClock({ monotonicMs: () => env.timerMs() }, peers, node.components.loop, (ms) => {
       timers += 1;
       const timer = timers;
       const ring = (): void => {
@@ -223,7 +223,7 @@ export class Boot {
       this.#after(Math.max(0, ms + random.between(-TICK_JITTER_MS, TICK_JITTER_MS)), ring);
     });
     env.pass = () => {
-      node.pass();
+      node.components.loop.runIteration();
       clock.afterIteration();
       checkLevels(node);
       watcher.onPassEnd(node);
@@ -259,7 +259,7 @@ export class Boot {
 
 /** Of an older version, which would stop there, or misread what follows. */
 function checkLevels(node: Node): void {
-  const { newest, inForce } = node.levels;
+  const { newest, inForce } = node.components.upgrade.levels;
   if (inForce <= newest) return;
   throw new Violation(
     "no version is given what it cannot read",
@@ -270,55 +270,56 @@ function checkLevels(node: Node): void {
 /** Log and links are opened before the node that they report to. What comes earlier, the node asks for itself. */
 class LateEvents implements LogHandler, PeersHandler {
   readonly #options: BootOptions;
-  #node: Node | undefined;
+  #components: Node["components"] | undefined;
 
   constructor(options: BootOptions) {
     this.#options = options;
   }
 
   attach(node: Node): void {
-    this.#node = node;
+    this.#components = node.components;
   }
 
   readonly onTruncated: LogHandler["onTruncated"] = (group, index) => {
     this.#options.world.coverage.count("log truncated");
-    this.#node?.onTruncated(group, index);
+    this.#components?.logEvents.onTruncated(group, index);
   };
 
   readonly onSlowWrite: LogHandler["onSlowWrite"] = (runningMs) => {
     this.#options.world.coverage.count("log write slow");
-    this.#node?.onSlowWrite(runningMs);
+    this.#components?.logEvents.onSlowWrite(runningMs);
   };
 
   readonly onPressure: LogHandler["onPressure"] = (groups) => {
     this.#options.world.coverage.count("log under pressure");
-    this.#node?.onPressure(groups);
+    this.#components?.logEvents.onPressure(groups);
   };
 
-  readonly onMessage: PeersHandler["onMessage"] = (from, bytes) => this.#node?.peerMessages.onMessage(from, bytes);
+  readonly onMessage: PeersHandler["onMessage"] = (from, bytes) => this.#components?.peerEvents.onMessage(from, bytes);
 
   readonly onUp: PeersHandler["onUp"] = (peer) => {
     this.#tell(`link to ${this.#name(peer)} up`);
-    this.#node?.peerMessages.onUp(peer);
+    this.#components?.peerEvents.onUp(peer);
   };
 
   readonly onDown: PeersHandler["onDown"] = (peer, gone) => {
     this.#options.world.coverage.count(gone ? "link: refused" : "link: down");
     this.#tell(`link to ${this.#name(peer)} down${gone ? ", refused" : ""}`);
-    this.#node?.peerMessages.onDown(peer, gone);
+    this.#components?.peerEvents.onDown(peer, gone);
   };
 
   readonly onAddresses = (info: NodeInfo): void => {
     this.#tell(`${info.name} is at ${info.addresses.host}, boot ${info.bootCounter}`);
-    this.#node?.onAddresses(info);
+    this.#components?.peerEvents.onAddresses(info);
   };
 
   readonly hasBegun = (): boolean =>
-    this.#options.disk.readFile(BOOTSTRAPPED) !== undefined || this.#node?.bootstrapBarrier.missingNodes.length === 0;
+    this.#options.disk.readFile(BOOTSTRAPPED) !== undefined ||
+    this.#components?.bootstrapBarrier.missingNodes.length === 0;
 
   readonly onKnock: NonNullable<PeersHandler["onKnock"]> = (knock, answer) => {
     const claim = { certified: true, tokenHash: undefined, nowMs: 0 };
-    this.#node?.mapChanges.onJoinRequest(knock, claim, this.hasBegun(), answer);
+    this.#components?.mapChanges.onJoinRequest(knock, claim, this.hasBegun(), answer);
   };
 
   readonly onRefused: PeersHandler["onRefused"] = (code, detail) => {

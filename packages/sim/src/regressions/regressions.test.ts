@@ -84,11 +84,11 @@ test("nothing begins before every node of three was met once", () => {
   }
   cluster.start();
   world.run(30_000);
-  expect(first.node?.bootstrapBarrier.missingNodes).toEqual([third.info.id]);
+  expect(first.node?.inspect().bootstrapWaitsFor).toEqual([third.info.id]);
   expect(leaders()).toEqual([]);
   cluster.network.heal();
   world.run(60_000, () => leaders().length > 0);
-  expect(first.node?.bootstrapBarrier.missingNodes).toEqual([]);
+  expect(first.node?.inspect().bootstrapWaitsFor).toEqual([]);
   // Whoever was met once need not be there again.
   third.process?.crash("power");
   first.process?.crash("power");

@@ -56,7 +56,7 @@ const hostFields = (host: string): [string, Reply][] =>
 function shards({ node, facts }: Sources): Reply {
   // A port that speaks TLS has a name of its own, as in Redis.
   const port = facts.tls === true ? "tls-port" : "port";
-  const offsets = new Map<GroupId, number>(node.status().groups.map((group) => [group.group, group.applied]));
+  const offsets = new Map<GroupId, number>(node.inspect().replicas.map(({ group, applied }) => [group, applied]));
   return array(
     node.map.shards.map((shard) => {
       const leader = node.leaderOf(shard.group)?.node;
@@ -165,7 +165,7 @@ function info(node: NodeApi): string {
 function links(node: NodeApi): Reply {
   return array(
     node
-      .status()
+      .inspect()
       .peers.filter(({ up }) => up)
       .map(({ node: id }) =>
         mapOf([

@@ -1,5 +1,6 @@
 import { latin1, SLOT_COUNT, TICK_MS } from "../base/index.ts";
 import { type Answers, verbatim } from "../command/index.ts";
+import { type StatusModel, statusNumbers } from "../node/index.ts";
 import type { Asker, Sources } from "./facts.ts";
 import { constantFields } from "./info-constants.ts";
 
@@ -8,12 +9,21 @@ export const REDIS_COMPATIBLE_VERSION = "7.2.0";
 
 type Field = readonly [name: string, value: string | number];
 
+/** The inputs of one INFO reply. */
+interface InfoSources extends Sources {
+  readonly status: StatusModel;
+  /**
+   * A cluster client sends INFO to every node and adds up the keys, so it is shown those of the shards that this node
+   * leads. Other clients are shown the keys of the whole cluster, as with DBSIZE.
+   */
+  readonly keyScope: "led" | "cluster";
+}
+
 interface Section {
   readonly name: string;
   /** Shown only when it is asked for: by its name, or by `all`. */
   readonly extra?: true;
-  /** `ofThisNode`: for who asks every node; else keys are the whole cluster's, as for DBSIZE. */
-  readonly fields: (sources: Sources, ofThisNode: boolean) => Field[];
+  readonly fields: (sources: InfoSources) => Field[];
 }
 
 const KIB = 1024;
@@ -52,11 +62,11 @@ function serverFields({ facts, node }: Sources): Field[] {
   ];
 }
 
-function clientFields({ clients, node, settings }: Sources): Field[] {
+function clientFields({ clients, status, settings }: InfoSources): Field[] {
   const { largestInputBytes, largestOutputBytes } = clients.buffers();
   return [
     ["connected_clients", clients.connected],
-    ["cluster_connections", node.status().peers.filter(({ up }) => up).length],
+    ["cluster_connections", status.peers.filter(({ up }) => up).length],
     ["maxclients", settings.clientsMax],
     ["client_recent_max_input_buffer", largestInputBytes],
     ["client_recent_max_output_buffer", largestOutputBytes],
@@ -68,14 +78,13 @@ function clientFields({ clients, node, settings }: Sources): Field[] {
   ];
 }
 
-function memoryFields({ facts, clients, node }: Sources): Field[] {
+function memoryFields({ facts, clients, status }: InfoSources): Field[] {
   const { residentBytes, heapBytes } = facts.memory();
   const { memoryBytes } = facts;
   // Looked at once a second, and now.
   const peakBytes = Math.max(clients.memoryPeakBytes, heapBytes);
-  const { numbers } = node.status();
   // What keys take in memory: rows that were changed or read lately. All are on disk.
-  const datasetBytes = (numbers["store_memtable_bytes"] ?? 0) + (numbers["store_cache_bytes"] ?? 0);
+  const datasetBytes = status.store.memtableBytes + status.store.cacheBytes;
   return [
     ["used_memory", heapBytes],
     ["used_memory_human", humanBytes(heapBytes)],
@@ -137,7 +146,7 @@ function statsFields({ clients, sinceReset, access, pubsub }: Sources): Field[] 
   ];
 }
 
-function replicationFields({ node }: Sources): Field[] {
+function replicationFields({ node, status }: InfoSources): Field[] {
   const led = node.map.shards.filter((shard) => node.leaderOf(shard.group)?.node === node.id);
   return [
     // Every node leads some shards and follows in others; clients that ask want to know whether they may write.
@@ -145,27 +154,27 @@ function replicationFields({ node }: Sources): Field[] {
     ["connected_slaves", 0],
     ["master_failover_state", "no-failover"],
     ["master_replid", node.id],
-    ["master_repl_offset", node.figures.replication.applied],
+    ["master_repl_offset", status.replicationOffsets().applied],
     ["shards_led", led.length],
   ];
 }
 
-function sherdFields({ node, clients }: Sources): Field[] {
-  const { name, ready, mapVersion, groups, peers, numbers, problems } = node.status();
+function sherdFields({ node, clients, status }: InfoSources): Field[] {
+  const { name, ready, map, replicas, peers, problems } = status;
   return [
     ["node_name", name],
     ["ready", ready ? 1 : 0],
     ["problems", problems.length],
     // Problems are numbered as Redis numbers replicas. A field is one line, so a text of several lines becomes one.
     ...problems.map(({ kind, text }, at): Field => [`problem${at}`, `${kind}: ${text.replace(/\s+/g, " ")}`]),
-    ["map_version", mapVersion],
-    ["replicas", groups.length],
-    ["replicas_stopped", groups.filter((group) => group.stopped !== undefined).length],
-    ["replicas_damaged", groups.filter((group) => group.damaged !== undefined).length],
+    ["map_version", map.version],
+    ["replicas", replicas.length],
+    ["replicas_stopped", replicas.filter((replica) => replica.stopped !== undefined).length],
+    ["replicas_damaged", replicas.filter((replica) => replica.damaged !== undefined).length],
     ["peers_up", peers.filter((peer) => peer.up).length],
     ["peers_down", peers.filter((peer) => !peer.up).length],
     ["active_expiry", node.activeExpiry ? 1 : 0],
-    ...Object.entries(numbers),
+    ...Object.entries(statusNumbers(status)),
     ...Object.entries(clients.limits),
   ];
 }
@@ -249,10 +258,10 @@ const sections: readonly Section[] = [
   },
   {
     name: "Keyspace",
-    fields({ node, facts }, ofThisNode) {
+    fields({ status, facts, keyScope }) {
       const nowMs = facts.wallMs();
-      const ttlMs = Math.max(0, Math.round((node.figures.averageEndMs ?? nowMs) - nowMs));
-      return node.figures.keysByDatabase(!ofThisNode).flatMap(({ keys, expiring }, database): Field[] => {
+      const ttlMs = Math.max(0, Math.round((status.averageExpiryMs() ?? nowMs) - nowMs));
+      return status.keysByDatabase(keyScope).flatMap(({ keys, expiring }, database): Field[] => {
         const average = expiring === 0 ? 0 : ttlMs;
         return keys === 0 ? [] : [[`db${database}`, `keys=${keys},expires=${expiring},avg_ttl=${average}`]];
       });
@@ -261,14 +270,14 @@ const sections: readonly Section[] = [
 ];
 
 /** The named sections; those that are usually wanted, or all of them. A section nobody knows is empty, as in Redis. */
-function infoText(sources: Sources, wanted: readonly string[], ofThisNode: boolean): string {
+function infoText(sources: InfoSources, wanted: readonly string[]): string {
   const all = wanted.includes("all") || wanted.includes("everything");
   const usual = all || wanted.length === 0 || wanted.includes("default") || wanted.includes("");
   const texts: string[] = [];
   for (const section of sections) {
     const named = wanted.includes(section.name.toLowerCase());
     if (!named && !(section.extra === true ? all : usual)) continue;
-    const fields = [...section.fields(sources, ofThisNode), ...Object.entries(constantFields[section.name] ?? {})];
+    const fields = [...section.fields(sources), ...Object.entries(constantFields[section.name] ?? {})];
     const lines = fields.map(([name, value]) => `${name}:${value}\r\n`);
     texts.push(`# ${section.name}\r\n${lines.join("")}`);
   }
@@ -278,6 +287,7 @@ function infoText(sources: Sources, wanted: readonly string[], ofThisNode: boole
 export const infoAnswers = (sources: Sources): Answers<Asker> => ({
   info(args, { redirect }) {
     const wanted = args.map((arg) => latin1(arg).toLowerCase());
-    return verbatim(infoText(sources, wanted, redirect));
+    const status = sources.node.inspect();
+    return verbatim(infoText({ ...sources, status, keyScope: redirect ? "led" : "cluster" }, wanted));
   },
 });

@@ -3,16 +3,15 @@ import type { Sources } from "./facts.ts";
 
 function stats({ facts, node, clients }: Sources): Reply {
   const { residentBytes, heapBytes } = facts.memory();
-  const { numbers } = node.status();
-  const { keys } = node.figures.keyCounts;
+  const { keysLed, raftMemoryBytes, store } = node.inspect();
   const fields: [string, number][] = [
     ["total.allocated", heapBytes],
     ["resident", residentBytes],
     ["clients.normal", clients.buffers().totalBytes],
-    ["keys.count", keys],
-    ["raft", numbers["raft_memory_bytes"] ?? 0],
-    ["store.memtable", numbers["store_memtable_bytes"] ?? 0],
-    ["store.cache", numbers["store_cache_bytes"] ?? 0],
+    ["keys.count", keysLed],
+    ["raft", raftMemoryBytes],
+    ["store.memtable", store.memtableBytes],
+    ["store.cache", store.cacheBytes],
   ];
   return mapOf(fields.map(([name, value]) => [name, integer(value)]));
 }

@@ -53,9 +53,9 @@ function debug(args: readonly Uint8Array[], client: Asker, { facts, node }: Sour
  * entries of these, over all of them.
  */
 function role({ node }: Sources): Reply {
-  const { applied, others } = node.figures.replication;
+  const { applied, followers } = node.inspect().replicationOffsets();
   const shown: Reply[] = [];
-  for (const [id, matched] of others) {
+  for (const [id, matched] of followers) {
     const addresses = node.map.nodes.get(id)?.addresses;
     if (addresses === undefined) continue;
     shown.push(array([bulkText(addresses.host), bulkText(String(addresses.clusterPort)), bulkText(String(matched))]));

@@ -46,7 +46,7 @@ export class Connections extends Shared {
     if (this.retiring) this.wakeAll();
     this.waits.tick(nowMs);
     this.upkeep.tick(nowMs);
-    this.slow.watch(this.node.figures.slowMoments);
+    this.slow.watch(this.node.latencySources);
     const hasStalled = this.upkeep.stalled.tick(nowMs);
     return this.retiring || hasStalled || this.waits.waiting > 0 ? nowMs : this.pause.endsMs;
   }

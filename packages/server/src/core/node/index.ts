@@ -1,32 +1,34 @@
 /**
- * node: multi-raft. All replicas of a node share one Raft core, one log, one store and one loop.
+ * node: Multi-Raft. All replicas of a node share one Raft core, one write-ahead log, one store and one event loop.
+ *
+ * Where to start
+ * - `api.ts` is the interface that client connections, gRPC and HTTP use, and `node.ts` is the facade behind it.
+ * - `open.ts` recovers a node from disk, and `wiring.ts` constructs its components.
+ * - `event-loop.ts` defines the order in which they run, and `replica-host.ts` is what a replica sees of its node.
+ * - `raft-events.ts`, `log-events.ts` and `peer-events.ts` handle the callbacks of the Raft core, the log and the peers.
+ * - `status/` has the one model from which INFO, the metrics and `/status` are rendered.
  *
  * Invariants
- * - The pass is the only place where the core runs. Inputs append to its commands and ask for a pass; nothing else.
- * - What leaves in a pass: one buffer per peer, one write to the log, one write per client connection.
- * - Everything that a Ready promises leaves after it is durable, Readys of a group strictly in order (`persist.ts`).
+ * - The Raft core runs only within an event-loop iteration. Inputs only queue commands for it and request an iteration.
+ * - The output of an iteration is batched: one buffer per peer, one write to the log, one write per client connection.
+ * - The messages that depend on a Ready are sent only after it is durable, and in the order of the Readys (`persist.ts`).
  *
- * It does not: decide who leads (`leadership/`) or where requests go (`routing/`), open files or sockets, or know RESP.
+ * It does not: decide which replica leads (`leadership/`), route requests (`routing/`), open files or sockets, or parse RESP.
  */
 
 export type { LeaderHint } from "../leadership/index.ts";
+export type { Published } from "../messages/index.ts";
+export type { Request } from "../replica/index.ts";
+export type { NodeApi } from "./api.ts";
 export type { ChangeMembers } from "./member-changes.ts";
-export type { NodeMetrics, ReplicaMetrics } from "./metrics.ts";
 export { movedTo } from "./moved.ts";
 export { Node } from "./node.ts";
 export { type OpenNodeOptions, openNode } from "./open.ts";
 export type { ReplicasHolding } from "./replicas-holding.ts";
+export type { LatencySource } from "./status/collector.ts";
+export type { GroupStatus, Problem, ReplicaState, StatusModel } from "./status/model.ts";
+export { type NodeStatus, statusNumbers, toNodeStatus } from "./status/node-status.ts";
 export { TickClock } from "./tick-clock.ts";
-export type {
-  GroupStatus,
-  NodeApi,
-  NodeFigures,
-  NodeOptions,
-  NodeStatus,
-  Problem,
-  Published,
-  Request,
-  TickListener,
-} from "./types.ts";
+export type { TickListener } from "./tick-schedule.ts";
 export type { ChangeUsers } from "./user-changes.ts";
 export { WriteCosts } from "./write-costs.ts";

@@ -17,7 +17,7 @@ function info(boot: number, letter = "a"): NodeInfo {
 }
 
 /** Of a node's third start. */
-const keeperOf = (map: ClusterMap): LocalMap => new LocalMap(info(3), map, { send: () => {} }, () => {});
+const keeperOf = (map: ClusterMap): LocalMap => new LocalMap(info(3), map, { send: () => {} });
 
 test("a map is of now once it holds the announcement of this start, however new it is otherwise", () => {
   const nodes = new Map([info(0), info(0, "b")].map((node) => [node.id, node]));

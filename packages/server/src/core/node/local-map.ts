@@ -10,16 +10,15 @@ import { encodeMapMessage, encodeMapWanted } from "../messages/index.ts";
 export class LocalMap implements CurrentMap {
   readonly #self: NodeInfo;
   readonly #links: Pick<PeerLinks, "send">;
-  readonly #changed: (map: ClusterMap) => void;
+  readonly #listeners: ((map: ClusterMap) => void)[] = [];
   readonly #groups: Uint32Array = new Uint32Array(SLOT_COUNT);
   #current: ClusterMap;
   /** Addresses heard in handshakes, newer than the map's: used until the meta group has them. */
   readonly #handshakeInfo: Map<NodeId, NodeInfo> = new Map();
 
-  constructor(self: NodeInfo, map: ClusterMap, links: Pick<PeerLinks, "send">, changed: (map: ClusterMap) => void) {
+  constructor(self: NodeInfo, map: ClusterMap, links: Pick<PeerLinks, "send">) {
     this.#self = self;
     this.#links = links;
-    this.#changed = changed;
     this.#current = map;
     this.#index();
   }
@@ -34,6 +33,11 @@ export class LocalMap implements CurrentMap {
     return known !== undefined && known.bootCounter >= this.#self.bootCounter;
   }
 
+  /** Registers a listener for newer maps. Listeners are called in the order of their registration. */
+  onChange(listener: (map: ClusterMap) => void): void {
+    this.#listeners.push(listener);
+  }
+
   shardOf(slot: Slot): GroupId | undefined {
     const group = this.#groups[hashSlotOf(slot)] as GroupId;
     return group === META_GROUP ? undefined : group;
@@ -45,7 +49,7 @@ export class LocalMap implements CurrentMap {
     const { users } = this.#current;
     const map = users !== undefined && usersVersionOf(newer) < users.version ? { ...newer, users } : newer;
     this.#current = map;
-    this.#changed(map);
+    for (const listener of this.#listeners) listener(map);
     for (const info of this.#handshakeInfo.values()) this.#overlay(info);
     this.#index();
   }

@@ -1,6 +1,6 @@
 import type { GroupId, Slot } from "../base/index.ts";
 import { type ErrorReply, movedReply } from "../command/index.ts";
-import type { NodeApi } from "./types.ts";
+import type { NodeApi } from "./api.ts";
 
 /** What a client of the cluster port is told when another node leads the slot's shard; undefined: it is served here. */
 export function movedTo(node: NodeApi, slot: Slot, group: GroupId | undefined): ErrorReply | undefined {

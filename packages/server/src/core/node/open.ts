@@ -6,7 +6,7 @@ import { BOOTSTRAP, type GroupStart } from "../raft/index.ts";
 import { positionWithoutRows, recoverGroup } from "../replica/index.ts";
 import type { Space } from "../store/index.ts";
 import { Node } from "./node.ts";
-import type { NodeOptions } from "./types.ts";
+import type { NodeOptions } from "./options.ts";
 
 export interface OpenNodeOptions extends NodeOptions {
   /** True: this directory was set up before and has begun, so a replica that is not there was lost, not yet to be made. */
@@ -105,6 +105,7 @@ function createMissing(options: OpenNodeOptions, missing: readonly PlannedReplic
 
 function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => void): void {
   const { log, store } = options;
+  const { bootstrapBarrier, host } = node.components;
   let resets = 0;
   let started = false;
   const finish = (): void => {
@@ -122,12 +123,12 @@ function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => vo
       });
     }
     const start = groupStart(space, applied, plan, options);
-    if (!options.bootstrapped && isUntouched(start)) node.bootstrapBarrier.wait(() => node.open(space, start));
-    else node.open(space, start);
+    if (!options.bootstrapped && isUntouched(start)) bootstrapBarrier.wait(() => host.open(space, start));
+    else host.open(space, start);
     const kept = keptBehind(space);
     if (kept !== undefined && plan.truncated.index > kept) node.replicaOf(space.group)?.stopVoting();
   }
-  const { missingNodes } = node.bootstrapBarrier;
+  const { missingNodes } = bootstrapBarrier;
   if (missingNodes.length > 0) {
     const nodes = missingNodes.map((id) => options.map.nodes.get(id)?.name ?? id);
     options.env.log("info", "new replicas begin when these nodes have been met", { nodes });

@@ -5,19 +5,18 @@ import type { Log } from "../log/index.ts";
 import { waitingSystemRows } from "../machine/index.ts";
 import type { GroupStart } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
-import type { Space, Store } from "../store/index.ts";
+import type { Store } from "../store/index.ts";
+import type { ReplicaHost } from "./replica-host.ts";
 
 /** The node whose replicas come and go. */
-export interface ReconcilerDependencies {
+interface ReconcilerDependencies {
   readonly self: NodeId;
   readonly env: Pick<Env, "log" | "requestPass">;
   readonly map: CurrentMap;
   readonly log: Pick<Log, "remove">;
   readonly store: Pick<Store, "spaces" | "createSpace" | "dropSpace" | "settle">;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  open(space: Space, start: GroupStart): void;
-  /** The replica ends, and the node forgets it. */
-  close(replica: Replica): void;
+  readonly host: Pick<ReplicaHost, "open" | "close">;
 }
 
 /**
@@ -64,7 +63,7 @@ export class ReplicaReconciler {
       store.settle(() => {
         this.#busy.delete(group);
         env.log("info", "replica made", { group, replica });
-        this.#deps.open(space, emptyGroupStart(group, replica));
+        this.#deps.host.open(space, emptyGroupStart(group, replica));
       }),
     );
     env.requestPass();
@@ -76,7 +75,7 @@ export class ReplicaReconciler {
     const { group, space } = replica;
     this.#busy.add(group);
     if (replica.damage !== undefined) this.corruptReplicasRemoved += 1;
-    this.#deps.close(replica);
+    this.#deps.host.close(replica);
     log.remove(group, () => store.dropSpace(space, () => this.#busy.delete(group)));
     env.requestPass();
   }

@@ -1,5 +1,10 @@
 import { TICK_MS } from "../base/index.ts";
-import type { TickListener } from "./types.ts";
+
+/**
+ * Called with the monotonic time, every TICK_MS or, while the node is quiescent, every few ticks. Returns the time by
+ * which it must be called again, or undefined if the interval of a quiescent node is short enough.
+ */
+export type TickListener = (nowMs: number) => number | undefined;
 
 /** While the whole node rests it takes one tick in so many. */
 export const QUIESCENT_TICK_INTERVAL = 5;

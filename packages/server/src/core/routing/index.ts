@@ -8,4 +8,4 @@
  *
  * It does not: know who leads (`leadership/`), or run anything (`replica/`).
  */
-export { Requests } from "./requests.ts";
+export { type RequestCounts, Requests } from "./requests.ts";

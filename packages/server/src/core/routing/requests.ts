@@ -9,6 +9,19 @@ import { ForwardOut } from "./forward-out.ts";
 import { Router } from "./router.ts";
 import type { RoutingSite } from "./site.ts";
 
+export interface RequestCounts {
+  /** Requests that are waiting for a reachable leader. */
+  readonly waiting: number;
+  /** Requests that were forwarded to another node and have no reply yet. */
+  readonly forwardsInFlight: number;
+  /** All forwarding attempts. A request that is returned and forwarded again counts twice. */
+  readonly forwardsTotal: number;
+  /** Bytes of replies to other nodes that are waiting for capacity on their link. */
+  readonly repliesHeldBytes: number;
+  readonly repliesPostponed: number;
+  readonly repliesDropped: number;
+}
+
 /**
  * The ways of requests through the node: from clients and other nodes to the replicas here, to other nodes, and back.
  * Ties together the router, what this node forwards, and what is forwarded to it (perhaps by itself).
@@ -54,20 +67,14 @@ export class Requests {
     return this.#out.open;
   }
 
-  /** All that were forwarded, attempts that came back and were forwarded again included. */
-  get forwardedTotal(): number {
-    return this.#out.taken;
-  }
-
-  /** As INFO shows them. Answers to other nodes: those that wait for room on their link, and those that were too many. */
-  get numbers(): Readonly<Record<string, number>> {
+  get counts(): RequestCounts {
     return {
-      requests_waiting: this.waiting,
-      forwards_open: this.forwarded,
-      forwards_total: this.forwardedTotal,
-      answers_held_bytes: this.#answers.heldBytes,
-      answers_postponed_total: this.#answers.postponed,
-      answers_dropped: this.#answers.dropped,
+      waiting: this.waiting,
+      forwardsInFlight: this.forwarded,
+      forwardsTotal: this.#out.taken,
+      repliesHeldBytes: this.#answers.heldBytes,
+      repliesPostponed: this.#answers.postponed,
+      repliesDropped: this.#answers.dropped,
     };
   }
 

@@ -3,7 +3,7 @@ import type { Access } from "../../core/access/index.ts";
 import { utf8Bytes } from "../../core/base/index.ts";
 import { firstIdOf } from "../../core/cluster/index.ts";
 import { type CommandSpec, commandByName } from "../../core/command/index.ts";
-import type { NodeApi, NodeStatus } from "../../core/node/index.ts";
+import { type NodeApi, type StatusModel, toNodeStatus } from "../../core/node/index.ts";
 import { refusalOf } from "../credentials.ts";
 import type { Front, Listen } from "../listen.ts";
 import { openHttp } from "./open.ts";
@@ -79,7 +79,7 @@ function answer(node: NodeApi, path: string, response: ServerResponse): void {
       send(response, 200, "text/plain", "ok\n");
       return;
     case "/readyz":
-      answerReady(node.status(), response);
+      answerReady(node.inspect(), response);
       return;
     case "/status":
       send(response, 200, "application/json", `${JSON.stringify(statusOf(node), undefined, 2)}\n`);
@@ -90,7 +90,7 @@ function answer(node: NodeApi, path: string, response: ServerResponse): void {
 }
 
 /** Only what kind of thing it is: names of nodes and shards are for those who may see the status. */
-function answerReady({ ready, problems }: NodeStatus, response: ServerResponse): void {
+function answerReady({ ready, problems }: StatusModel, response: ServerResponse): void {
   if (ready) return send(response, 200, "text/plain", "ready\n");
   const kinds = new Set(problems.filter(({ unready }) => unready).map(({ kind }) => kind));
   send(response, 503, "text/plain", `not ready: ${[...kinds].join(", ")} (/status says more)\n`);
@@ -112,10 +112,11 @@ function answerMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"
 
 /** The node's state and its copy of the cluster map. */
 function statusOf(node: NodeApi): Record<string, unknown> {
+  const model = node.inspect();
   const { clusterId, version, nodes, metaReplicas, shards, membership } = node.map;
   return {
-    ...node.status(),
-    keys: node.figures.keyCounts.keys,
+    ...toNodeStatus(model),
+    keys: model.keysLed,
     firstClusterId: firstIdOf(node.map),
     map: {
       clusterId,

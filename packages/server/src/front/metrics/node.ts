@@ -10,7 +10,7 @@ export const NODE: readonly MetricDefinition[] = [
     heading: "Node",
     help: "Always 1; the labels say which node this is, and of which version.",
     labels: ["node", "version"],
-    collect: ({ name, version }) => one(1, { node: name, version }),
+    collect: ({ node, version }) => one(1, { node: node.name, version }),
   },
   gauge("sherd_ready", "1 when the node serves and has caught up: what /readyz says; else 0.", ({ node }) =>
     Number(node.ready),
@@ -22,12 +22,12 @@ export const NODE: readonly MetricDefinition[] = [
     help: "Free bytes of the file system that holds the node's data.",
     labels: [],
     // Nothing in the first moment, when it has not been looked at.
-    collect: ({ node }) => (node.diskFreeBytes === undefined ? [] : one(node.diskFreeBytes)),
+    collect: ({ node }) => (node.disk.freeBytes === undefined ? [] : one(node.disk.freeBytes)),
   },
   gauge("sherd_disk_full", "1 while the disk is nearly full and writes that add data are refused.", ({ node }) =>
-    Number(node.diskFull),
+    Number(node.disk.full),
   ),
-  gauge("sherd_map_version", "Version of this node's copy of the cluster map.", ({ node }) => node.mapVersion),
+  gauge("sherd_map_version", "Version of this node's copy of the cluster map.", ({ node }) => node.map.version),
   {
     name: "sherd_peer_up",
     type: "gauge",
@@ -44,22 +44,26 @@ export const NODE: readonly MetricDefinition[] = [
   gauge(
     "sherd_clock_offset_seconds",
     "This machine's clock less the middle of the cluster's clocks; more than 5 s away from it, the node does not lead.",
-    ({ node }) => node.clockOffsetMs / 1_000,
+    ({ node }) => node.clock.offsetMs / 1_000,
   ),
-  histogram("sherd_pass_duration_seconds", "How long each pass of the node's loop took.", ({ node }) => node.passes),
+  histogram(
+    "sherd_pass_duration_seconds",
+    "How long each pass of the node's loop took.",
+    ({ node }) => node.iterations,
+  ),
   gauge(
     "sherd_requests_waiting",
     "Requests that wait for a leader, or for a way to it.",
-    ({ node }) => node.requestsWaiting,
+    ({ node }) => node.requests.waiting,
   ),
   gauge(
     "sherd_requests_forwarded",
     "Requests that were forwarded to another node and have no answer yet.",
-    ({ node }) => node.requestsForwarded,
+    ({ node }) => node.requests.forwardsInFlight,
   ),
   counter(
     "sherd_forwarded_requests_total",
     "Requests that were forwarded to another node; one that came back and was forwarded again counts again.",
-    ({ node }) => node.forwardsTotal,
+    ({ node }) => node.requests.forwardsTotal,
   ),
 ];

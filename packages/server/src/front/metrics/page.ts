@@ -47,8 +47,8 @@ export class MetricsPage {
 
   /** All lines are of the same moment. */
   async text(): Promise<string> {
-    const { metrics, ...rest } = this.#sources;
-    this.#moment = { ...rest, node: metrics() };
+    const { inspect, ...rest } = this.#sources;
+    this.#moment = { ...rest, node: inspect() };
     const { registry, loopLag } = processMetrics();
     loopLag.collect();
     const [own, process] = await Promise.all([this.#registry.metrics(), registry.metrics()]);

@@ -1,4 +1,4 @@
-import type { ReplicaMetrics } from "../../core/node/index.ts";
+import type { ReplicaState } from "../../core/node/index.ts";
 import { Role } from "../../core/raft/index.ts";
 import { type MetricDefinition, under } from "./metric.ts";
 import { each, one } from "./samples.ts";
@@ -7,7 +7,7 @@ const heading = "Shards";
 const { gauge, counter } = under(heading);
 
 /** What the shards of the map are called in INFO and `sherd status`. */
-const shard = (replica: ReplicaMetrics): { shard: string } => ({
+const shard = (replica: ReplicaState): { shard: string } => ({
   shard: replica.group === 0 ? "meta" : String(replica.group),
 });
 
@@ -21,7 +21,7 @@ const ofReplicas = (
   type: MetricDefinition["type"],
   name: string,
   help: string,
-  value: (replica: ReplicaMetrics) => number,
+  value: (replica: ReplicaState) => number,
 ): MetricDefinition => ({
   name,
   type,
@@ -82,13 +82,13 @@ export const SHARDS: readonly MetricDefinition[] = [
     "gauge",
     "sherd_raft_stopped",
     "1 when the replica does not run, because its data is damaged.",
-    ({ stopped }) => Number(stopped),
+    ({ stopped }) => Number(stopped !== undefined),
   ),
   ofReplicas(
     "gauge",
     "sherd_replica_damaged",
     "1 when the replica votes and does not serve, because its rows are damaged, until it is made anew.",
-    ({ damaged }) => Number(damaged),
+    ({ damaged }) => Number(damaged !== undefined),
   ),
   ofReplicas("gauge", "sherd_keys", "Keys that the replica holds.", ({ keys }) => keys),
   ofReplicas("gauge", "sherd_sessions", "Sessions that the replica keeps replies for.", ({ sessions }) => sessions),
@@ -100,25 +100,25 @@ export const SHARDS: readonly MetricDefinition[] = [
     labels: ["shard", "result"],
     collect: ({ node }) =>
       node.replicas.flatMap((replica) => [
-        ...one(replica.snapshotsSent, { ...shard(replica), result: "ok" }),
-        ...one(replica.snapshotsFailed, { ...shard(replica), result: "failed" }),
+        ...one(replica.snapshots.sent, { ...shard(replica), result: "ok" }),
+        ...one(replica.snapshots.failed, { ...shard(replica), result: "failed" }),
       ]),
   },
   ofReplicas(
     "counter",
     "sherd_snapshots_installed_total",
     "Snapshots that replaced the replica's rows.",
-    ({ snapshotsInstalled }) => snapshotsInstalled,
+    ({ snapshots }) => snapshots.installed,
   ),
   counter(
     "sherd_damaged_replicas_cleared_total",
     "Damaged replicas of this node whose places were given to new ones. If it grows, look after the disk.",
-    ({ node }) => node.damagedCleared,
+    ({ node }) => node.corruptReplicasRemoved,
   ),
   counter(
     "sherd_snapshot_sent_bytes_total",
     "Bytes of snapshots sent to other nodes.",
-    ({ node }) => node.transferSentBytes,
+    ({ node }) => node.snapshotSentBytes,
   ),
   counter(
     "sherd_keyspace_hits_total",

@@ -6,11 +6,11 @@ export const STORAGE: readonly MetricDefinition[] = [
   histogram(
     "sherd_log_sync_duration_seconds",
     "How long each write to the log took until it was durable.",
-    ({ node }) => node.log.syncs,
+    ({ node }) => node.wal.syncs,
   ),
-  counter("sherd_log_written_bytes_total", "Bytes written to the log.", ({ node }) => node.log.writtenBytes),
-  counter("sherd_log_entries_total", "Entries written to the log.", ({ node }) => node.log.entries),
-  gauge("sherd_log_retained_bytes", "Bytes of the log that are still needed.", ({ node }) => node.logRetainedBytes),
+  counter("sherd_log_written_bytes_total", "Bytes written to the log.", ({ node }) => node.wal.writtenBytes),
+  counter("sherd_log_entries_total", "Entries written to the log.", ({ node }) => node.wal.entries),
+  gauge("sherd_log_retained_bytes", "Bytes of the log that are still needed.", ({ node }) => node.walRetainedBytes),
   gauge("sherd_memtable_bytes", "Changed rows that are not in the engine yet.", ({ node }) => node.store.memtableBytes),
   gauge(
     "sherd_cache_bytes",

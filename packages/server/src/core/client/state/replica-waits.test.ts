@@ -12,10 +12,8 @@ function leader(): {
   const questions: ((held: ReplicasHolding | undefined) => void)[] = [];
   const node = {
     nowMs: 0,
-    figures: {
-      replicasHolding: (_group: GroupId, complete: (held: ReplicasHolding | undefined) => void) =>
-        void questions.push(complete),
-    },
+    queryProgress: (_group: GroupId, complete: (held: ReplicasHolding | undefined) => void) =>
+      void questions.push(complete),
   };
   const waits = new ReplicaWaits(node);
   const tick = (nowMs: number): void => {

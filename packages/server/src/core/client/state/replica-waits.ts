@@ -1,5 +1,5 @@
 import { type GroupId, REQUEST_MS_MAX } from "../../base/index.ts";
-import type { NodeFigures, ReplicasHolding } from "../../node/index.ts";
+import type { NodeApi, ReplicasHolding } from "../../node/index.ts";
 
 /** What a client waits for: so many replicas beside the leader, in every shard, and perhaps the leaders' own disks. */
 export interface Wanted {
@@ -57,10 +57,7 @@ interface Question {
   readonly next: ReplicaWait[];
 }
 
-interface ReplicaWaitsNode {
-  readonly nowMs: number;
-  readonly figures: Pick<NodeFigures, "replicasHolding">;
-}
+type ReplicaWaitsNode = Pick<NodeApi, "nowMs" | "queryProgress">;
 
 /**
  * All WAITs of this node. The leaders of the shards that are waited for are asked at each tick, and when a WAIT begins; one
@@ -122,7 +119,7 @@ export class ReplicaWaits {
   #ask(group: GroupId, waits: readonly ReplicaWait[]): void {
     const question: Question = { askedMs: this.#node.nowMs, next: [] };
     this.#questions.set(group, question);
-    this.#node.figures.replicasHolding(group, (held) => {
+    this.#node.queryProgress(group, (held) => {
       if (held !== undefined) this.#answered(group, held, waits);
       // A later question has taken the place of one that was answered too late; it was asked for all that wait.
       if (this.#questions.get(group) !== question) return;

@@ -5,7 +5,6 @@ import {
   COMMAND_WORK_BYTES_MAX,
   clusterId,
   DATABASES,
-  type DurationHistogram,
   type GroupId,
   groupId,
   hashSlotOf,
@@ -20,24 +19,27 @@ import {
   type Slot,
   term,
 } from "../../base/index.ts";
-import { type ClusterMap, NEW_MARKS, type NodeInfo, type ShardInfo } from "../../cluster/index.ts";
+import { type ClusterMap, type NodeInfo, type ShardInfo } from "../../cluster/index.ts";
 import { type CommandContext, movedReply, NOT_RESIDENT, OK, type Reply } from "../../command/index.ts";
 import { MapValues } from "../../command/testing/map-values.ts";
 import { databaseIn, keyIn, keysInMap, nameOf } from "../../command/testing/names.ts";
 import { Gate } from "../../gate/index.ts";
 import {
   type ChangeUsers,
+  type LatencySource,
   type LeaderHint,
   type NodeApi,
-  type NodeFigures,
   type NodeStatus,
   type Problem,
   type Published,
   type ReplicasHolding,
   type Request,
+  type StatusModel,
   type TickListener,
+  toNodeStatus,
   WriteCosts,
 } from "../../node/index.ts";
+import { idleStatusModel } from "../../node/testing/status-model.ts";
 import { testScripts } from "../../script/testing/scripts.ts";
 import type { Row } from "../../store/index.ts";
 import { keysReply } from "./fake-keys.ts";
@@ -83,7 +85,7 @@ export class FakeNode implements NodeApi {
   leaderless = false;
   activeExpiry = true;
   readonly keyspace: { hits: number; misses: number; expired: number } = { hits: 0, misses: 0, expired: 0 };
-  slow: readonly (readonly [string, DurationHistogram])[] = [];
+  slow: readonly LatencySource[] = [];
   /** How far the replicas of a shard are. */
   holding: (group: GroupId) => ReplicasHolding | undefined = () => ({ applied: 1, own: 1, matched: [1, 1] });
   readonly #listeners: (() => void)[] = [];
@@ -153,24 +155,33 @@ export class FakeNode implements NodeApi {
     };
   }
 
-  get figures(): NodeFigures {
+  inspect(): StatusModel {
     const rows = [...this.rows].filter(([key]) => this.#leads(key)).map(([, row]) => row);
     const others = [...this.map.nodes.keys()].filter((id) => id !== this.id);
     return {
-      keyCounts: { keys: rows.length, expiring: rows.filter((row) => row.expiresAtMs > 0).length },
-      keysByDatabase: (everywhere) =>
+      ...idleStatusModel(this.id, this.map),
+      ready: this.ready,
+      problems: this.problems,
+      keysLed: rows.length,
+      keysByDatabase: (scope) =>
         Array.from({ length: DATABASES }, (_, database) => {
           const names = [...this.rows.keys()].filter((name) => databaseIn(name) === database);
-          const counted = names.filter((name) => everywhere || this.#leads(name));
+          const counted = names.filter((name) => scope === "cluster" || this.#leads(name));
           const expiring = counted.filter((name) => (this.rows.get(name)?.expiresAtMs ?? 0) > 0).length;
           return { keys: counted.length, expiring };
         }),
-      averageEndMs: rows.find((row) => row.expiresAtMs > 0)?.expiresAtMs,
+      averageExpiryMs: () => rows.find((row) => row.expiresAtMs > 0)?.expiresAtMs,
       keyspace: this.keyspace,
-      replication: { applied: 10, others: new Map(others.map((id, at) => [id, 10 - at])) },
-      slowMoments: this.slow,
-      replicasHolding: (group, complete) => complete(this.holding(group)),
+      replicationOffsets: () => ({ applied: 10, followers: new Map(others.map((id, at) => [id, 10 - at])) }),
     };
+  }
+
+  get latencySources(): readonly LatencySource[] {
+    return this.slow;
+  }
+
+  queryProgress(group: GroupId, complete: (progress: ReplicasHolding | undefined) => void): void {
+    complete(this.holding(group));
   }
 
   #leads(key: string): boolean {
@@ -240,17 +251,7 @@ export class FakeNode implements NodeApi {
   }
 
   status(): NodeStatus {
-    return {
-      id: this.id,
-      name: "fake",
-      ready: this.ready,
-      mapVersion: this.map.version,
-      levels: { ...NEW_MARKS, newest: LEVEL_NEWEST, inForce: LEVEL_NEWEST },
-      groups: [],
-      peers: [],
-      numbers: { passes: 1 },
-      problems: this.problems,
-    };
+    return toNodeStatus(this.inspect());
   }
 
   onPassEnd(listener: () => void): void {

@@ -1,23 +1,29 @@
 import type { Complaints, GroupId, NodeId } from "../base/index.ts";
+import type { NodeInfo } from "../cluster/index.ts";
 import type { Env, PeerLinks, PeerLinksHandler } from "../env/index.ts";
-import type { LeaderHints } from "../leadership/index.ts";
+import type { LeaderHints, Leadership } from "../leadership/index.ts";
 import { decodeMessage, MessageTag, type PeerMessage } from "../messages/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { Requests } from "../routing/index.ts";
 import type { Upgrade } from "../upgrade/index.ts";
+import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
 import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./local-map.ts";
+import type { MapChanges } from "./map-changes.ts";
 import type { MembershipController } from "./membership-controller.ts";
 
 /** Whom the messages of other nodes are for. */
-export interface PeerMessagesDependencies {
+export interface PeerEventsDependencies {
   readonly env: Env;
   readonly links: Pick<PeerLinks, "flush">;
   readonly raft: RaftCore;
   readonly requests: Requests;
   readonly map: LocalMap;
   readonly hints: LeaderHints;
+  readonly leadership: Leadership;
+  readonly bootstrapBarrier: BootstrapBarrier;
+  readonly mapChanges: MapChanges;
   readonly upgrade: Upgrade;
   readonly broadcast: Broadcast;
   readonly members: MembershipController;
@@ -25,20 +31,12 @@ export interface PeerMessagesDependencies {
   readonly complaints: Complaints;
 }
 
-/** Hears of the connections with other nodes. `gone`: nobody listens there any more. */
-export interface LinkListener {
-  onLinkUp(node: NodeId): void;
-  onLinkDown(node: NodeId, gone: boolean): void;
-}
-
 /** What other nodes say. A message that cannot be read is dropped and reported; it never harms this node. */
-export class PeerMessages implements PeerLinksHandler {
-  readonly #deps: PeerMessagesDependencies;
-  readonly #listener: LinkListener;
+export class PeerEvents implements PeerLinksHandler {
+  readonly #deps: PeerEventsDependencies;
 
-  constructor(deps: PeerMessagesDependencies, listener: LinkListener) {
+  constructor(deps: PeerEventsDependencies) {
     this.#deps = deps;
-    this.#listener = listener;
   }
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
@@ -52,13 +50,30 @@ export class PeerMessages implements PeerLinksHandler {
   }
 
   onUp(node: NodeId): void {
-    this.#listener.onLinkUp(node);
-    this.#deps.env.requestPass();
+    const { env, bootstrapBarrier, hints, leadership, replicas, requests, map, mapChanges } = this.#deps;
+    bootstrapBarrier.onHandshake(node);
+    hints.linkUp(node);
+    hints.send();
+    leadership.claim();
+    for (const group of replicas.keys()) requests.retry(group);
+    if (!map.isCurrent) mapChanges.retry();
+    env.requestPass();
   }
 
+  /** `refused` means that the peer's host refuses connections, so the peer's process has exited. */
   onDown(node: NodeId, refused: boolean): void {
-    this.#listener.onLinkDown(node, refused);
-    this.#deps.env.requestPass();
+    const { env, hints, upgrade, requests, leadership } = this.#deps;
+    hints.linkDown(node);
+    upgrade.linkDown(node);
+    requests.onLinkDown(node);
+    leadership.unreachable(node);
+    if (refused) leadership.nodeGone(node);
+    env.requestPass();
+  }
+
+  /** Called with the addresses that a peer reported in a handshake. */
+  onAddresses(info: NodeInfo): void {
+    this.#deps.map.onHandshake(info);
   }
 
   #decode(from: NodeId, bytes: Uint8Array): PeerMessage | undefined {

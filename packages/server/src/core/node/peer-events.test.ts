@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { groupId, nodeId, replicaId, slot, utf8Bytes } from "../base/index.ts";
 import { encodeAnswer, encodeForward, encodeMapMessage, encodeRaft, encodeTransferMessage } from "../messages/index.ts";
-import { PeerMessages, type PeerMessagesDependencies } from "./peer-messages.ts";
+import { PeerEvents, type PeerEventsDependencies } from "./peer-events.ts";
 
 const PEER = nodeId("a".repeat(40));
 const GROUP = groupId(3);
@@ -9,7 +9,7 @@ const GROUP = groupId(3);
 let taken: unknown[];
 let warned: number;
 let fails: Error | undefined;
-let messages: PeerMessages;
+let messages: PeerEvents;
 
 beforeEach(() => {
   taken = [];
@@ -27,8 +27,8 @@ beforeEach(() => {
     requests: { onForward: take, onAnswer: take },
     map: { receive: take, sendTo: take },
     replicas: new Map([[GROUP, replica]]),
-  } as unknown as PeerMessagesDependencies;
-  messages = new PeerMessages(deps, { onLinkUp: take, onLinkDown: take });
+  } as unknown as PeerEventsDependencies;
+  messages = new PeerEvents(deps);
 });
 
 const forward = encodeForward({ id: 1, group: GROUP, opcode: 9, slot: slot(1), origin: undefined, args: [] });

@@ -1,0 +1,99 @@
+import type { GroupId, NodeId, Slot } from "../base/index.ts";
+import type { ClusterMap } from "../cluster/index.ts";
+import type { Reply } from "../command/index.ts";
+import type { Gate } from "../gate/index.ts";
+import type { LeaderHint } from "../leadership/index.ts";
+import type { Published } from "../messages/index.ts";
+import type { Request } from "../replica/index.ts";
+import type { ChangeMembers } from "./member-changes.ts";
+import type { ReplicasHolding } from "./replicas-holding.ts";
+import type { LatencySource } from "./status/collector.ts";
+import type { StatusModel } from "./status/model.ts";
+import type { NodeStatus } from "./status/node-status.ts";
+import type { TickListener } from "./tick-schedule.ts";
+import type { ChangeUsers } from "./user-changes.ts";
+
+/** The interface through which client connections, gRPC and HTTP use a node. */
+export interface NodeApi {
+  readonly id: NodeId;
+
+  // --- Topology
+
+  /** This node's copy of the cluster map. */
+  readonly map: ClusterMap;
+  /**
+   * True once the map includes everything that the meta group had committed when this process started. Only then may
+   * the users in the map be trusted for authentication. It never becomes false again.
+   */
+  readonly mapIsCurrent: boolean;
+  /** Returns the shard that owns the slot. */
+  shardOf(slot: Slot): GroupId | undefined;
+  leaderOf(group: GroupId): LeaderHint | undefined;
+  isUp(node: NodeId): boolean;
+  /** Returns true if that node's replica of the group is corrupt, and therefore votes but serves no requests. */
+  abstains(node: NodeId, group: GroupId): boolean;
+  /** Registers a listener that is called after `map` has been replaced by a newer one. */
+  onMap(listener: () => void): void;
+
+  // --- Requests
+
+  /**
+   * Runs a command whose keys are in one slot. If another node leads the shard, the command is forwarded to it, or gets
+   * a MOVED reply if `request.redirect` is set.
+   *
+   * Reads and writes take different paths and can overtake each other. The caller must therefore hold back a read while
+   * an earlier write of the same connection to the same shard is in flight, and the other way round.
+   */
+  execute(request: Request): void;
+  /** Admission control. The caller must pass through it before it does expensive work or executes an expensive write. */
+  readonly gate: Pick<Gate, "run" | "begin" | "end">;
+  /** Estimates the bytes that a write makes each replica read or copy, beyond its arguments. Returns 0 if it is cheap. */
+  costOf(request: Request): number;
+  /** Asks the shard's leader how far each replica has got, for WAIT. Completes with undefined if the query fails. */
+  queryProgress(group: GroupId, complete: (progress: ReplicasHolding | undefined) => void): void;
+
+  // --- Pub/sub
+
+  /** Sends a message to all other nodes that are reachable now. Delivery is in order and at most once. */
+  publish(published: Published): void;
+  /** Registers a listener for messages from other nodes and from scripts. The bytes are valid only during the call. */
+  onPublished(listener: (published: Published) => void): void;
+
+  // --- Administration
+
+  /**
+   * Changes the cluster's users (see `UserChanges`). Replies OK once this node's map has the result; other nodes follow
+   * shortly. Completes within REQUEST_MS_MAX.
+   */
+  changeUsers(change: ChangeUsers, complete: (reply: Reply) => void): void;
+  /** Changes the membership. Replies OK once the change is committed. Replicas then move in the background. */
+  changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void;
+  /**
+   * Records the operator's promise that no node will be downgraded (see `Upgrade`). `without` names nodes that will never
+   * return. Returns the reason if the upgrade cannot be finished. Otherwise it finishes in the background.
+   */
+  finishUpgrade(without: readonly string[]): string | undefined;
+  /** Whether expired keys are deleted in the background. DEBUG SET-ACTIVE-EXPIRE sets this. */
+  activeExpiry: boolean;
+
+  // --- Monitoring
+
+  /** Collects the status model. */
+  inspect(): StatusModel;
+  /** Collects the status model and returns its public form. */
+  status(): NodeStatus;
+  readonly latencySources: readonly LatencySource[];
+  /** Logs a warning about a client or a peer, at most once in COMPLAINT_REPEAT_MS for each `key`. */
+  complain(key: string, message: string, fields: Readonly<Record<string, unknown>>): void;
+
+  // --- The event loop
+
+  /** The current time on the monotonic clock. */
+  readonly nowMs: number;
+  /** Registers a listener that is called at the end of every iteration, which is when buffered output must be written. */
+  onPassEnd(listener: () => void): void;
+  /** Registers a listener that is called within an iteration, for each tick that the node processes. */
+  onTick(listener: TickListener): void;
+  /** Schedules an iteration. Code that produces output outside an iteration must call this. */
+  requestPass(): void;
+}

@@ -1,0 +1,148 @@
+import { DurationHistogram, type GroupId } from "../base/index.ts";
+import type { Env, PeerLinks } from "../env/index.ts";
+import type { Gate } from "../gate/index.ts";
+import type { LeaderHints, Leadership } from "../leadership/index.ts";
+import type { Log } from "../log/index.ts";
+import type { RaftCore, RaftEvents } from "../raft/index.ts";
+import type { Replica } from "../replica/index.ts";
+import type { Requests } from "../routing/index.ts";
+import type { Store } from "../store/index.ts";
+import type { Upgrade } from "../upgrade/index.ts";
+import type { BootstrapBarrier } from "./bootstrap-barrier.ts";
+import type { MapChanges } from "./map-changes.ts";
+import type { MembershipController } from "./membership-controller.ts";
+import type { ReplicaHost } from "./replica-host.ts";
+import type { ReplicaReconciler } from "./replica-reconciler.ts";
+import type { ReplicaScheduler } from "./replica-scheduler.ts";
+import { QUIESCENT_TICK_INTERVAL, type TickListener, TickSchedule } from "./tick-schedule.ts";
+
+/** The interval, in ticks, at which a node sends its leader hints to all other nodes. */
+const HINT_TICKS = 10;
+/** The maximum number of calls into the Raft core in one iteration. Further work waits, so that sockets are served. */
+const EXEC_ROUNDS_MAX = 64;
+
+interface EventLoopDependencies {
+  readonly env: Env;
+  readonly raft: RaftCore;
+  readonly raftEvents: RaftEvents;
+  readonly log: Log;
+  readonly store: Store;
+  readonly links: PeerLinks;
+  readonly gate: Gate;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly scheduler: ReplicaScheduler;
+  readonly host: ReplicaHost;
+  readonly reconciler: ReplicaReconciler;
+  readonly requests: Requests;
+  readonly hints: LeaderHints;
+  readonly leadership: Leadership;
+  readonly upgrade: Upgrade;
+  readonly bootstrapBarrier: BootstrapBarrier;
+  readonly mapChanges: MapChanges;
+  readonly members: MembershipController;
+}
+
+/**
+ * Defines the order in which a node's components run. Inputs only append to queues and request an iteration, which
+ * then processes everything that has accumulated as one batch. Periodic work runs on ticks, within an iteration.
+ */
+export class EventLoop {
+  /** The durations of all iterations. */
+  readonly iterations: DurationHistogram = new DurationHistogram();
+  readonly #deps: EventLoopDependencies;
+  readonly #ticks: TickSchedule = new TickSchedule();
+  readonly #endListeners: (() => void)[] = [];
+
+  constructor(deps: EventLoopDependencies) {
+    this.#deps = deps;
+  }
+
+  onIterationEnd(listener: () => void): void {
+    this.#endListeners.push(listener);
+  }
+
+  onTick(listener: TickListener): void {
+    this.#ticks.onTick(listener);
+  }
+
+  /**
+   * Schedules a tick. The next iteration processes it after the inputs that arrived before it, so a node that was stalled
+   * sees its peers' heartbeats before its election timers advance.
+   */
+  tick(elapsedTicks: number): void {
+    this.#ticks.next(elapsedTicks);
+    this.#deps.env.requestPass();
+  }
+
+  /** The number of ticks from the last processed tick to the next one that must be processed. */
+  get ticksAhead(): number {
+    return this.#ticks.ahead;
+  }
+
+  /** Proposes queued requests, runs the Raft core, writes to the log and to peers, applies entries and sends replies. */
+  runIteration(): void {
+    const { env, raft, raftEvents, log, store, links, gate, scheduler, host, requests, hints } = this.#deps;
+    const startedMs = env.monotonicMs();
+    if (this.#ticks.take()) this.#processTick();
+    requests.takeBack();
+    scheduler.feed();
+    let more = true;
+    for (let round = 0; more && round < EXEC_ROUNDS_MAX; round += 1) more = raft.exec(raftEvents);
+    if (more) env.requestPass();
+    log.flush();
+    links.flush();
+    scheduler.work();
+    gate.pass();
+    store.pass();
+    // Hints carry the map's version, so other nodes fetch a new map now instead of after the next periodic hints.
+    if (host.takeNewMapFlag()) hints.send();
+    for (const listener of this.#endListeners) listener();
+    // Applying may have produced replies to forwarded requests. They must not wait for the next iteration.
+    links.flush();
+    requests.pumpAnswers();
+    this.iterations.recordMs(env.monotonicMs() - startedMs);
+  }
+
+  #processTick(): void {
+    const { env, log, store, gate, requests, hints, leadership, mapChanges } = this.#deps;
+    const { count } = this.#ticks;
+    if (this.#ticks.taken === 1) leadership.claim();
+    const nowMs = env.monotonicMs();
+    hints.tick(nowMs);
+    this.#tickReplicas(nowMs);
+    // Clock skew is checked on every tick, because log time follows the leader's clock and can never go back.
+    if (hints.clock.changed(env)) hints.send();
+    if (hints.clock.saidAstray) leadership.handOver();
+    leadership.tick(count);
+    log.roomIsScarce(hints.fitness.diskFull);
+    log.tick();
+    store.tick();
+    this.#deps.bootstrapBarrier.check();
+    mapChanges.tick();
+    this.#deps.reconciler.reconcile();
+    this.#deps.upgrade.tick();
+    requests.tick();
+    gate.others.tick(nowMs);
+    this.#ticks.notifyListeners(nowMs);
+    if (count % HINT_TICKS === 0) {
+      hints.send();
+      this.#deps.members.tick();
+      if (hints.fitness.diskFull) leadership.handOver();
+      if (!hints.fitness.shuttingDown) mapChanges.retry();
+    }
+  }
+
+  /** Ticks every Raft group. The node becomes quiescent if all groups are and no request is waiting. */
+  #tickReplicas(nowMs: number): void {
+    const { raft, replicas, requests, hints } = this.#deps;
+    let isQuiescent = requests.waiting === 0;
+    for (const replica of replicas.values()) {
+      const isActive = raft.tick(replica.group, hints.calm.restAfterTicks(replica, nowMs));
+      if (isActive) isQuiescent = false;
+      // Quiescent replicas are ticked less often, and staggered by group.
+      const isDue = (this.#ticks.count + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;
+      if (isActive || isDue) replica.tick(nowMs);
+    }
+    if (isQuiescent) this.#ticks.quiesce();
+  }
+}

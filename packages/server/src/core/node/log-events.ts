@@ -1,0 +1,47 @@
+import type { GroupId, Index } from "../base/index.ts";
+import type { Env } from "../env/index.ts";
+import type { LeaderHints, Leadership } from "../leadership/index.ts";
+import type { LogHandler } from "../log/index.ts";
+import type { RaftCore } from "../raft/index.ts";
+import type { Replica } from "../replica/index.ts";
+import type { Store } from "../store/index.ts";
+
+interface LogEventsDependencies {
+  readonly env: Env;
+  readonly raft: RaftCore;
+  readonly store: Store;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly hints: LeaderHints;
+  readonly leadership: Leadership;
+}
+
+/** Handles the events of the write-ahead log. */
+export class LogEvents implements LogHandler {
+  readonly #deps: LogEventsDependencies;
+
+  constructor(deps: LogEventsDependencies) {
+    this.#deps = deps;
+  }
+
+  onTruncated(group: GroupId, index: Index): void {
+    this.#deps.raft.truncated(group, index);
+  }
+
+  onSlowWrite(runningMs: number): void {
+    const { env, hints, leadership } = this.#deps;
+    env.log("warn", "a log write is slow: handing leaderships over", { runningMs });
+    hints.fitness.diskWasSlow(env.monotonicMs());
+    hints.send();
+    leadership.handOver();
+    env.requestPass();
+  }
+
+  /** Flushes the store to SSTables, after which the replicas can release the entries that they have applied. */
+  onPressure(groups: readonly GroupId[]): void {
+    const { store, replicas } = this.#deps;
+    if (!groups.some((group) => replicas.get(group)?.serves)) return;
+    store.settle(() => {
+      for (const replica of replicas.values()) replica.release();
+    });
+  }
+}

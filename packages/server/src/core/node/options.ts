@@ -1,0 +1,31 @@
+import type { ClusterMap, DirectoryLevels, NodeInfo } from "../cluster/index.ts";
+import type { CommandSpec } from "../command/index.ts";
+import type { Env, PeerLinks } from "../env/index.ts";
+import type { GateLimits } from "../gate/index.ts";
+import type { Log } from "../log/index.ts";
+import type { ShardLimits } from "../machine/index.ts";
+import type { RaftCore } from "../raft/index.ts";
+import type { ScriptEngine } from "../script/index.ts";
+import type { Store } from "../store/index.ts";
+
+/** What the daemon or the simulator opens before the node, and passes to it. */
+export interface NodeOptions {
+  readonly self: NodeInfo;
+  readonly env: Env;
+  readonly raft: RaftCore;
+  readonly log: Log;
+  readonly store: Store;
+  readonly links: PeerLinks;
+  readonly levels: DirectoryLevels;
+  /** The map that the node uses until its meta replica or a peer provides a newer one. */
+  readonly map: ClusterMap;
+  readonly commandOf: (opcode: number) => CommandSpec | undefined;
+  /** The Lua engine, which all shards on this node share. */
+  readonly scripts: ScriptEngine;
+  /** Called with each newer cluster map, before any other listener. Nodes may have joined, left or moved. */
+  readonly onMap?: (map: ClusterMap) => void;
+  /** Defaults to the production limits. */
+  readonly shardLimits?: ShardLimits | undefined;
+  /** Defaults to the production limits. */
+  readonly gateLimits?: GateLimits | undefined;
+}

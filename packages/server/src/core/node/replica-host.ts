@@ -1,0 +1,173 @@
+import { type GroupId, type Index, META_GROUP, type NodeId, type ReplicaId, type Slot, utf8 } from "../base/index.ts";
+import { type ClusterMap, MetaMachine, nodeOf } from "../cluster/index.ts";
+import type { CommandSpec } from "../command/index.ts";
+import type { Env, PeerLinks } from "../env/index.ts";
+import type { Gate } from "../gate/index.ts";
+import type { LeaderHints } from "../leadership/index.ts";
+import type { Log } from "../log/index.ts";
+import { KeyspaceCounts, ShardMachine, type StateMachine, VoterMachine } from "../machine/index.ts";
+import { encodeTransferMessage } from "../messages/index.ts";
+import type { GroupStart, RaftCore, RaftEvents } from "../raft/index.ts";
+import { type NodeSite, Replica, type Rerouted } from "../replica/index.ts";
+import type { Requests } from "../routing/index.ts";
+import type { Effect } from "../script/index.ts";
+import type { Space, Store } from "../store/index.ts";
+import type { Broadcast } from "./broadcast.ts";
+import type { LocalMap } from "./local-map.ts";
+import type { NodeOptions } from "./options.ts";
+import { PersistQueue } from "./persist.ts";
+import type { ReplicaScheduler } from "./replica-scheduler.ts";
+import { TransferTurns } from "./transfer-turns.ts";
+import type { UniqueNumbers } from "./unique-numbers.ts";
+
+/** The diagnostic log level for each of Redis' levels, from `redis.LOG_DEBUG` to `redis.LOG_WARNING`. */
+const SCRIPT_LOG_LEVELS = ["debug", "info", "info", "warn"] as const;
+/** Messages of `redis.log` are truncated to this length, because a script can log any number of them. */
+const SCRIPT_LOG_BYTES_MAX = 1_024;
+
+interface HostDependencies {
+  readonly links: PeerLinks;
+  readonly gate: Gate;
+  readonly map: LocalMap;
+  /** Only the host modifies these two maps, which have the same keys. Other components read them. */
+  readonly replicas: Map<GroupId, Replica>;
+  readonly persists: Map<GroupId, PersistQueue>;
+  readonly raftEvents: RaftEvents;
+  readonly scheduler: ReplicaScheduler;
+  readonly numbers: UniqueNumbers;
+  readonly requests: Requests;
+  readonly hints: LeaderHints;
+  readonly broadcast: Broadcast;
+  readonly commandOf: (opcode: number) => CommandSpec | undefined;
+  readonly onLeaderChange: (group: GroupId) => void;
+}
+
+/** Opens and closes the replicas of a node, and provides the services that they need from it. */
+export class ReplicaHost implements NodeSite {
+  readonly env: Env;
+  readonly raft: RaftCore;
+  readonly log: Log;
+  readonly store: Store;
+  readonly gate: Gate;
+  readonly transferTurns: TransferTurns = new TransferTurns();
+  /** All shards on this node count into this. */
+  readonly keyspaceCounts: KeyspaceCounts = new KeyspaceCounts();
+  activeExpiry = true;
+  snapshotSentBytes = 0;
+  readonly #options: NodeOptions;
+  readonly #deps: HostDependencies;
+  #hasNewMap = false;
+
+  constructor(options: NodeOptions, deps: HostDependencies) {
+    this.env = options.env;
+    this.raft = options.raft;
+    this.log = options.log;
+    this.store = options.store;
+    this.gate = deps.gate;
+    this.#options = options;
+    this.#deps = deps;
+  }
+
+  /** Starts a replica. `start` is the Raft state that was recovered from the log and the store. */
+  open(space: Space, start: GroupStart): void {
+    const { replicas, persists, raftEvents } = this.#deps;
+    const replica = new Replica(this, space);
+    // The Raft core reports only changes of the term.
+    replica.term = start.hardState.term;
+    const persist = new PersistQueue(replica, this.raft, this.log, start.hardState, (group, messages) => {
+      for (const message of messages) raftEvents.onMessage(group, message);
+      this.env.requestPass();
+    });
+    replicas.set(space.group, replica);
+    persists.set(space.group, persist);
+    this.raft.open(start);
+    replica.opened();
+    this.env.requestPass();
+  }
+
+  /** Stops a replica that was removed from its group, and reroutes the requests that were waiting for it. */
+  close(replica: Replica): void {
+    const { replicas, persists, requests } = this.#deps;
+    replica.leave();
+    replicas.delete(replica.group);
+    persists.delete(replica.group);
+    requests.retry(replica.group);
+  }
+
+  /** The group must have a replica on this node. */
+  commitIndexOf(group: GroupId): Index {
+    return (this.#deps.persists.get(group) as PersistQueue).hardState.commit;
+  }
+
+  /** Returns true if this node has applied a new cluster map as the meta group's leader since the last call. */
+  takeNewMapFlag(): boolean {
+    const hasNewMap = this.#hasNewMap;
+    this.#hasNewMap = false;
+    return hasNewMap;
+  }
+
+  // --- Services for replicas
+
+  nextNumber(): number {
+    return this.#deps.numbers.next();
+  }
+
+  wake(replica: Replica): void {
+    this.#deps.scheduler.wake(replica);
+  }
+
+  reroute(group: GroupId, items: readonly Rerouted[]): void {
+    this.#deps.requests.reroute(group, items);
+  }
+
+  roleChanged(replica: Replica): void {
+    const { hints, onLeaderChange } = this.#deps;
+    if (replica.leads) hints.send();
+    hints.catchUp.roleChanged(replica);
+    onLeaderChange(replica.group);
+  }
+
+  settled(replica: Replica): void {
+    this.#deps.requests.settled(replica.group);
+  }
+
+  nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined {
+    return nodeOf(this.#deps.map.current, group, replica);
+  }
+
+  sendTransfer(group: GroupId, to: ReplicaId, bytes: Uint8Array): void {
+    const node = this.nodeOf(group, to);
+    const from = this.#deps.replicas.get(group)?.id;
+    if (node === undefined || from === undefined) return;
+    this.snapshotSentBytes += bytes.length;
+    this.#deps.links.send(node, encodeTransferMessage(group, from, to, bytes));
+    this.env.requestPass();
+  }
+
+  makeMachine(space: Space): StateMachine {
+    if (space.damage !== undefined) return new VoterMachine(space);
+    if (space.group === META_GROUP) return new MetaMachine(space, (map) => this.#onMapApplied(map));
+    const { map, requests, commandOf } = this.#deps;
+    return new ShardMachine(this.env, space, commandOf, this.keyspaceCounts, this.#options.shardLimits, {
+      engine: this.#options.scripts,
+      shardOf: (slot: Slot) => map.shardOf(slot),
+      onEffect: (effect) => this.#onScriptEffect(effect),
+      isTracing: () => requests.isTracing,
+    });
+  }
+
+  #onMapApplied(map: ClusterMap): void {
+    this.#deps.map.update(map);
+    if (this.#deps.replicas.get(META_GROUP)?.leads === true) this.#hasNewMap = true;
+  }
+
+  #onScriptEffect(effect: Effect): void {
+    if (effect.type === "log") {
+      const text = utf8(effect.text.subarray(0, SCRIPT_LOG_BYTES_MAX));
+      return this.env.log(SCRIPT_LOG_LEVELS[effect.level] ?? "info", `script: ${text}`);
+    }
+    // Local subscribers receive the message as if another node had published it.
+    this.#deps.broadcast.receive(effect);
+    this.#deps.broadcast.publish(effect);
+  }
+}

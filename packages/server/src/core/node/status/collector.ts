@@ -1,0 +1,174 @@
+import { DATABASES, type DurationHistogram, type GroupId, META_GROUP, type NodeId } from "../../base/index.ts";
+import type { NodeInfo } from "../../cluster/index.ts";
+import { databasesOf, type LeaderHints } from "../../leadership/index.ts";
+import type { Log } from "../../log/index.ts";
+import { ShardMachine } from "../../machine/index.ts";
+import type { DatabaseHint } from "../../messages/index.ts";
+import type { RaftCore } from "../../raft/index.ts";
+import type { Replica } from "../../replica/index.ts";
+import type { Requests } from "../../routing/index.ts";
+import type { Store } from "../../store/index.ts";
+import type { Upgrade } from "../../upgrade/index.ts";
+import type { BootstrapBarrier } from "../bootstrap-barrier.ts";
+import type { EventLoop } from "../event-loop.ts";
+import type { LocalMap } from "../local-map.ts";
+import type { ReplicaHost } from "../replica-host.ts";
+import type { ReplicaReconciler } from "../replica-reconciler.ts";
+import type { KeyCounts, NodeObservations, Problem, ReplicaState, ReplicationOffsets, StatusModel } from "./model.ts";
+import { findProblems } from "./problems.ts";
+
+/** The durations of a kind of work that can delay requests, with the event name under which LATENCY reports it. */
+export type LatencySource = readonly [event: string, durations: DurationHistogram];
+
+interface CollectorDependencies {
+  readonly raft: RaftCore;
+  readonly log: Log;
+  readonly store: Store;
+  readonly map: LocalMap;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly hints: LeaderHints;
+  readonly upgrade: Upgrade;
+  readonly requests: Requests;
+  readonly bootstrapBarrier: BootstrapBarrier;
+  readonly host: ReplicaHost;
+  readonly reconciler: ReplicaReconciler;
+  readonly loop: EventLoop;
+}
+
+/** Builds the status model on demand from the node's components. Nothing here runs on the path of a request. */
+export class StatusCollector {
+  /** Set by the daemon, because core cannot measure it. */
+  diskFreeBytes: number | undefined;
+  /** Problems that only the daemon can detect. */
+  daemonProblems: readonly Problem[] = [];
+  readonly #self: NodeInfo;
+  readonly #deps: CollectorDependencies;
+  #latencySources: readonly LatencySource[] | undefined;
+
+  constructor(self: NodeInfo, deps: CollectorDependencies) {
+    this.#self = self;
+    this.#deps = deps;
+  }
+
+  /** The latency monitor polls these on every tick, so they are available without collecting a model. */
+  get latencySources(): readonly LatencySource[] {
+    const { loop, log, store } = this.#deps;
+    this.#latencySources ??= [
+      ["pass", loop.iterations],
+      ["log-write", log.stats.syncs],
+      ["flush", store.stats.engineWrites],
+    ];
+    return this.#latencySources;
+  }
+
+  collect(): StatusModel {
+    const observed = this.#observe();
+    const problems = [...findProblems(observed), ...this.daemonProblems];
+    return { ...observed, problems, ready: !problems.some(({ unready }) => unready) };
+  }
+
+  #observe(): NodeObservations {
+    const { raft, log, store, map, replicas, hints, upgrade, requests, host } = this.#deps;
+    const peers = [...map.current.nodes.values()].filter(({ id }) => id !== this.#self.id);
+    return {
+      id: this.#self.id,
+      name: this.#self.name,
+      map: map.current,
+      mapIsCurrent: map.isCurrent,
+      levels: upgrade.levels,
+      shuttingDown: hints.fitness.shuttingDown,
+      bootstrapWaitsFor: this.#deps.bootstrapBarrier.missingNodes,
+      peers: peers.map(({ id, name }) => ({ node: id, name, up: hints.isUp(id) })),
+      replicas: Array.from(replicas.values(), (replica) => this.#replicaState(replica)),
+      leaderlessGroups: this.#leaderlessGroups(),
+      disk: { full: hints.fitness.diskFull, freeBytes: this.diskFreeBytes },
+      clock: { offsetMs: hints.clock.offsetMs, isSkewed: hints.clock.astray },
+      iterations: this.#deps.loop.iterations,
+      requests: requests.counts,
+      wal: log.stats,
+      walRetainedBytes: log.retainedBytes,
+      store: store.stats,
+      raftMemoryBytes: raft.memoryBytes,
+      snapshotSentBytes: host.snapshotSentBytes,
+      corruptReplicasRemoved: this.#deps.reconciler.corruptReplicasRemoved,
+      keyspace: host.keyspaceCounts,
+      keysLed: this.#shardsLed().reduce((sum, { machine }) => sum + machine.keyspace.keys, 0),
+      keysByDatabase: (scope) => this.#keysByDatabase(scope),
+      averageExpiryMs: () => store.averageEndMs,
+      replicationOffsets: () => this.#replicationOffsets(),
+    };
+  }
+
+  #replicaState(replica: Replica): ReplicaState {
+    const { log, hints, host } = this.#deps;
+    const { group, machine } = replica;
+    return {
+      group,
+      replica: replica.id,
+      role: replica.role,
+      term: replica.term,
+      level: machine.level,
+      leader: replica.leader === 0 ? undefined : host.nodeOf(group, replica.leader),
+      applied: replica.applied,
+      commit: host.commitIndexOf(group),
+      lastIndex: log.last(group),
+      keys: machine.keyspace.keys,
+      behind: hints.catchUp.entriesBehind(replica),
+      stopped: replica.stopped?.message,
+      damaged: replica.damage?.message,
+      isCatchingUp: machine.applied.confState.learners.includes(replica.id) || !hints.catchUp.isCaughtUp(replica),
+      leaderChanges: replica.leaderChanges,
+      sessions: machine instanceof ShardMachine ? machine.sessions : 0,
+      snapshots: replica.transfers.counts,
+    };
+  }
+
+  #leaderlessGroups(): GroupId[] {
+    const { map, replicas, hints } = this.#deps;
+    const groups = map.current.shards.map(({ group }) => group);
+    if (replicas.has(META_GROUP)) groups.push(META_GROUP);
+    return groups.filter((group) => {
+      const leader = hints.leaderOf(group);
+      return leader === undefined || !hints.isUp(leader.node);
+    });
+  }
+
+  #shardsLed(): Replica[] {
+    return [...this.#deps.replicas.values()].filter(({ group, leads }) => leads && group !== META_GROUP);
+  }
+
+  #keysByDatabase(scope: "led" | "cluster"): KeyCounts[] {
+    const sums = Array.from({ length: DATABASES }, () => ({ keys: 0, expiring: 0 }));
+    for (const { group } of this.#deps.map.current.shards) {
+      const replica = this.#deps.replicas.get(group);
+      if (scope === "led" && replica?.leads !== true) continue;
+      const databases = replica?.serves === true ? databasesOf(replica) : this.#hintedDatabases(group);
+      for (const { database, keys, expiring } of databases) {
+        const sum = sums[database] as (typeof sums)[number];
+        sum.keys += keys;
+        sum.expiring += expiring;
+      }
+    }
+    return sums;
+  }
+
+  /** A leader of release 0.2.0 or older reports only its number of keys. They count in database 0, without TTLs. */
+  #hintedDatabases(group: GroupId): readonly DatabaseHint[] {
+    const hint = this.#deps.hints.leaderOf(group);
+    return hint?.databases ?? [{ database: 0, keys: hint?.keys ?? 0, expiring: 0 }];
+  }
+
+  #replicationOffsets(): ReplicationOffsets {
+    const { raft, host } = this.#deps;
+    let applied = 0;
+    const followers = new Map<NodeId, number>();
+    for (const leader of this.#shardsLed()) {
+      applied += leader.applied;
+      for (const { peer, matched } of raft.progress(leader.group)) {
+        const node = peer === leader.id ? undefined : host.nodeOf(leader.group, peer);
+        if (node !== undefined) followers.set(node, (followers.get(node) ?? 0) + matched);
+      }
+    }
+    return { applied, followers };
+  }
+}

@@ -1,0 +1,138 @@
+import type { DurationHistogram, GroupId, Index, Level, NodeId, ReplicaId, Term } from "../../base/index.ts";
+import type { ClusterMap, NodeLevels } from "../../cluster/index.ts";
+import type { LogStats } from "../../log/index.ts";
+import type { KeyspaceCounts } from "../../machine/index.ts";
+import type { Role } from "../../raft/index.ts";
+import type { RequestCounts } from "../../routing/index.ts";
+import type { StoreStats } from "../../store/index.ts";
+
+/**
+ * The state of a node at one moment. INFO, the metrics and `NodeStatus` are all rendered from this model.
+ *
+ * Collecting the fields takes time linear in the number of shards and nodes. Histograms are references to the live
+ * ones, not copies, and the methods compute their results when they are called. Use a model at once, and do not keep it.
+ * Counters start at zero with the process.
+ */
+export interface StatusModel extends NodeObservations {
+  /**
+   * True if the node admits clients, and every replica on it is running, has a leader and has caught up. A rolling
+   * restart may then proceed to the next node.
+   */
+  readonly ready: boolean;
+  readonly problems: readonly Problem[];
+}
+
+/** The part of the status model that is observed. Problems and readiness are derived from it. */
+export interface NodeObservations {
+  readonly id: NodeId;
+  readonly name: string;
+  readonly map: ClusterMap;
+  /** See `NodeApi.mapIsCurrent`. */
+  readonly mapIsCurrent: boolean;
+  readonly levels: NodeLevels;
+  readonly shuttingDown: boolean;
+  /** The nodes that new replicas are waiting for. See `BootstrapBarrier`. */
+  readonly bootstrapWaitsFor: readonly NodeId[];
+  /** All other nodes in the map. */
+  readonly peers: readonly PeerState[];
+  readonly replicas: readonly ReplicaState[];
+  /** The groups whose leader is unknown or unreachable. Includes the meta group only if it has a replica here. */
+  readonly leaderlessGroups: readonly GroupId[];
+  /** `freeBytes` is undefined until the disk has been checked for the first time. */
+  readonly disk: { readonly full: boolean; readonly freeBytes: number | undefined };
+  /** `offsetMs` is this host's wall clock minus the median of the cluster's clocks. */
+  readonly clock: { readonly offsetMs: number; readonly isSkewed: boolean };
+  /** The durations of event-loop iterations. */
+  readonly iterations: DurationHistogram;
+  readonly requests: RequestCounts;
+  readonly wal: LogStats;
+  readonly walRetainedBytes: number;
+  readonly store: StoreStats;
+  readonly raftMemoryBytes: number;
+  readonly snapshotSentBytes: number;
+  /** The number of corrupt replicas that were removed from this node in order to be rebuilt. */
+  readonly corruptReplicasRemoved: number;
+  /** Keyspace hits, misses and expired keys. */
+  readonly keyspace: Readonly<KeyspaceCounts>;
+  /** The number of keys in the shards that this node leads. */
+  readonly keysLed: number;
+  /**
+   * Counts the keys of each database, in the shards that this node leads or in the whole cluster. The counts of shards
+   * without a replica here come from their leaders' hints, and are up to half a second old.
+   */
+  keysByDatabase(scope: "led" | "cluster"): readonly KeyCounts[];
+  /** Estimates the average expiry time of the keys that have a TTL. Returns undefined if there are none. */
+  averageExpiryMs(): number | undefined;
+  replicationOffsets(): ReplicationOffsets;
+}
+
+export interface PeerState {
+  readonly node: NodeId;
+  readonly name: string;
+  /** True if the link is established in both directions. */
+  readonly up: boolean;
+}
+
+/** The state of a replica, as `/status` shows it. The names of these fields are public. */
+export interface GroupStatus {
+  readonly group: GroupId;
+  readonly replica: ReplicaId;
+  readonly role: Role;
+  readonly term: Term;
+  /** The format level at which the replica applies its next entry. */
+  readonly level: Level;
+  readonly leader: NodeId | undefined;
+  readonly applied: Index;
+  readonly commit: Index;
+  readonly lastIndex: Index;
+  readonly keys: number;
+  /** The number of entries by which the replica lags its leader, or 0 if the lag is normal for a follower. */
+  readonly behind: number;
+  /** The error that has stopped the replica, if any. */
+  readonly stopped: string | undefined;
+  /** The corruption that was found in the replica's rows, if any. Such a replica votes but serves no requests. */
+  readonly damaged: string | undefined;
+}
+
+export interface ReplicaState extends GroupStatus {
+  /** True if the replica is still a learner, or has not caught up with its leader. */
+  readonly isCatchingUp: boolean;
+  readonly leaderChanges: number;
+  readonly sessions: number;
+  readonly snapshots: { readonly sent: number; readonly failed: number; readonly installed: number };
+}
+
+export interface KeyCounts {
+  readonly keys: number;
+  /** The number of keys that have a TTL. */
+  readonly expiring: number;
+}
+
+/** Log indexes summed over the shards that this node leads. They stand in for Redis' replication offsets. */
+export interface ReplicationOffsets {
+  readonly applied: number;
+  /** The sum of the match indexes of each other node's replicas. */
+  readonly followers: ReadonlyMap<NodeId, number>;
+}
+
+/** An abnormal condition that a node reports about itself. */
+export interface Problem {
+  readonly kind:
+    | "stopping"
+    | "not-met"
+    | "map-unknown"
+    | "no-leader"
+    | "replica-stopped"
+    | "replica-damaged"
+    | "catching-up"
+    | "behind"
+    | "node-unreachable"
+    | "clock-off"
+    | "disk-full"
+    | "disk-low"
+    | "setting-ignored";
+  /** True if the node is not ready while the problem lasts. */
+  readonly unready: boolean;
+  /** A description for people. Its wording may change between releases. */
+  readonly text: string;
+}

@@ -1,0 +1,68 @@
+import type { NodeId } from "../../base/index.ts";
+import type { NodeLevels } from "../../cluster/index.ts";
+import type { GroupStatus, Problem, ReplicaState, StatusModel } from "./model.ts";
+
+/**
+ * The public, serializable form of the status model. `/status` and embedded nodes return it, and `sherd status` reads
+ * it from nodes of any release, so fields may be added but not renamed.
+ */
+export interface NodeStatus {
+  readonly id: NodeId;
+  readonly name: string;
+  readonly ready: boolean;
+  readonly mapVersion: number;
+  readonly levels: NodeLevels;
+  readonly groups: readonly GroupStatus[];
+  readonly peers: readonly { readonly node: NodeId; readonly up: boolean }[];
+  /** Statistics, under the names that they have in `INFO sherd`. */
+  readonly numbers: Readonly<Record<string, number>>;
+  /** The reasons why the node is not ready, and any other abnormal conditions. */
+  readonly problems: readonly Problem[];
+}
+
+export function toNodeStatus(model: StatusModel): NodeStatus {
+  return {
+    id: model.id,
+    name: model.name,
+    ready: model.ready,
+    mapVersion: model.map.version,
+    levels: model.levels,
+    groups: model.replicas.map(toGroupStatus),
+    peers: model.peers.map(({ node, up }) => ({ node, up })),
+    numbers: statusNumbers(model),
+    problems: model.problems,
+  };
+}
+
+function toGroupStatus(state: ReplicaState): GroupStatus {
+  const { group, replica, role, term, level, leader, applied, commit, lastIndex, keys, behind, stopped, damaged } =
+    state;
+  return { group, replica, role, term, level, leader, applied, commit, lastIndex, keys, behind, stopped, damaged };
+}
+
+/** Returns the statistics that both `NodeStatus` and `INFO sherd` show. */
+export function statusNumbers(model: StatusModel): Record<string, number> {
+  const { requests, store, disk } = model;
+  return {
+    passes: model.iterations.count,
+    requests_waiting: requests.waiting,
+    forwards_open: requests.forwardsInFlight,
+    forwards_total: requests.forwardsTotal,
+    answers_held_bytes: requests.repliesHeldBytes,
+    answers_postponed_total: requests.repliesPostponed,
+    answers_dropped: requests.repliesDropped,
+    raft_memory_bytes: model.raftMemoryBytes,
+    log_retained_bytes: model.walRetainedBytes,
+    store_memtable_bytes: store.memtableBytes,
+    store_cache_bytes: store.cacheBytes,
+    store_cache_bytes_peak: store.cacheBytesPeak,
+    store_pinned_bytes: store.pinnedBytes,
+    store_filters_bytes: store.filtersBytes,
+    store_cache_hits: store.cacheHits,
+    store_cache_misses: store.cacheMisses,
+    store_flushes: store.flushes,
+    store_flushed_rows: store.flushedRows,
+    clock_offset_ms: Math.round(model.clock.offsetMs),
+    ...(disk.freeBytes !== undefined && { disk_free_bytes: disk.freeBytes }),
+  };
+}

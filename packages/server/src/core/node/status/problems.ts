@@ -1,0 +1,120 @@
+import { type GroupId, LEVEL_FIRST, META_GROUP } from "../../base/index.ts";
+import { membersOf, placementsOf } from "../../cluster/index.ts";
+import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
+
+const MIB = 1024 * 1024;
+
+/**
+ * A disk with less free space than this gets a warning, because the write-ahead log can grow by this much while it
+ * retains entries for an unreachable node.
+ */
+const DISK_LOW_BYTES = 1_024 * MIB;
+
+/** The maximum number of shards or nodes that one problem names. The rest are only counted. */
+const NAMED_MAX = 8;
+
+/** Derives a node's problems from its observed state, roughly in order of severity. */
+export function findProblems(node: NodeObservations): Problem[] {
+  const problems: Problem[] = [];
+  const add = (kind: Problem["kind"], unready: boolean, text: string): void => {
+    problems.push({ kind, unready, text });
+  };
+
+  if (node.shuttingDown) add("stopping", true, "it stops, and other nodes take over from it");
+  if (node.bootstrapWaitsFor.length > 0) {
+    const names = node.bootstrapWaitsFor.map((id) => node.map.nodes.get(id)?.name ?? id);
+    add("not-met", true, `new replicas begin when these nodes have been met: ${listed(names)}`);
+  }
+  if (!node.mapIsCurrent) {
+    add(
+      "map-unknown",
+      true,
+      "the cluster map has not been heard of since the start: a majority of its nodes is needed",
+    );
+  }
+  if (node.leaderlessGroups.length > 0) {
+    add("no-leader", true, `no leader can be reached for ${describeGroups(node.leaderlessGroups)}`);
+  }
+  for (const replica of node.replicas) {
+    const { group, stopped, damaged } = replica;
+    if (stopped !== undefined) {
+      add("replica-stopped", true, `the replica of ${describeGroups([group])} has stopped: ${stopped}`);
+    } else if (damaged !== undefined) {
+      const what = `the replica of ${describeGroups([group])} votes and does not serve`;
+      add("replica-damaged", false, `${what}; it ${rebuildOutlook(node, replica)}: ${damaged}`);
+    }
+  }
+  problems.push(...lagProblems(node));
+  const unreachable = node.peers.filter(({ up }) => !up).map(({ name }) => name);
+  if (unreachable.length > 0) add("node-unreachable", false, `not connected with ${listed(unreachable)}`);
+  if (node.clock.isSkewed) {
+    const seconds = Math.abs(node.clock.offsetMs / 1_000).toFixed(1);
+    const direction = node.clock.offsetMs > 0 ? "ahead of" : "behind";
+    const skew = `the clock is ${seconds} s ${direction} the other nodes' clocks`;
+    add("clock-off", false, `${skew}: others lead until it is right`);
+  }
+  return [...problems, ...diskProblems(node.disk)];
+}
+
+/** Replicas that are stopped or have no leader are left out, because they are reported as such. */
+function lagProblems(node: NodeObservations): Problem[] {
+  const leaderless = new Set(node.leaderlessGroups);
+  const running = node.replicas.filter(({ group, stopped }) => stopped === undefined && !leaderless.has(group));
+  const entries = running.reduce((sum, { behind }) => sum + behind, 0);
+  const lag = entries === 0 ? "" : `: ${entries} ${entries === 1 ? "entry" : "entries"} behind`;
+  const catchingUp = [
+    ...(node.bootstrapWaitsFor.length > 0 ? [] : groupsNotCreated(node)),
+    ...running.filter(({ isCatchingUp }) => isCatchingUp).map(({ group }) => group),
+  ];
+  if (catchingUp.length > 0) {
+    return [{ kind: "catching-up", unready: true, text: `catching up in ${describeGroups(catchingUp)}${lag}` }];
+  }
+  const lagging = running.filter(({ behind }) => behind > 0).map(({ group }) => group);
+  if (lagging.length === 0) return [];
+  return [{ kind: "behind", unready: false, text: `behind in ${describeGroups(lagging)}${lag}` }];
+}
+
+/**
+ * Returns the groups in which the map assigns this node a replica that does not exist yet. Until that replica votes,
+ * its group may be unable to tolerate a failure.
+ */
+function groupsNotCreated({ id, map, replicas }: NodeObservations): GroupId[] {
+  const hosted = new Set(replicas.map(({ group }) => group));
+  return placementsOf(map)
+    .filter((placement) => placement.replicas.some(({ node, leaves }) => node === id && leaves === undefined))
+    .map(({ group }) => group)
+    .filter((group) => !hosted.has(group));
+}
+
+/** Describes when a corrupt replica will be rebuilt. */
+function rebuildOutlook({ levels, map, peers }: NodeObservations, { group }: ReplicaState): string {
+  if (levels.least === LEVEL_FIRST) {
+    return "will be made anew when the upgrade is finished (`sherd cluster upgrade --finish`)";
+  }
+  const members = new Set(membersOf(map, group).map(({ node }) => node));
+  const unreachable = peers.filter(({ node, up }) => !up && members.has(node)).map(({ name }) => name);
+  if (unreachable.length > 0) return `will be made anew when ${listed(unreachable)} can be reached`;
+  return "is being made anew from the others, or will be after other damaged ones";
+}
+
+function diskProblems({ full, freeBytes }: NodeObservations["disk"]): Problem[] {
+  const free = freeBytes === undefined ? "" : ` (${Math.floor(freeBytes / MIB)} MiB are free)`;
+  if (full) {
+    const text = `the disk is full${free}: writes that add data are refused, and other nodes lead where they can`;
+    return [{ kind: "disk-full", unready: false, text }];
+  }
+  if (freeBytes === undefined || freeBytes >= DISK_LOW_BYTES) return [];
+  return [{ kind: "disk-low", unready: false, text: `the disk is nearly full${free}` }];
+}
+
+function listed(names: readonly string[]): string {
+  const more = names.length - NAMED_MAX;
+  return more > 0 ? `${names.slice(0, NAMED_MAX).join(", ")} and ${more} more` : names.join(", ");
+}
+
+/** Returns a phrase such as `shards 1, 2 and the cluster map`. Users do not know the meta group as a shard. */
+function describeGroups(groups: readonly GroupId[]): string {
+  const numbers = groups.filter((group) => group !== META_GROUP).map(String);
+  const parts = numbers.length === 0 ? [] : [`${numbers.length === 1 ? "shard" : "shards"} ${listed(numbers)}`];
+  return (numbers.length < groups.length ? [...parts, "the cluster map"] : parts).join(" and ");
+}

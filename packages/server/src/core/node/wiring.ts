@@ -1,0 +1,117 @@
+import { Complaints, type GroupId, META_GROUP, type Slot } from "../base/index.ts";
+import type { CommandSpec } from "../command/index.ts";
+import { Gate } from "../gate/index.ts";
+import { LeaderHints, Leadership } from "../leadership/index.ts";
+import type { Replica } from "../replica/index.ts";
+import { Requests } from "../routing/index.ts";
+import { Upgrade } from "../upgrade/index.ts";
+import { BootstrapBarrier } from "./bootstrap-barrier.ts";
+import { Broadcast } from "./broadcast.ts";
+import { EventLoop } from "./event-loop.ts";
+import { LocalMap } from "./local-map.ts";
+import { LogEvents } from "./log-events.ts";
+import { MapChanges } from "./map-changes.ts";
+import { MembershipController } from "./membership-controller.ts";
+import type { NodeOptions } from "./options.ts";
+import { PeerEvents } from "./peer-events.ts";
+import type { PersistQueue } from "./persist.ts";
+import { RaftEventRouter } from "./raft-events.ts";
+import { ReplicaHost } from "./replica-host.ts";
+import { ReplicaReconciler } from "./replica-reconciler.ts";
+import { ReplicaScheduler } from "./replica-scheduler.ts";
+import { holdingCommand } from "./replicas-holding.ts";
+import { StatusCollector } from "./status/collector.ts";
+import { UniqueNumbers } from "./unique-numbers.ts";
+import { WriteCosts } from "./write-costs.ts";
+
+/** The components of a node that `Node` delegates to. */
+export interface NodeComponents {
+  readonly map: LocalMap;
+  readonly replicas: ReadonlyMap<GroupId, Replica>;
+  readonly complaints: Complaints;
+  readonly gate: Gate;
+  readonly writeCosts: WriteCosts;
+  readonly progressCommand: CommandSpec;
+  readonly bootstrapBarrier: BootstrapBarrier;
+  readonly upgrade: Upgrade;
+  readonly hints: LeaderHints;
+  readonly leadership: Leadership;
+  readonly requests: Requests;
+  readonly broadcast: Broadcast;
+  readonly mapChanges: MapChanges;
+  readonly host: ReplicaHost;
+  readonly loop: EventLoop;
+  readonly logEvents: LogEvents;
+  readonly peerEvents: PeerEvents;
+  readonly collector: StatusCollector;
+}
+
+/**
+ * Constructs the components of a node, from the bottom up. Each component declares what it needs in an interface of its
+ * own, and is given everything that has been constructed before it. Calls in the other direction are callbacks.
+ */
+export function wireNode(options: NodeOptions): NodeComponents {
+  const { self, env, raft, log, store, links, levels } = options;
+  const map = new LocalMap(self, options.map, links);
+  const replicas = new Map<GroupId, Replica>();
+  const persists = new Map<GroupId, PersistQueue>();
+  const complaints = new Complaints(env);
+  const gate = new Gate({ env, store }, options.gateLimits);
+  const numbers = new UniqueNumbers(self.bootCounter);
+  const base = {
+    self: self.id,
+    name: self.name,
+    env,
+    raft,
+    log,
+    store,
+    links,
+    map,
+    replicas,
+    persists,
+    complaints,
+    gate,
+    numbers,
+  };
+
+  const lookup = { shardOf: (slot: Slot) => map.shardOf(slot), replicaOf: (group: GroupId) => replicas.get(group) };
+  const writeCosts = new WriteCosts({ env, gate, ...lookup });
+  const progressCommand = holdingCommand({ raft, ...lookup });
+  const commandOf = (opcode: number): CommandSpec | undefined =>
+    opcode === progressCommand.opcode ? progressCommand : options.commandOf(opcode);
+  const onLeaderChange = (group: GroupId): void => {
+    requests.retry(group);
+    // Clients are not admitted until the map records this start of the node, so do not wait for the periodic retry.
+    if (group === META_GROUP && !map.isCurrent) mapChanges.retry();
+  };
+
+  // Nodes that miss the bootstrap must join with this release or a newer one, so the others can use the newest level.
+  const bootstrapBarrier = new BootstrapBarrier(self.id, map, env, (late) => levels.raise(levels.marks.least, late));
+  const upgrade = new Upgrade(base, levels);
+  const hints = new LeaderHints({ ...base, upgrade }, onLeaderChange);
+  const leadership = new Leadership({ ...base, hints });
+  const requests: Requests = new Requests({ ...base, hints, upgrade }, commandOf, complaints);
+  const broadcast = new Broadcast(base);
+  const mapChanges: MapChanges = new MapChanges(self, { ...base, hints, requests });
+  const members = new MembershipController({
+    ...base,
+    hints,
+    upgrade,
+    propose: (change, complete) => mapChanges.proposeMembers(change, complete),
+  });
+  const cluster = { ...base, bootstrapBarrier, upgrade, hints, leadership, requests, broadcast, mapChanges, members };
+  map.onChange((newer) => {
+    options.onMap?.(newer);
+    mapChanges.onMap();
+    bootstrapBarrier.check();
+  });
+
+  const raftEvents = new RaftEventRouter(base);
+  const scheduler = new ReplicaScheduler(env);
+  const host = new ReplicaHost(options, { ...cluster, raftEvents, scheduler, commandOf, onLeaderChange });
+  const reconciler = new ReplicaReconciler({ ...base, host });
+  const loop = new EventLoop({ ...cluster, raftEvents, scheduler, host, reconciler });
+  const collector = new StatusCollector(self, { ...cluster, host, reconciler, loop });
+  const events = { logEvents: new LogEvents(cluster), peerEvents: new PeerEvents(cluster) };
+  return { ...cluster, ...events, writeCosts, progressCommand, host, loop, collector };
+}
