@@ -6,7 +6,7 @@ import type { LeaderHint } from "../leadership/index.ts";
 import type { Published } from "../messages/index.ts";
 import type { Request } from "../replica/index.ts";
 import type { ChangeMembers } from "./member-changes.ts";
-import type { ReplicasHolding } from "./replicas-holding.ts";
+import type { ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { StatusModel } from "./status/model.ts";
 import type { NodeStatus } from "./status/node-status.ts";
@@ -50,7 +50,7 @@ export interface NodeApi {
   /** Estimates the bytes that a write makes each replica read or copy, beyond its arguments. Returns 0 if it is cheap. */
   costOf(request: Request): number;
   /** Asks the shard's leader how far each replica has got, for WAIT. Completes with undefined if the query fails. */
-  queryProgress(group: GroupId, complete: (progress: ReplicasHolding | undefined) => void): void;
+  queryProgress(group: GroupId, complete: (progress: ReplicationProgress | undefined) => void): void;
 
   // --- Pub/sub
 

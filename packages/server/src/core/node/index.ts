@@ -24,7 +24,7 @@ export type { ChangeMembers } from "./member-changes.ts";
 export { movedTo } from "./moved.ts";
 export { Node } from "./node.ts";
 export { type OpenNodeOptions, openNode } from "./open.ts";
-export type { ReplicasHolding } from "./replicas-holding.ts";
+export type { ReplicationProgress } from "./replication-progress.ts";
 export type { LatencySource } from "./status/collector.ts";
 export type { GroupStatus, Problem, ReplicaState, StatusModel } from "./status/model.ts";
 export { type NodeStatus, statusNumbers, toNodeStatus } from "./status/node-status.ts";

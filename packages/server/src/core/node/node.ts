@@ -11,7 +11,7 @@ import type { Replica, Request } from "../replica/index.ts";
 import type { NodeApi } from "./api.ts";
 import type { ChangeMembers } from "./member-changes.ts";
 import type { NodeOptions } from "./options.ts";
-import { type ReplicasHolding, replicasHoldingOf } from "./replicas-holding.ts";
+import { decodeProgress, type ReplicationProgress } from "./replication-progress.ts";
 import type { LatencySource } from "./status/collector.ts";
 import type { StatusModel } from "./status/model.ts";
 import { type NodeStatus, toNodeStatus } from "./status/node-status.ts";
@@ -83,7 +83,7 @@ export class Node implements NodeApi {
     return this.components.writeCosts.of(request);
   }
 
-  queryProgress(group: GroupId, complete: (progress: ReplicasHolding | undefined) => void): void {
+  queryProgress(group: GroupId, complete: (progress: ReplicationProgress | undefined) => void): void {
     const slot = this.map.shards.find((shard) => shard.group === group)?.slots[0]?.from;
     if (slot === undefined) return complete(undefined);
     this.execute({
@@ -92,7 +92,7 @@ export class Node implements NodeApi {
       slot: slot as Slot,
       redirect: false,
       stale: false,
-      complete: (reply) => complete(replicasHoldingOf(reply)),
+      complete: (reply) => complete(decodeProgress(reply)),
     });
   }
 

@@ -17,7 +17,7 @@ import type { LocalMap } from "./local-map.ts";
 import type { NodeOptions } from "./options.ts";
 import { PersistQueue } from "./persist.ts";
 import type { ReplicaScheduler } from "./replica-scheduler.ts";
-import { TransferTurns } from "./transfer-turns.ts";
+import { TransferLocks } from "./transfer-locks.ts";
 import type { UniqueNumbers } from "./unique-numbers.ts";
 
 /** The diagnostic log level for each of Redis' levels, from `redis.LOG_DEBUG` to `redis.LOG_WARNING`. */
@@ -49,7 +49,7 @@ export class ReplicaHost implements NodeSite {
   readonly log: Log;
   readonly store: Store;
   readonly gate: Gate;
-  readonly transferTurns: TransferTurns = new TransferTurns();
+  readonly transferTurns: TransferLocks = new TransferLocks();
   /** All shards on this node count into this. */
   readonly keyspaceCounts: KeyspaceCounts = new KeyspaceCounts();
   activeExpiry = true;

@@ -19,7 +19,7 @@ import { RaftEventRouter } from "./raft-events.ts";
 import { ReplicaHost } from "./replica-host.ts";
 import { ReplicaReconciler } from "./replica-reconciler.ts";
 import { ReplicaScheduler } from "./replica-scheduler.ts";
-import { holdingCommand } from "./replicas-holding.ts";
+import { createProgressCommand } from "./replication-progress.ts";
 import { StatusCollector } from "./status/collector.ts";
 import { UniqueNumbers } from "./unique-numbers.ts";
 import { WriteCosts } from "./write-costs.ts";
@@ -76,7 +76,7 @@ export function wireNode(options: NodeOptions): NodeComponents {
 
   const lookup = { shardOf: (slot: Slot) => map.shardOf(slot), replicaOf: (group: GroupId) => replicas.get(group) };
   const writeCosts = new WriteCosts({ env, gate, ...lookup });
-  const progressCommand = holdingCommand({ raft, ...lookup });
+  const progressCommand = createProgressCommand({ raft, ...lookup });
   const commandOf = (opcode: number): CommandSpec | undefined =>
     opcode === progressCommand.opcode ? progressCommand : options.commandOf(opcode);
   const onLeaderChange = (group: GroupId): void => {

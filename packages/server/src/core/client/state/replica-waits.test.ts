@@ -1,18 +1,18 @@
 import { expect, test } from "vitest";
 import { type GroupId, REQUEST_MS_MAX } from "../../base/index.ts";
-import type { ReplicasHolding } from "../../node/index.ts";
+import type { ReplicationProgress } from "../../node/index.ts";
 import { ReplicaWaits } from "./replica-waits.ts";
 
 /** A leader that answers when the test says so. */
 function leader(): {
   waits: ReplicaWaits;
-  questions: ((held: ReplicasHolding | undefined) => void)[];
+  questions: ((held: ReplicationProgress | undefined) => void)[];
   tick: (nowMs: number) => void;
 } {
-  const questions: ((held: ReplicasHolding | undefined) => void)[] = [];
+  const questions: ((held: ReplicationProgress | undefined) => void)[] = [];
   const node = {
     nowMs: 0,
-    queryProgress: (_group: GroupId, complete: (held: ReplicasHolding | undefined) => void) =>
+    queryProgress: (_group: GroupId, complete: (held: ReplicationProgress | undefined) => void) =>
       void questions.push(complete),
   };
   const waits = new ReplicaWaits(node);

@@ -1,5 +1,5 @@
 import { type GroupId, REQUEST_MS_MAX } from "../../base/index.ts";
-import type { NodeApi, ReplicasHolding } from "../../node/index.ts";
+import type { NodeApi, ReplicationProgress } from "../../node/index.ts";
 
 /** What a client waits for: so many replicas beside the leader, in every shard, and perhaps the leaders' own disks. */
 export interface Wanted {
@@ -26,7 +26,7 @@ export class ReplicaWait {
   }
 
   /** What the leader of one of its shards says. */
-  learn(group: GroupId, held: ReplicasHolding): void {
+  learn(group: GroupId, held: ReplicationProgress): void {
     const shard = this.shards.get(group);
     if (shard === undefined) return;
     // Everything that this connection was answered is applied there: later writes are not waited for.
@@ -129,7 +129,7 @@ export class ReplicaWaits {
     });
   }
 
-  #answered(group: GroupId, held: ReplicasHolding, waits: readonly ReplicaWait[]): void {
+  #answered(group: GroupId, held: ReplicationProgress, waits: readonly ReplicaWait[]): void {
     for (const wait of waits) {
       if (wait.over) continue;
       wait.learn(group, held);

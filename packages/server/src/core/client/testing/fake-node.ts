@@ -32,7 +32,7 @@ import {
   type NodeStatus,
   type Problem,
   type Published,
-  type ReplicasHolding,
+  type ReplicationProgress,
   type Request,
   type StatusModel,
   type TickListener,
@@ -87,7 +87,7 @@ export class FakeNode implements NodeApi {
   readonly keyspace: { hits: number; misses: number; expired: number } = { hits: 0, misses: 0, expired: 0 };
   slow: readonly LatencySource[] = [];
   /** How far the replicas of a shard are. */
-  holding: (group: GroupId) => ReplicasHolding | undefined = () => ({ applied: 1, own: 1, matched: [1, 1] });
+  holding: (group: GroupId) => ReplicationProgress | undefined = () => ({ applied: 1, own: 1, matched: [1, 1] });
   readonly #listeners: (() => void)[] = [];
   readonly #onTick: TickListener[] = [];
   readonly #onMap: (() => void)[] = [];
@@ -180,7 +180,7 @@ export class FakeNode implements NodeApi {
     return this.slow;
   }
 
-  queryProgress(group: GroupId, complete: (progress: ReplicasHolding | undefined) => void): void {
+  queryProgress(group: GroupId, complete: (progress: ReplicationProgress | undefined) => void): void {
     complete(this.holding(group));
   }
 

@@ -5,7 +5,7 @@ import type { RaftCore } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
 
 /** What the leader of a shard knows of its replicas. */
-export interface ReplicasHolding {
+export interface ReplicationProgress {
   /** What it had applied when it was asked: at least all that anybody had been answered before. */
   readonly applied: number;
   /** Up to where the leader has the log on its own disk: less than what is applied while its write is slower than others'. */
@@ -14,7 +14,7 @@ export interface ReplicasHolding {
   readonly matched: readonly number[];
 }
 
-interface HoldingSite {
+interface ProgressDependencies {
   readonly raft: Pick<RaftCore, "progress">;
   shardOf(slot: Slot): GroupId | undefined;
   replicaOf(group: GroupId): Replica | undefined;
@@ -24,7 +24,7 @@ interface HoldingSite {
  * Asks a shard's leader how far its replicas are: a read without keys, so that it finds its way, waits for the state and
  * is answered as every read. It is not the state that it looks at, and it has an opcode that no client can name.
  */
-export function holdingCommand(site: HoldingSite): CommandSpec {
+export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
   return defineInternalCommand({
     name: "replicas.holding",
     opcode: Opcode.holding,
@@ -33,10 +33,10 @@ export function holdingCommand(site: HoldingSite): CommandSpec {
     flags: ["readonly"],
     keys: { first: 0, last: 0, step: 0 },
     run(_context, slot) {
-      const group = site.shardOf(slot);
-      const replica = group === undefined ? undefined : site.replicaOf(group);
+      const group = deps.shardOf(slot);
+      const replica = group === undefined ? undefined : deps.replicaOf(group);
       if (group === undefined || replica === undefined) return NOT_RESIDENT;
-      const all = site.raft.progress(group);
+      const all = deps.raft.progress(group);
       const own = all.find(({ peer }) => peer === replica.id)?.matched ?? 0;
       const others = all.filter(({ peer }) => peer !== replica.id).map(({ matched }) => matched);
       const { index, done } = replica.machine.applied;
@@ -47,7 +47,7 @@ export function holdingCommand(site: HoldingSite): CommandSpec {
   });
 }
 
-export function replicasHoldingOf(reply: Reply): ReplicasHolding | undefined {
+export function decodeProgress(reply: Reply): ReplicationProgress | undefined {
   if (reply.type !== "array") return undefined;
   const [applied, own, ...matched] = reply.items.map((item) => (item.type === "integer" ? Number(item.value) : 0));
   return applied === undefined || own === undefined ? undefined : { applied, own, matched };

@@ -3,9 +3,9 @@ import type { TransferHolder } from "../replica/index.ts";
 type Direction = "send" | "receive";
 
 /** One snapshot is sent, and one received, at a time: which replica's turn it is. */
-export class TransferTurns {
+export class TransferLocks {
   /** Whose transfer broke off last. */
-  #broken: TransferHolder | undefined;
+  #interrupted: TransferHolder | undefined;
   readonly #holders: Record<Direction, TransferHolder | undefined> = { send: undefined, receive: undefined };
 
   /** False: another replica has it. */
@@ -18,8 +18,8 @@ export class TransferTurns {
 
   /** One snapshot of the engine waits for another try: it keeps rows on disk that were replaced since. */
   holdsSnapshot(replica: TransferHolder): void {
-    if (this.#broken !== replica) this.#broken?.letGo();
-    this.#broken = replica;
+    if (this.#interrupted !== replica) this.#interrupted?.letGo();
+    this.#interrupted = replica;
   }
 
   release(direction: Direction, replica: TransferHolder): void {

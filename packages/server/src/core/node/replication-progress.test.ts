@@ -3,18 +3,18 @@ import { groupId, index, replicaId, slot } from "../base/index.ts";
 import type { CommandContext, Reply } from "../command/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
-import { holdingCommand, type ReplicasHolding, replicasHoldingOf } from "./replicas-holding.ts";
+import { createProgressCommand, decodeProgress, type ReplicationProgress } from "./replication-progress.ts";
 
 /** What the leader says when it has applied ten entries, and so many commands of the next. */
-function heldWith(done: number): ReplicasHolding | undefined {
+function heldWith(done: number): ReplicationProgress | undefined {
   const [leader, follower, behind] = [replicaId(1), replicaId(2), replicaId(3)];
   const at = (peer: typeof leader, matched: number) => ({ peer, matched: index(matched) });
-  const command = holdingCommand({
+  const command = createProgressCommand({
     raft: { progress: () => [at(leader, 12), at(follower, 11), at(behind, 4)] as ReturnType<RaftCore["progress"]> },
     shardOf: () => groupId(1),
     replicaOf: () => ({ id: leader, machine: { applied: { index: index(10), done } } }) as unknown as Replica,
   });
-  return replicasHoldingOf(command.run?.({} as CommandContext, slot(0), []) as Reply);
+  return decodeProgress(command.run?.({} as CommandContext, slot(0), []) as Reply);
 }
 
 test("WAIT waits for all that was answered, also of an entry that is applied in part", () => {
