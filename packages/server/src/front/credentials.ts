@@ -4,20 +4,20 @@ import type { NodeApi } from "../core/node/index.ts";
 
 const BASIC = /^Basic +([A-Za-z0-9+/_-]+={0,2})$/i;
 
-/** Somebody who asks for a command by other ways than RESP. */
+/** The sender of a gRPC call or an HTTP request. */
 export interface Asker {
-  /** HTTP's header, which gRPC calls carry as metadata; undefined: the default user. */
+  /** The HTTP `Authorization` header, which gRPC calls carry as metadata. Undefined means the default user. */
   readonly authorization: string | undefined;
-  /** `host:port`. */
+  /** The sender's `host:port`. */
   readonly address: string;
-  /** How they ask: `gRPC`, `HTTP`. */
+  /** Either `gRPC` or `HTTP`. */
   readonly protocol: string;
 }
 
-/** `loading`: the node has not heard who may come in, and will. */
+/** The reason for a denial. `loading` means that the node has not loaded the ACL users yet. */
 export type Refusal = "unauthenticated" | "loading" | "command" | "key" | "channel";
 
-/** Why the command is not run; undefined: it is. */
+/** Returns the reason why the command is denied, or undefined if it is allowed. */
 export function refusalOf(
   node: NodeApi,
   access: Access,
@@ -29,7 +29,7 @@ export function refusalOf(
   return typeof user === "string" ? user : undefined;
 }
 
-/** Who runs the command, or why it is not run: as with commands of connections that is counted, and shown by ACL LOG. */
+/** Returns the user who runs the command, or the reason for a denial. As with RESP, denials are recorded in ACL LOG. */
 export function userFor(
   node: NodeApi,
   access: Access,
@@ -45,7 +45,10 @@ export function userFor(
   return denial.reason;
 }
 
-/** Why somebody may not come in, whatever is asked for. A wrong password is counted, as by `refusalOf`: ask one of them. */
+/**
+ * Returns the reason why authentication fails, if it does. Like `refusalOf`, this function records a wrong password, so
+ * call only one of them.
+ */
 export function strangerRefusalOf(
   node: NodeApi,
   access: Access,
@@ -60,7 +63,7 @@ function knownUser(node: NodeApi, access: Access, asker: Asker): User | "unauthe
   const user = userOf(access, asker);
   if (user !== undefined) return user;
   if (authorization === undefined) return access.mayBeOpen ? "loading" : "unauthenticated";
-  // The password may be right by now: no wrong one is reported.
+  // The node's copy of the users may be outdated, so the password is not reported as wrong.
   if (!access.current) return "loading";
   const name = nameOf(authorization);
   const host = address.replace(/:\d+$/, "");
@@ -76,9 +79,9 @@ function note(access: Access, { address, protocol }: Asker, reason: Reason, obje
   access.log.add({ reason, context: "toplevel", object, userName, client }, Date.now());
 }
 
-/** Undefined: nobody who may come in. */
+/** Returns undefined if authentication fails. */
 function userOf(access: Access, { authorization, protocol }: Asker): User | undefined {
-  // HTTP shows how the node is, and that is wanted most while it hears of nobody.
+  // HTTP uses the last known default user, because a node's status is needed most when the node cannot reach its peers.
   if (authorization === undefined) return protocol === "HTTP" ? access.lastInitial : access.initial;
   const encoded = BASIC.exec(authorization)?.[1];
   const decoded = encoded === undefined ? undefined : Buffer.from(encoded, "base64");
@@ -87,7 +90,7 @@ function userOf(access: Access, { authorization, protocol }: Asker): User | unde
   return access.authenticate(decoded.subarray(0, colon), decoded.subarray(colon + 1));
 }
 
-/** The user name that was given, for the log; never the password. */
+/** Returns the user name from the header, for the log. It never includes the password. */
 function nameOf(authorization: string): string {
   const encoded = BASIC.exec(authorization)?.[1] ?? "";
   return Buffer.from(encoded, "base64").toString("utf8").split(":", 1)[0]?.slice(0, NAME_SHOWN_CHARACTERS) ?? "";

@@ -1,8 +1,10 @@
 /**
- * front: the adapters between a node and its clients: RESP, gRPC, HTTP.
+ * front: the adapters between a node and its clients: RESP, gRPC and HTTP.
  *
- * Invariants: no decision about data is made here; whatever bytes arrive, at worst their connection is closed.
- * It does not: know Raft, disks or other nodes; it has a `NodeApi`.
+ * Invariants: a front makes no decisions about data, and malformed input can at worst close the connection that sent
+ * it.
+ *
+ * It does not: know about Raft, disks or other nodes. It sees only `NodeApi`.
  */
 export { type CallOptions, type FinishedCall, type GrpcOptions, GrpcStatistics, startGrpc } from "./grpc/index.ts";
 export { openHttp, startHttp } from "./http/index.ts";

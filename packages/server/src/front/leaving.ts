@@ -1,16 +1,20 @@
 import type { Socket } from "node:net";
 
-/** How long a client may take to read the last that it was sent and to close its side. */
+/** How long a client may take to read its last output and close its side. */
 const LEAVING_MS = 1_000;
-/** Of a port. They are no connections any more, but hold a descriptor each. */
+/**
+ * The maximum number of lingering sockets per port. They no longer count as connections, but each holds a file
+ * descriptor.
+ */
 const LEAVING_MAX = 1_000;
 
 /**
- * Sockets that have got their last bytes and whose clients have not closed yet. What these still send is read past: a socket
- * that is closed with input unread is reset, and the last bytes may be lost with it.
+ * Implements a lingering close for sockets whose output is complete but whose clients have not closed yet. Further
+ * input is read and discarded, because closing a socket with unread input resets the connection, which can lose the
+ * last output.
  */
 export class Leaving {
-  /** With what cuts them off; in the order in which they came. */
+  /** The sockets with their timeouts, oldest first. */
   readonly #sockets: Map<Socket, NodeJS.Timeout> = new Map();
 
   add(socket: Socket): void {

@@ -2,42 +2,47 @@ import { createServer, type Server, type ServerOpts, type Socket } from "node:ne
 import { LEADERLESS_HOLD_MS, SherdError } from "../core/base/index.ts";
 import { createTlsServer, type TlsPort } from "../platform/tls/index.ts";
 
-/** Where a front listens. Port 0: any free one; `Front.port` says which. */
+/** The address that a front listens on. Port 0 picks a free port, which `Front.port` reports. */
 export interface Listen {
   readonly host: string;
   readonly port: number;
-  /** Told when a connection could not be accepted (too many open files); the front goes on. */
+  /**
+   * Called when a connection could not be accepted, for example because of too many open files. The front keeps
+   * listening.
+   */
   readonly onError?: (error: Error) => void;
-  /** The port speaks TLS, and nothing else. Undefined: plain text. */
+  /** If set, the port accepts only TLS. Otherwise it uses plain text. */
   readonly tls?: TlsPort | undefined;
 }
 
-/** A server for sockets, secured or not, and what keeps it open besides the sockets that it handed on. */
+/**
+ * A TCP or TLS server. `endHandshakes` aborts unfinished TLS handshakes, which would otherwise keep the server open.
+ */
 export interface SocketServer {
   readonly server: Server;
   endHandshakes(): void;
 }
 
-/** A server that is up. */
+/** A running server. */
 export interface Front {
   readonly host: string;
   readonly port: number;
-  /** Takes nothing new, answers what is open, then closes. Resolves when the port is free. */
+  /** Stops accepting, finishes the requests in flight, and closes. Resolves when the port is free. */
   close(): Promise<void>;
 }
 
-/** Connections that the system holds ready while the node is busy. */
+/** The listen backlog: connections that the kernel queues while the node is busy. */
 const BACKLOG = 1024;
 
-/** How long `close` goes on serving clients that always have something open, before it takes nothing more from them. */
+/** How long `close` keeps serving clients that never become idle, before it ignores their further input. */
 export const CLOSE_SERVE_MS = 1_000;
 /**
- * How long `close` waits for open requests and for clients to take their last replies before it cuts them off: a request
- * that finds no leader is answered within LEADERLESS_HOLD_MS.
+ * How long `close` waits for requests in flight, and for clients to read their last replies, before it destroys the
+ * sockets. A request that finds no leader fails within LEADERLESS_HOLD_MS.
  */
 export const CLOSE_GRACE_MS: number = CLOSE_SERVE_MS + LEADERLESS_HOLD_MS + 1_000;
 
-/** A server that calls `onSocket` with every connection, after its TLS handshake where there is one. */
+/** Creates a server that calls `onSocket` for every connection, after the TLS handshake if there is one. */
 export function socketServer(
   { tls }: Listen,
   what: string,
@@ -48,7 +53,7 @@ export function socketServer(
   return { server: createServer(options, onSocket), endHandshakes: () => {} };
 }
 
-/** Throws SHERD_ADDRESS_IN_USE, or SHERD_CONFIG_INVALID for an address that this machine does not have. */
+/** Throws SHERD_ADDRESS_IN_USE, or SHERD_CONFIG_INVALID for an address that this host does not have. */
 export function listen(server: Server, what: string, { host, port, onError }: Listen): Promise<number> {
   return new Promise((resolve, reject) => {
     server.on("error", (error: NodeJS.ErrnoException) => {

@@ -34,35 +34,35 @@ import { NOT_ONCE, originOf, shardSessionCommand } from "./sessions.ts";
 import { type Client, isCostly, type Shared } from "./state/index.ts";
 import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts";
 
-/** Commands of one connection that wait for their replies; beyond it the connection is not read. */
+/** The maximum number of commands in flight on one connection. At the limit, the connection is not read. */
 export const CONNECTION_INFLIGHT_MAX = 1_024;
 /**
- * Commands of all connections of a node together that wait for their replies: as many as the node may forward. A connection has
- * no more of them than are left, and always one, so there is room for everybody, however much a few clients send.
+ * The maximum number of commands in flight on all connections together, which is as many as the node may forward. A
+ * connection may have no more commands in flight than remain free, but always at least one, so a few busy clients
+ * cannot starve the others.
  */
 export const CONNECTIONS_INFLIGHT_MAX = 8_192;
 
-/** SHERD.ONCE and its numbers, before the command that they are for. */
+/** The number of arguments before the wrapped command: SHERD.ONCE and its three numbers. */
 const ONCE_ARGS = 4;
 
-/** A command that no single shard answers, and that waits until everything before it is answered. */
+/** A local command that waits until all earlier commands have their replies. */
 interface HeldLocal {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
-  /** Of an EXEC behind SHERD.ONCE. */
+  /** The session and sequence number of an EXEC that is wrapped in SHERD.ONCE. */
   readonly origin: CommandOrigin | undefined;
 }
 
 /**
- * The commands of one client, from its input to whoever answers them: a shard, or the node itself.
+ * Takes one client's commands from the parser and starts them, either on a shard or in a local handler.
  *
- * Order: a command that must wait (a read behind open writes of its shard, a write behind open reads, one that the node
- * answers itself behind anything) holds back all that follow it. It is looked at again at the end of the pass. Reads of a
- * shard run together; if the node has to try one again, those behind it are read again after it, because they may have
- * seen an older state than it will.
+ * Order: a command that must wait is held, and all later commands wait with it. A read waits for writes in flight to
+ * its shard, a write waits for reads in flight to its shard, and a local command waits for everything. The held command
+ * is retried at the end of the event-loop iteration. Reads of one shard run concurrently. If the node has to retry one
+ * of them, the later reads are repeated after it, because they may have seen an older state than the retry will.
  *
- * Rules: each command is checked when it is taken from the input, and once more when it begins later than that and the
- * user's rules have changed meanwhile.
+ * ACL: each command is checked when it is parsed. A held command is checked again if the user's rules have changed.
  */
 export class CommandIntake {
   readonly #client: Client & Turn;
@@ -74,15 +74,15 @@ export class CommandIntake {
   readonly #replies: ReplyQueue;
   readonly #order: ShardOrder;
   readonly #shardOf: ShardOf | undefined;
-  /** The oldest command that has not begun. */
+  /** The oldest command that has not started. */
   #held: OpenRequest | HeldLocal | undefined;
-  /** The user by whose rules the held command was checked: other rules make another object. */
+  /** The user for whom the held command was checked. A change of ACL rules replaces the `User` object. */
   #heldFor: User | undefined;
-  /** A command that the node answers itself, but not yet: nothing behind it is taken, and nothing before it is open. */
+  /** A local command whose reply is deferred. All earlier commands have completed, and no later command starts. */
   #later: LateReply | undefined;
-  /** An EXEC that selects a database: nothing behind it is taken before that has happened. */
+  /** An EXEC in flight that contains SELECT. No later command starts until the database has changed. */
   #selecting: ExecRequest | undefined;
-  /** Undefined before the first MULTI or WATCH. */
+  /** Undefined until the first MULTI or WATCH. */
   #transactions: Transactions | undefined;
 
   constructor(client: Client & Turn, shared: Shared, answers: LocalAnswers) {
@@ -97,12 +97,12 @@ export class CommandIntake {
     this.#shardOf = shared.dispatcher.shardLookupFor(client);
   }
 
-  /** A command was taken from the input and has not begun. */
+  /** True if a command was parsed and has not started. */
   get holds(): boolean {
     return this.#held !== undefined;
   }
 
-  /** Whether another command may begin: what is open, and what the client has not read, leave room for its reply. */
+  /** Whether another command may start, given the limits on commands in flight and on unread replies. */
   get mayTake(): boolean {
     if (this.#later !== undefined || this.#isSelecting()) return false;
     const { unread, repeats, length } = this.#replies;
@@ -116,14 +116,14 @@ export class CommandIntake {
     return this.#selecting !== undefined;
   }
 
-  /** The next command begins; false when there is none that can. */
+  /** Starts the next command. Returns false if no command can start. */
   next(): boolean {
     return this.#held === undefined ? this.#take() : this.#retry();
   }
 
   /**
-   * Begins reads again whose replies were not good or too much to hold. The client may have taken its time: they show what
-   * the shard has now, and so must be allowed by the rules of now.
+   * Repeats the reads whose replies were dropped as outdated or too large to buffer. A repeated read returns the
+   * shard's current data, possibly much later, so it is checked against the current ACL rules.
    */
   readAgain(): void {
     this.#replies.readAgain((request) => {
@@ -135,18 +135,18 @@ export class CommandIntake {
     });
   }
 
-  /** The command that waits is not run any more. */
+  /** Discards the held command. */
   dropHeld(): void {
     this.#held = undefined;
   }
 
-  /** A request has its reply. */
+  /** Must be called when a request has completed. */
   answered(request: OpenRequest): void {
     this.#order.answered(request);
     this.#dispatcher.release(request);
   }
 
-  /** The client has gone. What is open goes on, unheard. */
+  /** The client has disconnected. Commands in flight still execute, and their replies are discarded. */
   close(): void {
     this.#parser.close();
     this.#client.backlog.clear();
@@ -158,14 +158,14 @@ export class CommandIntake {
     this.dropHeld();
   }
 
-  /** One command of the input; false when there is none that can be taken. */
+  /** Parses and starts one command. Returns false if there is none, or if it must wait. */
   #take(): boolean {
     const parser = this.#parser;
     switch (parser.next()) {
       case Parsed.command:
         return this.#dispatch();
       case Parsed.refused:
-        // The command may have been meant for the transaction, which is not to be run without it.
+        // The rejected command may have been part of a transaction, which must not run without it.
         this.#transactions?.abort();
         return this.#answer(err(parser.problem));
       case Parsed.early:
@@ -180,11 +180,11 @@ export class CommandIntake {
     }
   }
 
-  /** Gives the parser the next part of the backlog. False if there is none. */
+  /** Moves the next block of the backlog into the parser. Returns false if the backlog is empty. */
   #refill(): boolean {
     const chunk = this.#client.backlog.shift();
     if (chunk === undefined) return false;
-    // A client that works through a long pipeline sends nothing meanwhile, but it is not idle.
+    // A client that waits for a long pipeline sends nothing meanwhile, but it is not idle.
     this.#client.activeMs = this.#shared.nowMs;
     this.#parser.push(chunk);
     return true;
@@ -196,7 +196,7 @@ export class CommandIntake {
     return spec === once ? this.#dispatchOnce(once) : this.#begin(spec, 0, undefined);
   }
 
-  /** What stands behind the numbers is a command like any other. */
+  /** Handles SHERD.ONCE: parses the three numbers, and starts the wrapped command like any other. */
   #dispatchOnce(spec: CommandSpec): boolean {
     const parser = this.#parser;
     const given = Array.from({ length: parser.argCount - 1 }, (_, at) => parser.arg(at + 1));
@@ -209,7 +209,7 @@ export class CommandIntake {
     return fits ? this.#begin(inner, ONCE_ARGS, origin) : this.#reject(spec, given, NOT_ONCE);
   }
 
-  /** Gives the command whose name is the parser's argument `at` to whoever answers it. False when it must wait. */
+  /** Checks and starts the command whose name is the parser's argument `at`. Returns false if the command must wait. */
   #begin(named: CommandSpec | undefined, at: number, origin: CommandOrigin | undefined): boolean {
     const parser = this.#parser;
     const count = parser.argCount - at;
@@ -269,14 +269,14 @@ export class CommandIntake {
     this.#held = undefined;
     const refusal = this.#refusalSince(held);
     if (refusal !== undefined) {
-      // EXEC waits for what it found.
+      // A later EXEC would otherwise wait for this WATCH's versions.
       if (held instanceof WatchRequest) held.giveUp();
       return this.#reject(held.spec, held.args, refusal);
     }
     return held instanceof OpenRequest ? this.#startHeld(held) : this.#local(held.spec, held.args, held.origin);
   }
 
-  /** Why a command that was allowed when it was sent must not begin any more. */
+  /** Returns an error if a held command that was allowed when it arrived is no longer allowed. */
   #refusalSince(held: OpenRequest | HeldLocal): ErrorReply | undefined {
     const client = this.#client;
     if (client.user !== this.#heldFor) {
@@ -286,11 +286,11 @@ export class CommandIntake {
           : refusalOf(client, this.#shared, held.spec, held.args);
       if (refusal !== undefined) return refusal;
     }
-    // What it waited for may have been EXEC with SUBSCRIBE in it.
+    // The command may have waited for an EXEC that contained SUBSCRIBE.
     return client.subscriber?.refusalOf(held.spec, held.args);
   }
 
-  /** Keeps a command that must wait. Always false, as its callers answer. */
+  /** Holds a command that must wait. Always returns false, which callers return in turn. */
   #hold(held: OpenRequest | HeldLocal): boolean {
     this.#held = held;
     this.#heldFor = this.#client.user;
@@ -301,7 +301,7 @@ export class CommandIntake {
     this.#shared.monitors.show(this.#client, spec, args, this.#shared.facts.wallMs());
   }
 
-  /** What may have been held, and may be an EXEC. */
+  /** Starts a request that may be an EXEC. */
   #startHeld(request: OpenRequest): boolean {
     const isStarted = this.#start(request);
     if (isStarted && request instanceof ExecRequest && request.selects) this.#selecting = request;
@@ -322,12 +322,12 @@ export class CommandIntake {
     return true;
   }
 
-  /** The node answers the command itself. It may change how replies are written, so all before it must have been. */
+  /** Starts a local command. It may change how replies are encoded, so all earlier replies must be written first. */
   #local(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
     if (spec.family === "transactions") return this.#transact(spec, args, origin);
     if (spec.family === "sessions") return this.#changeSession(spec, args);
     if (!this.#replies.empty || this.#shared.pause.holdsCommand(spec)) return this.#hold({ spec, args, origin });
-    // What shards do of it is judged there.
+    // A command with an opcode does its work on the shards, not in its handler.
     if (spec.opcode > 0 || !isCostly(spec, this.#shared.pubsub)) return this.#answerLocally(spec, args);
     return this.#admitted({ spec, args, origin }, () => this.#answerLocally(spec, args));
   }
@@ -336,7 +336,7 @@ export class CommandIntake {
     return this.#node.gate.run(this.#client, run) ?? this.#hold(held);
   }
 
-  /** A session is its shard's: opening and ending it are writes there. */
+  /** Handles SHERD.OPEN and SHERD.CLOSE. A session is stored in a shard, so both are writes to that shard. */
   #changeSession(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
     const slot = this.#dispatcher.routeToOneShard(spec, args, 0, undefined);
     if (typeof slot !== "number") return this.#reject(spec, args, slot);
@@ -377,7 +377,7 @@ export class CommandIntake {
       this.#transactions = new Transactions(this.#client, this.#shared, this.#answers);
       this.#client.transaction = this.#transactions;
     }
-    // An EXEC with a part for a shard asks the gate when the shard has done that.
+    // An EXEC that involves a shard asks admission control later, when the shard has replied.
     const costly = spec.name === "exec" && this.#transactions.isCostlyHere && !this.#transactions.asksShard;
     const held = { spec, args, origin };
     return costly ? this.#admitted(held, () => this.#step(held)) : this.#step(held);
@@ -398,22 +398,22 @@ export class CommandIntake {
     return this.#hold(held);
   }
 
-  /** Answers a command that is refused before it has begun. */
+  /** Replies to a command that is rejected before it starts. */
   #reject(spec: CommandSpec | undefined, args: readonly Uint8Array[], reply: Reply): boolean {
-    // Whoever does not look at the answer takes what follows for commands on the other database, whatever the reason was.
+    // A client that ignores a failed SELECT would send its next commands to the wrong database.
     const [wanted] = args;
     const isOther = spec?.name === "select" && wanted !== undefined && databaseWanted(wanted) !== this.#client.database;
     if (isOther) this.#client.elsewhere = true;
     return this.#answer(this.#shared.refused(spec, spec?.name === "exec" ? this.#discard(reply) : reply));
   }
 
-  /** A refused EXEC ends the transaction, as one that is run does: what follows must not be queued. */
+  /** A rejected EXEC ends the transaction, as a successful one does. Later commands must not be queued. */
   #discard(reply: Reply): Reply {
     this.#transactions?.end();
     return reply.type === "error" && reply.kind !== "EXECABORT" ? discardedBecauseOf(reply) : reply;
   }
 
-  /** Gives the reply its place. Always true, as its callers answer: another command may be taken. */
+  /** Queues a reply. Always returns true, which callers return in turn: another command may start. */
   #answer(reply: Reply): boolean {
     if (reply.type === "error") this.#shared.statistics.recordError(reply.kind);
     this.#replies.add(reply);

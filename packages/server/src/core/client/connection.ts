@@ -7,30 +7,30 @@ import type { ClientSocket, OpenRequest } from "./requests/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
 import { Client, COMMANDS_PER_CLOCK_LOOK, type Shared } from "./state/index.ts";
 
-/** When a node ends, a connection closes after it was silent for so long: its client was told where to go. */
+/** During shutdown, a connection closes after it has been idle this long. Its client has been redirected by then. */
 export const RETIRED_SILENT_MS = 200;
 
 /**
- * A client's connection: when its commands are taken, when its replies leave, and when it closes. Gives the input to
- * `CommandIntake` as long as the client takes the replies and nothing else speaks against it, and closes when all that was
- * taken is answered.
+ * One client's connection. It decides when commands are read, when replies are flushed, and when the socket closes. The
+ * connection feeds input to `CommandIntake` as long as the client reads its replies and no limit is reached, and closes
+ * only after every accepted command has its reply.
  */
 export class Connection extends Client implements Turn {
   readonly #shared: Shared;
   readonly #intake: CommandIntake;
   #running = false;
-  /** Listed with `Shared` for the end of this pass. */
+  /** The connection is scheduled to run at the end of this event-loop iteration. */
   #listed = false;
   #paused = false;
-  /** There is input that could not be taken yet. */
+  /** There is input that could not be processed yet. */
   #waiting = false;
-  /** No further commands; the socket closes when the open ones are answered. */
+  /** No further commands are accepted. The socket closes when the commands in flight have their replies. */
   #finishing = false;
-  /** The client has closed its side, or has had its time: what arrives from now on is not taken. */
+  /** New input is ignored, because the client has closed its side or the shutdown deadline has passed. */
   #ended = false;
-  /** The client has closed its side: perhaps nobody is there to take what it waits for. */
+  /** The client has closed its side, so it may no longer read the reply to a blocking command. */
   #left = false;
-  /** The node stops: the socket closes at the first moment that suits the client. */
+  /** The node is shutting down. The socket closes as soon as the client is idle. */
   #retiring = false;
 
   constructor(id: number, socket: ClientSocket, redirect: boolean, shared: Shared, answers: LocalAnswers) {
@@ -39,7 +39,7 @@ export class Connection extends Client implements Turn {
     this.#intake = new CommandIntake(this, shared, answers);
   }
 
-  /** Sends a channel's message, but never before the reply of the command that published it. */
+  /** Sends a pub/sub message, but never before the reply to the command that published it. */
   override push(message: PushedMessage): void {
     if (this.closed || this.#finishing) return;
     if (this.#running) return this.replies.pushOwn(message);
@@ -77,43 +77,49 @@ export class Connection extends Client implements Turn {
     this.#list();
   }
 
-  /** Under which the gate keeps account of what the client costs. */
+  /** The key under which admission control accounts for this client's cost. */
   get client(): number {
     return this.id;
   }
 
-  /** What waits at the gate asks again; if it can not now, it does when it can. */
+  /**
+   * Admission control calls this when the held command may ask again. If the command cannot start now, a later run
+   * retries it.
+   */
   takeTurn(): boolean {
     this.#run();
     return true;
   }
 
-  /** Takes the chunk over: nobody may write into it afterwards. */
+  /** Takes ownership of the chunk. The caller must not modify it afterwards. */
   onData(chunk: Uint8Array): void {
     if (this.closed || this.#finishing || this.#ended) return;
     this.activeMs = this.#shared.nowMs;
     this.inputBytes += chunk.length;
     this.#shared.inputBytes += chunk.length;
-    // Most waits end within the pass, so only a client that goes on sending gets a backlog, and with it backpressure.
+    // Most waits end within the iteration, so only a client that keeps sending gets a backlog, and with it
+    // backpressure.
     if (this.#waiting || this.backlog.bytes > 0) this.backlog.push(chunk);
     else this.parser.push(chunk);
     this.#run();
   }
 
-  /** The client has read everything. */
+  /** The socket's output buffer has drained. */
   onDrain(): void {
     this.replies.drained();
     this.#run();
   }
 
-  /** The client closed its side; what it sent before is still answered, but nothing is waited for any more. */
+  /**
+   * The client closed its side. Commands that it already sent still get replies, but blocking commands stop blocking.
+   */
   onEnd(): void {
     this.#ended = true;
     this.#left = true;
     this.#run();
   }
 
-  /** The socket is gone. What is open goes on, unheard. */
+  /** The socket is closed. Commands in flight still execute, and their replies are discarded. */
   onClose(): void {
     if (this.closed) return;
     this.closed = true;
@@ -128,8 +134,8 @@ export class Connection extends Client implements Turn {
   }
 
   /**
-   * A shutdown begins: serves as before, until nothing is open and nothing has arrived for a moment, and closes then. A client
-   * that is told to go elsewhere, or waits for its replies, loses nothing.
+   * Starts a graceful shutdown. The connection keeps serving until it has nothing in flight and has been idle for a
+   * moment, so that a client that is being redirected or is waiting for replies loses nothing.
    */
   retire(): void {
     this.#retiring = true;
@@ -139,7 +145,9 @@ export class Connection extends Client implements Turn {
     this.#run();
   }
 
-  /** A shutdown that can not wait any longer: what has arrived is still answered, then the connection closes. */
+  /**
+   * The shutdown deadline has passed. Commands that have already arrived get replies, and then the connection closes.
+   */
   shutDown(): void {
     this.#ended = true;
     this.#run();
@@ -150,7 +158,7 @@ export class Connection extends Client implements Turn {
     this.#run();
   }
 
-  /** A request has its reply: writes it, and those that waited for it. */
+  /** A request has completed. Writes its reply, and the later replies that were waiting for it. */
   override settled(request: OpenRequest): void {
     this.#shared.openRequests -= 1;
     if (!this.closed && this.replies.dropped(request)) return this.#list();
@@ -160,32 +168,33 @@ export class Connection extends Client implements Turn {
     this.#intake.answered(request);
     if (this.closed) return;
     if (!this.replies.settled(request)) {
-      // The reply waits for an older one, but the held command may have waited for this request alone.
+      // The reply waits for an earlier one, but the held command may have been waiting only for this request.
       if (this.#intake.holds) this.#list();
       return;
     }
     if (this.#running) return;
-    // Inside a pass the node is not asked for more; the end of the pass continues.
+    // No new command may start while the node is completing requests. The connection continues at the end of the
+    // iteration.
     if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
     this.#list();
   }
 
   override retried(request: OpenRequest): void {
-    // When this read is overtaken already, so are those behind it, and nothing came since.
+    // If this read is already overtaken, so are the reads after it, and no command has started since.
     if (this.closed || request.write || request.overtaken) return;
     this.replies.overtake(request);
     this.#list();
   }
 
   override postponed(request: OpenRequest, bytes: number): void {
-    // Nobody hears the reply any more.
+    // The client has disconnected, so the read need not be repeated.
     if (this.closed) return request.complete(NIL);
     this.#shared.openRequests -= 1;
     this.replies.postponed(request, bytes);
     this.#list();
   }
 
-  /** Takes commands as long as there are any and nothing speaks against it, then sends what has been answered. */
+  /** Starts commands until the input is used up or a command must wait, and then flushes the replies. */
   #run(): void {
     if (this.#running || this.closed) return;
     if (this.user === undefined && this.#shared.access.undecided) {
@@ -193,7 +202,7 @@ export class Connection extends Client implements Turn {
       this.#regulateInput();
       return;
     }
-    // A stall that has ended must not be taken for the one that may begin below.
+    // Reset a stall that has ended, so that its duration is not added to a stall that may begin below.
     if (!this.#isStalled()) this.backlog.setStalled(false);
     this.#running = true;
     let more = true;
@@ -212,7 +221,7 @@ export class Connection extends Client implements Turn {
     this.#flush();
     if (this.replies.repeats > 0 && !this.replies.unread) {
       this.#intake.readAgain();
-      // What the client may not read any more has been answered with a refusal.
+      // Reads that the user's ACL rules no longer allow have just been rejected.
       this.#flush();
     }
     const over = !this.busy && this.#isOver(more);
@@ -226,8 +235,8 @@ export class Connection extends Client implements Turn {
   #regulateInput(): void {
     if (this.#finishing) this.backlog.clear();
     this.backlog.setStalled(this.#isStalled());
-    // Input that will not be run is read and dropped. Otherwise a client that is still writing would never get to its last replies,
-    // and closing a socket with unread input resets it.
+    // Input that will not be executed is read and discarded. Otherwise a client that is still writing would never get
+    // to read its last replies, and closing a socket with unread input resets the connection.
     const reads = this.#finishing || this.#ended || (this.backlog.acceptsMore && !this.#keepsPause());
     if (reads !== this.#paused) return;
     this.#paused = !reads;
@@ -235,14 +244,15 @@ export class Connection extends Client implements Turn {
     else this.socket.pause();
   }
 
-  /** The backlog has moved into the parser, where commands still wait for the node. */
+  /** The backlog has moved into the parser, where its commands still wait for the node. */
   #keepsPause(): boolean {
     return this.#paused && this.#waiting && !this.#isStalled();
   }
 
   /**
-   * The node cannot end this wait by itself. A blocked client must also be read to notice when it disconnects, so that other
-   * clients get what it waits for. CLIENT PAUSE is no stall: it ends at a known time.
+   * A client is stalled if the node cannot end its wait. The socket of a blocked client must also be read to notice a
+   * disconnect, so that the element it waits for goes to another client. CLIENT PAUSE is not a stall, because it ends
+   * at a known time.
    */
   #isStalled(): boolean {
     return this.replies.unread || this.blockedBy !== undefined;
@@ -253,7 +263,7 @@ export class Connection extends Client implements Turn {
     return !more && (this.#ended || (this.#retiring && !this.unfinished && this.#isSilent()));
   }
 
-  /** Its next command, sent at the sight of the last reply, could cross with the end of the connection and be lost. */
+  /** Closing right after a reply could lose the next command, which the client sends as soon as it sees that reply. */
   #isSilent(): boolean {
     return this.#shared.nowMs - this.activeMs >= RETIRED_SILENT_MS;
   }

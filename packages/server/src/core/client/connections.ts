@@ -9,12 +9,17 @@ import type { ClientSocket } from "./requests/index.ts";
 import { Shared } from "./state/index.ts";
 import { Upkeep } from "./upkeep.ts";
 
-/** All client connections of a node, over both RESP ports: opens them, and tells them of passes, ticks and new maps. */
+/**
+ * All connections of a node, on both RESP ports. This class opens them, and notifies them of event-loop iterations,
+ * ticks and new cluster maps.
+ */
 export class Connections extends Shared {
   readonly upkeep: Upkeep = new Upkeep(this);
   readonly #answers: LocalAnswers = new LocalAnswers(this, new Figures(this, this.upkeep));
   #lastId = 0;
-  /** Until when strangers wait to be known; undefined before the first tick. */
+  /**
+   * Until this time, unauthenticated clients wait for the node to load the ACL users. Undefined before the first tick.
+   */
   #decidedByMs: number | undefined;
 
   constructor(node: NodeApi, facts: ServerFacts) {
@@ -25,7 +30,10 @@ export class Connections extends Shared {
     node.onTick((nowMs) => this.#onTick(nowMs));
   }
 
-  /** Undefined when the node has as many connections as it takes. `redirect`: the port answers MOVED, not forwards. */
+  /**
+   * Returns undefined if the node has reached `maxclients`. With `redirect`, the connection replies MOVED instead of
+   * forwarding.
+   */
   open(socket: ClientSocket, redirect: boolean): Connection | undefined {
     if (this.size >= this.settings.clientsMax) {
       this.rejected += 1;
@@ -52,8 +60,8 @@ export class Connections extends Shared {
   }
 
   /**
-   * Rules count from the next command on; whose user is gone, or switched off, is closed. Who came before the users were
-   * known for sure is who he would be now.
+   * Applies changed ACL rules from each client's next command on. A client whose user was deleted or disabled is
+   * disconnected. A client that connected before the users were loaded is treated as if it had connected now.
    */
   #onMap(): void {
     const { undecided } = this.access;
@@ -73,7 +81,7 @@ export class Connections extends Shared {
     this.turn.begin();
     if (this.listed.length > 0) {
       const { listed } = this;
-      // Clients with more to do are listed again, for the next pass.
+      // Clients with more to do schedule themselves again, for the next iteration.
       this.listed = [];
       for (const client of listed) client.onPassEnd();
     }

@@ -4,7 +4,7 @@ import { shownLimits } from "./shown-limits.ts";
 import type { Shared } from "./state/index.ts";
 import type { Upkeep } from "./upkeep.ts";
 
-/** What INFO and MEMORY tell of the clients, looked up when they are asked. */
+/** The client statistics that INFO and MEMORY report. They are computed on demand. */
 export class Figures implements ClientFigures {
   readonly limits: Readonly<Record<string, number>>;
   readonly #shared: Shared;

@@ -1,20 +1,23 @@
 /**
- * client: the connections of a node's clients: what arrives is parsed, routed or answered, and the replies leave in order.
+ * The RESP connections of a node. A connection parses its input, hands each command to `dispatch` or to a local
+ * handler, and sends the replies in order.
  *
- * From below: `requests` (commands under way, the order of replies), `state` (what is known of each client, and shared by
- * all), `refusals` (why a command is not run), `answers` (commands that the node answers itself), `transactions`; and here
- * the connection itself, which takes commands and decides when they begin.
+ * The subfolders, from the bottom up: `requests` (commands in flight and the order of replies), `state` (per-client and
+ * shared state), `refusals` (errors for commands that are not run), `answers` (handlers of local commands, which the
+ * node executes without a shard) and `transactions`. This folder holds the connection itself, which decides when each
+ * command starts.
  *
  * Invariants
- * - Per connection and shard, what was sent first happens first: a read is given to the node only when no write of the
- *   connection to that shard is open, and the reverse; a read behind one that had to be tried again is read again, too.
- * - What a client sends is bounded before it is kept: arguments, commands, incomplete input of all connections, open
- *   commands, replies that it does not read. Beyond a bound it gets an error, is not read for a while, or is closed.
- * - A client that writes a whole pipeline before it reads is never left waiting: its input is buffered, or it is closed
+ * - A connection's commands to one shard take effect in the order in which they were sent. A read starts only when the
+ *   connection has no write in flight to that shard, and vice versa. If a read is retried, the reads after it are
+ *   repeated.
+ * - Everything that a client can make the node hold is bounded: arguments, commands, partial input of all connections,
+ *   commands in flight, and unread replies. At a limit the client gets an error, is paused, or is disconnected.
+ * - A client that writes a whole pipeline before it reads never deadlocks: its input is buffered, or it is disconnected
  *   (`state/input-backlog.ts`).
- * - Whatever bytes arrive, the worst that happens is that this connection is closed.
+ * - Malformed input can at worst close the connection that sent it.
  *
- * It does not: own sockets (`front/resp` does), run commands on shards (`node` does), or keep time.
+ * It does not: own sockets (`front/resp` does), execute commands on shards (`node` does), or own a clock.
  */
 export { Connection } from "./connection.ts";
 export { Connections } from "./connections.ts";

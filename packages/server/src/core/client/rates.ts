@@ -1,6 +1,6 @@
 import type { Shared } from "./state/index.ts";
 
-/** What all clients together sent and were sent in the last whole second, and the most memory that was in use. */
+/** The clients' total throughput during the last second, and the peak memory use. */
 export class Rates {
   commandsPerSecond = 0;
   inputBytesPerSecond = 0;
@@ -15,7 +15,7 @@ export class Rates {
     this.#shared = shared;
   }
 
-  /** To be called about once a second, with the time since the last call. */
+  /** Must be called about once a second, with the time since the last call. */
   measure(elapsedMs: number): void {
     const { commands, inputBytes, outputBytes, facts } = this.#shared;
     const rate = (now: number, before: number): number => Math.round(((now - before) * 1000) / elapsedMs);

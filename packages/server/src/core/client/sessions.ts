@@ -7,10 +7,10 @@ import {
 } from "../machine/index.ts";
 
 const NO_NUMBER = err("ids and numbers of sessions are integers between 1 and 2^53 - 1");
-/** What SHERD.ONCE may stand before, beside writes of a shard. */
+/** The error for SHERD.ONCE with a command that it cannot wrap. */
 export const NOT_ONCE: ErrorReply = err("SHERD.ONCE stands before a command on keys, or EXEC");
 
-/** The session and number that SHERD.ONCE names, of its first three arguments. */
+/** Parses the first three arguments of SHERD.ONCE. */
 export function originOf(
   session: Uint8Array,
   sequence: Uint8Array,
@@ -21,7 +21,7 @@ export function originOf(
   return { session: id, sequence: number, ackedBelow: below, isFromClient: true };
 }
 
-/** What the shard runs for SHERD.OPEN and SHERD.CLOSE. */
+/** Translates SHERD.OPEN or SHERD.CLOSE into the internal command that the shard executes. */
 export function shardSessionCommand(
   spec: CommandSpec,
   args: readonly Uint8Array[],
@@ -33,7 +33,7 @@ export function shardSessionCommand(
   return { spec: opens ? CLIENT_SESSION_OPEN : CLIENT_SESSION_CLOSE, args: numbers.map(encodeSessionNumber) };
 }
 
-/** Larger ones would not be exact. */
+/** Accepts only positive integers that a JavaScript number represents exactly. */
 function numberOf(text: Uint8Array): number | undefined {
   const value = parseInt64(text);
   return value !== undefined && value > 0 && value <= Number.MAX_SAFE_INTEGER ? Number(value) : undefined;

@@ -29,7 +29,7 @@ import { BACKLOG_BYTES_MAX, MONITOR_OUTPUT_BYTES_MAX } from "./state/index.ts";
 import { TRANSACTION_NODE_ANSWERS_MAX } from "./transactions/index.ts";
 import { UNREAD_REPLIES_BYTES_MAX } from "./upkeep.ts";
 
-/** What clients may run into, by the names of INFO; the reasons are in docs/use/limits.md. */
+/** The limits that clients can reach, under their names in INFO. docs/use/limits.md explains them. */
 export const shownLimits: Readonly<Record<string, number>> = {
   limit_connections: CONNECTIONS_MAX,
   limit_key_bytes: KEY_BYTES_MAX,

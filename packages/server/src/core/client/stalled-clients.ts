@@ -27,7 +27,7 @@ export class StalledClients {
       if (backlog.bytes <= BACKLOG_BYTES_FREE) continue;
       isWaiting = true;
       if (backlog.stalledMs >= STALL_MS_MAX) overdue.push(client);
-      // Its time has grown, or other clients have released memory.
+      // The client's allowance has grown with time, or other clients have released memory.
       if (backlog.acceptsMore) client.wake();
     }
     this.#closeAtLimits(overdue);

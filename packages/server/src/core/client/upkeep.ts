@@ -5,43 +5,47 @@ import type { Client, Shared } from "./state/index.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
-/** Replies of all connections together that their clients have not read; beyond it the one with the most is closed. */
+/**
+ * The maximum size of the unread replies of all clients together. Above it, the clients with the most are disconnected.
+ */
 export const UNREAD_REPLIES_BYTES_MAX: number = 1024 * MIB;
 /**
- * How often unread replies are added up: 10,000 connections take a millisecond. What arrives between two looks is beyond the
- * limit.
+ * The interval at which unread replies are added up, which takes a millisecond for 10,000 connections. The limit can be
+ * exceeded between two checks.
  */
 export const UNREAD_REPLIES_CHECK_MS = 250;
-/** How often connections are looked at for idle and slow ones: 10,000 in a fraction of a millisecond. */
+/**
+ * The interval at which idle and slow connections are looked for. 10,000 connections take a fraction of a millisecond.
+ */
 export const CLIENTS_CHECK_MS = 1_000;
-/** Connections, or the memory for unfinished commands (INPUT_BYTES_MAX), run short when this part of them is taken. */
+/** Connections, or the memory for partial commands (INPUT_BYTES_MAX), are scarce when this fraction is in use. */
 export const CLIENTS_SHORT_PART = 0.9;
-/** When connections run short, a client that came so long ago and has not said who it is makes room. */
+/** When resources are scarce, a client that has not authenticated within this time is disconnected. */
 export const STRANGER_MS_MAX = 10_000;
-/** What waits for EXEC with no more than this is not given up for its memory: 10,000 of them hold 80 MiB. */
+/** A queued transaction of at most this size is never discarded for its memory. 10,000 of them take 80 MiB. */
 const TRANSACTION_SPARED_BYTES: number = 8 * KIB;
 
-/** How far a client was when it was last looked at. */
+/** A client's counters at the previous check. */
 interface Progress {
   readonly commands: number;
   readonly inputBytes: number;
 }
 
 /**
- * Closes clients that take room from others, at ticks:
- * - those with the most unread replies, when those of all clients are too much together (Redis' `maxmemory-clients`);
- * - those that are idle for longer than CONFIG's `timeout`;
- * - when connections or memory for unfinished commands run short: those that hardly send any more of a command that they have
- *   begun, and those that have not said who they are. Then the largest transactions that wait for EXEC are given up, too.
+ * Periodically disconnects clients that hold resources needed by others:
+ * - the clients with the most unread replies, when the total is too large (like Redis' `maxmemory-clients`);
+ * - clients that are idle for longer than the `timeout` setting;
+ * - when connections or memory for partial commands are scarce, clients that have stalled in the middle of a command
+ *   and clients that have not authenticated. If memory is scarce, the largest queued transactions are also discarded.
  *
- * While there is plenty, slow clients are nobody's business.
+ * Slow clients are left alone while resources are plentiful.
  */
 export class Upkeep {
-  /** Clients that were closed since the start of the process, by the reason. */
+  /** The numbers of clients disconnected since the start of the process, by reason. */
   closedIdle = 0;
   closedSlow = 0;
   closedUnread = 0;
-  /** Replies that clients have not read, when they were last added up. */
+  /** The total size of unread replies at the last check. */
   unreadBytes = 0;
   readonly rates: Rates;
   readonly stalled: StalledClients;
@@ -85,7 +89,7 @@ export class Upkeep {
       this.closedUnread += 1;
       const { id, name, socket } = client;
       const fields = { client: id, name, remote: socket.remoteAddress, unreadBytes: bytes };
-      // All clients have one key: a thousand of them are one complaint, with a count.
+      // All clients share one rate-limit key, so a thousand disconnects produce one log line with a count.
       const why =
         "a client that does not read its replies was closed: all together have too much unread, and it the most";
       this.#shared.node.complain("unread replies", why, { ...fields, closedSinceStart: this.closedUnread });
@@ -93,7 +97,7 @@ export class Upkeep {
     }
   }
 
-  /** Who waits for an answer, or only listens, is not idle. */
+  /** A client that waits for a reply, has subscriptions or uses MONITOR is not idle. */
   #closeIdle(nowMs: number): void {
     const oldestMs = nowMs - this.#shared.settings.timeoutSeconds * 1000;
     for (const client of this.#shared.all) {
@@ -103,7 +107,7 @@ export class Upkeep {
     }
   }
 
-  /** Or whoever has no password could take all connections from those who have one. */
+  /** Without this, clients that have no password could use up all connections. */
   #closeStrangers(): void {
     const oldestMs = this.#shared.facts.wallMs() - STRANGER_MS_MAX;
     for (const client of this.#shared.all) {
@@ -113,7 +117,9 @@ export class Upkeep {
     }
   }
 
-  /** What is queued behind MULTI, or watched, waits for as long as its client likes, and nobody else could send much. */
+  /**
+   * A client can keep a transaction or watched keys indefinitely, which would leave no input budget for other clients.
+   */
   #giveUpTransactions(): void {
     const all = Array.from(this.#shared.all, (client) => ({
       client,
@@ -126,7 +132,7 @@ export class Upkeep {
     }
   }
 
-  /** Slow: in a whole interval it completed no command, and sent hardly anything of the one that it has begun. */
+  /** A client is slow if, for a whole interval, it completed no command and sent very little of its partial command. */
   #closeSlow(): void {
     const before = new Map(this.#unfinished);
     this.#unfinished.clear();
@@ -144,7 +150,7 @@ export class Upkeep {
     }
   }
 
-  /** Connections, or memory for unfinished commands, may not suffice for those who would use them. */
+  /** Whether connections, or the memory for partial commands, are nearly used up. */
   get isShort(): boolean {
     const { size, settings } = this.#shared;
     return size >= settings.clientsMax * CLIENTS_SHORT_PART || this.#inputIsShort;

@@ -20,18 +20,18 @@ import {
 import { type Asking, askShard, failureOf } from "../keyspace/index.ts";
 import type { NodeApi } from "../node/index.ts";
 
-/** What one shard does of a command. */
+/** The part of a command that one shard executes. */
 interface Part {
-  /** As `admit` says it: the shard has to know when its keys lie in several slots. */
+  /** The result of validation, which also tells the shard whether the keys span several slots. */
   slot: Slot;
   readonly args: Uint8Array[];
-  /** The places that its keys have among those of the command. */
+  /** The positions of this part's keys among the keys of the whole command. */
   readonly places: number[];
 }
 
 type Parts = ReadonlyMap<GroupId, Part>;
 type Replies = ReadonlyMap<GroupId, Reply>;
-/** One reply of the parts' replies, among which is no error. */
+/** Combines the replies of the parts, none of which is an error. */
 type Join = (parts: Parts, replies: Replies) => Reply;
 
 function sum(_: Parts, replies: Replies): Reply {
@@ -50,7 +50,7 @@ function inPlaces(parts: Parts, replies: Replies): Reply {
   return array(items);
 }
 
-/** Those that are divisible by the table. */
+/** There is one entry for each command that the command table marks as divisible. */
 const JOINS: Readonly<Record<string, Join>> = {
   del: sum,
   exists: sum,
@@ -62,7 +62,7 @@ const JOINS: Readonly<Record<string, Join>> = {
 
 const TOO_LONG: Reply = err(`values are more than ${REPLY_BYTES_MAX} bytes together; ask for fewer keys at a time`);
 
-/** The error to answer with, if no state could make a part valid: nothing has happened then. */
+/** Groups the keys by shard. Returns an error, before anything has been executed, if a part is invalid. */
 function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi): Parts | Reply {
   const { step } = spec.keys;
   const parts = new Map<GroupId, Part>();
@@ -104,7 +104,10 @@ function ask(spec: CommandSpec, join: Join, args: readonly Uint8Array[], client:
   return later;
 }
 
-/** Commands that shards answer, where their keys lie in several. */
+/**
+ * Returns the handlers for multi-key commands whose keys span several shards. These commands are atomic only within
+ * each shard.
+ */
 export const scatterGatherHandlers = (node: NodeApi): Answers<Asking> =>
   Object.fromEntries(
     Object.entries(JOINS).map(([name, join]) => {

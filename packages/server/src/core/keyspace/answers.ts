@@ -19,10 +19,13 @@ import { scriptAnswers } from "./scripts.ts";
 import { type Asking, askAll, askShard, errorAmong, shardsOf, slotsToRead } from "./shards.ts";
 import { flush, swap } from "./whole-databases.ts";
 
-/** Shards whose keys all turn out to have ended, before RANDOMKEY says that there is none. */
+/** RANDOMKEY returns nil after this many shards have turned out to hold only expired keys. */
 const RANDOM_KEY_SHARDS_MAX = 16;
 
-/** Finds how many keys each shard of a scope has; completes the answer itself if that cannot be known. */
+/**
+ * Counts the keys of each shard in the client's scope. If a count fails, the reply is that error and `done` is not
+ * called.
+ */
 function countAll(
   client: Asking,
   node: NodeApi,
@@ -52,14 +55,17 @@ const size = (client: Asking, node: NodeApi): Later =>
 
 type RandomBytes = (count: number) => Uint8Array;
 
-/** 0 to 1, excluding 1. */
+/** Returns a random number that is at least 0 and less than 1. */
 function fraction(randomBytes: RandomBytes): number {
   let value = 0;
   for (const byte of randomBytes(6)) value = (value + byte) / 256;
   return value;
 }
 
-/** The shard is drawn by how many keys it has; if its keys are gone, or have ended, another is asked. */
+/**
+ * Picks a shard at random, weighted by its number of keys. If its keys have been deleted or have expired, another shard
+ * is tried.
+ */
 const randomKey = (client: Asking, node: NodeApi, randomBytes: RandomBytes): Later =>
   countAll(client, node, (later, counts, shards) => {
     const left = [...counts].filter(([, count]) => countOf(count) > 0);
@@ -92,7 +98,7 @@ function countInSlot(args: readonly Uint8Array[], client: Asking, node: NodeApi)
   return later;
 }
 
-/** The commands about all keys. `uptimeMs`: a monotonic clock. */
+/** Returns the handlers of this folder. `uptimeMs` is a monotonic clock. */
 export function keyspaceAnswers(node: NodeApi, uptimeMs: () => number, randomBytes: RandomBytes): Answers<Asking> {
   const keys = new KeysCommand(node, uptimeMs);
   return {

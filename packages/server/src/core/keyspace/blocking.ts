@@ -13,13 +13,14 @@ import { decodeKeyTold, encodeKeyWait, KEY_WAIT, type KeyTold } from "../machine
 import type { NodeApi } from "../node/index.ts";
 import { type Asking, askShard } from "./shards.ts";
 
-/** A client that asks again at once because somebody else was quicker, or the shard has another leader, waits so many ticks before. */
+/** The minimum interval between requests to be notified, if the leader answers immediately without a ready key. */
 const AGAIN_MS = 50;
 
 /**
- * One client that waits for a key. The plain command is sent like any other, and takes what there is; if there is nothing, the shard's
- * leader is asked to tell when there is (`replica/key-waits`), and then the command is sent again. So no entry waits for anything, and
- * whatever becomes of leaders, an element is taken by a command that its client gets the reply of.
+ * One blocked client. The command is first sent like any other, and the shard executes it without blocking. If it finds
+ * nothing, the shard's leader is asked to notify this node when a key is ready (`replica/key-waits`), and then the
+ * command is sent again. No log entry ever blocks, so across leader changes an element is removed only by a command
+ * whose reply goes to its client.
  */
 class Wait {
   readonly later: Later = new Later(
@@ -39,11 +40,11 @@ class Wait {
   #blocking: Blocking;
   readonly #sinceMs: number;
   #isOver = false;
-  /** A command is under way, which may take something: the time-out waits for its reply. */
+  /** A command that may remove an element is in flight, so a timeout must wait for its reply. */
   #isTaking = false;
-  /** It was ended meanwhile: with this, if nothing is taken. */
+  /** The client was unblocked while a command was in flight. This is the reply if that command finds nothing. */
   #unblocked: Reply | undefined;
-  /** When to ask again. */
+  /** The time of the next request to be notified. */
   againMs: number = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -74,7 +75,7 @@ class Wait {
     });
   }
 
-  /** `told`: its share of what there is, of one key. */
+  /** Sends the command. After a notification, `told` restricts it to this client's share of one key. */
   take(told?: KeyTold): void {
     const args = told === undefined ? this.#args : this.#blocking.from(told.at, told.most);
     this.#execute(this.#spec, args, (reply) => {
@@ -96,7 +97,7 @@ class Wait {
     this.#waits.node.execute({ spec, args, slot: inDatabase(database, this.#slot), redirect, stale, complete });
   }
 
-  /** It takes nothing of what it was told of: the next one is told at once. */
+  /** Passes on a notification that this client will not use, so that the next blocked client is woken immediately. */
   #pass({ at }: KeyTold): void {
     const { keys, marks } = this.#blocking;
     const only = { keys: keys.slice(at, at + 1), ...(marks && { marks: marks.slice(at, at + 1) }) };
@@ -110,10 +111,10 @@ class Wait {
     const waitedMs = askedMs - this.#sinceMs;
     this.#askLeader(this.#blocking, waitedMs, timeoutMs === 0 ? undefined : timeoutMs - waitedMs, (reply) => {
       const told = decodeKeyTold(reply);
-      // The client may have gone meanwhile.
+      // The client may have disconnected meanwhile.
       if (this.#isOver) return told && this.#pass(told);
       if (told !== undefined) return this.take(told);
-      // A leader that gives up, or an error, answers at once.
+      // Back off, because an error or a leader that steps down replies immediately.
       if (this.#waits.nowMs - askedMs < AGAIN_MS) this.againMs = askedMs + AGAIN_MS;
       else this.#ask();
     });
@@ -129,13 +130,13 @@ class Wait {
     return timeoutMs > 0 && this.#waits.nowMs - this.#sinceMs >= timeoutMs;
   }
 
-  /** When it has something to do again, whatever it hears. */
+  /** The time of the next timeout or retry. */
   get nextMs(): number {
     const { timeoutMs } = this.#blocking;
     return Math.min(this.againMs, timeoutMs > 0 ? this.#sinceMs + timeoutMs : Number.POSITIVE_INFINITY);
   }
 
-  /** False: it is over. */
+  /** Returns false if the client is no longer blocked. */
   tick(nowMs: number): boolean {
     if (this.#isOver) return false;
     if (!this.#isTaking && this.#isLate) this.#finish(NIL_ARRAY);
@@ -175,7 +176,7 @@ class Waits {
   begin(spec: CommandSpec, args: readonly Uint8Array[], client: Asking): Reply | Later {
     const slot = admit(spec, args, client.redirect ? undefined : (at) => this.node.shardOf(at));
     if (typeof slot !== "number") return slot;
-    // The input's bytes are used again.
+    // Copy the arguments, which are views of the connection's input buffer.
     const kept = args.map((arg) => arg.slice());
     const blocking = spec.blocks?.(kept);
     assert(blocking !== undefined, "only a command that waits comes here");
@@ -186,7 +187,7 @@ class Waits {
   }
 }
 
-/** Answers of all commands that wait for keys. */
+/** Returns the handlers of all blocking commands. */
 export function blockingAnswers(node: NodeApi): Answers<Asking> {
   const waits = new Waits(node);
   const those = allCommands.filter(({ blocks }) => blocks !== undefined);

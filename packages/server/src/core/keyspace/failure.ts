@@ -2,9 +2,9 @@ import type { GroupId } from "../base/index.ts";
 import { type CommandSpec, type ErrorReply, errorReply, type Reply } from "../command/index.ts";
 
 /**
- * The error of a command that several shards did a part of; undefined: each did its own. One that clients may retry by
- * themselves says that nothing happened: where a write had a part of its effect, or may have, it is another one.
- * `partly`, `advice`: what is said of the parts that were done, and of what to do about it.
+ * Returns the error for a command that ran on several shards, or undefined if all shards succeeded. An error that
+ * clients retry promises that nothing happened, so a write that succeeded on some shards fails with INDETERMINATE. In
+ * that message, `partly` describes what was done, and `advice` says what to do next.
  */
 export function failureOf(
   { flags }: CommandSpec,
@@ -19,7 +19,7 @@ export function failureOf(
     const { kind, text } = reply;
     if (isDone)
       return errorReply("INDETERMINATE", `${partly}, but shard ${group} answered: ${kind} ${text}. ${advice}`);
-    // When one shard does not know its outcome, that is the answer.
+    // An unknown outcome on one shard takes precedence over other errors.
     if (failure === undefined || kind === "INDETERMINATE") failure = reply;
   }
   return failure;

@@ -1,13 +1,16 @@
 /**
- * keyspace: commands about all keys, or about keys of several shards, which ask these for them.
+ * keyspace: handlers for commands on the whole keyspace (SCAN, KEYS, DBSIZE, FLUSHALL, SCRIPT) and for blocking
+ * commands. Each handler sends several requests to the shards.
  *
  * Invariants
- * - Every command asks in bounded portions, holds a bounded answer, and ends within a bounded time; SCAN with what it has.
- * - SCAN leaves out no key that is there all the time (why: `scan.ts`). No state of it is kept for a client.
- * - The part of a client on the cluster port is what its node leads, because such clients ask every node. While a shard's
- *   leader is not known, no node leaves it out on a guess.
+ * - A command on the whole keyspace reads in bounded batches, buffers a bounded reply, and finishes within a bounded
+ *   time. SCAN then returns what it has found so far.
+ * - SCAN returns every key that exists during the whole iteration (`scan.ts` explains why). The connection keeps no
+ *   state for it.
+ * - On the cluster port, a command covers only the shards that this node leads, because cluster clients ask every node.
+ *   A shard whose leader is unknown is never left out on a guess.
  *
- * It does not: know where keys lie (the replica reads them) or judge when they have ended.
+ * It does not: read rows or check expiry (the replica does).
  */
 export { keyspaceAnswers } from "./answers.ts";
 export { failureOf } from "./failure.ts";

@@ -5,11 +5,11 @@ import { decodeKeyPageReply, encodeKeyPageRequest, KEY_PAGE } from "../machine/i
 import type { NodeApi } from "../node/index.ts";
 import { type Asking, askShard, type ShardSlots } from "./shards.ts";
 
-/** Where a walk over the keys stands: `place` as in `KeyPageRequest`. */
+/** The position of an iteration over the keys. `place` is defined by `KeyPageRequest`. */
 export interface KeyPosition {
   readonly slot: Slot;
   readonly place: number;
-  /** The last key that the walk has answered with, if known. */
+  /** The last key that the iteration has returned, if known. */
   readonly last?: Uint8Array | undefined;
 }
 
@@ -22,7 +22,7 @@ export interface KeysWanted {
 export interface KeysFound {
   readonly keys: readonly Uint8Array[];
   readonly examined: number;
-  /** Where the walk goes on; undefined at its end. */
+  /** The position at which the iteration continues, or undefined at its end. */
   readonly next: KeyPosition | undefined;
 }
 
@@ -32,8 +32,8 @@ const NO_PAGE = err(
 );
 
 /**
- * One read of the shard that owns the next slots of the ranges (ascending). False: there are none, and `done` is never
- * called. Otherwise it is, perhaps at once.
+ * Reads one page of keys from the shard that owns the next slots. `ranges` must be in ascending order. Returns false,
+ * and never calls `done`, if no slots are left. Otherwise `done` is called, possibly synchronously.
  */
 export function readKeys(
   client: Asking,
@@ -60,7 +60,7 @@ export function readKeys(
   return true;
 }
 
-/** A leader that does not know the place begins its slot again, in the order of the keys: those up to the last come twice. */
+/** Drops keys that were already returned. A leader that does not know the position restarts the slot, in key order. */
 function notAnswered(keys: readonly Uint8Array[], { slot, place, last }: KeyPosition): readonly Uint8Array[] {
   if (place === 0 || last === undefined || keySlot(last) !== slot) return keys;
   let at = 0;

@@ -16,7 +16,10 @@ const TYPE = commandByName(utf8Bytes("type")) as CommandSpec;
 type Keys = readonly Uint8Array[];
 type Done = (keys: Keys | ErrorReply) => void;
 
-/** Those of some keys of one shard, in the order of their slots, whose values are of a type. `done` may be called at once. */
+/**
+ * Filters keys by the type of their values. The keys must belong to one shard and be sorted by slot. `done` may be
+ * called synchronously.
+ */
 export function keysOfType(client: Asking, node: NodeApi, keys: Keys, type: string, done: Done): void {
   const [first] = keys;
   if (first === undefined) return done(keys);
@@ -28,7 +31,7 @@ export function keysOfType(client: Asking, node: NodeApi, keys: Keys, type: stri
   askShard(client, node, transactions.read, at, [asked.finish([])], (reply) => {
     if (reply.type !== "error") return done(ofType(keys, reply, type));
     if (others < 0 || reply.kind !== "ERR") return done(reply);
-    // During an upgrade the leader may be a node of an older version, which takes the keys of one slot at a time.
+    // During an upgrade the leader may run an older release, which accepts the keys of only one slot per request.
     keysOfType(client, node, keys.slice(0, others), type, (found) => {
       if ("type" in found) return done(found);
       keysOfType(client, node, keys.slice(others), type, (more) => done("type" in more ? more : [...found, ...more]));

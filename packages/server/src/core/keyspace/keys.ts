@@ -5,13 +5,13 @@ import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-walk.ts";
 import { type Asking, type ShardSlots, slotsToRead } from "./shards.ts";
 
 const MIB = 1024 * 1024;
-/** What KEYS and GETKEYSINSLOT may hold for an answer. SCAN gives it in portions. */
+/** The maximum size of a reply to KEYS or CLUSTER GETKEYSINSLOT. SCAN has no such limit. */
 const KEYS_BYTES_MAX: number = 32 * MIB;
-/** What a key in such an answer takes beyond its bytes. */
+/** The memory that a key in such a reply takes in addition to its bytes. */
 const KEYS_OVERHEAD_BYTES = 100;
-/** KEYS of a whole cluster takes long: it is given up after this time. */
+/** KEYS fails after this time, because reading a whole cluster can take very long. */
 const KEYS_MS_MAX = 30_000;
-/** KEYS under way in one node; each may hold KEYS_BYTES_MAX. */
+/** The maximum number of concurrent KEYS commands. Each may buffer KEYS_BYTES_MAX. */
 export const KEYS_AT_ONCE_MAX = 4;
 
 const TOO_MANY: Reply = err(
@@ -23,7 +23,7 @@ const TOO_LONG: Reply = err(
 const BUSY: Reply = err(`${KEYS_AT_ONCE_MAX} other KEYS are under way on this node; try again later, or use SCAN`);
 const INVALID_SLOT: Reply = err("Invalid slot or number of keys");
 
-/** What the reads of one command have found, until all are done or one of them says why not. */
+/** Collects the keys of one command until all reads have finished or one has failed. */
 class Gathering extends Later {
   readonly keys: Uint8Array[] = [];
   #bytes = 0;
@@ -47,7 +47,7 @@ class Gathering extends Later {
     if (this.#bytes > KEYS_BYTES_MAX) this.finish(TOO_MANY);
   }
 
-  /** Only the first call counts. */
+  /** Only the first call has an effect. */
   finish(reply: Reply = array(this.keys.map(bulk))): void {
     if (this.#ended) return;
     this.#end();
@@ -61,20 +61,20 @@ class Gathering extends Later {
   }
 }
 
-/** The KEYS of a node's clients. */
+/** Handles KEYS. */
 export class KeysCommand {
   readonly #node: NodeApi;
   readonly #uptimeMs: () => number;
-  /** KEYS that have no answer yet. */
+  /** The number of KEYS commands in flight. */
   #underWay = 0;
 
-  /** `uptimeMs`: a monotonic clock. */
+  /** `uptimeMs` is a monotonic clock. */
   constructor(node: NodeApi, uptimeMs: () => number) {
     this.#node = node;
     this.#uptimeMs = uptimeMs;
   }
 
-  /** All shards are walked at the same time, each page by page. */
+  /** Reads all shards concurrently, each page by page. */
   run([given]: readonly Uint8Array[], client: Asking): Reply | Later {
     assert(given !== undefined, "the table says that KEYS has a pattern");
     if (given.length > PATTERN_BYTES_MAX) return PATTERN_TOO_LONG;
@@ -122,7 +122,7 @@ function rangesByShard(all: readonly ShardSlots[]): ShardSlots[][] {
   return [...byShard.values()];
 }
 
-/** CLUSTER GETKEYSINSLOT. */
+/** Handles CLUSTER GETKEYSINSLOT. */
 export function keysInSlot(args: readonly Uint8Array[], client: Asking, node: NodeApi): Reply | Later {
   const [slot, count] = args.map(parseInt64);
   if (slot === undefined || count === undefined) return NOT_AN_INTEGER;

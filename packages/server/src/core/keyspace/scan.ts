@@ -18,25 +18,29 @@ import { keysOfType } from "./keys-of-type.ts";
 import { type Asking, type ShardSlots, slotsToRead } from "./shards.ts";
 
 const MIB = 1024 * 1024;
-/** A SCAN ends with what it has after so many reads of shards. */
+/** A SCAN call returns what it has found after this many shard reads. */
 export const SCAN_READS_MAX = 64;
-/** A SCAN ends with what it has when it has found so many bytes of keys. */
+/** A SCAN call returns once it has found this many bytes of keys. */
 const SCAN_BYTES_MAX: number = 1 * MIB;
-/** A SCAN ends with what it has after so long. */
+/** A SCAN call returns what it has found after this time. */
 const SCAN_MS = 1_000;
 
 /*
- * SCAN. A cursor is the slot that comes next and, if the walk stands within it, a number that the slot's leader gave for
- * the place: slot + 16384 * number, below 2^53 so that clients which take it for a double are right. The leader remembers
- * a bounded number of places; cursors between slots, and so all of them where slots are small, need none.
+ * A SCAN cursor is `slot + 16384 * number`. `slot` is the next slot to read. If the iteration stopped inside that slot,
+ * `number` is a handle that the slot's leader issued for the position. Cursors are below 2^53, so clients may parse
+ * them as doubles. The leader remembers a bounded number of positions. A cursor between two slots needs no handle,
+ * which covers all cursors while slots are small.
  *
- * Guarantee: a key that is there from the first call to the last is returned at least once.
- * - Slots are walked in ascending order, each from its first key to its last, in the order of the keys' bytes.
- * - What one read of a shard covers - from where the cursor stands up to where the next one does - it shows completely, as
- *   of one moment. A key that stays lies in the part of some read, and is there at that moment.
- * - A number that is not known (the leader changed or started again, or the place gave way to newer ones) begins the slot
- *   again: nothing is skipped, some keys come twice. Numbers of different replicas do not meet (`replica/key-places`).
- * It ends: every call gets on by at least one key or slot, unless it begins a slot again; so as soon as leaders stay.
+ * Guarantee: a key that exists from the first call to the last is returned at least once.
+ * - Slots are read in ascending order, and the keys of a slot in byte order.
+ * - Each shard read returns all keys between two cursors as of one moment. A key that exists throughout lies in the
+ *   range of some read, and exists at that moment.
+ * - An unknown handle restarts the slot, so no key is skipped but some are returned twice. A handle becomes unknown
+ *   when the leader changes or restarts, or when it is evicted. Handles of different replicas never collide
+ *   (`replica/key-places`).
+ *
+ * Termination: every call advances by at least one key or slot unless it restarts a slot, so an iteration ends once
+ * leaders are stable.
  */
 
 const INVALID_CURSOR = err("invalid cursor");
@@ -48,11 +52,11 @@ interface ScanOptions {
   readonly from: KeyPosition;
   readonly pattern: Uint8Array | undefined;
   readonly count: number;
-  /** Of the keys that were found, only those with such values. */
+  /** The TYPE option. */
   readonly kind: string | undefined;
 }
 
-/** `uptimeMs`: a monotonic clock. */
+/** Handles SCAN. `uptimeMs` is a monotonic clock. */
 export function scan(
   args: readonly Uint8Array[],
   client: Asking,
@@ -125,7 +129,7 @@ function scanOptions(args: readonly Uint8Array[]): ScanOptions | Reply {
       }
       case "match":
         if (value.length > PATTERN_BYTES_MAX) return PATTERN_TOO_LONG;
-        // A copy: it is sent with every read.
+        // Copy the pattern, because it is sent with every read.
         pattern = value.slice();
         break;
       case "type":
@@ -141,7 +145,10 @@ function scanOptions(args: readonly Uint8Array[]): ScanOptions | Reply {
 const CURSOR = /^\d{1,20}$/;
 const CURSOR_END = 2n ** 64n;
 
-/** Undefined: no cursor. One that was not given here begins its slot: it may be of another store. */
+/**
+ * Returns undefined for an invalid cursor. A cursor that this cluster did not issue starts at the beginning of its
+ * slot.
+ */
 function positionOf(bytes: Uint8Array): KeyPosition | undefined {
   const text = bytes.length <= 20 ? latin1(bytes) : "";
   if (!CURSOR.test(text)) return undefined;

@@ -19,10 +19,10 @@ import { askAll, askShard, errorAmong, shardsOf, slotsFor } from "./shards.ts";
 const BAD_FLUSH = err("SCRIPT FLUSH only support SYNC|ASYNC option");
 const NOT_BUSY = errorReply("NOTBUSY", "No scripts in execution right now.");
 const AGAIN = "Send it again for all.";
-/** All shards, whoever leads them: EVALSHA goes where its keys are. */
+/** SCRIPT covers all shards even on the cluster port, because EVALSHA runs wherever its keys are. */
 const EVERYWHERE = { redirect: false, stale: false } as const;
 
-/** SCRIPT, on all shards: each keeps the texts that run there. */
+/** Returns the handlers of SCRIPT. Each shard has its own script cache, so they go to all shards. */
 export function scriptAnswers(node: NodeApi): Answers<unknown> {
   const shards = (): ReturnType<typeof shardsOf> => shardsOf(slotsFor(EVERYWHERE, node));
   return {
@@ -51,17 +51,17 @@ export function scriptAnswers(node: NodeApi): Answers<unknown> {
     },
     "sherd.scripts": (args) => {
       if (args.length > 1) return SYNTAX_ERROR;
-      // All shards have the same.
+      // All shards have the same scripts, so one shard is enough.
       const later = new Later();
       askShard(EVERYWHERE, node, scripts.kept, 0 as Slot, args, (reply) => later.complete(reply));
       return later;
     },
-    // A script runs from beginning to end before anybody else is heard, and ends by itself.
+    // A script runs to completion before the node handles another command, and it stops by itself at its limit.
     "script|kill": () => NOT_BUSY,
   };
 }
 
-/** A script that a shard lacks is none: EVALSHA might go there. */
+/** A script exists only if every shard has it, because EVALSHA may run on any of them. */
 const everywhere = (count: number, replies: readonly Reply[]): Reply =>
   array(
     Array.from({ length: count }, (_, at) => {

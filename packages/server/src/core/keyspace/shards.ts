@@ -3,32 +3,32 @@ import type { CommandSpec, ErrorReply, Reply } from "../command/index.ts";
 import { SHARD_KEYS } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
 
-/** Slots next to each other that one shard owns. */
+/** A range of consecutive slots that one shard owns. */
 export interface ShardSlots {
   readonly group: GroupId;
   readonly from: Slot;
   readonly to: Slot;
 }
 
-/** Whose keys "all keys" are. */
+/** Determines which shards a command on the whole keyspace covers. */
 export interface KeyScope {
-  /** The keys are those of the shards that this node leads; else the whole cluster's. */
+  /** If true, the command covers the shards that this node leads. Otherwise it covers the whole cluster. */
   readonly redirect: boolean;
 }
 
-/** Who asks about all keys. */
+/** The client on whose behalf a handler sends requests to the shards. */
 export interface Asking extends KeyScope {
-  /** Any replica's answer will do. */
+  /** Any replica may serve the client's reads. */
   readonly stale: boolean;
-  /** Not given: 0. */
+  /** The default is 0. */
   readonly database?: number;
-  /** A write goes to this shard, where WAIT will ask, too. */
+  /** Records that the client wrote to this shard, so that WAIT includes it. */
   wrote?(group: GroupId): void;
 }
 
 /**
- * The slots that a connection's commands about all keys concern, ascending: of all shards, but where clients ask every node
- * not of those that another one leads. Nobody may leave out a shard without a leader, or all would, and answer OK.
+ * Returns the slots in scope, in ascending order. For cluster clients, which ask every node, shards that another node
+ * leads are left out. A shard without a leader is included: otherwise every node would skip it and reply OK.
  */
 export function slotsFor({ redirect }: KeyScope, node: NodeApi): ShardSlots[] {
   const ranges: ShardSlots[] = [];
@@ -41,8 +41,9 @@ export function slotsFor({ redirect }: KeyScope, node: NodeApi): ShardSlots[] {
 }
 
 /**
- * The same for commands that read, where a shard must not be shown by several nodes either: those without a known leader
- * are waited for, and left out when it is another node. `done` may be called at once; an error says that there is none.
+ * Like `slotsFor`, for reads, where two nodes must not both report a shard. This function waits until each shard has a
+ * leader, and leaves the shard out if that is another node. `done` may be called synchronously. It gets an error if no
+ * leader is found.
  */
 export function slotsToRead(
   scope: KeyScope,
@@ -57,7 +58,7 @@ export function slotsToRead(
   const finish = (): void => done(failed ?? ranges.filter(({ group }) => !elsewhere.has(group)));
   if (open === 0) return finish();
   for (const [group, slot] of undecided) {
-    // What it answers does not matter, only whether it does so here.
+    // This read is only a probe: it shows whether this node serves the shard.
     const complete = (reply: Reply): void => {
       if (reply.type === "error" && reply.kind === "MOVED") elsewhere.add(group);
       else if (reply.type === "error") failed ??= reply;
@@ -70,14 +71,14 @@ export function slotsToRead(
 
 const leads = (node: NodeApi, group: GroupId): boolean => node.leaderOf(group)?.node === node.id;
 
-/** For each shard one of its slots, by which requests find it. */
+/** Returns one slot of each shard, by which requests are routed to that shard. */
 export function shardsOf(ranges: readonly ShardSlots[]): Map<GroupId, Slot> {
   const shards = new Map<GroupId, Slot>();
   for (const { group, from } of ranges) if (!shards.has(group)) shards.set(group, from);
   return shards;
 }
 
-/** Asks a shard, wherever its leader is: the node sees to that in bounded time. `complete` may be called at once. */
+/** Sends a request to a shard's leader, on any node. It completes within a bounded time, possibly synchronously. */
 export function askShard(
   { stale, database = 0 }: Asking,
   node: NodeApi,
@@ -86,11 +87,11 @@ export function askShard(
   args: readonly Uint8Array[],
   complete: (reply: Reply) => void,
 ): void {
-  // Never MOVED: this is a part of a command that the client sent to the right node.
+  // Never redirect: this request is part of a command that the client sent to the right node.
   node.execute({ spec, args, slot: inDatabase(database, slot), redirect: false, stale, complete });
 }
 
-/** Asks all these shards at the same time; `done` gets their replies when all have answered. */
+/** Sends a request to all these shards concurrently, and calls `done` when all have replied. */
 export function askAll(
   client: Asking,
   node: NodeApi,

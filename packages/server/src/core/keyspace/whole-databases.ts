@@ -5,7 +5,7 @@ import type { NodeApi } from "../node/index.ts";
 import { failureOf } from "./failure.ts";
 import { type Asking, askAll, shardsOf, slotsFor } from "./shards.ts";
 
-/** FLUSHALL, and FLUSHDB: `isWhole` is false. */
+/** Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. */
 export function flush(
   [mode, ...rest]: readonly Uint8Array[],
   client: Asking,
@@ -14,9 +14,10 @@ export function flush(
 ): Reply | Later {
   if (rest.length > 0 || (mode !== undefined && !["async", "sync"].includes(word(mode)))) return SYNTAX_ERROR;
   const later = new Later();
-  // A shard without a leader is emptied here, whoever leads it then: another node may have left it out before.
+  // A shard without a leader is flushed from here, whichever node becomes its leader: that node may already have
+  // skipped it.
   const shards = shardsOf(slotsFor(client, node));
-  // This is how a shard tells that one database is meant.
+  // The any-slots flag tells the shard to flush only one database.
   if (!isWhole) for (const [group, slot] of shards) shards.set(group, inAnySlots(slot));
   askAll(client, node, FLUSH, [], shards, (replies) => {
     later.complete(failureOf(FLUSH, replies, "some shards are empty", "Send it again to empty all.") ?? OK);
@@ -33,7 +34,7 @@ function oneOf(arg: Uint8Array | undefined, place: "first" | "second"): number |
   return database === NOT_AN_INTEGER ? err(`invalid ${place} DB index`) : database;
 }
 
-/** SWAPDB. No row moves: each shard exchanges two numbers. */
+/** Handles SWAPDB. No row moves: each shard swaps two entries of its database mapping. */
 export function swap(args: readonly Uint8Array[], client: Asking, node: NodeApi): Reply | Later {
   if (client.redirect) return NOT_ON_CLUSTER_PORT;
   const [one, other] = [oneOf(args[0], "first"), oneOf(args[1], "second")];

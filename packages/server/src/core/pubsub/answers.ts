@@ -25,16 +25,19 @@ import { nameTooLong, type PubSub } from "./pubsub.ts";
 import { type Receiver, Subscriber, type SubscriptionKind } from "./subscriber.ts";
 
 const MIB = 1024 * 1024;
-/** Comparisons of one PUBSUB CHANNELS: some tens of milliseconds. 100,000 channels of 40 characters fit. */
+/**
+ * The maximum number of comparisons for one PUBSUB CHANNELS. It takes some tens of milliseconds, and is enough for
+ * 100,000 channels of 40 characters.
+ */
 const CHANNELS_STEPS_MAX: number = 4 * MIB;
 
-/** Who sends commands about channels. */
+/** The client that sends a pub/sub command. */
 export interface Listener extends Receiver {
-  /** The client has gone. */
+  /** The client has disconnected. */
   readonly closed: boolean;
-  /** The client came to the cluster port, and is sent to the leader of a channel's shard. */
+  /** The client uses the cluster port, and is redirected to the leader of a shard channel's shard. */
   readonly redirect: boolean;
-  /** Undefined before the first subscription. */
+  /** Undefined until the first subscription. */
   subscriber: Subscriber | undefined;
 }
 
@@ -44,11 +47,11 @@ const TOO_COSTLY = err("there are too many channels to search for this pattern; 
 const several = (replies: readonly Reply[]): Reply =>
   replies.length === 1 ? (replies[0] as Reply) : { type: "several", replies };
 
-/** Each channel gets a reply of its own, with the count after it. */
+/** Each channel gets its own reply, which contains the new subscription count. */
 function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answer<Listener> {
   const named = utf8Bytes(word);
   return (args, client) => {
-    // An EXEC goes on when its client has left; nobody would end such a subscription.
+    // An EXEC continues after its client has disconnected, and such a subscription would never be removed.
     if (client.closed) return NIL;
     const names = args.map(latin1);
     const refusal = pubsub.refusalOf(client.subscriber, kind, names);
@@ -65,7 +68,9 @@ function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answer
   };
 }
 
-/** Without arguments all subscriptions of the kind end. A name that there was none to is answered as well, as in Redis. */
+/**
+ * Without arguments, ends all subscriptions of the kind. As in Redis, a name that was not subscribed also gets a reply.
+ */
 function unsubscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answer<Listener> {
   const named = utf8Bytes(word);
   return (args, { subscriber }) => {
@@ -94,8 +99,8 @@ function publish(pubsub: PubSub, node: NodeApi, sharded: boolean): Answer<Listen
 }
 
 /**
- * Cluster clients are sent to the leader of the channel's shard, as in Redis Cluster. Everybody else is served here:
- * each message reaches the subscribers of all nodes, so this only keeps clients where they expect the others to be.
+ * Redirects cluster clients to the leader of the channel's shard, as Redis Cluster does. Other clients are served by
+ * this node. Every message reaches all nodes anyway, so the redirect exists only because cluster clients expect it.
  */
 function redirected(node: NodeApi, { redirect }: Listener, channels: readonly Uint8Array[]): Reply | undefined {
   if (!redirect) return undefined;
@@ -132,7 +137,7 @@ function numbers(pubsub: PubSub, sharded: boolean): Answer<Listener> {
   });
 }
 
-/** The commands about channels. */
+/** Returns the handlers of the pub/sub commands. */
 export function pubsubAnswers(pubsub: PubSub, node: NodeApi): Answers<Listener> {
   const subscribeToShardChannels = subscribe(pubsub, "ssubscribe", "shardChannel");
   return {
@@ -142,7 +147,8 @@ export function pubsubAnswers(pubsub: PubSub, node: NodeApi): Answers<Listener> 
     spublish: publish(pubsub, node, true),
     ssubscribe: (args, client) => redirected(node, client, args) ?? subscribeToShardChannels(args, client),
     subscribe: subscribe(pubsub, "subscribe", "channel"),
-    // Never redirected: the subscription is here, wherever the shard's leader is by now.
+    // SUNSUBSCRIBE is never redirected, because the subscription is on this node even if the shard's leader has
+    // changed.
     sunsubscribe: unsubscribe(pubsub, "sunsubscribe", "shardChannel"),
     unsubscribe: unsubscribe(pubsub, "unsubscribe", "channel"),
     "pubsub|channels": channels(pubsub, false),

@@ -1,13 +1,13 @@
 /**
- * pubsub: who listens to which channels at this node, messages on their way to them, and the commands about both.
+ * pubsub: this node's subscriptions, the delivery of messages to them, and the pub/sub commands.
  *
  * Invariants
- * - A message is told at most once to each subscription; those of one publisher in the order in which it sent them.
- * - Nothing is kept but what is in subscribers' output, and that is bounded: for each of them, and for all together.
- * - A subscriber that does not read is closed; nobody waits for it, neither publishers nor other subscribers.
+ * - A message is delivered at most once to each subscription. The messages of one publisher arrive in order.
+ * - Messages are kept only in subscribers' output buffers, which are bounded for each subscriber and in total.
+ * - A subscriber that does not read is disconnected. It never delays publishers or other subscribers.
  *
- * It does not: reach other nodes (`node/broadcast` does), own connections (`Receiver` is what it sees of one), or promise
- * delivery.
+ * It does not: send messages to other nodes (`node/broadcast` does), own connections (it sees only `Receiver`), or
+ * guarantee delivery.
  */
 export { type Listener, pubsubAnswers } from "./answers.ts";
 export { PubSub } from "./pubsub.ts";

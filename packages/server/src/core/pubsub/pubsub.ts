@@ -7,20 +7,24 @@ import { UnreadOutput } from "./unread-output.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
-/** Channels, patterns and shard channels of one connection together. */
+/** The maximum total number of channels, patterns and shard channels of one connection. */
 export const CONNECTION_SUBSCRIPTIONS_MAX = 16_384;
-/** What the subscriptions of a node may take in memory. */
+/** The maximum memory of all subscriptions of a node. */
 const SUBSCRIPTIONS_BYTES_MAX: number = 128 * MIB;
-/** What a subscription takes in memory beyond its name: its places in two maps. */
+/** The memory of a subscription in addition to its name: an entry in each of two maps. */
 const SUBSCRIPTION_OVERHEAD_BYTES = 200;
 /**
- * Comparisons that all patterns of a node together may cost one message, also one from another node: one or two
- * milliseconds. A pattern costs its length, `Glob.searchBytes` times the length of a channel, and an overhead.
+ * The maximum number of comparisons for matching one message, local or remote, against all patterns of a node. It
+ * corresponds to one or two milliseconds. A pattern costs its length, plus `Glob.searchBytes` times the length of a
+ * channel, plus an overhead.
  */
 export const PATTERNS_STEPS_MAX: number = 512 * KIB;
-/** The overhead of comparing a message with a pattern: it takes as much time as so many comparisons. */
+/** The fixed cost of matching one pattern, expressed in comparisons. */
 const PATTERN_OVERHEAD_STEPS = 16;
-/** Where patterns cost a message more than this, 30 microseconds, PUBLISH takes turns as INFO does: it is not fast. */
+/**
+ * If the patterns cost more than this (30 microseconds) per message, PUBLISH goes through admission control, as INFO
+ * does.
+ */
 const PUBLISH_FAST_STEPS_MAX: number = 8 * KIB;
 
 interface Pattern {
@@ -41,16 +45,16 @@ const PATTERNS_FULL = err(
   "this node has as many patterns as it can compare messages with; use fewer, or such with their stars at the ends",
 );
 
-/** The subscriptions of all connections of a node. Names are latin1 of their bytes. */
+/** The subscriptions of all connections of a node. Names are decoded as latin1. */
 export class PubSub {
   readonly unread: UnreadOutput;
   readonly #node: NodeApi;
   readonly #channels: Map<string, Set<Subscriber>> = new Map();
   readonly #patterns: Map<string, Pattern> = new Map();
   readonly #shardChannels: Map<string, Set<Subscriber>> = new Map();
-  /** What all subscriptions take in memory. */
+  /** The memory of all subscriptions. */
   #bytes = 0;
-  /** What a message may cost that is compared with all patterns. */
+  /** The worst-case cost of matching one message against all patterns. */
   #patternSteps = 0;
 
   constructor(node: NodeApi) {
@@ -73,7 +77,7 @@ export class PubSub {
     return this.#patterns.size;
   }
 
-  /** Comparing a message with the patterns may take much longer than to send it. */
+  /** Whether matching a message against the patterns may take much longer than sending it. */
   get publishIsSlow(): boolean {
     return this.#patternSteps > PUBLISH_FAST_STEPS_MAX;
   }
@@ -82,19 +86,19 @@ export class PubSub {
     return this.#shardChannels.size;
   }
 
-  /** Names of channels that somebody listens to by name. */
+  /** Returns the channels that have subscribers, not counting pattern subscriptions. */
   channels(sharded: boolean): IterableIterator<string> {
     return (sharded ? this.#shardChannels : this.#channels).keys();
   }
 
-  /** How many listen to the channel by its name. */
+  /** Returns the number of subscribers of a channel, not counting pattern subscriptions. */
   subscribersOf(sharded: boolean, channel: string): number {
     return (sharded ? this.#shardChannels : this.#channels).get(channel)?.size ?? 0;
   }
 
   // --- subscriptions
 
-  /** Why these cannot all be subscribed to. Undefined: they can. */
+  /** Returns an error if subscribing to all these names would exceed a limit. */
   refusalOf(
     subscriber: Subscriber | undefined,
     kind: SubscriptionKind,
@@ -115,7 +119,7 @@ export class PubSub {
     return steps > PATTERNS_STEPS_MAX ? PATTERNS_FULL : undefined;
   }
 
-  /** `refusalOf` has nothing against it. */
+  /** The caller must have checked the limits with `refusalOf`. */
   subscribe(subscriber: Subscriber, kind: SubscriptionKind, name: string): void {
     const own = subscriber.names[kind];
     if (own.has(name)) return;
@@ -124,7 +128,7 @@ export class PubSub {
     this.#subscribersFor(kind, name).add(subscriber);
   }
 
-  /** Nothing happens when it is not subscribed. */
+  /** Does nothing if there is no such subscription. */
   unsubscribe(subscriber: Subscriber, kind: SubscriptionKind, name: string): void {
     if (!subscriber.names[kind].delete(name)) return;
     this.#bytes -= costOf(name);
@@ -135,7 +139,7 @@ export class PubSub {
     if (subscribers.size === 0) map.delete(name);
   }
 
-  /** Ends all subscriptions of a connection: RESET, or it is closed. */
+  /** Ends all subscriptions of a connection, on RESET or disconnect. */
   end(subscriber: Subscriber): void {
     for (const kind of KINDS) {
       for (const name of subscriber.names[kind]) this.unsubscribe(subscriber, kind, name);
@@ -174,13 +178,13 @@ export class PubSub {
 
   // --- messages
 
-  /** Tells the message to the subscribers of all nodes; returns how many subscriptions of this node it met. */
+  /** Sends the message to the subscribers on all nodes. Returns the number of matching subscriptions on this node. */
   publish(sharded: boolean, channel: Uint8Array, message: Uint8Array): number {
     this.#node.publish({ sharded, channel, message });
     return this.#deliver(sharded, channel, message);
   }
 
-  /** `channel` and `message` may be views of memory that is used again. */
+  /** `channel` and `message` may be views of a buffer that is reused, so they are copied. */
   #deliver(sharded: boolean, channel: Uint8Array, message: Uint8Array): number {
     const byName = sharded ? this.#shardChannels : this.#channels;
     if (byName.size === 0 && (sharded || this.#patterns.size === 0)) return 0;
@@ -203,7 +207,7 @@ export class PubSub {
 
   #push(subscribers: ReadonlySet<Subscriber>, message: PushedMessage): number {
     const count = subscribers.size;
-    // A subscriber that is closed for what it has not read leaves the set meanwhile, which is no harm to the others.
+    // A slow subscriber may be disconnected and removed from the set during this loop, which is safe for a `Set`.
     for (const subscriber of subscribers) {
       subscriber.receiver.push(message);
       this.unread.pushed(subscriber);
@@ -214,6 +218,6 @@ export class PubSub {
 
 const costOf = (name: string): number => name.length + SUBSCRIPTION_OVERHEAD_BYTES;
 
-/** What the pattern can cost a message at worst. */
+/** Returns the worst-case cost of matching one message against the pattern. */
 const stepsOf = (name: string, { searchBytes }: Glob): number =>
   PATTERN_OVERHEAD_STEPS + name.length + searchBytes * CHANNEL_BYTES_MAX;

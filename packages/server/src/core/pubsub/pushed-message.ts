@@ -12,18 +12,18 @@ const KIND_BYTES: Readonly<Record<MessageKind, Uint8Array>> = {
   smessage: utf8Bytes("smessage"),
 };
 
-/** What subscribers are sent: written once for each version of RESP, however many they are. */
+/** A message for subscribers. It is encoded once per RESP version, however many subscribers there are. */
 export class PushedMessage {
   readonly reply: Reply;
   #resp2: readonly Uint8Array[] | undefined;
   #resp3: readonly Uint8Array[] | undefined;
 
-  /** The bytes are not copied and must not change. */
+  /** The fields are not copied, so the caller must not modify them. */
   constructor(kind: MessageKind, ...fields: readonly Uint8Array[]) {
     this.reply = { type: "push", items: [bulk(KIND_BYTES[kind]), ...fields.map(bulk)] };
   }
 
-  /** The message as RESP, in pieces, in order. */
+  /** Returns the encoded message as a sequence of buffers. */
   bytes(resp: RespVersion): readonly Uint8Array[] {
     if (resp === 2) this.#resp2 ??= this.#written(2);
     else this.#resp3 ??= this.#written(3);

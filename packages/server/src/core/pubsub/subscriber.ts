@@ -2,7 +2,7 @@ import { arityFits, type CommandSpec, type ErrorReply, err, findSubcommand, wron
 import type { RespVersion } from "../resp/index.ts";
 import type { PushedMessage } from "./pushed-message.ts";
 
-/** What can be subscribed to; each has names of its own. */
+/** The kinds of subscription. Each kind has its own namespace. */
 export type SubscriptionKind = "channel" | "pattern" | "shardChannel";
 
 /** The connection of a subscriber. */
@@ -11,10 +11,10 @@ export interface Receiver {
   readonly name: string;
   readonly resp: RespVersion;
   readonly socket: { readonly remoteAddress: string };
-  /** Bytes for the client that the system has not taken. */
+  /** The bytes of output that the kernel has not accepted yet. */
   readonly unsentBytes: number;
   push(message: PushedMessage): void;
-  /** Closes it at once, and with it the subscriber. */
+  /** Closes the connection immediately, which ends its subscriptions. */
   kill(): void;
 }
 
@@ -33,7 +33,7 @@ const ALLOWED: ReadonlySet<string> = new Set([
 /** One connection's subscriptions. */
 export class Subscriber {
   readonly receiver: Receiver;
-  /** By kind: names, as latin1 of their bytes, in the order of the subscriptions. */
+  /** The subscribed names of each kind, decoded as latin1, in the order of subscription. */
   readonly names: Readonly<Record<SubscriptionKind, Set<string>>> = {
     channel: new Set(),
     pattern: new Set(),
@@ -48,23 +48,25 @@ export class Subscriber {
     return this.names.channel.size + this.names.pattern.size + this.names.shardChannel.size;
   }
 
-  /** What the replies to commands about `kind` count: channels and patterns together, shard channels on their own. */
+  /** The count in a subscription reply. Channels and patterns are counted together, and shard channels separately. */
   count(kind: SubscriptionKind): number {
     const { channel, pattern, shardChannel } = this.names;
     return kind === "shardChannel" ? shardChannel.size : channel.size + pattern.size;
   }
 
-  /** A client of RESP2 takes whatever comes for a message or the reply to one of `ALLOWED`. */
+  /**
+   * A subscribed RESP2 client may send only the `ALLOWED` commands, because it cannot tell other replies from messages.
+   */
   get restricted(): boolean {
     return this.receiver.resp === 2 && this.total > 0;
   }
 
-  /** Why the client may not send this while it listens. */
+  /** Returns an error if the client may not send this command while it is subscribed. */
   refusalOf(spec: CommandSpec | undefined, args: readonly Uint8Array[]): ErrorReply | undefined {
     if (!this.restricted || spec === undefined || ALLOWED.has(spec.name)) return undefined;
     const [first] = args;
     const named = spec.subcommands === undefined || first === undefined ? spec : findSubcommand(spec, first);
-    // What does not exist, or cannot be sent in this way, is answered with that.
+    // An unknown subcommand or a wrong number of arguments gets its usual error.
     if (named === undefined) return undefined;
     if (!arityFits(named, args.length)) return wrongArity(named.name);
     return err(

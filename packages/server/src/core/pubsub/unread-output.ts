@@ -3,33 +3,39 @@ import type { Subscriber } from "./subscriber.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
-/** A subscriber that has so much unread is closed: the first of Redis' numbers of `client-output-buffer-limit pubsub`. */
+/**
+ * A subscriber with more unread output than this is disconnected. It is the hard limit of Redis'
+ * `client-output-buffer-limit pubsub`.
+ */
 export const SUBSCRIBER_UNREAD_BYTES_MAX: number = 32 * MIB;
-/** A subscriber that has more than this unread for SUBSCRIBER_UNREAD_SOFT_MS is closed: the second number. */
+/** The soft limit: a subscriber that exceeds it for SUBSCRIBER_UNREAD_SOFT_MS is disconnected. */
 export const SUBSCRIBER_UNREAD_BYTES_SOFT: number = 8 * MIB;
-/** The third number. */
+/** How long a subscriber may exceed the soft limit. */
 export const SUBSCRIBER_UNREAD_SOFT_MS = 60_000;
-/** A subscriber is watched while it has more than this unread. */
+/** A subscriber is tracked while it has more unread output than this. */
 const SUBSCRIBER_UNREAD_BYTES_WATCHED: number = 64 * KIB;
-/** What all watched subscribers together may have unread; beyond it the one with the most is closed. */
+/**
+ * The maximum unread output of all tracked subscribers together. Above it, the subscriber with the most is
+ * disconnected.
+ */
 export const SUBSCRIBERS_UNREAD_BYTES_MAX: number = 256 * MIB;
 
 interface Unread {
   bytes: number;
-  /** Since when it is above the soft limit; undefined: it is not. */
+  /** The time since which the subscriber has exceeded the soft limit, if it does. */
   sinceMs: number | undefined;
 }
 
 /**
- * Subscribers that have not read what they were sent, and when they are closed for it: at once above a hard limit, after
- * a while above a soft one, and the one with the most when all together have too much. A publisher is never made to wait.
+ * Enforces the output buffer limits of subscribers: a hard limit, a soft limit, and a limit for all subscribers
+ * together. Slow subscribers are disconnected, so a publisher never waits.
  */
 export class UnreadOutput {
-  /** Subscribers closed since the start. */
+  /** The number of subscribers disconnected since the start of the process. */
   closed = 0;
   readonly #node: Pick<NodeApi, "complain">;
   readonly #watched: Map<Subscriber, Unread> = new Map();
-  /** What the watched subscribers have unread, as last seen. */
+  /** The total unread output of the tracked subscribers, as last measured. */
   #bytes = 0;
   #nowMs = 0;
 
@@ -41,7 +47,7 @@ export class UnreadOutput {
     return this.#bytes;
   }
 
-  /** The subscriber was sent something. */
+  /** Must be called after a message was sent to the subscriber. */
   pushed(subscriber: Subscriber): void {
     const bytes = subscriber.receiver.unsentBytes;
     if (bytes <= SUBSCRIBER_UNREAD_BYTES_WATCHED) return;
@@ -65,7 +71,7 @@ export class UnreadOutput {
     }
   }
 
-  /** The subscriber has ended, or has read. */
+  /** Stops tracking a subscriber that has unsubscribed or caught up. */
   forget(subscriber: Subscriber): void {
     const unread = this.#watched.get(subscriber);
     if (unread === undefined) return;
@@ -103,7 +109,7 @@ export class UnreadOutput {
     this.forget(subscriber);
     this.closed += 1;
     const fields = { client: receiver.id, name: receiver.name, remote: receiver.socket.remoteAddress };
-    // All slow clients have one key: a thousand are one complaint, with a count.
+    // All slow subscribers share one rate-limit key, so a thousand disconnects produce one log line with a count.
     const all = { ...fields, why, unreadBytes, closedSinceStart: this.closed };
     this.#node.complain("slow subscriber", "a subscriber that does not read its messages was closed", all);
     receiver.kill();

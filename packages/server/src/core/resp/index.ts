@@ -1,12 +1,13 @@
 /**
- * resp: Redis' protocol as bytes: commands out of what a client sends, and replies as it reads them.
+ * resp: the Redis protocol. This folder parses requests and encodes replies.
  *
  * Invariants
- * - Whatever bytes arrive, and however they are cut, the parser finds commands, says what is wrong, or waits for more.
- * - What a client may make it hold is bounded: one command, its arguments, and the unfinished input of all clients.
+ * - For any input, split into chunks in any way, the parser returns a command, reports an error, or waits for more.
+ * - The memory that a client can make the parser hold is bounded: one command, its arguments, and the partial input of
+ *   all clients.
  * - Large values are never copied on their way out.
  *
- * It does not: know clients, sockets, or what commands mean.
+ * It does not: know about clients, sockets, or the meaning of commands.
  */
 export { ReplyWriter, type RespVersion } from "./reply-writer.ts";
 export {

@@ -20,9 +20,10 @@ function hexDigit(byte: number | undefined): number {
 }
 
 /**
- * Splits a line typed by hand into arguments, by Redis' rules: white space separates, `"..."` knows \n \r \t \b \a and
- * \xHH, `'...'` knows \' only, and a closing quote must be followed by white space.
- * Undefined: the quotes do not match.
+ * Splits an inline command into arguments by Redis' rules. White space separates arguments. Double quotes support the C
+ * escapes for newline, carriage return, tab, backspace and bell, and hexadecimal escapes. Single quotes support only an
+ * escaped single quote. A closing quote must be followed by white space. Returns undefined if the quotes are
+ * unbalanced.
  */
 export function splitInline(line: Uint8Array): Uint8Array[] | undefined {
   const args: Uint8Array[] = [];
@@ -56,7 +57,7 @@ export function splitInline(line: Uint8Array): Uint8Array[] | undefined {
   }
 }
 
-/** Puts one character of a quoted part into `out[to]`; returns how many bytes said it. */
+/** Writes one character of a quoted string to `out[to]`, and returns the number of input bytes that it used. */
 function unescape(line: Uint8Array, at: number, quote: number, out: Uint8Array, to: number): number {
   const byte = line[at] as number;
   const next = line[at + 1];

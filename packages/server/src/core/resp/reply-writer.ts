@@ -2,7 +2,10 @@ import { ByteWriter, digitsOf, putDigits, unreachable, utf8Bytes } from "../base
 import { NIL, OK, ONE, Packed, type Reply, ZERO } from "../command/index.ts";
 
 const KIB = 1024;
-/** A reply's value from this size on is given to the socket as it is; smaller ones are cheaper to copy together. */
+/**
+ * A value of at least this size is given to the socket without a copy. Smaller values are cheaper to copy into one
+ * buffer.
+ */
 export const REPLY_UNCOPIED_BYTES_MIN: number = 32 * KIB;
 
 const CR = 0x0d;
@@ -27,11 +30,11 @@ const WIRE_ONE = utf8Bytes(":1\r\n");
 
 export type RespVersion = 2 | 3;
 
-/** Replies of one connection as RESP, gathered until the connection is flushed. */
+/** Encodes one connection's replies as RESP, and buffers them until the connection is flushed. */
 export class ReplyWriter {
   resp: RespVersion = 2;
   #tail: ByteWriter = new ByteWriter(OUTPUT_BYTES_INITIAL);
-  /** Complete buffers before the tail: large values as they are in their rows, and what was gathered before them. */
+  /** The finished buffers that precede the tail: views of large values, and the output that came before each. */
   #sealed: Uint8Array[] = [];
   #sealedBytes = 0;
 
@@ -39,14 +42,14 @@ export class ReplyWriter {
     return this.#sealedBytes + this.#tail.length;
   }
 
-  /** Memory of the buffer for replies, of which `length` is used. */
+  /** The allocated size of the output buffers, of which `length` bytes are used. */
   get capacityBytes(): number {
     return this.#sealedBytes + this.#tail.raw.length;
   }
 
   /**
-   * Gives all bytes away, in order. `send` says whether it is done with the buffer (true) or keeps it.
-   * A large value is a row's own bytes: rows never change, so that is safe either way.
+   * Passes all output to `send`, in order. `send` returns true if the buffer may be reused, and false if it keeps the
+   * buffer. A large value is a view of a row's bytes, which is safe either way because those bytes never change.
    */
   drain(send: (bytes: Uint8Array) => boolean): void {
     if (this.#sealed.length > 0) {
@@ -66,7 +69,7 @@ export class ReplyWriter {
     this.#tail = new ByteWriter(OUTPUT_BYTES_INITIAL);
   }
 
-  /** Before the buffer grows: one that another connection has let go may do. */
+  /** Takes a buffer from the pool, if that avoids growing the current one. */
   #makeRoom(bytes: number): void {
     const needed = this.#tail.length + bytes;
     const spare = needed <= this.#tail.raw.length ? undefined : spares.at(-1);
@@ -96,11 +99,11 @@ export class ReplyWriter {
     this.encoded(bytes);
   }
 
-  /** In RESP3 a member and its score are an array of their own, and the score is a double. */
+  /** In RESP3, each member and its score form an array of their own, and the score is a double. */
   #packedPairs({ count, bytes }: Packed): void {
     const out = this.#tail;
     this.#head(STAR, count / 2);
-    // The head of a score's text is never shorter than what a double has instead.
+    // A double's prefix is never longer than the bulk string header that it replaces.
     const first = out.skip(bytes.length + (count / 2) * WIRE_PAIR.length);
     const { raw } = out;
     let to = first;
@@ -123,7 +126,7 @@ export class ReplyWriter {
     lineAt(out.raw, at + 1, digits, value);
   }
 
-  /** A part of something that was written elsewhere, for several connections: large parts are not copied. */
+  /** Appends bytes that are already encoded, such as a message for several connections. Large parts are not copied. */
   encoded(bytes: Uint8Array): void {
     if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#tail.bytes(bytes);
     else this.#seal(bytes);
@@ -134,7 +137,7 @@ export class ReplyWriter {
       case "simple":
         return this.#line(PLUS, reply.text);
       case "error":
-        // A script may answer with one word.
+        // A script may return an error that is a single word.
         return this.#line(MINUS, reply.text === "" ? reply.kind : `${reply.kind} ${reply.text}`);
       case "nil":
         return this.#nil();
@@ -252,7 +255,7 @@ export class ReplyWriter {
     lineAt(out.raw, at, digits, value);
   }
 
-  /** A line must not be ended by what it quotes: the next byte would be taken for another reply. */
+  /** Replaces line breaks in the text, because the client would read whatever follows one as another reply. */
   #line(type: number, text: string): void {
     this.#tail.u8(type);
     this.#text(text.includes("\r") || text.includes("\n") ? text.replace(/[\r\n]/g, " ") : text);
@@ -276,21 +279,23 @@ export class ReplyWriter {
   }
 }
 
-/** Shorter texts are written faster than the encoder is called. */
+/** Up to this length, a loop is faster than a call of the UTF-8 encoder. */
 const SHORT_TEXT_MAX = 32;
 const ASCII_MAX = 0x7f;
 
 const OUTPUT_BYTES_INITIAL = 1024;
-/** A buffer that grew beyond this is let go after it was sent: ten thousand idle connections must not keep theirs. */
+/** A buffer that grew beyond this size is released after it is sent, so that idle connections hold little memory. */
 const OUTPUT_BYTES_KEPT = 16 * 1024;
-/** But some of up to this size are there for who needs them next: growing step by step costs as much as many a command. */
+/**
+ * Released buffers up to this size are pooled, because growing a buffer step by step costs as much as many commands.
+ */
 const SPARE_BYTES_MAX = 64 * 1024;
 const SPARES_MAX = 32;
 const spares: ByteWriter[] = [];
-/** Of an array's head. */
+/** The maximum length of an array header. */
 const HEAD_BYTES_MAX = 16;
 
-/** Where the text of a bulk begins that begins there, and where its line ends. */
+/** For the bulk string at `at`, returns the start of its text and the end of its line. */
 function bulkIn(bytes: Uint8Array, at: number): { readonly from: number; readonly end: number } {
   let length = 0;
   let from = at + 1;
@@ -298,7 +303,7 @@ function bulkIn(bytes: Uint8Array, at: number): { readonly from: number; readonl
   return { from: from + 2, end: from + length + 4 };
 }
 
-/** Writes the number and a line end; returns where they end. */
+/** Writes the number and a line ending, and returns the position after them. */
 function lineAt(raw: Uint8Array, at: number, digits: number, value: number): number {
   const end = putDigits(raw, at, digits, value);
   raw[end] = CR;

@@ -4,46 +4,51 @@ import { splitInline } from "./inline.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
-/** Arguments of one command. */
+/** The maximum number of arguments of one command. */
 export const COMMAND_ARGS_MAX = 16_384;
-/** An inline command (typed by hand) with its line end. */
+/** The maximum length of an inline command, including its line ending. */
 export const INLINE_BYTES_MAX: number = 64 * KIB;
-/** An argument that is too large is read past, so that the connection stays usable; beyond these bytes it is closed. */
+/** An oversized argument is skipped, so that the connection stays usable. Above this size the connection is closed. */
 export const SKIPPED_BYTES_MAX: number = 512 * MIB;
-/** A command with too many arguments is read past, too; beyond so many the connection is closed. */
+/** A command with too many arguments is also skipped. Above this count the connection is closed. */
 const SKIPPED_ARGS_MAX: number = 1024 * 1024;
-/** Arguments of a command that a client may send before it has said who it is, as in Redis. */
+/** The maximum number of arguments from an unauthenticated client, as in Redis. */
 const STRANGER_ARGS_MAX = 10;
-/** Bytes of one argument that a client may send before it has said who it is, as in Redis. */
+/** The maximum length of an argument from an unauthenticated client, as in Redis. */
 export const STRANGER_ARG_BYTES_MAX: number = 16 * KIB;
-/** Each connection may hold so much of an incomplete command without asking: what one read of a socket brings. */
+/**
+ * Each connection may buffer this much of a partial command outside the shared budget. It is the size of one socket
+ * read.
+ */
 export const INPUT_BYTES_FREE: number = 64 * KIB;
 
-/** What `next` found. */
+/** The results of `RequestParser.next`. */
 export const Parsed = {
-  /** The rest has not arrived. */
+  /** More input is needed. */
   more: 0,
-  /** A command: `argCount`, `source`, `from`, `to`, `arg` describe it until the next call of `next`. */
+  /** A complete command. `argCount`, `source`, `from`, `to` and `arg` describe it until the next call of `next`. */
   command: 1,
-  /** A command beyond a limit, which is read past. `problem` says which; the stream stays usable. */
+  /** A command that exceeds a limit, and is skipped. `problem` names the limit. The connection stays usable. */
   refused: 2,
-  /** Not RESP: the stream has lost its place. `problem` says why; there is no way on. */
+  /** A protocol error, which `problem` describes. The connection must be closed. */
   broken: 3,
-  /** A command too large for a stranger, who may turn out to be none; it is read past as well. */
+  /**
+   * A command that is too large for an unauthenticated client arrived while the ACL users were loading. It is skipped.
+   */
   early: 4,
 } as const;
 export type Parsed = (typeof Parsed)[keyof typeof Parsed];
 
-/** Memory for incomplete commands that all connections share. */
+/** The memory budget for partial commands, which all connections share. */
 export interface InputBudget {
-  /** False when there is not so much left. */
+  /** Reserves memory. Returns false if not enough is left. */
   take(bytes: number): boolean;
   give(bytes: number): void;
 }
 
-/** Whether strangers may stay such. */
+/** Tells the parser whether authentication is known to be required. */
 export interface Admission {
-  /** Somebody without a password will perhaps be let in, when it is known who may. */
+  /** The ACL users are still loading, and may turn out to allow clients without a password. */
   readonly mayBeOpen: boolean;
 }
 
@@ -58,44 +63,46 @@ const MINUS = 0x2d;
 const INCOMPLETE = -1;
 const NEGATIVE = -2;
 const MALFORMED = -3;
-/** More digits than any allowed number has. */
+/** No valid count or length has more digits than this. */
 const DIGITS_MAX = 10;
 
 /**
- * Commands out of a client's byte stream, one at a time, so that the connection decides when to take the next.
+ * An incremental RESP parser. It returns one command at a time, so that the connection decides when to take the next.
  *
- * A command within one chunk is parsed where it lies. Chunks are given for keeps: views of them stay valid, bytes that
- * were parsed are never overwritten. What was parsed of an incomplete command is not parsed again when more arrives.
+ * A command that lies within one chunk is parsed in place. The parser owns the chunks and never overwrites parsed
+ * bytes, so views of them stay valid. The parsed part of a partial command is not parsed again when more input arrives.
  */
 export class RequestParser {
-  /** The client has not said who it is: whoever may be anybody may send only little. */
+  /** The client has not authenticated, so smaller limits apply. */
   stranger = false;
   readonly #budget: InputBudget;
   readonly #admission: Admission;
   #charged = 0;
   #bytes: Uint8Array = EMPTY_BYTES;
-  /** First byte of the command; `#at` is the first that is not parsed, `#end` the first that has not arrived. */
+  /** The command's first byte. `#at` is the first unparsed byte, and `#end` is the end of the input. */
   #start = 0;
   #at = 0;
   #end = 0;
-  /** `#bytes` was allocated here, so there may be room behind `#end`. */
+  /** The parser allocated `#bytes`, so there may be spare capacity after `#end`. */
   #owned = false;
-  /** Arguments still to come; 0 between commands. */
+  /** The number of arguments still expected. It is 0 between commands. */
   #missing = 0;
-  /** Length of the argument whose header was read; -1: none. */
+  /** The length of the argument whose header has been read, or -1. */
   #bulkBytes = -1;
-  /** From, to of each argument, relative to `#base` in `#source`; only the first `#argCount` pairs count. */
+  /**
+   * The start and end of each argument, relative to `#base` in `#source`. Only the first `#argCount` pairs are valid.
+   */
   readonly #bounds: number[] = [];
   #argCount = 0;
   #source: Uint8Array = EMPTY_BYTES;
-  /** Of `#source`, once it was asked for. An array looks for its own outside of JavaScript each time. */
+  /** Caches `#source.buffer`, because that getter calls into native code each time. */
   #sourceBuffer: ArrayBufferLike | undefined;
   #base = 0;
-  /** The command was refused, and what is left of it is read past. */
+  /** The command was rejected, and its remainder is being skipped. */
   #skipping = false;
-  /** Bytes of the present argument that are still to be read past, its line end included. */
+  /** The bytes of the current argument that are still to be skipped, including its line ending. */
   #skipBytes = 0;
-  /** Set by `push`, reported by `next`. */
+  /** An error that `push` found and that `next` has yet to report. */
   #refusal: string | undefined;
   #problem = "";
 
@@ -104,17 +111,17 @@ export class RequestParser {
     this.#admission = admission;
   }
 
-  /** Nothing has arrived of a next command. */
+  /** Whether no part of another command has arrived. */
   get empty(): boolean {
     return this.#start === this.#end && this.#missing === 0;
   }
 
-  /** Bytes that have arrived of commands that were not taken. */
+  /** The size of the input that has not been returned as commands yet. */
   get bufferedBytes(): number {
     return this.#end - this.#start;
   }
 
-  /** Memory that the parser holds beyond `bufferedBytes`. */
+  /** The buffer capacity in addition to `bufferedBytes`. */
   get spareBytes(): number {
     return this.#owned ? this.#bytes.length - (this.#end - this.#start) : 0;
   }
@@ -140,7 +147,7 @@ export class RequestParser {
     return this.#base + (this.#bounds[arg * 2 + 1] as number);
   }
 
-  /** A view; it stays valid. */
+  /** Returns a view of the argument, which stays valid. */
   arg(arg: number): Uint8Array {
     const from = this.from(arg);
     this.#sourceBuffer ??= this.#source.buffer;
@@ -153,7 +160,7 @@ export class RequestParser {
     this.#sourceBuffer = undefined;
   }
 
-  /** Takes the chunk over. */
+  /** Takes ownership of the chunk. */
   push(chunk: Uint8Array): void {
     if (this.#start === this.#end) {
       this.#release();
@@ -165,7 +172,7 @@ export class RequestParser {
     }
     if (!this.#owned || this.#end + chunk.length > this.#bytes.length) {
       let room = this.#roomFor(chunk);
-      // Between commands there is nothing to refuse; the connection keeps further input in its backlog.
+      // Between commands there is nothing to reject. The connection keeps further input in its backlog.
       if (!this.#charge(room) && this.#missing > 0) {
         this.#refuse("too much is arriving on all connections at once; try again");
         this.#refusal = this.#problem;
@@ -179,7 +186,7 @@ export class RequestParser {
     this.#end += chunk.length;
   }
 
-  /** Gives the memory back, and forgets what has arrived. */
+  /** Releases the memory, and discards the buffered input. */
   close(): void {
     this.#release();
     this.#bytes = EMPTY_BYTES;
@@ -196,10 +203,10 @@ export class RequestParser {
     }
     for (;;) {
       if (this.#missing === 0) {
-        // `push` may have refused a command whose last argument had arrived: there is nothing left of it to read past.
+        // `push` may have rejected a command whose last argument had already arrived, which leaves nothing to skip.
         this.#skipping = false;
         if (this.#at === this.#end) {
-          // A client may be idle for long, and what it sent keeps memory that others use, too.
+          // Drop the chunk. It may be a view of a shared buffer, which an idle client would keep alive.
           this.close();
           this.#pointInto(EMPTY_BYTES);
           return Parsed.more;
@@ -254,7 +261,7 @@ export class RequestParser {
     return Parsed.command;
   }
 
-  /** Reads past what is left of a refused command, keeping nothing. */
+  /** Skips the remainder of a rejected command without buffering it. */
   #skip(): Parsed {
     while (this.#missing > 0) {
       if (this.#skipBytes === 0) {
@@ -268,7 +275,7 @@ export class RequestParser {
     return Parsed.command;
   }
 
-  /** Drops what has arrived of the present argument; true when that was its end. */
+  /** Discards the part of the current argument that has arrived. Returns true if that completes the argument. */
   #skipArrived(): boolean {
     const here = Math.min(this.#skipBytes, this.#end - this.#at);
     this.#at += here;
@@ -301,7 +308,7 @@ export class RequestParser {
     return Parsed.command;
   }
 
-  /** The number in the line at `#at`, behind its type byte; moves behind the line. */
+  /** Parses the number after the type byte at `#at`, and advances past the line. */
   #header(): number {
     const bytes = this.#bytes;
     const first = this.#at + 1;
@@ -323,7 +330,7 @@ export class RequestParser {
     return value;
   }
 
-  /** A count below zero announces nothing, as 0 does, and Redis goes on behind it; a length below zero is refused. */
+  /** Redis ignores a negative argument count, like a count of 0. The caller rejects a negative bulk length. */
   #negativeHeader(at: number): number {
     if (this.#bytes[at] !== MINUS) return MALFORMED;
     const line = this.#bytes.subarray(at, Math.min(this.#end, at + INT64_TEXT_BYTES_MAX + 2));
@@ -336,7 +343,7 @@ export class RequestParser {
     return NEGATIVE;
   }
 
-  /** Undefined for an empty line, which says nothing. */
+  /** Parses an inline command. Returns undefined for an empty line. */
   #inline(): Parsed | undefined {
     const lineEnd = this.#bytes.subarray(0, this.#end).indexOf(LF, this.#start);
     const length = (lineEnd < 0 ? this.#end : lineEnd) - this.#start;
@@ -352,7 +359,8 @@ export class RequestParser {
       this.#problem = tooManyArguments(args.length);
       return Parsed.refused;
     }
-    // A browser can be made to send an HTTP request here, with commands in its body.
+    // Protects against cross-protocol scripting: a browser can be made to send an HTTP request with commands in its
+    // body.
     if (HTTP.test(latin1(first))) return this.#broken("this is not an HTTP server");
     this.#pointInto(new Uint8Array(first.buffer));
     this.#base = 0;
@@ -364,7 +372,7 @@ export class RequestParser {
     return Parsed.command;
   }
 
-  /** Begins to read past the command that has begun. */
+  /** Rejects the current command, and starts to skip it. */
   #refuse(problem: string): Parsed {
     this.#problem = problem;
     this.#skipping = true;
@@ -374,7 +382,10 @@ export class RequestParser {
     return Parsed.refused;
   }
 
-  /** Refuses a command of a stranger. Who is one only because the node has just started keeps the connection, and may try again. */
+  /**
+   * Rejects an oversized command from an unauthenticated client. While the ACL users are loading, the client keeps its
+   * connection and may try again.
+   */
   #tooMuch(problem: string): Parsed {
     if (!this.#admission.mayBeOpen) return this.#broken(problem);
     this.#refuse(problem);
@@ -386,7 +397,7 @@ export class RequestParser {
     return Parsed.broken;
   }
 
-  /** Accounts for a buffer of so many bytes; false when there is no memory left for it. */
+  /** Reserves memory for a buffer of this size. Returns false if the shared budget is exhausted. */
   #charge(room: number): boolean {
     const charge = this.#skipping ? 0 : Math.max(0, room - INPUT_BYTES_FREE);
     if (charge > this.#charged && !this.#budget.take(charge - this.#charged)) return false;
@@ -395,18 +406,18 @@ export class RequestParser {
     return true;
   }
 
-  /** How large a buffer the command that has begun gets when this chunk of it arrives. */
+  /** Returns the buffer size for the current command once this chunk is added. */
   #roomFor(chunk: Uint8Array): number {
     const needed = this.#end - this.#start + chunk.length;
     const parsed = this.#at - this.#start;
-    // A buffer that ended with the present argument would be copied again for each of many arguments.
+    // A buffer that ended with the current argument would be copied again for each of many arguments.
     const endsHere = this.#bulkBytes >= 0 && (this.#missing === 1 || this.#bulkBytes > parsed);
     const whole = endsHere ? parsed + this.#bulkBytes + 2 : COMMAND_BYTES_MAX;
-    // Doubling keeps the copying linear. A header's word alone is not enough to take memory.
+    // Doubling keeps the copying linear. A length in a header is not enough to reserve memory: the bytes must arrive.
     return Math.max(needed, Math.min(whole, needed * 2));
   }
 
-  /** Moves the command that has begun into a buffer of our own. */
+  /** Moves the current command into a buffer that the parser owns. */
   #makeRoom(room: number): void {
     const bytes = new Uint8Array(room);
     bytes.set(this.#bytes.subarray(this.#start, this.#end));

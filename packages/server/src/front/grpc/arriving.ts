@@ -9,31 +9,31 @@ import {
 } from "./limits.ts";
 
 /**
- * What grpc-js keeps of a call, by its own names: it tells nobody of a message before that is complete. The version is
- * pinned, and tests send messages that never are.
+ * Private fields of a grpc-js call. The library's API does not expose partially received messages. The library version
+ * is pinned, and tests send messages that never complete.
  */
 interface CallOfLibrary {
   readonly stream: ServerHttp2Stream;
   readonly decoder: { write(part: Buffer): Buffer[] };
 }
 
-/** A call whose client has not said that it sends no more. */
+/** A call whose client has not finished sending. */
 interface Arrival {
   readonly call: ServerInterceptingCallInterface;
   bytes: number;
-  /** At the last look; undefined: it began since. */
+  /** The value of `bytes` at the previous check. Undefined if the call started after that check. */
   bytesSeen: number | undefined;
 }
 
 /**
- * Bounds what calls hold before their clients have sent everything: together in memory, and each in time. Who sends a part
- * of a message and stops would keep it for as long as the connection lasts.
+ * Bounds the total memory of partially received requests, and the time that each may stall. Otherwise a client that
+ * sends part of a message and stops would hold that memory until it disconnects.
  */
 export class Arriving {
   readonly #arrivals = new Set<Arrival>();
   #bytes = 0;
 
-  /** `call`: as the library gives it to the first interceptor. */
+  /** `call` must be the object that grpc-js passes to the first interceptor. */
   watch(call: ServerInterceptingCallInterface): void {
     const { stream, decoder } = call as unknown as CallOfLibrary;
     assert(typeof stream.close === "function" && typeof decoder.write === "function", "grpc-js reads as it did");
@@ -41,7 +41,7 @@ export class Arriving {
     this.#arrivals.add(arrival);
     const write = decoder.write.bind(decoder);
     decoder.write = (part) => {
-      // What is thrown here ends the call with RESOURCE_EXHAUSTED.
+      // An exception thrown here ends the call with RESOURCE_EXHAUSTED.
       if (this.#arrivals.has(arrival)) this.#grow(arrival, part.length + ARRIVING_PART_OVERHEAD_BYTES);
       return write(ownMemory(part));
     };
@@ -50,8 +50,8 @@ export class Arriving {
     };
     stream.once("end", over);
     stream.once("close", over);
-    // A call that was ended early keeps its parts until its stream is closed, which the client need not do. Not at once: the
-    // status would not be sent.
+    // A call that was ended early keeps its fragments until its stream is closed, which the client may never do.
+    // Closing the stream synchronously would lose the status.
     stream.once("finish", () => {
       if (this.#arrivals.has(arrival)) setImmediate(() => stream.close());
     });
@@ -66,7 +66,10 @@ export class Arriving {
     }
   }
 
-  /** Every UNFINISHED_CHECK_MS: ends the calls of which less than UNFINISHED_BYTES_MIN has come since the last time. */
+  /**
+   * Must be called every UNFINISHED_CHECK_MS. Ends the calls that received less than UNFINISHED_BYTES_MIN since the
+   * last check.
+   */
   look(): void {
     for (const arrival of this.#arrivals) {
       const { call, bytes, bytesSeen } = arrival;
@@ -80,7 +83,7 @@ export class Arriving {
   }
 }
 
-/** A part is a view of all that one read of the socket brought: a byte could keep 64 KiB. */
+/** Copies a fragment, which is a view of a whole socket read. Otherwise a single byte could keep 64 KiB alive. */
 function ownMemory(part: Buffer): Buffer {
   const own = Buffer.allocUnsafeSlow(part.length);
   part.copy(own);

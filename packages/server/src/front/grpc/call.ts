@@ -3,33 +3,36 @@ import { SESSION_ERROR } from "../../core/machine/index.ts";
 import type { Entrant, Inflight } from "./inflight.ts";
 import { RETRY_MS } from "./limits.ts";
 
-/** The command did not and will not take effect, and another time it may: a leader is being elected, a slot is moving. */
+/** Errors that mean that the command had no effect and may succeed later, for example after a leader election. */
 const RETRYABLE: ReadonlySet<string> = new Set(["CLUSTERDOWN", "TRYAGAIN", "LOADING"]);
 const INDETERMINATE = "INDETERMINATE";
 
-/** What a call asks the node to do. */
+/** The work that a call asks the node to do. */
 export interface Work {
-  /** Of what it carries. */
+  /** The size of the arguments. */
   readonly bytes: number;
   readonly isWrite: boolean;
-  /** It takes effect once, however often it is run. */
+  /** The write has a sequence number in a session, so it takes effect once however often it is run. */
   readonly isNumbered: boolean;
-  /** `complete` may be called at once. */
+  /** Makes one attempt. `complete` may be called synchronously. */
   run(complete: (reply: Reply) => void): void;
 }
 
-/** Who asked. It is ended once, in one of the three ways; not after `abandon`. */
+/** Receives the outcome of a call. Exactly one outcome is reported, or none after `abandon`. */
 export interface Caller {
   answer(reply: Reply): void;
-  /** So many calls are open that this one was never begun. */
+  /** The call never started, because too many calls are in flight. */
   exhausted(text: string): void;
-  /** Asked before each attempt that is not made at once. What refuses the call, if it may not be made any more. */
+  /**
+   * Called before each attempt of a call that had to wait. If the call is no longer allowed, it returns a function that
+   * rejects the call.
+   */
   refusal(): (() => void) | undefined;
 }
 
 /**
- * Does a call's work within a deadline, trying again as long as the node says that nothing was done.
- * At the deadline a write that is under way has an unknown outcome, and the answer says so.
+ * Runs a call's work within a deadline, and retries as long as the node reports that nothing was done. A write that is
+ * still in flight at the deadline has an unknown outcome, and the reply says so.
  */
 export class DeadlineCall implements Entrant {
   readonly #work: Work;
@@ -38,16 +41,19 @@ export class DeadlineCall implements Entrant {
   readonly #timeoutMs: number;
   readonly #deadline: NodeJS.Timeout;
   #retry: NodeJS.Timeout | undefined;
-  /** False: it waits for its turn. */
+  /** False while the call waits in the queue. */
   #begun = false;
-  /** The node works on it. It keeps its place in `inflight` until the node is done, whoever still waits for the answer. */
+  /**
+   * The node is executing an attempt. The call counts as in flight until that ends, even if its client has stopped
+   * waiting.
+   */
   #atNode = false;
-  /** Why nothing has been done so far. */
+  /** The last retryable error. */
   #notDone: Reply | undefined;
-  /** Nobody knows what became of an attempt. */
+  /** The error of an attempt whose outcome is unknown. */
   #unknown: Reply | undefined;
   #over = false;
-  /** What was allowed when it came may not be any more. */
+  /** The call has waited, so its permissions must be checked again. */
   #late = false;
 
   constructor(work: Work, inflight: Inflight, timeoutMs: number, caller: Caller) {
@@ -74,7 +80,10 @@ export class DeadlineCall implements Entrant {
     this.#execute();
   }
 
-  /** The caller has gone away: nothing is asked for again. What is under way goes on. False: it was over already. */
+  /**
+   * Stops retrying because the client has cancelled. An attempt in flight continues. Returns false if the call had
+   * already ended.
+   */
   abandon(): boolean {
     if (this.#over) return false;
     this.#end();
@@ -85,7 +94,7 @@ export class DeadlineCall implements Entrant {
     const refuse = this.#late ? this.#caller.refusal() : undefined;
     if (refuse !== undefined) {
       this.#end();
-      // A refusal would say that nothing was done.
+      // After an attempt with an unknown outcome, a rejection would wrongly claim that nothing was done.
       if (this.#unknown === undefined) refuse();
       else this.#caller.answer(this.#unknown);
       return;
@@ -108,7 +117,7 @@ export class DeadlineCall implements Entrant {
       return;
     }
     this.#end();
-    // The session ended meanwhile, and with it what was known of the attempt before.
+    // If the session has expired meanwhile, the outcome of the earlier attempt is still unknown.
     const isLost = reply.type === "error" && reply.kind === SESSION_ERROR.unknown;
     this.#caller.answer(isLost ? (this.#unknown ?? reply) : reply);
   }
@@ -123,7 +132,7 @@ export class DeadlineCall implements Entrant {
     this.#end();
     if (!this.#begun) this.#caller.exhausted(exhausted);
     else if (this.#unknown !== undefined) this.#caller.answer(this.#unknown);
-    // "No leader" is of the last way that a numbered write took through the cluster, and it may have taken several.
+    // A write in a session may have been sent along several routes, and "no leader" describes only the last of them.
     else if (this.#notDone !== undefined && !this.#work.isNumbered) this.#caller.answer(this.#notDone);
     else if (this.#work.isWrite) this.#caller.answer(this.#unknownOutcome());
     else this.#caller.answer(errorReply("TIMEOUT", `no answer within ${this.#timeoutMs} ms; try again`));

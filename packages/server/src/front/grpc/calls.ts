@@ -10,43 +10,43 @@ import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, INFLIGHT_DEFAULT } from "./limits
 import { strangerStatus } from "./stranger-status.ts";
 
 export interface CallOptions {
-  /** For calls that bring no deadline of their own. Leader changes and unreachable nodes are waited out within it. */
+  /** The deadline for calls that have none. Until the deadline, a call waits for elections and unreachable nodes. */
   readonly defaultDeadlineMs?: number | undefined;
-  /** Calls given to the node at once; others wait, and beyond a bound get RESOURCE_EXHAUSTED. */
+  /** The maximum number of calls in flight. Further calls wait in a bounded queue, or fail with RESOURCE_EXHAUSTED. */
   readonly inflightMax?: number | undefined;
-  /** Who may do what; undefined: everybody everything. */
+  /** The ACL users. If undefined, every call is allowed. */
   readonly access?: Access | undefined;
-  /** Told of every call when it is over. */
+  /** Called when a call has finished. */
   readonly onCall?: ((call: FinishedCall) => void) | undefined;
 }
 
-/** What may be logged of a call: nothing of what it carried. */
+/** The facts about a call that may be logged. They include no keys or values. */
 export interface FinishedCall {
-  /** Of `KVStore` its name alone; of the others with the service: `sherd.v1.Store/Get`. */
+  /** The method name. It includes the service, as in `sherd.v1.Store/Get`, except for `KVStore`. */
   readonly method: string;
   readonly keyBytes: number;
-  /** `ok`, `missing`, the first word of the error, or a status of gRPC (`CANCELLED`, `RESOURCE_EXHAUSTED`). */
+  /** `ok`, `missing`, the first word of the error, or a gRPC status such as `CANCELLED` or `RESOURCE_EXHAUSTED`. */
   readonly result: string;
   readonly ms: number;
 }
 
-/** What of a call of any kind matters here. */
+/** The members that unary and streaming calls have in common. */
 export type AnyCall = Pick<ServerUnaryCall<unknown, unknown>, "metadata" | "getPeer" | "getDeadline">;
 
-/** Why a call was not begun. */
+/** The reason why a call was rejected before it started. */
 export interface Refusal {
   readonly code: status;
   readonly details: string;
 }
 
-/** Who waits for a command. One of the two is called, once; none after `abandon`. */
+/** Receives the outcome of a command. Exactly one method is called, or none after `abandon`. */
 export interface Asker {
-  /** `isValid`: false when no state could make the command valid. */
+  /** `isValid` is false if the command is invalid regardless of the data. */
   answer(reply: Reply, isValid: boolean): void;
   refuse(refusal: Refusal): void;
 }
 
-/** Runs commands for calls: who may, how many at once, and for how long. The same for all services with keys. */
+/** Runs the commands of all data services, and enforces permissions, the limit on calls in flight, and deadlines. */
 export class Calls {
   readonly #node: NodeApi;
   readonly #options: CallOptions;
@@ -60,12 +60,15 @@ export class Calls {
     this.#inflight = new Inflight(options.inflightMax ?? INFLIGHT_DEFAULT);
   }
 
-  /** Undefined: it is over already. */
+  /** Runs a command. Returns undefined if the call has already ended. */
   run(call: AnyCall, command: Command, asker: Asker): DeadlineCall | undefined {
     return this.do(call, command, (user) => this.#commandWork.of(command, call.getPeer(), user), asker);
   }
 
-  /** Does anything that users may do if they may run this command. `user`: who does, at the time; undefined: there are none. */
+  /**
+   * Runs any work under the ACL permissions of the given command. `user` returns the current user, or undefined without
+   * ACLs.
+   */
   do(
     call: AnyCall,
     { spec, args }: Pick<Command, "spec" | "args">,
@@ -101,7 +104,9 @@ export class Calls {
     return found !== undefined && "code" in found ? found : undefined;
   }
 
-  /** As a connection's commands are checked: by `authorization: Basic` in the metadata, or as the default user's. */
+  /**
+   * Authenticates the call by its `authorization: Basic` metadata, or as the default user, and checks the ACL rules.
+   */
   #userOf(call: AnyCall, spec: CommandSpec, args: readonly Uint8Array[]): User | Refusal | undefined {
     const { access } = this.#options;
     if (access === undefined) return undefined;
@@ -114,13 +119,13 @@ export class Calls {
     return { code: status.PERMISSION_DENIED, details: `the user has no permissions to ${what}` };
   }
 
-  /** To be told how the call ended. */
+  /** Starts timing a call, and returns the function to call with its result. */
   begin(method: string, keyBytes: number): (result: string) => void {
     const fromMs = performance.now();
     return (result) => this.#options.onCall?.({ method, keyBytes, result, ms: performance.now() - fromMs });
   }
 
-  /** How long it may take from here on. */
+  /** Returns the time that is left until the call's deadline. */
   timeoutOf(call: AnyCall): number {
     const deadline = call.getDeadline();
     const atMs = deadline instanceof Date ? deadline.getTime() : deadline;
@@ -129,7 +134,7 @@ export class Calls {
   }
 }
 
-/** The result of a call in a word, for logs and metrics. */
+/** Returns a one-word result, for logs and metrics. */
 export function resultOf(reply: Reply): string {
   if (reply.type === "error") return reply.kind;
   return reply.type === "nil" ? "missing" : "ok";

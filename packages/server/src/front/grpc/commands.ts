@@ -1,7 +1,7 @@
 import { utf8Bytes } from "../../core/base/index.ts";
 import { type CommandSpec, commandByName, findSubcommand } from "../../core/command/index.ts";
 
-/** What calls are to the store, and to the rules of users. */
+/** Looks up the Redis command as which a call is executed and checked against ACL rules. */
 function command(name: string, subcommand?: string): CommandSpec {
   const named = commandByName(utf8Bytes(name));
   const spec = named && subcommand !== undefined ? findSubcommand(named, utf8Bytes(subcommand)) : named;

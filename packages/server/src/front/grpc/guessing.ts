@@ -3,11 +3,13 @@ import { AUTH_FAILURES_MAX } from "../../core/base/index.ts";
 
 interface Peer {
   readonly socket: Socket;
-  /** Wrong passwords since the last right one: a proxy may carry the calls of many over one connection. */
+  /**
+   * The number of wrong passwords since the last correct one. A proxy may send many users' calls over one connection.
+   */
   failures: number;
 }
 
-/** The port's connections, by where they come from: one that brings too many wrong passwords is closed, as in RESP. */
+/** Closes connections that send too many wrong passwords, as the RESP ports do. */
 export class Guessing {
   readonly #peers: Map<string, Peer> = new Map();
 
@@ -20,7 +22,7 @@ export class Guessing {
     });
   }
 
-  /** `peer`: as a call names it. */
+  /** `peer` is the result of the call's `getPeer`. */
   right(peer: string): void {
     const known = this.#peers.get(peer);
     if (known !== undefined) known.failures = 0;
@@ -30,7 +32,7 @@ export class Guessing {
     const known = this.#peers.get(peer);
     if (known === undefined) return;
     known.failures += 1;
-    // What this turn answers still leaves.
+    // Wait one event-loop iteration, so that the pending replies are still sent.
     if (known.failures === AUTH_FAILURES_MAX) setImmediate(() => known.socket.destroy());
   }
 }

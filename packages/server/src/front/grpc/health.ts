@@ -15,21 +15,21 @@ interface HealthResponse {
   readonly status: number;
 }
 
-/** By `grpc.health.v1.HealthCheckResponse.ServingStatus`. */
+/** The values of `grpc.health.v1.HealthCheckResponse.ServingStatus`. */
 const SERVING: HealthResponse = { status: 1 };
 const NOT_SERVING: HealthResponse = { status: 2 };
 const SERVICE_UNKNOWN: HealthResponse = { status: 3 };
 
 /**
- * `grpc.health.v1`: serving means what `/readyz` means. Not the npm package: that keeps every name that was ever watched
- * in memory, and the streams of its watchers hold up the closing of the node.
+ * The service `grpc.health.v1`. SERVING means the same as `/readyz`. The npm package is not used because it keeps every
+ * name that was ever watched in memory, and its watch streams delay the node's shutdown.
  */
 export class Health {
   readonly #ready: () => boolean;
   readonly #watchers: Watchers<HealthResponse> = new Watchers();
   #closed = false;
 
-  /** `names`: of the services that serve when the node is ready. */
+  /** `names` are the services that report SERVING when the node is ready. */
   constructor(server: Server, proto: Proto, names: Iterable<string>, ready: () => boolean) {
     this.#ready = ready;
     const known: ReadonlySet<string> = new Set(["", ...names]);
@@ -42,7 +42,7 @@ export class Health {
     server.addService(proto.services.get("grpc.health.v1.Health") as ServiceDefinition, { Check, Watch });
   }
 
-  /** Tells all who watch that calls should go elsewhere, and ends their streams. */
+  /** Sends NOT_SERVING to all watchers, and ends their streams. */
   close(): void {
     this.#closed = true;
     this.#watchers.close();

@@ -1,14 +1,16 @@
 /**
- * grpc: the services of `sherd.v1` (`proto/sherd.proto`, in `v1`) and the older `KVStore` (`proto/kvstore.proto`), with gRPC's own of
- * health and reflection beside them. `calls.ts` runs the commands of both.
+ * grpc: the `sherd.v1` services (`proto/sherd.proto`, implemented in `v1`), the older `KVStore` service
+ * (`proto/kvstore.proto`), and the standard health and reflection services. `calls.ts` runs their commands through
+ * `core/dispatch`.
  *
  * Invariants
- * - A failed read is never "missing": that is said only when the store said that there is no key.
- * - A write succeeds only when it is acknowledged. When that is unknown the answer says so: INDETERMINATE, or the status UNKNOWN.
- * - Values come back byte for byte.
- * - Calls given to the node at once, and those that wait, are bounded in number and bytes, whoever still waits for them.
+ * - A failed read is never reported as a missing key.
+ * - A write succeeds only when it is acknowledged. An unknown outcome is reported as INDETERMINATE, or as the status
+ *   UNKNOWN.
+ * - Values are returned byte for byte.
+ * - Calls in flight and queued calls are bounded in number and in bytes, even after their clients have cancelled.
  *
- * It does not: retry what may have been done; the node does that, in its own sessions.
+ * It does not: retry a write that may have taken effect, unless the write has a sequence number in a session.
  */
 export type { CallOptions, FinishedCall } from "./calls.ts";
 export { type GrpcOptions, startGrpc } from "./server.ts";

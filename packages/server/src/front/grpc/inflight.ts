@@ -1,18 +1,15 @@
 import { assert } from "../../core/base/index.ts";
 import { INFLIGHT_BYTES_MAX, WAITING_BYTES_MAX, WAITING_MAX } from "./limits.ts";
 
-/** A call that takes part in the bound. */
+/** A call that counts against the limit. */
 export interface Entrant {
-  /** Of its key and value. */
+  /** The size of the call's keys and values. */
   readonly bytes: number;
-  /** There is room: it may begin. Never called after `leave`. */
+  /** Called when the call may start. It is never called after `leave`. */
   begin(): void;
 }
 
-/**
- * Bounds the calls that are given to the node at once, by number and by bytes. Those beyond wait in the order they
- * came, in a bounded queue.
- */
+/** Bounds the calls in flight by number and by bytes. Further calls wait in a bounded FIFO queue. */
 export class Inflight {
   readonly #max: number;
   readonly #running = new Set<Entrant>();
@@ -25,12 +22,12 @@ export class Inflight {
     this.#max = max;
   }
 
-  /** For the one who is turned away. */
+  /** The error message for a rejected call. */
   get full(): string {
     return `${this.#running.size} calls are open on this node and ${this.#waiting.size} wait; nothing was done, try again later or raise --max-inflight`;
   }
 
-  /** False: there is no room even to wait. */
+  /** Starts or queues the call. Returns false if the queue is full. */
   enter(entrant: Entrant): boolean {
     const { bytes } = entrant;
     if (this.#waiting.size > 0 || !this.#hasRoom(bytes)) {
@@ -43,7 +40,7 @@ export class Inflight {
     return true;
   }
 
-  /** The node has nothing of the call any more, or it never began. */
+  /** Removes a call that the node has finished, or that never started. */
   leave(entrant: Entrant): void {
     if (this.#running.delete(entrant)) {
       this.#runningBytes -= entrant.bytes;
@@ -53,13 +50,13 @@ export class Inflight {
     const waited = this.#waiting.delete(entrant);
     assert(waited, "a call leaves once");
     this.#waitingBytes -= entrant.bytes;
-    // It may have been the first in the queue, too large for the room that there was.
+    // The call may have been at the head of the queue, where it blocked smaller calls.
     this.#drain();
   }
 
   #hasRoom(bytes: number): boolean {
     if (this.#running.size >= this.#max) return false;
-    // Alone, any call may run.
+    // A call of any size may run alone.
     return this.#running.size === 0 || this.#runningBytes + bytes <= INFLIGHT_BYTES_MAX;
   }
 
@@ -69,7 +66,7 @@ export class Inflight {
     entrant.begin();
   }
 
-  /** A call that ends while it begins comes back here; the loop goes on, instead of the stack growing. */
+  /** Starts queued calls. One that completes synchronously re-enters this method, so a flag prevents recursion. */
   #drain(): void {
     if (this.#draining) return;
     this.#draining = true;

@@ -15,7 +15,7 @@ import {
 const NOT_UTF8 = err("the key or value is not UTF-8, which the strings of this service must be");
 const VALUE_NOT_UTF8 = err("the value is not UTF-8, so this service cannot carry it; read it over RESP");
 
-/** `ERROR: ` and what a RESP client would read; ERR itself says nothing and is left out. */
+/** Returns `ERROR: ` followed by the RESP error text. The generic prefix ERR is left out. */
 function errorText(reply: Reply): Uint8Array {
   const error: ErrorReply =
     reply.type === "error" ? reply : errorReply("ERR", `unexpected answer of type ${reply.type}`);

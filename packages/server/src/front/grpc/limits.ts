@@ -1,62 +1,69 @@
-/** Bounds of the gRPC port, with their reasons. */
+/** The limits of the gRPC port. */
 
 import { INPUT_BYTES_MAX, SMALL_SLOT_KEYS, VALUE_BYTES_MAX } from "../../core/base/index.ts";
 import { INPUT_BYTES_FREE } from "../../core/resp/index.ts";
 
 const MIB = 1024 * 1024;
 
-/** For calls that bring no deadline of their own: longer than a node waits for a leader (3 s) and an election after it. */
+/** The deadline for calls that have none. It covers the node's wait for a leader (3 s) and one more election. */
 export const DEADLINE_MS_DEFAULT = 5_000;
-/** A timer cannot be set further ahead than 24 days; nobody waits a day for a key. */
+/** The longest deadline. Node's timers cannot be set more than 24 days ahead. */
 export const DEADLINE_MS_MAX = 86_400_000;
-/** After an error that says "not done, try again" the node is asked again so much later. */
+/** The delay before a retry after an error that guarantees that nothing was done. */
 export const RETRY_MS = 50;
 
-/** Calls that the node works on at once. Beyond it, more at once only wait longer inside. */
+/** The default number of calls in flight. More concurrency would only add queueing inside the node. */
 export const INFLIGHT_DEFAULT = 1_024;
-/** Their keys and values together: what is being written is held until it is on the disks. */
+/** The total size of their keys and values. A write is held in memory until it is durable. */
 export const INFLIGHT_BYTES_MAX: number = 64 * MIB;
-/** Calls that wait until one of those ends. Who comes after is turned away at once, instead of waiting in vain. */
+/** The maximum number of queued calls. Further calls are rejected immediately instead of timing out. */
 export const WAITING_MAX = 4_096;
 export const WAITING_BYTES_MAX: number = 64 * MIB;
-/** Connections of the port: each carries many calls, so a client has one or a few. Further ones are closed. */
+/**
+ * The maximum number of connections. Calls are multiplexed, so a client needs only a few. Further connections are
+ * closed.
+ */
 export const GRPC_CONNECTIONS_MAX = 4_096;
-/** Calls open on one connection; a client's library keeps further ones back by itself. */
+/** The maximum number of concurrent calls on one connection. Client libraries queue further calls themselves. */
 export const STREAMS_PER_CONNECTION_MAX = 256;
-/** A connection is asked for a sign of life so often, and given up when none comes: its client may be gone without a word. */
+/** The keepalive interval. A connection whose client does not answer the ping is closed. */
 export const KEEPALIVE_MS = 20_000;
 export const KEEPALIVE_ANSWER_MS = 10_000;
-/** A value that is a little too large arrives and is refused in words; one beyond this is refused by gRPC itself. */
+/**
+ * A value slightly over the limit is received and gets a clear error. grpc-js itself rejects messages above this size.
+ */
 export const RECEIVE_BYTES_MAX: number = VALUE_BYTES_MAX + MIB;
 /**
- * Messages of all calls together whose clients are not done sending, as of commands over RESP; as much again for services that
- * are open to everybody. Beyond it they are refused, ...
+ * The maximum total size of partially received messages, as for RESP. The unauthenticated services have a second budget
+ * of the same size.
  */
 export const ARRIVING_BYTES_MAX: number = INPUT_BYTES_MAX;
-/** ... but for those of which no more than this has come: ... */
+/** A partial message of at most this size counts as small. */
 export const ARRIVING_SMALL_BYTES: number = INPUT_BYTES_FREE;
-/** ... they have so much more, so that who holds large ones does not keep everybody out. */
+/** The extra budget for small messages, so that clients with large partial messages cannot lock out all others. */
 export const ARRIVING_SMALL_BYTES_MAX: number = 64 * MIB;
-/** What a part of a message costs beside its bytes; parts may be as short as one. */
+/** The memory of one fragment of a message in addition to its bytes. A fragment may be a single byte. */
 export const ARRIVING_PART_OVERHEAD_BYTES = 512;
 
-/** Operations of a batch. */
+/** The maximum number of operations in a batch. */
 export const BATCH_OPERATIONS_MAX = 1_000;
-/** ... that run at once: as many as calls of a connection. */
+/** The maximum number of a batch's operations in flight, which equals the number of calls on one connection. */
 export const BATCH_AT_ONCE_MAX: number = STREAMS_PER_CONNECTION_MAX;
-/** Batches that run at once; others wait. Their operations find room to wait for their turn. */
+/** The maximum number of running batches. It is chosen so that all their operations fit into the queue of calls. */
 export const BATCHES_MAX: number = WAITING_MAX / BATCH_AT_ONCE_MAX;
-/** Values in the reply to a batch together: it is one message. */
+/** The maximum total size of the values in a batch's reply, which is one message. */
 export const BATCH_VALUES_BYTES_MAX: number = VALUE_BYTES_MAX;
-/** Keys of a message of Scan, about: a batch has room for all, though the last slot may bring its keys as a whole. */
+/**
+ * The approximate number of keys in a Scan message. They fit into one batch, even if the last slot is returned whole.
+ */
 export const SCAN_KEYS: number = BATCH_OPERATIONS_MAX - SMALL_SLOT_KEYS;
 
-/** Messages of health and reflection, which strangers may send: names of services and symbols. */
+/** The maximum size of a health or reflection request. These need no password, and contain only names. */
 export const OPEN_MESSAGE_BYTES_MAX = 65_536;
-/** Calls without a password that wait until the node has heard whether one is wanted. Further ones are turned away. */
+/** The maximum number of calls without a password that wait for the ACL users to load. Further calls are rejected. */
 export const STRANGERS_WAITING_MAX = 4_096;
 
-/** Streams of one method `Watch`. */
+/** The maximum number of streams of each `Watch` method. */
 export const WATCHERS_MAX = 1_024;
-/** Between two looks at the node while somebody watches: who does is not in a hurry. */
+/** The interval at which the node's state is polled for `Watch` streams. */
 export const WATCH_MS = 500;

@@ -3,16 +3,16 @@ import { assert } from "../../core/base/index.ts";
 import { OPEN_MESSAGE_BYTES_MAX } from "./limits.ts";
 
 /**
- * What grpc-js keeps of a call, by its own names. It has one limit for the messages of all services; without another one
- * for those that need no password, every stream of a stranger could hold a value of megabytes that is never complete. The
- * version is pinned, and a test sends a message that is too large.
+ * Private fields of a grpc-js call. The library has one message size limit for all services. Without a smaller limit
+ * for the services that need no password, each stream of an unauthenticated client could hold megabytes of a message
+ * that never completes. The library version is pinned, and a test sends an oversized message.
  */
 interface CallOfLibrary {
   maxReceiveMessageSize: number;
   readonly decoder: { maxReadMessageLength: number };
 }
 
-/** For calls of services that are open to everybody: bounds their messages, compressed and not. */
+/** Limits the compressed and the uncompressed size of messages to the services that need no password. */
 export const boundedOpenCall: ServerInterceptor = (_method, call) => {
   const inner = call as unknown as CallOfLibrary;
   assert(typeof inner.decoder.maxReadMessageLength === "number", "grpc-js decodes messages as it did");

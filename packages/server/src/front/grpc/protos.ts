@@ -3,18 +3,18 @@ import type { ServiceDefinition } from "@grpc/grpc-js";
 import { loadSync, type PackageDefinition } from "@grpc/proto-loader";
 import { utf8 } from "../../core/base/index.ts";
 
-/** A file of `proto/`, read. It imports no other. */
+/** A loaded file from `proto/`. It must not import other files. */
 export interface Proto {
-  /** Full names of its services, messages and enums, and of the methods of its services. */
+  /** The full names of the file's services, methods, messages and enums. */
   readonly symbols: ReadonlySet<string>;
   readonly services: ReadonlyMap<string, ServiceDefinition>;
-  /** By which the descriptor calls itself: the loader names files after their package. */
+  /** The file name in the descriptor. The loader names files after their package. */
   readonly fileName: string;
   /** A serialized `google.protobuf.FileDescriptorProto`. */
   readonly descriptor: Uint8Array;
 }
 
-/** The same path from src/front/grpc and dist/front/grpc. */
+/** The relative path is the same from src/front/grpc and dist/front/grpc. */
 const pathOf = (name: string): string => fileURLToPath(new URL(`../../../proto/${name}`, import.meta.url));
 
 export function loadProto(name: "sherd.proto" | "kvstore.proto" | "health.proto" | "reflection.proto"): Proto {
@@ -40,7 +40,7 @@ export function loadProto(name: "sherd.proto" | "kvstore.proto" | "health.proto"
   return { symbols, services, fileName: nameIn(descriptor), descriptor };
 }
 
-/** The name is field 1 of a FileDescriptorProto and comes first: its tag, its length (one byte), its bytes. */
+/** The name is field 1 of a FileDescriptorProto and is encoded first: a tag, a one-byte length, and the bytes. */
 function nameIn(descriptor: Uint8Array): string {
   return utf8(descriptor.subarray(2, 2 + (descriptor[1] ?? 0)));
 }

@@ -8,7 +8,7 @@ import {
 import type { Proto } from "./protos.ts";
 
 const NAME = "grpc.reflection.v1.ServerReflection";
-/** What tools asked for before v1, with the same messages. Many still do. */
+/** The service name before v1, with the same messages. Many tools still use it. */
 const NAME_BEFORE = "grpc.reflection.v1alpha.ServerReflection";
 
 interface ReflectionRequest {
@@ -23,8 +23,8 @@ type ReflectionResponse = Record<string, unknown>;
 type Stream = ServerDuplexStream<ReflectionRequest, ReflectionResponse>;
 
 /**
- * The reflection service, for the services of `protos`. Not the npm package @grpc/reflection: that one does not find
- * services without a package name, such as KVStore, and lets a client that does not read fill the memory.
+ * Adds the reflection service for the services of `protos`. The npm package @grpc/reflection is not used because it
+ * misses services without a package name, such as KVStore, and buffers without limit for a client that does not read.
  */
 export function addReflection(server: Server, self: Proto, protos: readonly Proto[]): void {
   const all = [...protos, self];
@@ -68,7 +68,7 @@ function answer(request: ReflectionRequest, protos: readonly Proto[]): Reflectio
       if (!protos.some((proto) => proto.symbols.has(type))) return NOT_FOUND;
       return { all_extension_numbers_response: { base_type_name: type, extension_number: [] } };
     }
-    // Nothing here is extended: proto3 has no extensions.
+    // proto3 has no extensions.
     case "file_containing_extension":
       return NOT_FOUND;
     default:
@@ -80,7 +80,7 @@ const NOT_FOUND: ReflectionResponse = {
   error_response: { error_code: status.NOT_FOUND, error_message: "this node has no such thing" },
 };
 
-/** Full names are written with and without a leading dot. */
+/** Clients send full names with or without a leading dot. */
 const withoutDot = (symbol: string | undefined): string => (symbol ?? "").replace(/^\./, "");
 
 const file = (proto: Proto | undefined): ReflectionResponse =>

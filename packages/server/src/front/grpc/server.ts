@@ -23,7 +23,7 @@ import { addStore } from "./v1/store.ts";
 
 export interface GrpcOptions extends Listen, CallOptions {}
 
-/** Starts the services of `sherd.v1` and `KVStore`, and beside them those of health and reflection. */
+/** Starts the `sherd.v1` and `KVStore` services, and the standard health and reflection services. */
 export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Front> {
   const [proto, kvStoreProto, healthProto] = [
     loadProto("sherd.proto"),
@@ -66,13 +66,15 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
   };
 }
 
-/** Our own server accepts, and does the handshakes, as for every other port; gRPC gets the connections. */
+/**
+ * Accepts connections and does TLS handshakes as every other port does, and then injects the connections into grpc-js.
+ */
 function ownSockets(server: Server, options: Listen, guessing: Guessing): SocketServer {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const leaving = new Leaving();
   const socketOptions = { noDelay: true, ALPNProtocols: ["h2"] };
   return socketServer(options, "gRPC", socketOptions, (socket) => {
-    // gRPC has said its last and waits for the client to close, which one that hangs or has vanished never does.
+    // grpc-js has finished writing and waits for the client to close, which a hung or vanished client never does.
     socket.once("finish", () => leaving.add(socket));
     guessing.opened(socket);
     injector.injectConnection(socket);
@@ -89,7 +91,7 @@ function close(server: Server): Promise<void> {
   });
 }
 
-/** Its connections are closed by gRPC. */
+/** grpc-js closes the established connections. */
 function closeSockets({ server, endHandshakes }: SocketServer): Promise<void> {
   return new Promise((resolve) => {
     server.close(() => resolve());

@@ -2,9 +2,9 @@ import type { ServiceDefinition } from "@grpc/grpc-js";
 import { fromJSON } from "@grpc/proto-loader";
 
 /**
- * `proto/kvstore.proto` with its strings declared as bytes. On the wire both are the same; here it means that a value
- * comes back byte for byte, and that text which is not UTF-8 is seen and refused instead of being replaced silently.
- * A test holds the two against each other.
+ * The schema of `proto/kvstore.proto`, with its strings declared as bytes. The wire format is the same. This way values
+ * are returned byte for byte, and invalid UTF-8 is rejected instead of being replaced silently. A test compares the two
+ * schemas.
  */
 const KVSTORE: Parameters<typeof fromJSON>[0] = {
   nested: {

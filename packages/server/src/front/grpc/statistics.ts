@@ -7,9 +7,9 @@ export interface CountedResult {
   readonly count: number;
 }
 
-/** What became of the calls. Methods and results are words of this program, so there are few. */
+/** Counts calls by method and result. Both come from fixed sets, so the number of counters is bounded. */
 export class GrpcStatistics {
-  /** Those of `KVStore` are shown from the start. */
+  /** The methods of `KVStore` are reported even before their first call. */
   readonly durations: Map<string, DurationHistogram> = new Map(
     ["Get", "Put", "Delete"].map((method) => [method, new DurationHistogram()]),
   );

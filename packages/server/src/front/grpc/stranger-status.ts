@@ -1,6 +1,6 @@
 import { status } from "@grpc/grpc-js";
 
-/** How the call of somebody who may not come in ends. */
+/** Returns the status for a call that could not be authenticated. */
 export function strangerStatus(
   refusal: "unauthenticated" | "loading",
   authorization: string | undefined,

@@ -8,22 +8,25 @@ import { STRANGERS_WAITING_MAX } from "./limits.ts";
 import { boundedOpenCall } from "./open-services.ts";
 import { strangerStatus } from "./stranger-status.ts";
 
-/** Of the services with keys, and of those that are open to everybody: strangers must not take the room of clients. */
+/**
+ * Separate budgets for the data services and for the services that need no password, so that unauthenticated clients
+ * cannot use up the former.
+ */
 export interface Arrivals {
   readonly store: Arriving;
   readonly open: Arriving;
 }
 
-/** By their paths the methods of these services, with the names that logs and metrics give them (`FinishedCall`). */
+/** Maps the path of each method to its name in logs and metrics (`FinishedCall`). */
 export function methodsOf(services: Iterable<ServiceDefinition>): ReadonlyMap<string, string> {
   const paths = [...services].flatMap((service) => Object.values(service).map(({ path }) => path));
   return new Map(paths.map((path) => [path, path.replace(/^\/(KVStore\/)?/, "")]));
 }
 
 /**
- * Ends the calls of `methods` by those who may not come in before their messages are read: whoever may be anybody could fill the memory
- * with values of megabytes that are never complete. What they would need it for is asked again with the message. Who brings
- * no password to a node that has not heard whether one is wanted, waits for that.
+ * Returns an interceptor that rejects unauthenticated calls of `methods` before their messages are read. Otherwise any
+ * client could fill the memory with large messages that never complete. ACL rules are checked later, when the message
+ * has arrived. A call without a password waits while the node is loading the ACL users.
  */
 export function strangersTurnedAway(
   node: NodeApi,
@@ -55,7 +58,7 @@ export function strangersTurnedAway(
                 next(metadata);
                 return;
               }
-              // A stream that nobody reads from would never close.
+              // A stream that is never read would never close.
               call.startRead();
               const ended = strangerStatus(refusal, authorization);
               call.sendStatus(ended);

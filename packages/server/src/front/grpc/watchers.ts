@@ -6,16 +6,18 @@ export type WatchStream<Message> = Pick<
   "write" | "end" | "on" | "emit" | "writableNeedDrain"
 >;
 
-/** The same object as long as there is nothing to tell. Undefined: the stream has been ended. */
+/**
+ * Returns the current state, as the same object while nothing changes. Returns undefined if it has ended the stream.
+ */
 type Look<Message> = () => Message | undefined;
 
 interface Watcher<Message> {
   readonly look: Look<Message>;
-  /** Last. */
+  /** The message that was sent last. */
   told: Message;
 }
 
-/** Streams that are told how something is, and again when it has changed: what they watch has no event, so it is looked at. */
+/** Streams that get the current state, and then each change. The state has no change event, so it is polled. */
 export class Watchers<Message> {
   readonly #watchers = new Map<WatchStream<Message>, Watcher<Message>>();
   #looks: NodeJS.Timeout | undefined;
@@ -35,7 +37,7 @@ export class Watchers<Message> {
     this.#looks ??= setInterval(() => this.#tell(), WATCH_MS);
   }
 
-  /** Tells what has changed until now, and ends all streams. */
+  /** Sends any last change, and ends all streams. */
   close(): void {
     this.#closed = true;
     clearInterval(this.#looks);
@@ -57,7 +59,7 @@ export class Watchers<Message> {
 
   #tell(): void {
     for (const [stream, watcher] of this.#watchers) {
-      // Who does not read is told when it does; only the newest matters.
+      // Skip a client that is not reading. It gets the newest state when it reads again.
       if (stream.writableNeedDrain) continue;
       const now = watcher.look();
       if (now === watcher.told) continue;

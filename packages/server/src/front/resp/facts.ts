@@ -4,13 +4,13 @@ import type { DebugCommand, ServerFacts } from "../../core/admin/index.ts";
 import { memoryBytes } from "../../platform/memory.ts";
 import { platformSecrets } from "../../platform/secrets.ts";
 
-/** What the node was started with. */
+/** The settings that the node was started with. */
 export interface ProcessSettings {
   readonly directory?: string;
   readonly debugCommand?: DebugCommand;
 }
 
-/** What INFO says about this process. */
+/** Returns the information about this process that INFO reports. */
 export const processFacts = (version: string, settings: ProcessSettings = {}): ServerFacts => ({
   version,
   processId: process.pid,

@@ -1,8 +1,9 @@
 /**
  * resp: the two RESP ports of a node.
  *
- * Invariants: a socket's bytes go to its `Connection` and back, nothing is decided here.
- * It does not: know RESP (`core/client` does).
+ * Invariant: this folder only moves bytes between a socket and its `Connection`.
+ *
+ * It does not: parse or encode RESP (`core/client` does).
  */
 export { processFacts } from "./facts.ts";
 export { type RespOptions, startResp } from "./server.ts";

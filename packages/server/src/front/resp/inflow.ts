@@ -1,18 +1,18 @@
 import { INPUT_TURN_BYTES_MAX, INPUT_TURN_SOCKETS_MAX } from "../../core/base/index.ts";
 
-/** Of a socket, less is a client's small commands: nothing to count. */
+/** Chunks below this size hold small commands, and are not counted. */
 const MUCH_BYTES = 8 * 1024;
 
-/** A socket that can be kept from reading for a turn. */
+/** A socket whose reads can be deferred to a later event-loop iteration. */
 export interface Deferred {
   defer(): void;
   goOn(): void;
 }
 
 /**
- * What all clients of a port send in one turn of the event loop. As long as there is something to read, libuv reads 32 chunks of
- * 64 KiB from each socket in a turn: 200 clients that send large values keep everybody else waiting for half a second. So
- * beyond so many bytes a socket waits for a later turn, in which some of those that wait go on, in their order.
+ * Limits the input that a port reads in one event-loop iteration. libuv reads up to 32 chunks of 64 KiB from each
+ * socket per iteration, so 200 clients that send large values would delay all other clients by half a second. Above the
+ * limit, sockets are paused. Each later iteration resumes a few of them, in FIFO order.
  */
 export class Inflow {
   #turnBytes = 0;

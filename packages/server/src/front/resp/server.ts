@@ -7,13 +7,13 @@ import { Inflow } from "./inflow.ts";
 import { TcpClientSocket } from "./socket.ts";
 
 export interface RespOptions extends Listen {
-  /** True: the cluster port, which answers MOVED. False: the port for any client, which forwards. */
+  /** True for the cluster port, which replies MOVED. False for the RESP port, which forwards commands. */
   readonly redirect: boolean;
 }
 
 const TOO_MANY = "-ERR max number of clients reached\r\n";
 
-/** Listens for RESP clients. Both ports of a node share its `Connections`, and with them their limits. */
+/** Listens for RESP clients. Both ports of a node share one `Connections`, and therefore its limits. */
 export async function startResp(connections: Connections, options: RespOptions): Promise<Front> {
   const open = new Map<Socket, Connection>();
   const inflow = new Inflow();
@@ -54,7 +54,7 @@ function accept(
   leaving: Leaving,
   socket: Socket,
 ): void {
-  // A client may go away at any moment; `close` follows and says all there is to say.
+  // A client may disconnect at any time. The `close` event follows the error and does the cleanup.
   socket.on("error", () => {});
   const client = new TcpClientSocket(socket);
   const connection = connections.open(client, redirect);
@@ -72,7 +72,7 @@ function accept(
   });
   socket.on("drain", () => connection.onDrain());
   socket.on("end", () => connection.onEnd());
-  // Its last reply has left. It makes room for others now, whenever the client closes its side.
+  // The last reply has been sent. Free the connection now, without waiting for the client to close its side.
   socket.on("finish", () => {
     connection.onClose();
     leaving.add(socket);

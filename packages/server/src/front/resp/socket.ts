@@ -6,15 +6,15 @@ import type { Deferred } from "./inflow.ts";
 const address = (host: string | undefined, port: number | undefined): string =>
   host === undefined ? "?" : host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 
-/** A TCP socket as a client's connection wants it. */
+/** Adapts a TCP socket to `ClientSocket`. */
 export class TcpClientSocket implements ClientSocket, Deferred {
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly #socket: Socket;
   readonly #writer: SocketWriter;
-  /** The connection does not want to read now. */
+  /** The connection has paused reading. */
   #paused = false;
-  /** Others have their turn to read. */
+  /** The port's input throttle has paused reading. */
   #deferred = false;
 
   constructor(socket: Socket) {

@@ -4,8 +4,8 @@ import { type ErrorReply, err, type Reply, SYNTAX_ERROR, word } from "../../comm
 import type { Client, Shared } from "../state/index.ts";
 
 /**
- * Types of clients as CLIENT LIST and KILL name them. There are no masters and replicas among clients: nodes have a port of
- * their own.
+ * The client types of CLIENT LIST and CLIENT KILL. No client is ever a master or a replica, because nodes use a
+ * separate port.
  */
 const TYPES = ["normal", "master", "replica", "slave", "pubsub"] as const;
 type ClientType = (typeof TYPES)[number];
@@ -20,14 +20,14 @@ export const clientTypeOf = ({ subscriber }: Client): ClientType =>
 
 type Test = (client: Client) => boolean;
 
-/** `CLIENT KILL ID 5 TYPE normal SKIPME no ...`: who is meant, or what is wrong. */
+/** Returns the clients that match the filters of `CLIENT KILL ID 5 TYPE normal SKIPME no ...`, or an error. */
 export function clientsChosenBy(args: readonly Uint8Array[], self: Client, shared: Shared): Client[] | Reply {
   const tests: Test[] = [];
   let skipMe = true;
   for (let at = 0; at < args.length; at += 2) {
     const option = word(args[at] as Uint8Array);
     const value = args[at + 1];
-    // Values are not looked for before their option: Redis tells the first of several errors.
+    // Options are checked from left to right, because Redis reports the first of several errors.
     if (value === undefined) return SYNTAX_ERROR;
     if (option === "skipme") {
       const choice = word(value);

@@ -23,17 +23,19 @@ import { type Client, PauseMode, type Shared } from "../state/index.ts";
 import { clientsChosenBy, clientTypeNamed, clientTypeOf } from "./client-choice.ts";
 import { NAME_CHARACTERS, nameFrom } from "./client-words.ts";
 
-/** CLIENT PAUSE; an operator who forgets it finds the node working again after a month at most. */
+/** The longest CLIENT PAUSE. A pause that an operator forgets ends after a month at most. */
 export const CLIENT_PAUSE_MS_MAX: number = 31 * 24 * 60 * 60 * 1000;
 
 const UNBLOCKED = errorReply("UNBLOCKED", "client unblocked via CLIENT UNBLOCK");
 
 const NO_TRACKING = err("keys are not tracked here: sherd has no server-assisted client-side caching");
 
-/** What an open connection takes beside its buffers: objects of the connection, its parser, writer and socket. */
+/** The memory of an open connection apart from its buffers: the connection, parser, writer and socket objects. */
 const CONNECTION_BYTES = 4_096;
 
-/** Redis' letters: monitor, subscriptions, in MULTI, waiting, READONLY; N for none. */
+/**
+ * Redis' client flags: O for MONITOR, P for subscriptions, x for MULTI, b for blocked, r for READONLY, and N for none.
+ */
 function flagsOf({ load, subscriber, monitors, stale, blockedBy }: Client): string {
   const listens = (subscriber?.total ?? 0) > 0;
   const letters = { O: monitors, P: listens, x: load.queued >= 0, b: blockedBy !== undefined, r: stale };
@@ -41,7 +43,7 @@ function flagsOf({ load, subscriber, monitors, stale, blockedBy }: Client): stri
   return flags.join("") || "N";
 }
 
-/** A line of CLIENT LIST: Redis' fields, in its order. `fd` and `events` say nothing here. */
+/** Formats one line of CLIENT LIST, with Redis' fields in Redis' order. `fd` and `events` are constants. */
 function describe(client: Client, { facts, nowMs }: Shared): string {
   const { load } = client;
   const { pendingBytes } = client.socket;
@@ -123,7 +125,7 @@ function setInfo(args: readonly Uint8Array[], client: Client): Reply {
   return OK;
 }
 
-/** The old form has one argument, an address; the others have pairs of an option and its value. */
+/** The old form has one argument, an address. The new form has pairs of an option and its value. */
 function kill(args: readonly Uint8Array[], client: Client, shared: Shared): Reply {
   const old = args.length === 1;
   const chosen = old
@@ -132,7 +134,7 @@ function kill(args: readonly Uint8Array[], client: Client, shared: Shared): Repl
   if (!Array.isArray(chosen)) return chosen;
   if (old && chosen.length === 0) return err("No such client");
   for (const each of chosen) {
-    // Whoever closes itself gets its answer first.
+    // A client that kills itself gets the reply first.
     if (each === client) each.finish();
     else each.kill();
   }
@@ -159,7 +161,7 @@ function reply([mode]: readonly Uint8Array[], { replies }: Client): Reply {
       replies.silence(Number.POSITIVE_INFINITY);
       return OK;
     case "skip":
-      // This reply, and the next.
+      // Skip the reply to this command and to the next.
       if (!replies.isSilent) replies.silence(2);
       return OK;
     default:
@@ -183,7 +185,7 @@ function unblock([given, reason, ...rest]: readonly Uint8Array[], { all }: Share
 const onOff = ([mode]: readonly Uint8Array[]): Reply =>
   /^(on|off)$/.test(word(mode as Uint8Array)) ? OK : SYNTAX_ERROR;
 
-/** Options of CLIENT TRACKING that have no value. With OFF they are taken, because there is nothing to end. */
+/** The options of CLIENT TRACKING that have no value. They are accepted with OFF, which has no effect. */
 const isTrackingOption = (arg: Uint8Array): boolean => /^(bcast|optin|optout|noloop)$/.test(word(arg));
 
 function tracking([given, ...options]: readonly Uint8Array[]): Reply {

@@ -5,7 +5,7 @@ import type { Client, Shared } from "../state/index.ts";
 import { wait, waitaof } from "./wait.ts";
 
 const PONG: Reply = { type: "simple", text: "PONG" };
-/** A client of RESP2 that listens to channels takes every answer for one of them. */
+/** A subscribed RESP2 client expects every reply to be an array, like a message. */
 const PONG_LISTENING: Reply = { type: "bulk", bytes: utf8Bytes("pong") };
 const RESET: Reply = { type: "simple", text: "RESET" };
 

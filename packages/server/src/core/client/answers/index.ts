@@ -1,12 +1,12 @@
 /**
- * answers: runs the commands that a node answers itself, and answers those that are about its clients: CLIENT, HELLO, AUTH,
- * SELECT, RESET, MONITOR, WAIT. The answers of other families come from `admin`, `keyspace` and `pubsub`.
+ * Executes local commands, and implements those that concern connections: CLIENT, HELLO, AUTH, SELECT, RESET, MONITOR
+ * and WAIT. The other handlers come from `admin`, `dispatch` and `pubsub`.
  *
  * Invariants
- * - Every command without an opcode has an answer, or the node does not start.
- * - What waits for something is answered `Later`, and says `waits` in the table.
+ * - Every command without an opcode has a handler, or the node does not start.
+ * - A handler that cannot reply immediately returns a `Later`, and its command sets `waits` in the command table.
  *
- * It does not: know transactions, or decide when a command may run.
+ * It does not: know about transactions, or decide when a command may run.
  */
 export { LocalAnswers } from "./local-answers.ts";
 export { WAIT_MS_MAX } from "./wait.ts";

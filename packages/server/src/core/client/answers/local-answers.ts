@@ -18,7 +18,7 @@ import { connectionAnswers } from "./connection.ts";
 import { signInAnswers } from "./sign-in.ts";
 import { surveyAnswers } from "./survey.ts";
 
-/** All commands without an opcode, those whose keys lie in several shards or that wait for keys, and how long they take. */
+/** Executes and times local commands: all commands without an opcode, multi-shard commands and blocking commands. */
 export class LocalAnswers {
   readonly #shared: Shared;
   readonly #answers: ReadonlyMap<CommandSpec, Answer<Client>>;
@@ -39,7 +39,7 @@ export class LocalAnswers {
     });
   }
 
-  /** Answers a command that no single shard answers. */
+  /** Executes a local command. */
   answer(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | LateReply {
     const name = args[0];
     const inside = spec.subcommands === undefined || name === undefined ? undefined : findSubcommand(spec, name);
@@ -49,10 +49,10 @@ export class LocalAnswers {
     return this.#shared.refused(named, refusal);
   }
 
-  /** Commands that are fast by the table (PING) are counted without a look at the clock. */
+  /** Commands with the `fast` flag, such as PING, are counted without reading the clock. */
   #timed(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | LateReply {
     const { timer } = this.#shared;
-    // The intake noted the container's name; CLIENT LIST shows the subcommand's, too.
+    // `CommandIntake` recorded the container command, but CLIENT LIST shows the subcommand.
     client.lastCommand = spec;
     const fromUs = spec.flags.includes("fast") ? undefined : timer.nowUs();
     const answer = (this.#answers.get(spec) as Answer<Client>)(args, client);
@@ -67,7 +67,7 @@ export class LocalAnswers {
   }
 }
 
-/** The table says which commands there are; each must have its answer. */
+/** Indexes the handlers by spec, and asserts that every local command in the command table has one. */
 function bySpec(byName: Answers<Client>): Map<CommandSpec, Answer<Client>> {
   const found = new Map<CommandSpec, Answer<Client>>();
   for (const container of allCommands) {

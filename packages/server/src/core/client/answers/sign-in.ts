@@ -59,9 +59,9 @@ function hello(args: readonly Uint8Array[], client: Client, shared: Shared): Rep
       return err(`Syntax error in HELLO option '${quoted(args[at] as Uint8Array)}'`);
     }
   }
-  // While the node does not know who may come in, a client may get ready for that moment, as in a Redis that loads.
+  // While the ACL users are loading, a client may already negotiate the protocol, as it may while Redis is loading.
   if (user === undefined && !shared.access.mayBeOpen) return HELLO_UNAUTHENTICATED;
-  // Nothing may change before everything was found to be right.
+  // The connection changes only after all arguments have been validated.
   client.user = user;
   client.resp = version;
   if (name !== undefined) client.name = name;
@@ -74,7 +74,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: Shared): Rep
     ["role", bulkText("master")],
     ["modules", { type: "array", items: [] }],
   ];
-  // What clients know nothing of comes last, where they do not look.
+  // The field that Redis does not have comes last, for clients that read fields by position.
   fields.push(["sherd_version", bulkText(shared.facts.version)]);
   return mapOf(fields);
 }
@@ -83,7 +83,7 @@ function auth(args: readonly Uint8Array[], client: Client, shared: Shared): Repl
   if (args.length > 2) return SYNTAX_ERROR;
   const { access } = shared;
   const [first, second] = args as [Uint8Array, Uint8Array | undefined];
-  // Redis' old form: whoever sends only a password expects that one is wanted.
+  // A client that uses the one-argument form expects the default user to have a password.
   if (second === undefined && access.current && access.users.get(DEFAULT_USER)?.nopass === true) return NO_PASSWORD;
   const name = second === undefined ? latin1Bytes(DEFAULT_USER) : first;
   const result = authenticate(client, shared, name, second ?? first);

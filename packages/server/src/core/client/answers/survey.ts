@@ -3,20 +3,22 @@ import type { Answer, Answers } from "../../command/index.ts";
 import type { Asking } from "../../keyspace/index.ts";
 import type { Client } from "../state/index.ts";
 
-/** The commands of a survey, which a client sends in this order with nothing between them. */
+/** The commands of `redis-cli --cluster check`, which it sends in this order with nothing in between. */
 const STEPS = ["info", "cluster|nodes", "dbsize"] as const;
 type Step = (typeof STEPS)[number];
 
-/** How far one client is in the row. */
+/** Tracks how far one client has got in that sequence. */
 class Survey {
   #done = 0;
-  /** Of the client's commands, the one that was the latest step. */
+  /** The client's command count at the latest step. */
   #command = 0;
 
-  /** A step is taken, by the client's command of this number. True: it ends the row. */
+  /**
+   * Records a step, which is the client's command number `command`. Returns true if the step completes the sequence.
+   */
   take(step: Step, command: number): boolean {
     const inRow = step === STEPS[this.#done] && (this.#done === 0 || command === this.#command + 1);
-    // What is out of the row may begin the next one.
+    // A command that breaks the sequence may start a new one.
     this.#done = inRow ? this.#done + 1 : Number(step === STEPS[0]);
     this.#command = command;
     if (this.#done < STEPS.length) return false;
@@ -26,9 +28,10 @@ class Survey {
 }
 
 /**
- * `redis-cli --cluster check` and `info` ask the node that they are given for INFO, CLUSTER NODES and DBSIZE, then all others
- * for DBSIZE, and add up. Through the forwarding port, whose DBSIZE is the whole cluster's, they would count all keys of the
- * others twice: a DBSIZE that ends this row is the node's alone. These are the three answers that see to it.
+ * `redis-cli --cluster check` and `redis-cli --cluster info` send INFO, CLUSTER NODES and DBSIZE to the given node,
+ * send DBSIZE to all other nodes, and add up the results. On the forwarding port DBSIZE counts the whole cluster, so
+ * the other nodes' keys would be counted twice. These wrappers detect the sequence, and make its DBSIZE count only this
+ * node's keys.
  */
 export function surveyAnswers(about: Answers<Client>, ofKeys: Answers<Asking>): Answers<Client> {
   const surveys = new WeakMap<Client, Survey>();

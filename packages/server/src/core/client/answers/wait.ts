@@ -12,17 +12,17 @@ import {
 import type { NodeApi } from "../../node/index.ts";
 import type { Client, ReplicaWait, Shared, WaitDone, Wanted } from "../state/index.ts";
 
-/** WAIT with a time-out of 0 (for ever, in Redis), or a longer one. */
+/** The longest time that WAIT blocks. */
 export const WAIT_MS_MAX = 60_000;
 
-/** Milliseconds to wait, or what is wrong. 0 is "for ever" in Redis: nothing waits that long here. */
+/** Parses the timeout. In Redis 0 means no timeout. Here it means WAIT_MS_MAX. */
 function timeOf(arg: Uint8Array): number | Reply {
   const ms = parseTimeoutMs(arg);
   if (typeof ms !== "number") return ms;
   return ms === 0 ? WAIT_MS_MAX : Math.min(ms, WAIT_MS_MAX);
 }
 
-/** A connection that has written nothing has its writes everywhere: so many replicas can be reached, in every shard. */
+/** The reply for a connection that has written nothing: the smallest number of reachable followers in any shard. */
 function reachableReplicas(node: NodeApi): number {
   const counts = node.map.shards.map(
     ({ replicas, group }) =>
@@ -62,7 +62,10 @@ export function wait(args: readonly Uint8Array[], client: Client, shared: Shared
   return waitFor(client, shared, { replicas: Number(wanted), leaders: false }, forMs, integer);
 }
 
-/** The leader's disk is the local one: what was acknowledged is on those of a majority, perhaps without it. */
+/**
+ * The "local" disk is the leader's. An acknowledged write is on the disks of a majority, which may not include the
+ * leader.
+ */
 export function waitaof(args: readonly Uint8Array[], client: Client, shared: Shared): Reply | Later {
   const [local, replicas, time] = args as [Uint8Array, Uint8Array, Uint8Array];
   if (!/^[01]$/.test(latin1(local))) return err("value is out of range, must be between 0 and 1");

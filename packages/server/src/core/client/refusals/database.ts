@@ -2,9 +2,9 @@ import { DATABASES, latin1 } from "../../base/index.ts";
 import { type CommandSpec, type ErrorReply, err, findSubcommand, NOT_AN_INTEGER } from "../../command/index.ts";
 
 /*
- * Some clients whose SELECT is refused go on as if they had what they asked for (ioredis), and their FLUSHDB would take away the keys
- * of those who use the database that they are in. So a connection whose SELECT was refused has no keys at all
- * (`Client.elsewhere`) until it gets one that there is, or begins anew with RESET.
+ * Some clients, such as ioredis, ignore a failed SELECT. Their FLUSHDB would then delete the keys of the database that
+ * they are still in. After a failed SELECT, a connection therefore rejects all commands on keys until a SELECT succeeds
+ * or the client sends RESET.
  */
 
 const OUT_OF_RANGE = err(
@@ -12,13 +12,13 @@ const OUT_OF_RANGE = err(
     "selects one of them",
 );
 
-/** What a command on keys is answered with on such a connection. */
+/** The error for a command on keys after a failed SELECT. */
 export const ELSEWHERE: ErrorReply = err(
   "no such database: the connection's last SELECT was refused, and its keys are not those of the database before. Correct the " +
     "number in the client's URL or settings, or send SELECT 0",
 );
 
-/** The database that SELECT asks for, or why there is none. */
+/** Parses the argument of SELECT. */
 export function databaseWanted(wanted: Uint8Array): number | ErrorReply {
   const text = latin1(wanted);
   if (!/^-?\d{1,10}$/.test(text)) return NOT_AN_INTEGER;
@@ -26,10 +26,10 @@ export function databaseWanted(wanted: Uint8Array): number | ErrorReply {
   return number >= 0 && number < DATABASES ? Math.abs(number) : OUT_OF_RANGE;
 }
 
-/** Commands that tell of keys, though the node answers them itself and none is among their arguments. */
+/** Local commands that report on keys although they have no key arguments. */
 const KEYS_OF_SLOT: ReadonlySet<string> = new Set(["cluster|countkeysinslot", "cluster|getkeysinslot"]);
 
-/** Whether the command reads, changes, counts or names keys. */
+/** Whether the command reads, changes, counts or lists keys. */
 export function concernsKeys(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   const [first] = args;
   const inside = spec.subcommands === undefined || first === undefined ? undefined : findSubcommand(spec, first);

@@ -1,11 +1,12 @@
 /**
- * refusals: why a command is not run, whatever the shards hold: no such command, no such database, not this client.
+ * refusals: the errors for commands that are rejected regardless of the data: unknown commands, invalid databases,
+ * failed authentication and ACL denials.
  *
  * Invariants
- * - What is refused has had no effect. Where it may have been meant for a transaction, that is not run without it.
- * - Who may not see the rules does not learn from a refusal which key or channel was the reason.
+ * - A rejected command has had no effect. If it may have been part of a transaction, the transaction is aborted.
+ * - An ACL denial does not reveal which key or channel was denied.
  *
- * It does not: know arguments of single commands (`command` does).
+ * It does not: validate the arguments of individual commands (`command` does).
  */
 export { concernsKeys, databaseWanted, ELSEWHERE } from "./database.ts";
 export {

@@ -11,20 +11,20 @@ export const LOADING: ErrorReply = errorReply(
   "LOADING",
   "the node has not heard from the cluster's map since it started, and cannot know whether a password is wanted by now. Try again, or at another node",
 );
-/** What EXEC is answered with when it is refused itself: the transaction is over, whatever the reason was. */
+/** Builds the reply for an EXEC that is itself rejected. The transaction is discarded, whatever the reason. */
 export const discardedBecauseOf = ({ kind, text }: ErrorReply): ErrorReply =>
   errorReply("EXECABORT", `Transaction discarded because of: ${kind === "ERR" ? "" : `${kind} `}${text}`);
 export const RULES_CHANGED: ErrorReply = discardedBecauseOf(
   errorReply("NOPERM", "ACLs rules changed between the moment the transaction was accumulated and the EXEC call"),
 );
 const SCRIPT_RULES_CHANGED = errorReply("NOPERM", "ACLs rules changed before the script began. Send it again");
-/** MULTI was sent before it was known who sends it. */
+/** The reply to EXEC if MULTI arrived before the node had loaded the ACL users. */
 export const LOADED_SINCE: ErrorReply = discardedBecauseOf(
   errorReply("LOADING", "the node had not heard who may come in when it began. Try again"),
 );
 const FRAMES_TRANSACTION: ReadonlySet<string> = new Set(["multi", "exec", "discard"]);
 
-/** Why the client may not run the command; what it has queued behind MULTI is given up then. */
+/** Returns an error if the client may not run the command. An ACL denial also aborts the client's transaction. */
 export function refusalOf(
   client: Client,
   shared: Shared,
@@ -35,14 +35,14 @@ export function refusalOf(
   if (user === undefined) {
     if (spec !== undefined && isAlwaysAllowed(spec)) return undefined;
     if (!shared.access.mayBeOpen) return NOT_AUTHENTICATED;
-    // If MULTI were refused, and what follows it were not any more, its commands would be run one by one.
+    // If MULTI were rejected and the users then finished loading, the transaction's commands would run one by one.
     if (spec !== undefined && FRAMES_TRANSACTION.has(spec.name)) return undefined;
     client.transaction?.abort();
     return LOADING;
   }
   const [first] = args;
   const named = spec?.subcommands === undefined || first === undefined ? spec : findSubcommand(spec, first);
-  // What does not exist is answered with that.
+  // An unknown command gets its own error later.
   if (named === undefined) return undefined;
   const denial = denialOf(user, named, args);
   if (denial === undefined) return undefined;
@@ -51,9 +51,9 @@ export function refusalOf(
   return errorReply("NOPERM", denialText(user, denial, false));
 }
 
-/** Why the client may not run a request that was made for it earlier. */
+/** Returns an error if the client may no longer run a request that was built earlier. */
 export function requestRefusalOf(request: OpenRequest, client: Client, shared: Shared): ErrorReply | undefined {
-  // The commands of a transaction were checked one by one when they were queued, by rules that may not count any more.
+  // A transaction's commands were checked when they were queued, against rules that may have changed since.
   const { checkedFor } = request;
   if (checkedFor !== undefined) {
     if (checkedFor === client.user) return undefined;
@@ -62,7 +62,7 @@ export function requestRefusalOf(request: OpenRequest, client: Client, shared: S
   return refusalOf(client, shared, request.sent, request.args);
 }
 
-/** Whether all that the subscriber listens to is still allowed; as in Redis its connection is closed if not. */
+/** Whether the user's rules still allow all of the subscriptions. If not, the connection is closed, as in Redis. */
 export function mayListen({ channels }: User, { names }: Subscriber): boolean {
   if (channels === undefined) return true;
   const byName = (name: string): boolean => channels.some(({ glob }) => glob.matches(name));
@@ -74,8 +74,8 @@ export function mayListen({ channels }: User, { names }: Subscriber): boolean {
 }
 
 /**
- * Who has the name and the password, for `client`; the caller makes that user the client's. Counts those who have
- * not: after AUTH_FAILURES_MAX the connection is closed, because guessing is all that it is for.
+ * Returns the user with this name and password. The caller assigns that user to the client. After AUTH_FAILURES_MAX
+ * failures the connection is closed, to slow down password guessing.
  */
 export function authenticate(
   client: Client,
@@ -87,7 +87,7 @@ export function authenticate(
   if (user !== undefined) return user;
   client.authFailures += 1;
   if (client.authFailures >= AUTH_FAILURES_MAX) client.finish();
-  // The password may be right by now: no wrong one is reported.
+  // The node's copy of the users may be outdated, so the password is not reported as wrong.
   if (!shared.access.current) return LOADING;
   const userName = latin1(name.subarray(0, NAME_SHOWN_BYTES_MAX));
   note(client, shared, { reason: "auth", context: "toplevel", object: "AUTH", userName });

@@ -17,7 +17,10 @@ const SAVED = "Nothing has to be saved: what was acknowledged is synced on the d
 const LEADERS =
   "Leaders are elected automatically. To add a node, start it with --join; to remove one, run `sherd cluster remove`.";
 
-/** Commands of Redis that operators and their scripts send, and what to do instead. They are not in the command table. */
+/**
+ * Redis commands that operators and their scripts send, with advice on what to do instead. They are not in the command
+ * table.
+ */
 const REFUSED: ReadonlyMap<string, ErrorReply> = new Map([
   ["replicaof", err(`REPLICAOF not allowed in cluster mode. ${LEADERS}`)],
   ["slaveof", err(`SLAVEOF not allowed in cluster mode. ${LEADERS}`)],
@@ -29,10 +32,10 @@ const REFUSED: ReadonlyMap<string, ErrorReply> = new Map([
   ["psync", err("PSYNC is not how replicas follow here: every node has a port of its own for the others.")],
   ["sync", err("SYNC is not how replicas follow here: every node has a port of its own for the others.")],
 ]);
-/** Clients that would use functions, or types that are not there, look for `unknown command`, and do without. */
+/** Clients look for `unknown command` to detect that functions or a data type are missing, and then fall back. */
 const FUNCTIONS: ReadonlySet<string> = new Set(["fcall", "fcall_ro"]);
 
-/** The answer to a command that is not in the table. */
+/** Returns the error for a command that is not in the command table. */
 export function unknownOrRefused(name: Uint8Array, args: readonly Uint8Array[]): ErrorReply {
   const known = REFUSED.get(word(name));
   if (known !== undefined) return known;
@@ -41,10 +44,10 @@ export function unknownOrRefused(name: Uint8Array, args: readonly Uint8Array[]):
   return missing === undefined ? unknown : errorReply(unknown.kind, `${unknown.text}. ${missing}`);
 }
 
-/** Subcommands of Redis that change what is not changed here: said plainly, because scripts of operators send them. */
+/** Advice that is appended to the error for an unknown subcommand, because operators' scripts send such subcommands. */
 const NOT_BY_COMMAND: ReadonlyMap<string, string> = new Map([["cluster", `${LEADERS} Slots stay in their shards.`]]);
 
-/** Why a command cannot be run whatever the state is: there is no such subcommand, or not with so many arguments. */
+/** Returns an error if the subcommand does not exist or the number of arguments is wrong. */
 export function misnamed(spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
   const name = args[0];
   const named = spec.subcommands === undefined || name === undefined ? spec : findSubcommand(spec, name);

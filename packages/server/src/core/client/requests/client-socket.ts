@@ -1,21 +1,21 @@
-/** One client's byte stream, as its connection sees it. The front implements it; tests stand in for it. */
+/** The socket of a connection. `front/resp` implements it for TCP, and tests use a fake. */
 export interface ClientSocket {
-  /** `host:port` of the other side, for CLIENT LIST. */
+  /** The client's `host:port`, for CLIENT LIST. */
   readonly remoteAddress: string;
-  /** `host:port` of this side. */
+  /** The node's `host:port`. */
   readonly localAddress: string;
   /**
-   * Sends bytes after all that was sent before. True: they are out of our hands, and the buffer may be used again.
-   * False: the buffer belongs to the socket from now on.
+   * Sends bytes after all earlier ones. Returns true if the caller may reuse the buffer, and false if the socket now
+   * owns it.
    */
   write(bytes: Uint8Array): boolean;
-  /** Bytes written that the system has not taken yet. `Connection.onDrain` is called when there are none left. */
+  /** The bytes written that the kernel has not accepted yet. `Connection.onDrain` is called when none are left. */
   readonly pendingBytes: number;
-  /** No more `Connection.onData` until `resume` (one that is under way may still come). */
+  /** Stops calls of `Connection.onData` until `resume`. One chunk that was already read may still be delivered. */
   pause(): void;
   resume(): void;
-  /** Ends our side once everything written has left. */
+  /** Closes the node's side once all output has been sent. */
   close(): void;
-  /** Ends it now; what was not sent is lost. */
+  /** Closes the socket immediately. Unsent output is lost. */
   destroy(): void;
 }

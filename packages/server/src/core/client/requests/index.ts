@@ -1,12 +1,13 @@
 /**
- * requests: the commands of one client that are under way, and the order of their replies.
+ * requests: one client's commands in flight, and the order of their replies.
  *
  * Invariants
- * - Replies leave in the order of the commands, whatever order they are answered in.
- * - A read that saw an older state than one before it is read again; so is one whose reply was too much to hold.
- * - What waits for a client that does not read is bounded.
+ * - Replies are sent in the order of the commands, whatever order the commands complete in.
+ * - A read that may have seen an older state than an earlier read is repeated. So is a read whose reply was too large
+ *   to buffer.
+ * - The output buffered for a client that does not read is bounded.
  *
- * It does not: take commands from the input, or give them to shards.
+ * It does not: parse commands or send them to shards.
  */
 export type { ClientSocket } from "./client-socket.ts";
 export { LateReply } from "./late-reply.ts";

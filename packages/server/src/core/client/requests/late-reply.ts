@@ -2,11 +2,11 @@ import type { Later } from "../../command/index.ts";
 import type { TimedCommand } from "../../statistics/index.ts";
 import { ReplyPlace } from "./open-request.ts";
 
-/** The place of a command that the node answers itself, but not at once. */
+/** The reply queue entry of a local command whose reply is deferred. */
 export class LateReply extends ReplyPlace {
   readonly later: Later;
   readonly command: TimedCommand;
-  /** When it began, as `CommandTimer` tells it. */
+  /** The start time, on the clock of `CommandTimer`. */
   readonly fromUs: number;
 
   constructor(later: Later, command: TimedCommand, fromUs: number) {

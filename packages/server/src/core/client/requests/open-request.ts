@@ -5,10 +5,9 @@ import type { CostedRequest } from "../../dispatch/index.ts";
 import type { CommandOrigin } from "../../machine/index.ts";
 import { type CommandStatistics, recordReply, type Sender, type TimedRequest } from "../../statistics/index.ts";
 
-/** A reply's place in the order of its connection. */
+/** An entry in a connection's reply queue, which is a linked list. */
 export class ReplyPlace {
   reply: Reply | undefined;
-  /** The place behind this one. */
   next: ReplyPlace | undefined;
 
   constructor(reply: Reply | undefined) {
@@ -17,23 +16,23 @@ export class ReplyPlace {
   }
 }
 
-/** Whose request it is, and who is told that it is answered. */
+/** The client that sent a request, and that is notified of its outcome. */
 export interface RequestOwner extends Sender {
   readonly id: number;
-  /** The client has gone. */
+  /** The client has disconnected. */
   readonly closed: boolean;
-  /** The client is told to go to a shard's leader (MOVED). */
+  /** The client gets MOVED instead of having its commands forwarded. */
   readonly redirect: boolean;
-  /** Any replica's answer will do. */
+  /** Any replica may serve the client's reads. */
   readonly stale: boolean;
   settled(request: OpenRequest): void;
-  /** The node tries this read again. */
+  /** The node is retrying this read. */
   retried(request: OpenRequest): void;
-  /** Nobody had room for this read's reply of so many bytes. */
+  /** No buffer had room for this read's reply, which is `bytes` long. */
   postponed(request: OpenRequest, bytes: number): void;
 }
 
-/** A command on its way through the node. One small object a command: everything else on the way is reused. */
+/** A command in flight to a shard. The object is also its own entry in the reply queue, which saves an allocation. */
 export class OpenRequest extends ReplyPlace implements CostedRequest, TimedRequest {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
@@ -42,17 +41,19 @@ export class OpenRequest extends ReplyPlace implements CostedRequest, TimedReque
   readonly stale: boolean;
   readonly group: GroupId;
   readonly write: boolean;
-  /** Under which the client may send it again, if it is a write that it numbered. */
+  /** The session and sequence number of a write that the client may safely resend. */
   origin: CommandOrigin | undefined = undefined;
-  /** When the command arrived, as `CommandTimer` tells it. */
+  /** The arrival time, on the clock of `CommandTimer`. */
   readonly arrivedUs: number;
-  /** What it costs, if it is a write that costs much: see `NodeApi.costOf`. */
+  /** The estimated cost of an expensive write: see `NodeApi.costOf`. */
   cost = 0;
-  /** The command is in the statistics, or will be with the end of this pass. */
+  /** The command has been counted in the statistics, or will be at the end of this event-loop iteration. */
   counted = false;
-  /** An earlier read of the shard may happen later than this one's reply, which is therefore not good: see `drop`. */
+  /**
+   * An earlier read of the shard is being retried and may see a newer state, so this read must be repeated after it.
+   */
   overtaken = false;
-  /** Size of a reply that was too much to hold: the request waits to be executed again. Undefined: it does not. */
+  /** The size of the reply that was dropped. It is defined while the read waits to be repeated. */
   droppedBytes: number | undefined;
   /** See `Request.traced`. */
   traced = false;
@@ -88,40 +89,42 @@ export class OpenRequest extends ReplyPlace implements CostedRequest, TimedReque
     return this.owner.closed || this.overtaken;
   }
 
-  /** It is a script or an EXEC, so it may call further commands, PUBLISH among them. */
+  /** Whether the request is a script or an EXEC, which may call other commands, including PUBLISH. */
   get mayRunScripts(): boolean {
     return this.spec.hidesKeys === true || this.spec.commandsIn !== undefined;
   }
 
-  /** The command as its client sent it, which rules name. */
+  /** The command that the client sent, which is the one that ACL rules refer to. */
   get sent(): CommandSpec {
     return this.spec;
   }
 
-  /** The user by whose rules its parts were checked, when it stands for several commands; undefined: it is one. */
+  /** For a script or transaction, the user whose ACL rules were applied when the request was built. */
   get checkedFor(): User | undefined {
     return undefined;
   }
 
-  /** Throws its reply away; the request stays open. Reads only. */
+  /** Discards the reply of a read. The request stays in the queue, to be repeated. */
   drop(): void {
     assert(!this.write && this.reply !== undefined, "only a read can be had again");
     this.droppedBytes = replyBytes(this.reply);
     this.reply = undefined;
   }
 
-  /** Has not got its reply, which has so many bytes; stays open. */
+  /**
+   * Records that a read produced no reply because its `bytes` could not be buffered. The request stays in the queue.
+   */
   putOff(bytes: number): void {
     assert(!this.write && this.reply === undefined, "a read is put off instead of completed");
     this.droppedBytes = bytes;
   }
 
-  /** Gives the statistics what they make of the reply. */
+  /** Records the reply in the command statistics. */
   count(statistics: CommandStatistics, durationUs: number): void {
     recordReply(statistics, this.spec, this.reply as Reply, durationUs);
   }
 
-  /** The read is about to be executed again. */
+  /** Must be called before the read is repeated. */
   resume(): void {
     this.droppedBytes = undefined;
     this.overtaken = false;

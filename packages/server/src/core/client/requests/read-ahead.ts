@@ -2,10 +2,11 @@ import { CONNECTION_OUTPUT_BYTES_MAX } from "../../base/index.ts";
 import { type Reply, replyBytes } from "../../command/index.ts";
 
 /**
- * How many reads of a client may be open. How large a reply is shows only when it is here: a hundred GETs in a pipeline may
- * bring 8 MiB each, of which two are held for a client that does not read. The others would be thrown away, after all nodes
- * had worked for them, and read again. So a client begins with one read, and has as many as could be held, were all replies as
- * large as the largest of late: after four rounds thousands, if they are small.
+ * Limits a client's reads in flight, like TCP's slow start. The size of a reply is unknown until it arrives: a hundred
+ * pipelined GETs may return 8 MiB each, of which only two can be buffered for a client that does not read. The others
+ * would be dropped after the nodes had produced them, and read again. A client therefore starts with one read. It may
+ * then have as many reads as could be buffered if every reply were as large as the largest recent one. With small
+ * replies, the window reaches thousands after four round trips.
  */
 export class ReadAhead {
   #open = 0;
@@ -15,7 +16,7 @@ export class ReadAhead {
     return this.#open === 0 || (this.#open + 1) * this.#likelyBytes <= CONNECTION_OUTPUT_BYTES_MAX;
   }
 
-  /** A read begins, perhaps again after a reply that was not good. */
+  /** Records that a read starts, possibly as a repetition. */
   began(): void {
     this.#open += 1;
   }

@@ -8,36 +8,39 @@ import { OpenRequest, ReplyPlace } from "./open-request.ts";
 import type { ShardOrder } from "./shard-order.ts";
 
 const MIB = 1024 * 1024;
-/** Bytes of replies that a client has not read yet; beyond it the connection is not read. */
+/** While a client has more bytes of unread replies than this, its connection starts no commands. */
 export const CONNECTION_OUTPUT_BYTES_PAUSE: number = 1 * MIB;
 
 /**
- * What one connection is answered with, in the order of its commands: a place for each command that has no answer yet or
- * waits for older ones, and behind it the writer, from which the socket takes.
+ * Puts one connection's replies into the order of its commands. The queue has an entry for each command that is in
+ * flight or whose reply waits for an earlier one. Replies that are next in order are encoded into `out`.
  *
- * Reads of a shard run together. If the node has to try one again, those behind it are read again after it; and what
- * would be too much to hold for a client that does not take its replies is thrown away, and read again when there is room.
+ * Reads of one shard run concurrently. If the node has to retry one, the later reads are repeated after it. A read's
+ * reply that is too large to buffer for a slow client is dropped, and the read is repeated when there is space.
  */
 export class ReplyQueue {
   readonly out: ReplyWriter = new ReplyWriter();
-  /** Commands that have no answer yet, or wait for older ones. */
+  /** The number of entries in the queue. */
   length = 0;
-  /** Bytes of replies that wait for older ones. */
+  /** The size of the replies that wait for earlier ones. */
   waitingBytes = 0;
-  /** Reads to be executed again, because they were overtaken or their replies were too much to hold. */
+  /** The number of reads to repeat, because they were overtaken or their replies were too large to buffer. */
   repeats = 0;
-  /** The client has not read what it was sent: nothing is taken from it until it has. */
+  /** The client has too much unread output. No command starts until the client has read it. */
   unread = false;
-  /** Places whose replies have not been written, oldest first. */
+  /** The entries whose replies have not been written, oldest first. */
   #first: ReplyPlace | undefined;
   #last: ReplyPlace | undefined;
-  /** Bytes that the system had not taken at the last flush. */
+  /** The bytes that the kernel had not accepted at the last flush. */
   #pendingBytes = 0;
-  /** CLIENT REPLY: so many of the next replies are not sent. */
+  /** The number of replies that CLIENT REPLY still suppresses. */
   #silent = 0;
-  /** Messages wait until this place is written: the latest command that may publish, or the latest message that waits. */
+  /**
+   * Pub/sub messages wait until this entry is written. It is the latest command that may publish, or the latest waiting
+   * message.
+   */
   #messagesBehind: ReplyPlace | undefined;
-  /** Messages that the running command has published to its own client. */
+  /** The messages that the running command has published to its own client. */
   readonly #ownMessages: Reply[] = [];
   readonly #socket: ClientSocket;
   readonly #send: (bytes: Uint8Array) => boolean;
@@ -53,7 +56,7 @@ export class ReplyQueue {
     return this.#first === undefined;
   }
 
-  /** CLIENT REPLY OFF. */
+  /** Whether CLIENT REPLY OFF is in effect. */
   get isSilent(): boolean {
     return this.#silent === Number.POSITIVE_INFINITY;
   }
@@ -69,20 +72,24 @@ export class ReplyQueue {
     this.length += 1;
   }
 
-  /** A reply that is known, behind those that are not. */
+  /** Adds a reply that is already known, after the replies of all earlier commands. */
   add(reply: Reply): void {
     if (this.#first === undefined) this.#write(reply);
     else this.#wait(reply);
   }
 
-  /** The command in this place may publish. Its client gets the reply before the message, as in Valkey. */
+  /** Marks a command that may publish. As in Valkey, its client gets the reply before the message. */
   holdMessagesBehind(place: ReplyPlace): void {
     this.#messagesBehind = place;
   }
 
-  /** Sends a channel's message. In RESP3 it overtakes the replies of commands that cannot have published it. False: it waits. */
+  /**
+   * Sends a pub/sub message, and returns false if the message has to wait. In RESP3, a message overtakes the replies of
+   * commands that cannot have published it.
+   */
   push(message: PushedMessage): boolean {
-    // In RESP2, EXEC with SUBSCRIBE in it may be open: the client would take the message for its reply.
+    // In RESP2, an EXEC that contains SUBSCRIBE may be in flight, and the client would mistake the message for its
+    // reply.
     if (this.#messagesBehind !== undefined || (this.#first !== undefined && this.out.resp === 2)) {
       this.#holdMessage(message.reply);
       return false;
@@ -97,12 +104,12 @@ export class ReplyQueue {
     this.#ownMessages.push(reply);
   }
 
-  /** The running command has its reply, or a place for it. Its messages follow. */
+  /** Releases the running command's own messages, now that its reply is written or queued. */
   endCommand(): void {
     if (this.#ownMessages.length === 0) return;
     for (const reply of this.#ownMessages.splice(0)) {
       this.waitingBytes -= replyBytes(reply);
-      // Nothing may wait behind a blocking command.
+      // Nothing may be queued after a blocking command.
       if (this.#first === undefined || this.#first instanceof LateReply) this.#write(reply);
       else this.#holdMessage(reply);
     }
@@ -113,14 +120,17 @@ export class ReplyQueue {
     this.#messagesBehind = this.#last;
   }
 
-  /** A request has its reply, which is not good or too much to hold: true when it is thrown away and asked for again. */
+  /**
+   * Drops the reply of a completed read if it was overtaken or is too large to buffer. Returns true if the read must be
+   * repeated.
+   */
   dropped(request: OpenRequest): boolean {
     if (request.overtaken) {
       if (request.reply?.type !== "error") {
         request.drop();
         return true;
       }
-      // An error tells nothing of the state, so it cannot be older than what an earlier read will see.
+      // An error shows no data, so it cannot be older than what the earlier read will see.
       request.overtaken = false;
       this.repeats -= 1;
     } else if (this.#isTooMuch(request)) {
@@ -131,13 +141,19 @@ export class ReplyQueue {
     return false;
   }
 
-  /** Whoever has the reply of a read, of so many bytes, has no room for it: it is read again when all before it are answered. */
+  /**
+   * No buffer had room for a read's reply of `bytes` bytes. The read is repeated when all earlier commands have their
+   * replies.
+   */
   postponed(request: OpenRequest, bytes: number): void {
     if (!request.overtaken) this.#repeat(request);
     request.putOff(bytes);
   }
 
-  /** Writes a request's reply, and those that waited for it. False: it waits itself. */
+  /**
+   * Writes a request's reply, and the later replies that were waiting for it. Returns false if this reply has to wait
+   * itself.
+   */
   settled(request: OpenRequest): boolean {
     if (request !== this.#first) {
       this.waitingBytes += replyBytes(request.reply as Reply);
@@ -151,7 +167,7 @@ export class ReplyQueue {
       if (place === this.#messagesBehind) this.#messagesBehind = undefined;
       const written: ReplyPlace = place;
       place = written.next;
-      // One that has grown old would keep all behind it from the collector.
+      // Unlink the entry. If it is in the garbage collector's old generation, it would keep all later entries alive.
       written.next = undefined;
     }
     this.#first = place;
@@ -159,14 +175,16 @@ export class ReplyQueue {
     return true;
   }
 
-  /** The reads of the shard behind this one are read again after it, also those that have their replies. */
+  /**
+   * Marks the later reads of the same shard to be repeated after `request`, including those that already have replies.
+   */
   overtake(request: OpenRequest): void {
     for (let place = request.next; place !== undefined; place = place.next) {
       if (!(place instanceof OpenRequest) || place.group !== request.group || place.overtaken) continue;
       if (place.reply?.type === "error") continue;
       assert(!place.write, "a write waits for the reads before it");
       place.overtaken = true;
-      // A read whose reply was dropped for its size is among the repeats already.
+      // A read whose reply was dropped for its size has been counted already.
       if (place.droppedBytes === undefined) this.repeats += 1;
       if (place.reply === undefined) continue;
       this.waitingBytes -= replyBytes(place.reply);
@@ -175,7 +193,7 @@ export class ReplyQueue {
     }
   }
 
-  /** Executes dropped reads again, from the oldest on: all before them are answered. As much as may be held. */
+  /** Repeats the dropped reads at the head of the queue, as many as the output buffer can hold. */
   readAgain(execute: (request: OpenRequest) => void): void {
     let bytes = 0;
     let place = this.#first;
@@ -190,7 +208,7 @@ export class ReplyQueue {
     }
   }
 
-  /** The only place has its answer, which is given by `add`. */
+  /** Removes the only entry. The caller then passes its reply to `add`. */
   removeOnly(place: ReplyPlace): void {
     assert(place === this.#first && place === this.#last, "nothing was taken behind it");
     this.clear();
@@ -203,7 +221,7 @@ export class ReplyQueue {
     this.length = 0;
   }
 
-  /** Gives the socket all that was written. How many bytes that was. */
+  /** Gives the encoded replies to the socket, and returns their size in bytes. */
   flush(): number {
     const bytes = this.out.length;
     if (bytes > 0) this.out.drain(this.#send);
@@ -212,7 +230,7 @@ export class ReplyQueue {
     return bytes;
   }
 
-  /** The client has read everything. */
+  /** The socket's output buffer has drained. */
   drained(): void {
     this.#pendingBytes = 0;
     this.unread = false;
@@ -230,8 +248,8 @@ export class ReplyQueue {
 
   #isTooMuch(request: OpenRequest): boolean {
     if (request.write) return false;
-    // What waits for the oldest reply cannot speak against it: it leaves together with it. And a client that may send
-    // more is given it, however large: thrown away it would be asked for again at once.
+    // Replies that wait for the oldest one do not count against it, because they are sent together with it. The oldest
+    // reply is also kept, however large, unless the client is paused: the read would be repeated immediately.
     const oldest = request === this.#first;
     const held = this.out.length + this.#pendingBytes + (oldest ? 0 : this.waitingBytes);
     if (held <= (oldest ? CONNECTION_OUTPUT_BYTES_PAUSE : 0)) return false;
@@ -239,7 +257,7 @@ export class ReplyQueue {
   }
 
   #write(reply: Reply): void {
-    // Messages, and what SUBSCRIBE answers, are no replies: as in Redis, CLIENT REPLY does not concern them.
+    // As in Redis, CLIENT REPLY does not suppress pub/sub messages or subscription confirmations.
     if (this.#silent === 0 || reply.type === "push" || reply.type === "several") this.out.reply(reply);
     else this.#silent -= 1;
   }

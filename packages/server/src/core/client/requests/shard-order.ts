@@ -4,11 +4,11 @@ import type { OpenRequest } from "./open-request.ts";
 import { ReadAhead } from "./read-ahead.ts";
 
 /**
- * Which requests of one client are with the shards, so that what was sent first to a shard happens first: reads run together,
- * and so do writes, but never reads with writes.
+ * Counts one client's requests in flight to each shard, so that they take effect in the order in which they were sent.
+ * Several reads or several writes may be in flight together, but never reads and writes.
  */
 export class ShardOrder {
-  /** Open ones by shard. */
+  /** The numbers of requests in flight, indexed by shard. */
   readonly #reads: number[] = [];
   readonly #writes: number[] = [];
   readonly #readAhead: ReadAhead = new ReadAhead();
@@ -18,7 +18,7 @@ export class ShardOrder {
     return (this.#writes[group] ?? 0) === 0 && this.#readAhead.mayBegin;
   }
 
-  /** The request goes to its shard; a read perhaps again, after a reply that was not good. */
+  /** Records that a request is sent to its shard. For a read, this may be a repetition. */
   began({ group, write }: OpenRequest): void {
     const open = write ? this.#writes : this.#reads;
     open[group] = (open[group] ?? 0) + 1;
@@ -31,12 +31,12 @@ export class ShardOrder {
     if (!write) this.#readAhead.answered(reply as Reply);
   }
 
-  /** A write goes to the shard as a part of a command for which nothing else is begun. */
+  /** Records a write that is part of a multi-shard command. No other command runs meanwhile, so it is not counted. */
   wrote(group: GroupId): void {
     this.#writes[group] ??= 0;
   }
 
-  /** Shards that were written to. */
+  /** The shards that the client has written to, for WAIT. */
   get written(): GroupId[] {
     return [...this.#writes.keys()].filter((group) => this.#writes[group] !== undefined) as GroupId[];
   }

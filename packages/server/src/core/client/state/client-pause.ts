@@ -1,21 +1,21 @@
 import type { CommandSpec } from "../../command/index.ts";
 
-/** What CLIENT PAUSE holds back. */
+/** The commands that CLIENT PAUSE holds. */
 export const PauseMode = { none: 0, writes: 1, all: 2 } as const;
 export type PauseMode = (typeof PauseMode)[keyof typeof PauseMode];
 
-/** Writes as well: what they send goes to other nodes. */
+/** These commands count as writes, because their messages go to other nodes. */
 const PUBLISHES: ReadonlySet<string> = new Set(["publish", "spublish"]);
 
 /**
- * CLIENT PAUSE: the connections of this node keep commands back, in their order, until it ends. It is about this node's
- * clients and nothing else: shards go on, and so do the clients of other nodes.
+ * The state of CLIENT PAUSE. Connections hold their commands, in order, until the pause ends. The pause affects only
+ * the clients of this node: replication and the clients of other nodes continue.
  */
 export class ClientPause {
   mode: PauseMode = PauseMode.none;
   #untilMs = 0;
 
-  /** While another pause lasts, the stricter mode and the later end count. */
+  /** If a pause is already active, the stricter mode and the later deadline apply. */
   begin(mode: PauseMode, untilMs: number): void {
     if (mode > this.mode) this.mode = mode;
     this.#untilMs = Math.max(this.#untilMs, untilMs);
@@ -25,13 +25,13 @@ export class ClientPause {
     return this.mode !== PauseMode.none && (write || this.mode === PauseMode.all);
   }
 
-  /** Whether it holds a command of the connection. CLIENT itself goes on, or nobody could end the pause. */
+  /** Whether the pause holds a local command. CLIENT is never held, so that CLIENT UNPAUSE can run. */
   holdsCommand({ name, flags }: CommandSpec): boolean {
     if (this.mode === PauseMode.none || name === "client") return false;
     return this.holds(flags.includes("write") || PUBLISHES.has(name));
   }
 
-  /** Whether there was one. */
+  /** Returns true if a pause was active. */
   end(): boolean {
     const was = this.mode !== PauseMode.none;
     this.mode = PauseMode.none;
@@ -39,7 +39,7 @@ export class ClientPause {
     return was;
   }
 
-  /** Undefined: there is none. */
+  /** Undefined if no pause is active. */
   get endsMs(): number | undefined {
     return this.mode === PauseMode.none ? undefined : this.#untilMs;
   }

@@ -6,80 +6,83 @@ import { type Admission, type InputBudget, RequestParser, type RespVersion } fro
 import { type ClientSocket, type OpenRequest, ReplyQueue, type RequestOwner, ShardOrder } from "../requests/index.ts";
 import { type Backlogs, InputBacklog } from "./input-backlog.ts";
 
-/** What a client has queued behind MULTI, and watches. */
+/** A client's queued transaction and watched keys. */
 export interface HeldTransaction {
-  /** Commands behind MULTI; -1: there was none. */
+  /** The number of commands queued since MULTI, or -1 outside a transaction. */
   readonly queued: number;
-  /** Keys. */
+  /** The number of watched keys. */
   readonly watched: number;
   readonly heldBytes: number;
-  /** Forgets all of it. */
+  /** Discards the queued commands and the watched keys. */
   end(): void;
-  /** EXEC will run nothing; false: there was no MULTI. */
+  /** Makes EXEC fail. Returns false outside a transaction. */
   abort(): boolean;
-  /** Forgets all of it because the node needs the memory: EXEC will say so. */
+  /** Discards everything because the node needs the memory. EXEC then fails with an error that says so. */
   giveUp(): void;
 }
 
-/** Memory that a client takes, and what waits in it. */
+/** A client's memory use and queue lengths. */
 export interface ClientLoad {
-  /** Input that was not taken yet, and room for more. */
+  /** The input that has not been processed yet. `spareBytes` is the unused capacity of its buffer. */
   readonly bufferedBytes: number;
   readonly spareBytes: number;
-  /** Commands behind MULTI; -1: none. */
+  /** The number of commands queued since MULTI, or -1 outside a transaction. */
   readonly queued: number;
-  /** What these and the watched keys take. */
+  /** The memory of the queued commands and the watched keys. */
   readonly transactionBytes: number;
-  /** Keys. */
+  /** The number of watched keys. */
   readonly watched: number;
-  /** Replies that were not given to the socket yet, and the buffer that they are in. */
+  /** The replies that have not been given to the socket yet. `outputCapacityBytes` is the size of their buffer. */
   readonly outputBytes: number;
   readonly outputCapacityBytes: number;
-  /** Replies that wait for older ones. */
+  /** The replies that wait for earlier replies. */
   readonly waitingBytes: number;
-  /** Commands without an answer. */
+  /** The number of commands whose replies have not been written. */
   readonly open: number;
 }
 
 /**
- * One client: who it is, what it said about itself, what has arrived of its commands, and what it is answered. All that
- * commands, limits and rules look at is here; `Connection` adds what happens, and when.
+ * The state of one client: its identity, settings, input and replies. Handlers, limits and ACL checks see only this
+ * class. The subclass `Connection` adds the behaviour.
  */
 export abstract class Client implements RequestOwner, Listener {
   readonly id: number;
-  /** Is told to go to a shard's leader (MOVED), as cluster clients want it. */
+  /** The client gets MOVED instead of having its commands forwarded, as cluster clients expect. */
   redirect: boolean;
-  /** The client came to the port where that is so until it says otherwise. */
+  /** The client connected to the cluster port, where `redirect` is the default. */
   readonly toCluster: boolean;
   readonly socket: ClientSocket;
   readonly openedMs: number;
-  /** What the client says about itself. */
+  /** These three are set by CLIENT SETNAME and CLIENT SETINFO. */
   name = "";
   libraryName = "";
   libraryVersion = "";
-  /** READONLY: any replica's answer will do. */
+  /** The client sent READONLY, so any replica may serve its reads. */
   stale = false;
-  /** In which its keys are. */
+  /** The selected database. */
   database = 0;
-  /** The client did not get the database that it asked for, so it has no keys (`refusals/database.ts`). */
+  /** The client's last SELECT failed, so commands on keys are rejected (`refusals/database.ts`). */
   elsewhere = false;
-  /** Wrong passwords so far. */
+  /** The number of failed authentication attempts. */
   authFailures = 0;
-  /** MONITOR: is shown what other clients send. */
+  /** The client sent MONITOR. */
   monitors = false;
-  /** When something last arrived; as `Shared.nowMs`. */
+  /** The monotonic time at which input last arrived. */
   activeMs: number;
-  /** Bytes that arrived, and commands that they were. */
+  /** The numbers of bytes and commands received. */
   inputBytes = 0;
   commands = 0;
   lastCommand: CommandSpec | undefined;
-  /** The answer that it waits for. Undefined as soon as that is there: a reply may be large, and a client idle for long. */
+  /**
+   * The deferred reply that the client waits for. It is cleared on completion, because a reply may be large and the
+   * client may then stay idle for a long time.
+   */
   late: Later | undefined;
-  /** Undefined before the first subscription. */
+  /** Undefined until the first subscription. */
   subscriber: Subscriber | undefined;
-  /** Undefined before the first MULTI or WATCH. */
+  /** Undefined until the first MULTI or WATCH. */
   transaction: HeldTransaction | undefined;
-  /** The socket is gone. What is open goes on, unheard. */
+  /** The socket is closed. Commands in flight still execute, and their replies are discarded. */
   closed = false;
 
   readonly backlog: InputBacklog;
@@ -117,7 +120,7 @@ export abstract class Client implements RequestOwner, Listener {
     this.replies.out.resp = version;
   }
 
-  /** Undefined when the client has to authenticate. */
+  /** Undefined until the client has authenticated. */
   get user(): User | undefined {
     return this.#user;
   }
@@ -131,7 +134,7 @@ export abstract class Client implements RequestOwner, Listener {
     return this.#user !== undefined;
   }
 
-  /** It waits for something that may take for ever, and may be ended: CLIENT UNBLOCK. */
+  /** The deferred reply of the client's blocking command, if any. CLIENT UNBLOCK can end it. */
   get blockedBy(): Later | undefined {
     return this.late?.unblock === undefined ? undefined : this.late;
   }
@@ -140,17 +143,17 @@ export abstract class Client implements RequestOwner, Listener {
     this.order.wrote(group);
   }
 
-  /** Replies and messages that the system has not taken. */
+  /** The bytes of replies and messages that the kernel has not accepted yet. */
   get unsentBytes(): number {
     return this.replies.out.length + this.replies.waitingBytes + this.socket.pendingBytes;
   }
 
-  /** Whether the client has reason to be silent: MONITOR, or subscriptions. */
+  /** Whether the client is expected to be silent, because it uses MONITOR or has subscriptions. */
   get listens(): boolean {
     return this.monitors || (this.subscriber !== undefined && this.subscriber.total > 0);
   }
 
-  /** A command has begun to arrive. */
+  /** Whether input has arrived that has not been parsed into a complete command. */
   get unfinished(): boolean {
     return !this.parser.empty || this.backlog.bytes > 0;
   }
@@ -170,21 +173,24 @@ export abstract class Client implements RequestOwner, Listener {
     };
   }
 
-  /** Whether a command waits for its answer, or to be taken. */
+  /** Whether a command is in flight or held. */
   abstract get busy(): boolean;
-  /** At the end of this pass it is seen what can be taken. */
+  /** Schedules the client to process its input at the end of this event-loop iteration. */
   abstract wake(): void;
-  /** The pass ends, and the client asked for a part of it. */
+  /** Called at the end of an event-loop iteration for which the client was scheduled. */
   abstract onPassEnd(): void;
-  /** Sends a channel's message. */
+  /** Sends a pub/sub message. */
   abstract push(message: PushedMessage): void;
-  /** Sends something that is not the reply to a command, between replies. */
+  /** Sends output that is not the reply to a command, such as a MONITOR line. */
   abstract tell(reply: Reply): void;
-  /** No further commands; closes when all that are open are answered and sent. */
+  /** Accepts no further commands, and closes the connection once all replies are sent. */
   abstract finish(): void;
-  /** Another client, or a limit, closes it at once. What is open goes on, unheard. */
+  /** Closes the connection immediately. Commands in flight still execute, and their replies are discarded. */
   abstract kill(): void;
-  /** Its user is gone: nothing more is run, nor read again. What is open is still answered, then it closes. */
+  /**
+   * Revokes the client's access: no command starts and no read is repeated. The connection closes once the commands in
+   * flight have their replies.
+   */
   abstract dismiss(): void;
   abstract settled(request: OpenRequest): void;
   abstract retried(request: OpenRequest): void;

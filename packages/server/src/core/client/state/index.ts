@@ -1,11 +1,12 @@
 /**
- * state: what a node knows of each of its clients, and what all of them share.
+ * state: the state of each client, and the state that all clients of a node share.
  *
  * Invariants
- * - Memory that clients hold together is taken from one budget before it is used, and given back when it is not.
- * - Who waits (for replicas, for the end of CLIENT PAUSE, for a turn) waits for a bounded time, or until a client says so.
+ * - Memory that counts against a shared budget is reserved before it is used, and released afterwards.
+ * - Every wait (for replicas, for the end of CLIENT PAUSE, for a time slice) has a time limit or can be ended by a
+ *   client.
  *
- * It does not: take commands, answer them, or decide who is closed.
+ * It does not: parse or execute commands, or decide which clients to disconnect.
  */
 export { Client, type HeldTransaction } from "./client.ts";
 export { PauseMode } from "./client-pause.ts";

@@ -1,12 +1,15 @@
 const KIB = 1024;
 const MIB = 1024 * KIB;
-/** The backlog of one authenticated client: the default of Redis' `client-query-buffer-limit`. */
+/** The maximum backlog of one authenticated client. This is the default of Redis' `client-query-buffer-limit`. */
 export const BACKLOG_BYTES_MAX: number = 1024 * MIB;
-/** The backlogs of all clients of a node together, on a machine that has the memory: two of the largest. */
+/** The maximum for the backlogs of all clients together, on a host with enough memory. */
 const BACKLOGS_BYTES_MAX: number = 2 * BACKLOG_BYTES_MAX;
-/** The largest part of the process's memory that backlogs may take. Replies and the row cache need the rest. */
+/** The largest fraction of the process's memory that backlogs may take. Replies and the row cache need the rest. */
 const BACKLOGS_MEMORY_PART = 0.25;
-/** Any stalled client may have this backlog at once, outside the node's limit. An unauthenticated client gets no more. */
+/**
+ * Any stalled client may have this backlog immediately, outside the node's limit. An unauthenticated client gets no
+ * more.
+ */
 export const BACKLOG_BYTES_FREE: number = 64 * KIB;
 /**
  * A backlog may grow by this much for each second of the present stall. A client that reads its replies stalls only briefly, so it
@@ -48,11 +51,12 @@ interface Block {
 }
 
 /**
- * Input of one client that arrived while its commands could not be taken, and that the parser has not seen yet.
+ * The input of one client that arrived while its commands could not start, and that the parser has not seen yet.
  *
- * Usually the socket is paused as soon as there is a backlog, because the node catches up by itself. That does not work for a
- * *stalled* client, whose commands wait until it reads its replies or until a blocking command ends. Synchronous clients write a whole
- * pipeline before they read, so both sides would wait for ever. The socket of a stalled client is therefore read on, within limits.
+ * Usually the socket is paused as soon as there is a backlog, because the node catches up by itself. That does not work
+ * for a *stalled* client, whose commands wait until it reads its replies or until a blocking command ends. Synchronous
+ * clients write a whole pipeline before they read, so both sides would deadlock. The node therefore keeps reading the
+ * socket of a stalled client, within limits.
  */
 export class InputBacklog {
   /** How long the present stall had lasted at the last tick. */
@@ -104,7 +108,7 @@ export class InputBacklog {
     this.stalledMs = nowMs - this.#stalledSinceMs;
   }
 
-  /** Takes the chunk over. Each byte is copied at most once. */
+  /** Takes ownership of the chunk. Each byte is copied at most once. */
   push(chunk: Uint8Array): void {
     this.#resize(this.#bytes + chunk.length);
     let rest = chunk;

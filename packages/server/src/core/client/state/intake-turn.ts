@@ -1,15 +1,16 @@
-/** A client's commands that are taken before it is looked whether the turn is over. */
+/** The number of commands that a connection starts between two checks of the clock. */
 export const COMMANDS_PER_CLOCK_LOOK = 64;
-/** So long all clients' commands are taken in one turn. */
+/** The length of the time slice, which all clients share. */
 const TURN_MS = 10;
 
 /**
- * How long the node takes commands from its clients' input at a time. A million of PING fit into what one client may send in a turn of
- * the event loop, and everybody else would wait for their replies. A few commands of a client are taken in any case.
+ * Limits how long the node processes client input at a time. One client can deliver a million PINGs in one event-loop
+ * iteration, which would delay the replies of all other clients. Each client may start a few commands even after the
+ * time slice has ended.
  */
 export class IntakeTurn {
   readonly #nowMs: () => number;
-  /** Undefined: nobody has sent so much that it was looked at. */
+  /** Undefined until a client has sent enough commands for the clock to be checked. */
   #endsMs: number | undefined;
 
   constructor(nowMs: () => number) {

@@ -3,10 +3,10 @@ import { shownCommand } from "../../statistics/index.ts";
 import type { Client } from "./client.ts";
 
 const MIB = 1024 * 1024;
-/** What a client of MONITOR may have unread of what it asked for; beyond it the client is closed. */
+/** A MONITOR client with more unread output than this is disconnected. */
 export const MONITOR_OUTPUT_BYTES_MAX: number = 8 * MIB;
 
-/** Clients that asked to see every command (MONITOR). */
+/** The clients that sent MONITOR. */
 export class Monitors {
   readonly #clients: Set<Client> = new Set();
 
@@ -22,7 +22,7 @@ export class Monitors {
     this.#clients.delete(client);
   }
 
-  /** A client sends a command. One that administers is not shown, as in Redis: it may hold secrets. */
+  /** Shows a client's command. As in Redis, admin commands are left out, because they may contain secrets. */
   show(from: Client, spec: CommandSpec, args: readonly Uint8Array[], wallMs: number): void {
     const [name] = args;
     const sub = spec.opcode > 0 || name === undefined ? undefined : findSubcommand(spec, name);
@@ -31,7 +31,7 @@ export class Monitors {
     this.#send(monitorLine(from.database, from.socket.remoteAddress, words), wallMs);
   }
 
-  /** A client's script, or its EXEC, has this reply: shows the commands that the scripts called. */
+  /** Shows the commands that scripts called, which are attached to the reply of the script or EXEC. */
   showScriptCalls(from: Client, reply: Reply, wallMs: number): void {
     const calls = scriptCallsOf(reply);
     if (calls === undefined) return;
@@ -42,7 +42,7 @@ export class Monitors {
   #send(line: string, wallMs: number): void {
     const text = `${(wallMs / 1000).toFixed(6)} ${line}`;
     for (const monitor of this.#clients) {
-      // Whoever does not read what it asked for must not make the node keep it.
+      // A monitor that does not read must not make the node buffer without limit.
       if (monitor.unsentBytes + text.length > MONITOR_OUTPUT_BYTES_MAX) monitor.kill();
       else monitor.tell({ type: "simple", text });
     }

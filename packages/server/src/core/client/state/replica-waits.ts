@@ -1,7 +1,7 @@
 import { type GroupId, REQUEST_MS_MAX } from "../../base/index.ts";
 import type { NodeApi, ReplicationProgress } from "../../node/index.ts";
 
-/** What a client waits for: so many replicas beside the leader, in every shard, and perhaps the leaders' own disks. */
+/** The condition of a WAIT: a number of followers in every shard, and optionally the leaders' own disks. */
 export interface Wanted {
   readonly replicas: number;
   readonly leaders: boolean;
@@ -14,7 +14,10 @@ export class ReplicaWait {
   readonly #wanted: Wanted;
   readonly #untilMs: number;
   readonly #done: WaitDone;
-  /** By shard: the index that covers the connection's writes (undefined: not known yet), and who holds it. */
+  /**
+   * For each shard, the log index that covers the connection's writes (undefined until known), and which replicas have
+   * stored it.
+   */
   readonly shards: Map<GroupId, { index: number | undefined; holding: number; leaderHolds: boolean }> = new Map();
   over = false;
 
@@ -25,18 +28,18 @@ export class ReplicaWait {
     this.#done = done;
   }
 
-  /** What the leader of one of its shards says. */
-  learn(group: GroupId, held: ReplicationProgress): void {
+  /** Records the replication progress that a shard's leader reported. */
+  learn(group: GroupId, held: ReplicasHolding): void {
     const shard = this.shards.get(group);
     if (shard === undefined) return;
-    // Everything that this connection was answered is applied there: later writes are not waited for.
+    // The leader has applied every write that this connection was acknowledged. Later writes are not waited for.
     shard.index ??= held.applied;
     const { index } = shard;
     shard.leaderHolds = held.own >= index;
     shard.holding = held.matched.filter((matched) => matched >= index).length;
   }
 
-  /** Ends it when there are enough or its time is over. */
+  /** Completes the wait if its condition is met or its timeout has passed. */
   settle(nowMs: number): void {
     if (this.over) return;
     const shards = [...this.shards.values()];
@@ -50,18 +53,18 @@ export class ReplicaWait {
   }
 }
 
-/** What a shard's leader was asked and has not answered yet. */
+/** A progress query in flight to a shard's leader. */
 interface Question {
   readonly askedMs: number;
-  /** WAITs that began since: their writes may be later than the answer. */
+  /** The WAITs that began after the query was sent. The response may not cover their writes. */
   readonly next: ReplicaWait[];
 }
 
 type ReplicaWaitsNode = Pick<NodeApi, "nowMs" | "queryProgress">;
 
 /**
- * All WAITs of this node. The leaders of the shards that are waited for are asked at each tick, and when a WAIT begins; one
- * question a shard at a time, however many wait.
+ * All WAITs of this node. The leader of each shard concerned is polled when a WAIT begins and at every tick. Only one
+ * query per shard is in flight, however many clients wait.
  */
 export class ReplicaWaits {
   readonly #node: ReplicaWaitsNode;
@@ -76,7 +79,7 @@ export class ReplicaWaits {
     return this.#waits.size;
   }
 
-  /** `forMs` from now; `done` may be called within. */
+  /** Starts a wait that times out after `forMs`. `done` may be called before this method returns. */
   begin(groups: readonly GroupId[], wanted: Wanted, forMs: number, done: WaitDone): ReplicaWait {
     const wait = new ReplicaWait(groups, wanted, this.#node.nowMs + forMs, done);
     this.#waits.add(wait);
@@ -88,7 +91,7 @@ export class ReplicaWaits {
     return wait;
   }
 
-  /** Its client has gone. */
+  /** Cancels a wait. */
   end(wait: ReplicaWait): void {
     wait.over = true;
     this.#waits.delete(wait);
@@ -115,13 +118,13 @@ export class ReplicaWaits {
     }
   }
 
-  /** Only those learn from an answer that were there when it was asked for: the others' writes may be later. */
+  /** The response applies only to `waits`, which began before the query. It may not cover the writes of later waits. */
   #ask(group: GroupId, waits: readonly ReplicaWait[]): void {
     const question: Question = { askedMs: this.#node.nowMs, next: [] };
     this.#questions.set(group, question);
     this.#node.queryProgress(group, (held) => {
       if (held !== undefined) this.#answered(group, held, waits);
-      // A later question has taken the place of one that was answered too late; it was asked for all that wait.
+      // This query timed out, and a newer one has been sent for all waits.
       if (this.#questions.get(group) !== question) return;
       this.#questions.delete(group);
       const next = question.next.filter((wait) => !wait.over);

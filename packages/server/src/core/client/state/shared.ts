@@ -14,11 +14,11 @@ import { IntakeTurn } from "./intake-turn.ts";
 import { Monitors } from "./monitors.ts";
 import { ReplicaWaits } from "./replica-waits.ts";
 
-/** Whether a command that connections answer themselves may cost much (INFO, COMMAND, CLIENT LIST, ...). */
+/** Whether a local command may be expensive, as INFO, COMMAND and CLIENT LIST are. */
 export const isCostly = ({ name, flags }: CommandSpec, pubsub: PubSub): boolean =>
   !flags.includes("fast") || (name === "publish" && pubsub.publishIsSlow);
 
-/** Memory for incomplete commands of all clients. */
+/** The memory budget for the partial commands of all clients. */
 class SharedInput implements InputBudget {
   takenBytes = 0;
 
@@ -33,7 +33,7 @@ class SharedInput implements InputBudget {
   }
 }
 
-/** What all clients of a node share: the node, the users, limits on what they hold together, and what is counted. */
+/** The state that all clients of a node share: the node, the ACL users, memory budgets and statistics. */
 export class Shared {
   readonly node: NodeApi;
   readonly dispatcher: Dispatcher;
@@ -51,18 +51,18 @@ export class Shared {
   readonly pause: ClientPause = new ClientPause();
   readonly waits: ReplicaWaits;
   readonly turn: IntakeTurn;
-  /** Since the start of the process. */
+  /** These counters count from the start of the process. */
   accepted = 0;
   rejected = 0;
   commands = 0;
   inputBytes = 0;
   outputBytes = 0;
-  /** Commands that are with the node, of all clients, also of those that have gone. */
+  /** The number of requests in flight, including those of clients that have disconnected. */
   openRequests = 0;
-  /** Connections close when they are silent. */
+  /** The node is shutting down, so connections close when they are idle. */
   retiring = false;
   protected readonly clients: Map<number, Client> = new Map();
-  /** Clients with something to do at the end of the pass. */
+  /** The clients that have work to do at the end of this event-loop iteration. */
   protected listed: Client[] = [];
 
   constructor(node: NodeApi, facts: ServerFacts) {
@@ -83,7 +83,7 @@ export class Shared {
     );
   }
 
-  /** Monotonic. */
+  /** The monotonic time. */
   get nowMs(): number {
     return this.node.nowMs;
   }
@@ -100,17 +100,17 @@ export class Shared {
     this.clients.delete(client.id);
   }
 
-  /** The client's `onPassEnd` is to be called once, at the end of this pass. */
+  /** Schedules the client to run once at the end of this event-loop iteration. */
   list(client: Client): void {
     this.listed.push(client);
   }
 
-  /** CLIENT PAUSE is over: what was kept back goes on with the end of this pass. */
+  /** Ends CLIENT PAUSE. Held commands continue at the end of this event-loop iteration. */
   unpause(): void {
     if (this.pause.end()) this.wakeAll();
   }
 
-  /** Strangers are answered from now on, whether it is known who may come in or not. */
+  /** Stops waiting for the ACL users to load. From now on, unauthenticated clients get replies either way. */
   stopDeciding(): void {
     if (this.access.giveUp()) this.wakeAll();
   }
@@ -120,7 +120,7 @@ export class Shared {
     this.node.requestPass();
   }
 
-  /** Counts a command that is not run, and returns its reply. */
+  /** Counts a rejected command in the statistics, and returns `reply`. */
   refused(spec: CommandSpec | undefined, reply: Reply): Reply {
     if (spec === undefined) this.statistics.unknown += 1;
     else this.statistics.record(spec, "rejected", 0);

@@ -13,22 +13,22 @@ import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
 import { OpenRequest, type RequestOwner } from "../requests/index.ts";
 import { isHere, type Queued } from "./queued.ts";
 
-/** The shard's replies were thrown away, and it does not give them again. */
+/** The local commands have run, but the shard's replies were dropped and the repeated read failed. */
 const ONLY_HERE = errorReply(
   "INDETERMINATE",
   "the transaction was run (PUBLISH, ...), but its reads had to be repeated for the reply and could not be",
 );
 
-/** EXEC on its way: what the shard does not answer is put between what it does. */
+/** An EXEC in flight. It runs the transaction's local commands, and merges their replies with those of the shard. */
 export class ExecRequest extends OpenRequest implements Turn {
   readonly #user: User;
   readonly #queue: readonly Queued[];
-  /** Undefined when what the node answers itself costs little. */
+  /** Admission control. Undefined if the local commands are cheap. */
   readonly #gate: Pick<Gate, "run"> | undefined;
-  /** The client has another database when it is answered. */
+  /** The transaction contains SELECT, so the client's database changes when the request completes. */
   selects = false;
   #here: readonly Reply[] | undefined;
-  /** Waits for the turn of what is answered here. */
+  /** The shard's reply, while the local commands wait for admission control. */
   #ofShard: Reply | undefined;
 
   constructor(
@@ -52,12 +52,15 @@ export class ExecRequest extends OpenRequest implements Turn {
     return this.#user;
   }
 
-  /** May happen again: reads that were overtaken are read again. What is answered here, PUBLISH perhaps, has run by then. */
+  /**
+   * May be called again if a read-only transaction is repeated. The local commands, such as PUBLISH, run only the first
+   * time.
+   */
   override complete(reply: Reply): void {
-    // An error that clients retry would make them publish twice.
+    // Once the local commands have run, an error that clients retry would make them publish twice.
     if (reply.type !== "array" || !this.#isItsOwn(reply.items))
       return super.complete(this.#here?.length ? ONLY_HERE : reply);
-    // A shard answers many transactions at once: each does its part here in a turn of its own.
+    // A shard completes many transactions at once, so each one's local commands are admitted separately.
     if (this.#gate === undefined) this.#here ??= answersHere(this.#queue);
     else this.#here ??= this.#gate.run(this, () => answersHere(this.#queue));
     if (this.#here === undefined) {
@@ -68,7 +71,10 @@ export class ExecRequest extends OpenRequest implements Turn {
     super.complete(withScriptCalls(merged(this.#queue, reply.items, this.#here), calls));
   }
 
-  /** Behind SHERD.ONCE the number may be one under which the shard has run another transaction: then it gives that one's replies. */
+  /**
+   * With SHERD.ONCE, the client may have reused a sequence number. The shard then returns another transaction's
+   * replies.
+   */
   #isItsOwn(ofShard: readonly Reply[]): boolean {
     return ofShard.length === this.#queue.filter((queued) => !isHere(queued)).length;
   }
@@ -78,7 +84,7 @@ export class ExecRequest extends OpenRequest implements Turn {
     return true;
   }
 
-  /** A queued command took as long as its transaction. */
+  /** Each queued command is recorded with the duration of the whole transaction. */
   override count(statistics: CommandStatistics, durationUs: number): void {
     super.count(statistics, durationUs);
     if (this.reply?.type !== "array" || this.reply.items.length !== this.#queue.length) return;
@@ -88,7 +94,7 @@ export class ExecRequest extends OpenRequest implements Turn {
   }
 }
 
-/** The replies of a transaction in the order of its commands. */
+/** Runs the local commands, and merges their replies with the shard's in the order of the transaction. */
 export const merge = (queue: readonly Queued[], ofShard: readonly Reply[]): Reply =>
   merged(queue, ofShard, answersHere(queue));
 
@@ -102,5 +108,5 @@ function merged(queue: readonly Queued[], ofShard: readonly Reply[], here: reado
   return { type: "array", items };
 }
 
-/** Runs what is answered here. */
+/** Runs the local commands. */
 const answersHere = (queue: readonly Queued[]): Reply[] => queue.filter(isHere).map(({ answer }) => answer());

@@ -2,11 +2,11 @@
  * transactions: MULTI, EXEC, DISCARD, WATCH and UNWATCH of one client.
  *
  * Invariants
- * - Until EXEC nothing has happened anywhere; then all that is queued for a shard goes to it as one command.
- * - A transaction that lost a part, to an error, to other rules, or to the need for memory, runs nothing.
- * - What is queued and watched is bounded: for a client, and for all together.
+ * - Queued commands have no effect until EXEC, which sends them to their shard as one command.
+ * - A transaction that lost a command, because of an error, changed ACL rules or memory pressure, runs nothing.
+ * - Queued commands and watched keys are bounded, for each client and for all clients together.
  *
- * It does not: run commands on rows (`command/transaction.ts` does).
+ * It does not: execute commands on rows (`command/transaction.ts` does).
  */
 
 export { ExecRequest } from "./exec-request.ts";

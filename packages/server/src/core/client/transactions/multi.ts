@@ -23,7 +23,7 @@ import {
 import type { InputBudget } from "../../resp/index.ts";
 import { CostlyAnswers, type Queued } from "./queued.ts";
 
-/** What a queued argument that the node keeps itself takes beyond its bytes. */
+/** The memory that a queued argument of a local command takes in addition to its bytes. */
 export const TRANSACTION_ARGUMENT_OVERHEAD_BYTES = 100;
 
 export const NO_ROOM: ErrorReply = err("the node holds too much unfinished input; try again");
@@ -31,7 +31,10 @@ export const TOO_LARGE: ErrorReply = err(
   `the transaction is too large: at most ${TRANSACTION_COMMANDS_MAX} commands and ${TRANSACTION_BYTES_MAX} bytes are allowed`,
 );
 
-/** Of a command's first key; without one: a script that runs wherever the other keys are. */
+/**
+ * The location of a command's first key. `key` is undefined for a script without keys, which runs where the other keys
+ * are.
+ */
 interface Place {
   readonly key: Uint8Array | undefined;
   readonly slot: Slot;
@@ -40,32 +43,32 @@ interface Place {
 
 /** The commands that one client has queued since MULTI. */
 export class Multi {
-  /** Who queues; another object when the user's rules have changed. */
+  /** The user who sent MULTI. A change of ACL rules replaces the `User` object. */
   readonly user: User | undefined;
-  /** That of the next command: SELECT may be queued. */
+  /** The database of the next queued command. A queued SELECT changes it. */
   database: number;
   encoder: TransactionEncoder = new TransactionEncoder();
-  /** Of what it has. */
+  /** The estimated cost of the queued commands. */
   costs: CostsTogether = new CostsTogether(true);
   queue: Queued[] = [];
   readonly costly: CostlyAnswers;
   /** SELECT is among the queued commands. */
   selects = false;
-  /** What the queued commands take of the memory that all clients share for input. */
+  /** The memory that the queued commands have reserved from the shared input budget. */
   takenBytes = 0;
-  /** Commands whose answers may be large whatever was sent. */
+  /** The number of queued local commands without the `fast` flag. Their replies may be large. */
   limited = 0;
-  /** A command could not be queued: EXEC will run none. */
+  /** A command could not be queued, so EXEC will fail. */
   aborted = false;
-  /** The command that all of them become on the shard. */
+  /** The internal command as which the shard executes the transaction. */
   spec: CommandSpec = transactions.read;
   at: Place | undefined;
-  /** What EXEC answers when the keys are too far apart. */
+  /** The error for EXEC if the keys span more slots or shards than the client may use. */
   crossing: Reply | undefined;
   readonly #input: InputBudget;
   readonly #shardOf: ShardOf | undefined;
 
-  /** `shardOf`: how far apart the keys may lie. `nowMs`: a monotonic clock. */
+  /** `shardOf` is the result of `Dispatcher.shardLookupFor`. `nowMs` is a monotonic clock. */
   constructor(
     { user, database }: { readonly user: User | undefined; readonly database: number },
     input: InputBudget,
@@ -79,7 +82,7 @@ export class Multi {
     this.costly = new CostlyAnswers(nowMs);
   }
 
-  /** What was queued is of no use any more. */
+  /** Discards the queued commands, and makes EXEC fail. */
   abort(): void {
     this.end();
     this.aborted = true;
@@ -89,13 +92,13 @@ export class Multi {
     this.limited = 0;
   }
 
-  /** Gives back the memory. */
+  /** Releases the reserved memory. */
   end(): void {
     this.#input.give(this.takenBytes);
     this.takenBytes = 0;
   }
 
-  /** Queues a command for the shard; or why not. */
+  /** Queues a command for the shard, or returns an error. */
   add(spec: CommandSpec, args: readonly Uint8Array[], place: Place): ErrorReply | undefined {
     const refusal = this.#take(args, 0, spec);
     if (refusal !== undefined || this.aborted) return refusal;
@@ -107,12 +110,15 @@ export class Multi {
     return undefined;
   }
 
-  /** Queues a command that the node answers itself, when EXEC comes; or why not. */
+  /** Queues a local command, or returns an error. */
   addHere(args: readonly Uint8Array[], answer: () => Reply): ErrorReply | undefined {
     return this.#take(args, TRANSACTION_ARGUMENT_OVERHEAD_BYTES, { answer });
   }
 
-  /** Keys of the transaction lie here, too. It goes with the database of the first; the others stand in it. */
+  /**
+   * Records that the transaction has keys at this location. The request carries the database of the first key. Other
+   * databases are encoded with their commands.
+   */
   place(place: Place): void {
     const { at } = this;
     if (at?.key === undefined) this.at = place;
@@ -123,7 +129,7 @@ export class Multi {
   }
 
   #take(args: readonly Uint8Array[], overheadBytes: number, queued: Queued): ErrorReply | undefined {
-    // Behind an error nothing is kept: EXEC will not run it.
+    // An aborted transaction keeps nothing, because EXEC will not run it.
     if (this.aborted) return undefined;
     let bytes = overheadBytes * args.length;
     for (const arg of args) bytes += arg.length;

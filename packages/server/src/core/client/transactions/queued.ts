@@ -1,31 +1,34 @@
 import { type CommandSpec, err, type Reply, replyBytes } from "../../command/index.ts";
 
 const MIB = 1024 * 1024;
-/** What the node's own costly answers in one EXEC may take together: a few bytes may ask for much. */
+/**
+ * The maximum total size of the replies to expensive local commands in one EXEC. A short command can produce a large
+ * reply.
+ */
 export const TRANSACTION_NODE_ANSWERS_BYTES_MAX: number = 8 * MIB;
 /**
- * How long the node's own costly answers in one EXEC may take together: less than an election. Those of an application take
- * a few milliseconds.
+ * The maximum total run time of the expensive local commands in one EXEC. It is shorter than an election timeout. An
+ * application's commands take a few milliseconds.
  */
 export const TRANSACTION_NODE_ANSWERS_MS_MAX = 200;
 
-/** A queued command that is answered here. */
+/** A queued local command. */
 export interface QueuedHere {
   readonly answer: () => Reply;
 }
 
-/** What a queued command is answered by: the shard that runs it, or here. */
+/** A queued command: either the spec of a command for the shard, or a local command. */
 export type Queued = CommandSpec | QueuedHere;
 
 export const isHere = (queued: Queued): queued is QueuedHere => "answer" in queued;
 
-/** The shard has done its part by then, so only this command can be refused. */
+/** The shard has already executed its part by then, so only the individual command can fail. */
 const NOT_RUN = err(
   `not run: the transaction's answers before it that the node gives itself exceed ${TRANSACTION_NODE_ANSWERS_BYTES_MAX} bytes, ` +
     `or took more than ${TRANSACTION_NODE_ANSWERS_MS_MAX} ms`,
 );
 
-/** Answers of one transaction that may cost much whatever was sent: nothing else runs meanwhile. */
+/** The size and time budget for the expensive local commands of one transaction, which block the event loop. */
 export class CostlyAnswers {
   #bytes = 0;
   #ms = 0;

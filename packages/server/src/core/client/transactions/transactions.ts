@@ -34,15 +34,15 @@ import { isHere } from "./queued.ts";
 import { Watches } from "./watches.ts";
 
 /**
- * Commands of one transaction that the node answers itself and that are not fast (INFO, COMMAND, CLUSTER SLOTS, ...): EXEC
- * runs them in one go, and nothing else meanwhile. Applications send one or two.
+ * The maximum number of local commands without the `fast` flag (INFO, COMMAND, CLUSTER SLOTS) in one transaction. EXEC
+ * runs them without yielding. Applications send one or two.
  */
 export const TRANSACTION_NODE_ANSWERS_MAX = 128;
 
 const QUEUED: Reply = { type: "simple", text: "QUEUED" };
 const ABORTED = errorReply("EXECABORT", "Transaction discarded because of previous errors.");
 const NOT_INSIDE = err("Command not allowed inside a transaction");
-/** Redis' answer: SUBSCRIBE may be queued, and SSUBSCRIBE may not. */
+/** This is Redis' error: SUBSCRIBE may be used in a transaction, but SSUBSCRIBE may not. */
 const SSUBSCRIBE_INSIDE = err("SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
 const TOO_MANY_FOR_NODE = err(
   `the transaction is too large: at most ${TRANSACTION_NODE_ANSWERS_MAX} commands that the node answers itself are allowed, ` +
@@ -52,12 +52,12 @@ const GIVEN_UP = errorReply(
   "EXECABORT",
   "Transaction discarded: the node needed the memory of what was queued and watched for other clients. Try again",
 );
-/** Commands that end the connection or its state do so at once. */
+/** Commands that close or reset the connection run immediately instead of being queued. */
 const AT_ONCE: ReadonlySet<string> = new Set(["quit", "reset"]);
 
 /**
- * MULTI, EXEC, DISCARD, WATCH and UNWATCH of one connection. What is queued goes to its shard as one command when EXEC
- * comes; until then nothing has happened anywhere.
+ * MULTI, EXEC, DISCARD, WATCH and UNWATCH of one connection. EXEC sends the queued commands to their shard as one
+ * command. Until then they have no effect.
  */
 export class Transactions implements HeldTransaction {
   readonly #client: Client;
@@ -66,7 +66,7 @@ export class Transactions implements HeldTransaction {
   readonly #shardOf: ShardOf | undefined;
   readonly #watches: Watches;
   #multi: Multi | undefined;
-  /** What was queued or watched is forgotten, and the client does not know. */
+  /** The node discarded the queued commands and watched keys, and the client has not been told yet. */
   #givenUp = false;
 
   constructor(client: Client, shared: Shared, answers: LocalAnswers) {
@@ -77,7 +77,7 @@ export class Transactions implements HeldTransaction {
     this.#watches = new Watches(shared.input, this.#shardOf);
   }
 
-  /** Forgets what is queued and watched: DISCARD, UNWATCH, RESET, the end of the connection. */
+  /** Discards the queued commands and watched keys, for DISCARD, UNWATCH, RESET or a disconnect. */
   end(): void {
     this.#watches.end();
     this.#multi?.end();
@@ -85,31 +85,31 @@ export class Transactions implements HeldTransaction {
     this.#givenUp = false;
   }
 
-  /** Forgets what is queued and watched because the node needs the memory: EXEC will say so. */
+  /** Discards everything because the node needs the memory. EXEC then fails with an error that says so. */
   giveUp(): void {
     this.abort();
     this.#watches.end();
     this.#givenUp = true;
   }
 
-  /** Commands behind MULTI; -1: there was none. */
+  /** The number of commands queued since MULTI, or -1 outside a transaction. */
   get queued(): number {
     return this.#multi === undefined ? -1 : this.#multi.queue.length;
   }
 
-  /** Some of them are answered by the node itself and may cost much: EXEC takes turns. */
+  /** Whether the transaction has local commands that may be expensive, so that EXEC needs admission control. */
   get isCostlyHere(): boolean {
     const multi = this.#multi;
     if (multi === undefined) return false;
     return multi.limited > 0 || (this.#shared.pubsub.publishIsSlow && multi.queue.some(isHere));
   }
 
-  /** What is queued and watched. */
+  /** The memory of the queued commands and the watched keys. */
   get heldBytes(): number {
     return this.#watches.bytes + (this.#multi?.takenBytes ?? 0);
   }
 
-  /** EXEC will be a request, and answered later. */
+  /** Whether EXEC will send a request to a shard. */
   get asksShard(): boolean {
     return this.#multi?.at !== undefined || this.#watches.first !== undefined;
   }
@@ -118,13 +118,13 @@ export class Transactions implements HeldTransaction {
     return this.#watches.keys;
   }
 
-  /** EXEC will run nothing; false: there was no MULTI. */
+  /** Makes EXEC fail. Returns false outside a transaction. */
   abort(): boolean {
     this.#multi?.abort();
     return this.#multi !== undefined;
   }
 
-  /** A command of the family itself. Undefined: it must wait until a WATCH before it is answered. */
+  /** Handles one of the five transaction commands. Returns undefined if the command must wait for an earlier WATCH. */
   take(spec: CommandSpec, args: readonly Uint8Array[]): Reply | OpenRequest | undefined {
     if (spec.name === "exec") return this.#exec(spec, args);
     if (!arityFits(spec, args.length)) return this.#refuse(wrongArity(spec.name));
@@ -145,7 +145,7 @@ export class Transactions implements HeldTransaction {
     }
   }
 
-  /** The answer to a command behind MULTI. Undefined: it is not one that is queued. */
+  /** Queues a command after MULTI, and returns its reply. Returns undefined if the command must run immediately. */
   queue(spec: CommandSpec | undefined, name: Uint8Array, args: readonly Uint8Array[]): Reply | undefined {
     const multi = this.#multi;
     if (multi === undefined) return undefined;
@@ -164,9 +164,9 @@ export class Transactions implements HeldTransaction {
 
   #queueLocal(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
     const own = args.map((arg) => arg.slice());
-    // What was watched has been judged by then.
+    // A queued UNWATCH has no effect, because EXEC checks the watched keys first.
     if (spec.name === "unwatch") return multi.addHere(own, () => OK);
-    // Commands behind a SELECT that EXEC refuses would be run, on another database's keys than they are meant for.
+    // Reject an invalid SELECT now. If it failed during EXEC, the commands after it would run on the wrong database.
     const wanted = spec.name === "select" ? databaseWanted(own[0] as Uint8Array) : undefined;
     const refusal = misnamed(spec, own) ?? (typeof wanted === "number" ? undefined : wanted);
     if (refusal !== undefined) return this.#shared.refused(spec, refusal);
@@ -174,7 +174,7 @@ export class Transactions implements HeldTransaction {
       multi.database = wanted;
       multi.selects = true;
     }
-    // Such commands change how the connection speaks, which must not happen between the replies of an array.
+    // Some `noscript` commands change the protocol, which must not happen in the middle of an array reply.
     const named = own[0] === undefined ? undefined : findSubcommand(spec, own[0]);
     const { flags, waits } = named ?? spec;
     if (spec.name === "ssubscribe") return multi.addHere(own, () => SSUBSCRIBE_INSIDE);
@@ -187,7 +187,7 @@ export class Transactions implements HeldTransaction {
       assert(!(reply instanceof LateReply), "only commands that `waits` are answered later");
       return reply;
     };
-    // Judged when it is run: there may be other patterns by then.
+    // The cost is decided at EXEC, because the cost of PUBLISH depends on the pattern subscriptions at that time.
     const inTurn = (): Reply => (isCostly(named ?? spec, this.#shared.pubsub) ? costly.give(answer) : answer());
     const notAdded = multi.addHere(own, inTurn);
     if (limited && notAdded === undefined) multi.limited += 1;
@@ -195,7 +195,7 @@ export class Transactions implements HeldTransaction {
   }
 
   #queueForShard(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
-    // No state could make it valid, but in Redis that is found out by EXEC, and the other commands are run.
+    // As in Redis, invalid arguments fail only this command, at EXEC. The other commands still run.
     const refused = checkArguments(spec, args, LEVEL_NEWEST);
     if (refused !== undefined) return multi.addHere(args, () => this.#shared.refused(spec, refused));
     const { node, dispatcher } = this.#shared;
@@ -204,7 +204,7 @@ export class Transactions implements HeldTransaction {
     const group = node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;
     const { redirect, stale, user } = this.#client;
-    // A cluster client is told at once, so that it queues nothing at a node that will not run it.
+    // Redirect a cluster client immediately, so that it does not queue commands on a node that will not run them.
     const moved = redirect && !(stale && !isWrite(spec)) ? movedTo(node, slot, group) : undefined;
     if (moved !== undefined) return moved;
     const place = { key: keysOf(spec, args)[0], slot, group };
@@ -218,7 +218,7 @@ export class Transactions implements HeldTransaction {
     const slot = this.#shared.dispatcher.routeToOneShard(transactions.watch, args, database, this.#shardOf);
     if (typeof slot !== "number") return slot;
     const refusal = this.#watches.conflict(args, slot);
-    // An earlier WATCH that turns out to be refused leaves nothing behind that this one could be in conflict with.
+    // An earlier WATCH that is still in flight may fail, and then this WATCH no longer conflicts with it.
     if (refusal !== undefined) return this.#watches.awaited ? undefined : refusal;
     const group = this.#shared.node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;
@@ -240,7 +240,7 @@ export class Transactions implements HeldTransaction {
     if (givenUp) return GIVEN_UP;
     if (multi.aborted) return ABORTED;
     if (multi.user === undefined) return LOADED_SINCE;
-    // Each command was allowed when it was queued, by rules that do not count any more.
+    // The commands were checked when they were queued, against ACL rules that have changed since.
     if (multi.user !== this.#client.user) return RULES_CHANGED;
     for (const place of places) multi.place(place);
     if (multi.crossing !== undefined) return multi.crossing;
@@ -248,7 +248,7 @@ export class Transactions implements HeldTransaction {
     const argument = multi.encoder.finish(versions, untilMs);
     if (argument.length > TRANSACTION_BYTES_MAX) return TOO_LARGE;
     const { user, spec: shardSpec, at, queue } = multi;
-    // Else its thousands of commands would be looked through once more.
+    // Reuse the cost estimate, to avoid a second scan of possibly thousands of commands.
     const commands = shardSpec.commandsIn?.([argument]);
     if (commands !== undefined) commands.costs = multi.costs;
     const arrivedUs = this.#shared.timer.arrivalUs();

@@ -19,13 +19,13 @@ import { NO_ROOM, TRANSACTION_ARGUMENT_OVERHEAD_BYTES } from "./multi.ts";
 const TOO_MANY_WATCHED = err(`at most ${TRANSACTION_WATCHED_MAX} keys may be watched at a time`);
 const WATCH = commandByName(utf8Bytes("watch")) as CommandSpec;
 
-/** WATCH on its way: the shard answers with versions, the client gets OK. */
+/** A WATCH in flight. The shard replies with the keys' versions, and the client gets OK. */
 export class WatchRequest extends OpenRequest {
-  /** The keys with their versions; undefined until the shard has answered. */
+  /** The keys with their versions. Undefined until the shard has replied. */
   watched: readonly Watched[] | undefined;
   /** When a field of one of the keys expires. It is infinite if none does. */
   untilMs: number = Number.POSITIVE_INFINITY;
-  /** What the keys take of the memory that all clients share for input. */
+  /** The memory that the keys have reserved from the shared input budget. */
   readonly bytes: number;
   readonly #watches: Watches;
 
@@ -47,12 +47,12 @@ export class WatchRequest extends OpenRequest {
     return WATCH;
   }
 
-  /** The client may not watch any more, so the shard will not be asked. */
+  /** Cancels a WATCH that was rejected before it was sent to the shard. */
   giveUp(): void {
     this.#watches.forget(this);
   }
 
-  /** May happen again: a read that was overtaken is read again, and the later versions count. */
+  /** May be called again if the read is repeated. The later versions then replace the earlier ones. */
   override complete(reply: Reply): void {
     if (reply.type !== "array") {
       this.#watches.forget(this);
@@ -69,11 +69,14 @@ export class WatchRequest extends OpenRequest {
   }
 }
 
-/** What one client watches. It is no further apart than the keys of one command, because EXEC is one. */
+/**
+ * The keys that one client watches. They must share a slot or shard like the keys of one command, because EXEC is one
+ * command.
+ */
 export class Watches {
   readonly #input: InputBudget;
   readonly #shardOf: ShardOf | undefined;
-  /** One for each WATCH that was not answered with an error. */
+  /** One request for each WATCH that has not failed. */
   #requests: WatchRequest[] = [];
 
   constructor(input: InputBudget, shardOf: ShardOf | undefined) {
@@ -81,12 +84,12 @@ export class Watches {
     this.#shardOf = shardOf;
   }
 
-  /** The oldest WATCH; undefined when nothing is watched. */
+  /** The oldest WATCH, or undefined if no key is watched. */
   get first(): WatchRequest | undefined {
     return this.#requests[0];
   }
 
-  /** How many keys are watched. */
+  /** The number of watched keys. */
   get keys(): number {
     return this.#requests.reduce((sum, { args }) => sum + args.length, 0);
   }
@@ -95,7 +98,7 @@ export class Watches {
     return this.#requests.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
-  /** The shard has yet to say what some of the keys are. */
+  /** Whether a WATCH is still in flight. */
   get awaited(): boolean {
     return this.#requests.some(({ watched }) => watched === undefined);
   }
@@ -110,12 +113,12 @@ export class Watches {
     return Number.isFinite(firstMs) ? firstMs : 0;
   }
 
-  /** Of the first key of each WATCH. */
+  /** The location of the first key of each WATCH. */
   get places(): (KeyPlace & { readonly group: GroupId })[] {
     return this.#requests.map(({ args, slot, group }) => ({ key: args[0] as Uint8Array, slot, group }));
   }
 
-  /** Why these keys cannot be watched together with those that are. */
+  /** Returns an error if these keys cannot be watched in addition to the current ones. */
   conflict(args: readonly Uint8Array[], slot: Slot): Reply | undefined {
     const { first } = this;
     const place = { key: args[0] as Uint8Array, slot };
@@ -124,7 +127,7 @@ export class Watches {
     return this.keys + args.length > TRANSACTION_WATCHED_MAX ? TOO_MANY_WATCHED : undefined;
   }
 
-  /** The request that asks the shard for the keys' versions. */
+  /** Builds the request that reads the keys' versions from the shard. */
   add(
     owner: RequestOwner,
     args: readonly Uint8Array[],
@@ -140,10 +143,10 @@ export class Watches {
     return request;
   }
 
-  /** The WATCH was answered with an error, after which nothing has happened. */
+  /** Removes a WATCH that failed, and so has no effect. */
   forget(refused: WatchRequest): void {
     const at = this.#requests.indexOf(refused);
-    // UNWATCH may have come before the answer.
+    // UNWATCH may have arrived before the shard's reply.
     if (at < 0) return;
     this.#requests.splice(at, 1);
     this.#input.give(refused.bytes);

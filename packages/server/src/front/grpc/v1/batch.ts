@@ -7,7 +7,7 @@ import { OPERATIONS, type Operation } from "./operations.ts";
 import { operate, type Running, type Waiting, wordOf } from "./outcome.ts";
 
 type Kind = keyof typeof OPERATIONS;
-/** `sherd.v1.Operation`: `kind` names the field that is set. */
+/** The message `sherd.v1.Operation`. `kind` names the field that is set. */
 export type OperationMessage = { readonly kind?: Kind } & { readonly [kind in Kind]?: unknown };
 
 interface ErrorMessage {
@@ -33,7 +33,7 @@ const NO_ROOM: Failure = {
   details: `the values of a batch have up to ${BATCH_VALUES_BYTES_MAX} bytes together; get this one by another call`,
 };
 
-/** Runs its operations as if each were a call, so many at once as one connection may have. */
+/** Runs the operations of a batch like separate calls, with as many in flight as one connection may have. */
 export class Batch {
   readonly #calls: Calls;
   readonly #call: AnyCall;
@@ -41,7 +41,7 @@ export class Batch {
   readonly #done: Waiting<BatchReply>["done"];
   readonly #results: Result[] = [];
   readonly #running = new Set<Running>();
-  /** The first failure, in a word. */
+  /** The one-word result of the first failure, or `ok`. */
   #result = "ok";
   #begun = 0;
   #ended = 0;
@@ -56,12 +56,14 @@ export class Batch {
     this.#go();
   }
 
-  /** Its client has gone: no other operation begins. */
+  /** Abandons the operations in flight because the client has cancelled. No further operation starts. */
   abandon(): void {
     for (const running of this.#running) running.abandon();
   }
 
-  /** An operation that ends while it begins comes back here; the loop goes on, instead of the stack growing. */
+  /**
+   * Starts further operations. One that completes synchronously re-enters this method, so a flag prevents recursion.
+   */
   #go(): void {
     if (this.#beginning) return;
     this.#beginning = true;

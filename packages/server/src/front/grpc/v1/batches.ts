@@ -18,7 +18,7 @@ const NO_ROOM: Failure = {
   details: "too many batches are open on this node; nothing was done, try again later",
 };
 
-/** Bounds the batches that are held: the operations of one begin one after the other, and its message stays until the last. */
+/** Bounds the batches in memory. A batch's message is kept until its last operation has completed. */
 export class Batches {
   readonly #calls: Calls;
   readonly #inflight: Inflight = new Inflight(BATCHES_MAX);
@@ -27,7 +27,7 @@ export class Batches {
     this.#calls = calls;
   }
 
-  /** Undefined: it is over already. */
+  /** Runs a batch. Returns undefined if the call has already ended. */
   run(call: AnyCall, { operations }: BatchRequest, waiting: Waiting<BatchReply>): Running | undefined {
     if (operations.length > BATCH_OPERATIONS_MAX) {
       waiting.failed(TOO_LONG);

@@ -10,7 +10,7 @@ import { errorOf } from "./failure.ts";
 
 const NAME = "sherd.v1.Cluster";
 
-/** `sherd.v1.ClusterMap`. */
+/** The message `sherd.v1.ClusterMap`. */
 interface MapMessage {
   readonly nodes: readonly { readonly name: string; readonly address: string }[];
   readonly shards: readonly {
@@ -21,7 +21,7 @@ interface MapMessage {
   }[];
 }
 
-/** The service `sherd.v1.Cluster`. Returns what ends its streams. */
+/** Adds the service `sherd.v1.Cluster`. The caller must close the returned watchers at shutdown. */
 export function addCluster(server: Server, proto: Proto, node: NodeApi, calls: Calls): Watchers<MapMessage> {
   const watchers = new Watchers<MapMessage>();
   const maps = new Maps(node);
@@ -41,7 +41,7 @@ export function addCluster(server: Server, proto: Proto, node: NodeApi, calls: C
   return watchers;
 }
 
-/** The map as a message, made once for all who watch. */
+/** Caches the cluster map as a message, which all watchers share. */
 class Maps {
   readonly #node: NodeApi;
   #map: Pick<ClusterMap, "nodes" | "shards"> = { nodes: new Map(), shards: [] };
@@ -52,7 +52,7 @@ class Maps {
     this.#node = node;
   }
 
-  /** The same object until it changes. */
+  /** Returns the same object until the map or a leader changes. */
   get current(): MapMessage {
     const { map } = this.#node;
     const leaders = map.shards.map(({ group }) => this.#leaderOf(group));

@@ -4,18 +4,18 @@ import type { ErrorReply } from "../../../core/command/index.ts";
 import { SESSION_ERROR } from "../../../core/machine/index.ts";
 import type { Refusal } from "../calls.ts";
 
-/** How a call ends, or an operation of a batch, that was not done as asked. */
+/** The failure of a call, or of an operation in a batch. */
 export interface Failure extends Refusal {
-  /** The store's own word for it; empty: gRPC's says all. */
+  /** The first word of the RESP error. It is empty if the gRPC status is the only information. */
   readonly reason: string;
 }
 
-/** By the first word of the store's error. */
+/** Maps the first word of a RESP error to a gRPC status. */
 const CODES: ReadonlyMap<string, status> = new Map([
   ["CLUSTERDOWN", status.UNAVAILABLE],
   ["TRYAGAIN", status.UNAVAILABLE],
   ["LOADING", status.UNAVAILABLE],
-  // Nothing else here has this status.
+  // No other error maps to this status.
   ["INDETERMINATE", status.UNKNOWN],
   ["TIMEOUT", status.DEADLINE_EXCEEDED],
   ["MISCONF", status.RESOURCE_EXHAUSTED],
@@ -24,13 +24,13 @@ const CODES: ReadonlyMap<string, status> = new Map([
   [SESSION_ERROR.unknown, status.FAILED_PRECONDITION],
 ]);
 
-/** `isValid`: the command could have been run in another state. */
+/** `isValid` is true if the command could have succeeded on other data. */
 export function failureOf({ kind, text }: ErrorReply, isValid: boolean): Failure {
   const code = CODES.get(kind) ?? (isValid ? status.FAILED_PRECONDITION : status.INVALID_ARGUMENT);
   return { code, reason: kind, details: kind === "ERR" ? text : `${kind} ${text}` };
 }
 
-/** `google.rpc.Status` with an `ErrorInfo`, as gRPC's libraries look for it. */
+/** The schema of `google.rpc.Status` with an `ErrorInfo`, which is where gRPC libraries look for error details. */
 const DETAILS: Parameters<typeof fromJSON>[0] = {
   nested: {
     Details: { methods: { Get: { requestType: "Status", responseType: "ErrorInfo", comment: "" } } },
@@ -49,7 +49,7 @@ const { requestSerialize: encodeStatus, responseSerialize: encodeInfo } = (
   fromJSON(DETAILS, { keepCase: true })["Details"] as ServiceDefinition
 )["Get"] as ServiceDefinition[string];
 
-/** What gRPC is given, of which it makes the status of a call. */
+/** Builds the error object from which grpc-js derives the status of a call. */
 export function errorOf({ code, details, reason }: Failure): Error & Refusal {
   const metadata = new Metadata();
   if (reason !== "") {

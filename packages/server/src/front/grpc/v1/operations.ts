@@ -12,11 +12,11 @@ import { DEL, GET, INCRBY, SET } from "../commands.ts";
 import { type Once, originOf } from "./sessions.ts";
 import { type Value, valueOf } from "./value.ts";
 
-/** A typed call: the command that it is, and its reply. Batches are made of the same. */
+/** Translates a typed call, or an operation of a batch, to a command, and the command's reply to a message. */
 export interface Operation<In, Out> {
-  /** An error: there is no such command, whoever asks. */
+  /** Returns an error if the message describes no valid command. */
   commandOf(message: In): Command | ErrorReply;
-  /** Of a reply that is no error. Undefined: it is none of this operation. */
+  /** Converts a reply that is not an error. Returns undefined if this operation cannot have produced the reply. */
   messageOf(reply: Reply): Out | undefined;
 }
 
@@ -39,7 +39,7 @@ interface CommandRequest {
   readonly once: Once | null;
 }
 
-/** By the numbers of `PutRequest.Condition`. */
+/** Indexed by the values of `PutRequest.Condition`. */
 const CONDITIONS: readonly (readonly Uint8Array[] | undefined)[] = [[], [utf8Bytes("NX")], [utf8Bytes("XX")]];
 const NO_CONDITION = err("`only_if` is a condition that this node does not know");
 const PX = utf8Bytes("PX");
@@ -75,7 +75,7 @@ const increment: Operation<IncrementRequest, { value: string }> = {
   messageOf: (reply) => (reply.type === "integer" ? { value: String(reply.value) } : undefined),
 };
 
-/** By the names of the fields of `sherd.v1.Operation`. */
+/** Keyed by the field names of `sherd.v1.Operation`. */
 export const OPERATIONS: {
   readonly get: typeof get;
   readonly put: typeof put;

@@ -4,23 +4,25 @@ import { type AnyCall, type Asker, type Calls, resultOf } from "../calls.ts";
 import { type Failure, failureOf } from "./failure.ts";
 import type { Operation } from "./operations.ts";
 
-/** Who waits for an operation. One of the two is called, once; none after `abandon`. */
+/** Receives the outcome of an operation. Exactly one method is called, or none after `abandon`. */
 export interface Waiting<Out> {
-  /** `result`: in a word. */
+  /** `result` is the one-word result for logs and metrics. */
   done(message: Out, result: string): void;
   failed(failure: Failure): void;
 }
 
-/** What is under way for a call. */
+/** The work in flight for a call. */
 export interface Running {
-  /** Its client has gone. False: it was over already. */
+  /** Called when the client cancels. Returns false if the call had already ended. */
   abandon(): boolean;
 }
 
-/** A session gives the reply that it remembers for the number, whatever is asked under it. */
+/**
+ * A session returns the reply that it stored for a sequence number, even if the number is reused for another command.
+ */
 const OF_ANOTHER = failureOf(err("the answer is that of another command: was the number given to two writes?"), true);
 
-/** Undefined: it is over already. */
+/** Runs an operation. Returns undefined if it has already ended. */
 export function operate<In, Out>(
   calls: Calls,
   call: AnyCall,
@@ -49,5 +51,5 @@ export function askerFor<Out>(
   };
 }
 
-/** The result of a call that failed, in a word. */
+/** Returns the one-word result of a failed call. */
 export const wordOf = ({ reason, code }: Failure): string => (reason === "" ? (status[code] as string) : reason);

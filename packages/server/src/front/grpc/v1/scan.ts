@@ -18,7 +18,7 @@ interface ScanReply {
 
 const OF_ONE_PAGE: readonly Uint8Array[] = ["COUNT", String(SCAN_KEYS)].map(utf8Bytes);
 const MATCH = utf8Bytes("MATCH");
-/** What does not stand for itself in a pattern. */
+/** The characters that must be escaped in a glob pattern. */
 const SPECIAL: ReadonlySet<number> = new Set(utf8Bytes("*?[\\"));
 const [BACKSLASH, STAR] = utf8Bytes("\\*") as unknown as [number, number];
 
@@ -40,7 +40,7 @@ const PAGE: Operation<ScanRequest, ScanReply> = {
   },
 };
 
-/** Reads the next page when the client has taken the last one. */
+/** Handles the Scan stream. It reads the next page only when the client has consumed the previous one. */
 export function scanIn(calls: Calls, method: string): handleServerStreamingCall<ScanRequest, ScanReply> {
   return (stream) => {
     const { prefix, from } = stream.request;

@@ -2,13 +2,14 @@ import { randomInt } from "node:crypto";
 import type { GroupId } from "../../../core/base/index.ts";
 
 /*
- * What a client gets for a session, and gives back with each write: u8 format 1 · u64 base · for each shard u32 its id · u64 the id
- * of the session there. Only nodes read it, and none keeps it, so any of them can take the write.
+ * The session token that a client receives and sends back with each write. Its layout is a u8 format (1), a u64 base,
+ * and for each shard a u32 shard id and a u64 session id. Nodes keep no state for the token, so any node can accept the
+ * write.
  */
 const FORMAT = 1;
 const HEAD_BYTES = 9;
 const SHARD_BYTES = 12;
-/** Numbers of clients lie behind a base that is drawn for each session, below this; both together are safe integers. */
+/** A client's sequence numbers are offsets from a random base below this value. The sum is always a safe integer. */
 const BASE_END: number = 2 ** 47;
 export const NUMBER_MAX: number = Number.MAX_SAFE_INTEGER - BASE_END;
 
@@ -27,7 +28,7 @@ export function encodeToken(base: number, sessions: ReadonlyMap<GroupId, number>
   return token;
 }
 
-/** A token from outside, which may be anything. */
+/** A token received from a client. Its bytes are untrusted. */
 export class Token {
   readonly base: number;
   readonly #bytes: Buffer;
@@ -37,14 +38,14 @@ export class Token {
     this.base = base;
   }
 
-  /** Undefined: it is none. */
+  /** Returns undefined if the bytes are not a valid token. */
   static read(bytes: Buffer): Token | undefined {
     if (bytes.length < HEAD_BYTES || (bytes.length - HEAD_BYTES) % SHARD_BYTES !== 0 || bytes[0] !== FORMAT) return;
     const base = Number(bytes.readBigUInt64LE(1));
     return base >= 1 && base < BASE_END ? new Token(bytes, base) : undefined;
   }
 
-  /** The session's id in the shard. Undefined: it has none there. */
+  /** Returns the session id on the shard, or undefined if the token has none. */
   in(shard: GroupId): number | undefined {
     for (const [group, id] of this.sessions()) if (group === shard) return id;
     return undefined;

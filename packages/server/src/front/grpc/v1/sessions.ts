@@ -20,7 +20,7 @@ import type { Work } from "../call.ts";
 import type { Command } from "../command-work.ts";
 import { drawBase, encodeToken, NUMBER_MAX, Token } from "./session-token.ts";
 
-/** `sherd.v1.Once`. */
+/** The message `sherd.v1.Once`. */
 export interface Once {
   readonly session: Buffer;
   readonly number: string;
@@ -33,7 +33,7 @@ const NO_NUMBER = err(
 );
 const NO_SHARD = err("the cluster has no shards yet; try again");
 
-/** Where the write stands in its client's session, if it is to take effect once. */
+/** Returns a function that gives the write's session and sequence number on a shard, or undefined without `once`. */
 export function originOf(once: Once | null): Command["originIn"] {
   if (once === null) return undefined;
   return (shard): CommandOrigin | ErrorReply => {
@@ -50,7 +50,7 @@ export function originOf(once: Once | null): Command["originIn"] {
   };
 }
 
-/** A session is one of each shard, so that clients need not know where their keys lie. */
+/** Opens one session on every shard, so that clients need not know which shard owns a key. */
 export function openSession(node: NodeApi): Work {
   return work((complete) => {
     const base = drawBase();
@@ -64,7 +64,7 @@ export function openSession(node: NodeApi): Work {
         else if (reply.type === "error" && UNREACHABLE.has(reply.kind)) unreachable = reply;
         else refused = reply;
       }
-      // Writes to the other shards need not wait for one that is down.
+      // A shard that is down is left out, so that writes to the other shards need not wait for it.
       if (refused === undefined) return complete(sessions.size > 0 ? bulk(encodeToken(base, sessions)) : unreachable);
       const reason = refused;
       end(node, base, sessions, () => complete(reason));
@@ -84,7 +84,7 @@ export function closeSession(node: NodeApi, session: Buffer): Work | Reply {
   });
 }
 
-/** Doing it again, or not knowing whether it was done, does no harm. */
+/** Opening and closing a session are safe to repeat, so an unknown outcome need not be reported as for a write. */
 const work = (run: Work["run"]): Work => ({ bytes: 0, isWrite: false, isNumbered: false, run });
 
 type Replies = ReadonlyMap<GroupId, Reply>;
@@ -99,7 +99,7 @@ function end(node: NodeApi, base: number, sessions: ReadonlyMap<GroupId, number>
   );
 }
 
-/** Each with one of its slots, by which requests find it. */
+/** Returns each shard with one of its slots, by which requests are routed to it. */
 const shardsOf = (node: NodeApi): (readonly [GroupId, Slot])[] =>
   node.map.shards.flatMap(({ group, slots: [first] }) =>
     first === undefined ? [] : [[group, first.from as Slot] as const],

@@ -18,7 +18,7 @@ const sessionMessage = (reply: Reply): { session: Uint8Array } | undefined =>
 
 type Handler<In, Out> = (call: ServerUnaryCall<In, Out>, waiting: Waiting<Out>) => Running | undefined;
 
-/** The service `sherd.v1.Store`. */
+/** Adds the service `sherd.v1.Store`. */
 export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Calls): void {
   function unary<In, Out>(method: string, run: Handler<In, Out>): handleUnaryCall<In, Out> {
     return (call, callback) => {

@@ -1,7 +1,7 @@
 import { utf8Bytes } from "../../../core/base/index.ts";
 import type { Reply } from "../../../core/command/index.ts";
 
-/** `sherd.v1.Value`. Without a field: null. */
+/** The message `sherd.v1.Value`. A message with no field set means null. */
 export interface Value {
   readonly data?: Uint8Array;
   readonly integer?: string;
@@ -10,7 +10,7 @@ export interface Value {
   readonly list?: { readonly values: readonly Value[] };
 }
 
-/** What a command answered. */
+/** Converts a command's reply. */
 export function valueOf(reply: Reply): Value {
   switch (reply.type) {
     case "bulk":
