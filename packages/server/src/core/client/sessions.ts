@@ -6,9 +6,9 @@ import {
   encodeSessionNumber,
 } from "../machine/index.ts";
 
-const NO_NUMBER = err("ids and numbers of sessions are integers between 1 and 2^53 - 1");
+const NO_NUMBER = err("session ids and sequence numbers must be integers between 1 and 2^53 - 1");
 /** The error for SHERD.ONCE with a command that it cannot wrap. */
-export const NOT_ONCE: ErrorReply = err("SHERD.ONCE stands before a command on keys, or EXEC");
+export const NOT_ONCE: ErrorReply = err("SHERD.ONCE must be followed by a command on keys, or by EXEC");
 
 /** Parses the first three arguments of SHERD.ONCE. */
 export function originOf(

@@ -91,7 +91,7 @@ export class Upkeep {
       const fields = { client: id, name, remote: socket.remoteAddress, unreadBytes: bytes };
       // All clients share one rate-limit key, so a thousand disconnects produce one log line with a count.
       const why =
-        "a client that does not read its replies was closed: all together have too much unread, and it the most";
+        "a client that does not read its replies was closed: the unread replies of all clients exceeded the limit, and this client had the most";
       this.#shared.node.complain("unread replies", why, { ...fields, closedSinceStart: this.closedUnread });
       client.kill();
     }

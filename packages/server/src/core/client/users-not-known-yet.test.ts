@@ -7,7 +7,7 @@ import { type World, world } from "./testing/world.ts";
 
 const NOT_IN = "-NOAUTH Authentication required.";
 const WRONG = "-WRONGPASS invalid username-password pair or user is disabled.";
-const LOADING = expect.stringMatching(/^-LOADING the node has not heard/) as string;
+const LOADING = expect.stringMatching(/^-LOADING the node has not loaded/) as string;
 const PW = testSecrets.sha256Hex(utf8Bytes("pw"));
 
 /** A node that has just started, knows Alice as of its last start, and has not heard from the meta group. */

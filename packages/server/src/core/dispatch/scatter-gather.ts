@@ -97,7 +97,12 @@ function ask(spec: CommandSpec, join: Join, args: readonly Uint8Array[], client:
       if (bytes > REPLY_BYTES_MAX) return later.complete(TOO_LONG);
       replies.set(group, reply);
       if (replies.size < parts.size) return;
-      const failure = failureOf(spec, replies, "some shards have done their part", "Send it again to do all of it.");
+      const failure = failureOf(
+        spec,
+        replies,
+        "some shards have done their part",
+        "Send the command again to complete it.",
+      );
       later.complete(failure ?? join(parts, replies));
     });
   }

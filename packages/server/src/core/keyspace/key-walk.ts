@@ -28,7 +28,7 @@ export interface KeysFound {
 
 export const PATTERN_TOO_LONG: ErrorReply = err(`the pattern is longer than ${PATTERN_BYTES_MAX} bytes`);
 const NO_PAGE = err(
-  "the shard's leader answered otherwise than asked: it runs another version of sherd than this node",
+  "the shard's leader sent an unexpected reply, because it runs a different version of sherd than this node; upgrade all nodes",
 );
 
 /**

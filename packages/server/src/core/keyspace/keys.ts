@@ -15,12 +15,14 @@ const KEYS_MS_MAX = 30_000;
 export const KEYS_AT_ONCE_MAX = 4;
 
 const TOO_MANY: Reply = err(
-  `the keys take more than ${KEYS_BYTES_MAX} bytes together; use SCAN, which gives them in portions`,
+  `the keys take more than ${KEYS_BYTES_MAX} bytes together; use SCAN, which returns them in batches`,
 );
 const TOO_LONG: Reply = err(
-  `the keys could not be read within ${KEYS_MS_MAX / 1000} s; use SCAN, which gives them in portions`,
+  `the keys could not be read within ${KEYS_MS_MAX / 1000} s; use SCAN, which returns them in batches`,
 );
-const BUSY: Reply = err(`${KEYS_AT_ONCE_MAX} other KEYS are under way on this node; try again later, or use SCAN`);
+const BUSY: Reply = err(
+  `${KEYS_AT_ONCE_MAX} other KEYS commands are running on this node; try again later, or use SCAN`,
+);
 const INVALID_SLOT: Reply = err("Invalid slot or number of keys");
 
 /** Collects the keys of one command until all reads have finished or one has failed. */

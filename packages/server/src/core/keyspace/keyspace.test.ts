@@ -142,7 +142,7 @@ test("so many KEYS at once and no more; one whose client has gone makes room", (
   const { node, connections } = world({ manual: true });
   const clients = Array.from({ length: KEYS_AT_ONCE_MAX + 1 }, () => new FakeClient(connections));
   for (const client of clients) client.send("KEYS", "*");
-  expect(clients.at(-1)?.take()).toEqual([expect.stringMatching(/^-ERR 4 other KEYS are under way/)]);
+  expect(clients.at(-1)?.take()).toEqual([expect.stringMatching(/^-ERR 4 other KEYS commands are running/)]);
   clients[0]?.connection.onClose();
   clients.at(-1)?.send("KEYS", "*");
   node.answerAll();

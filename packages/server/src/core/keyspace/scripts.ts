@@ -18,7 +18,7 @@ import { askAll, askShard, errorAmong, shardsOf, slotsFor } from "./shards.ts";
 
 const BAD_FLUSH = err("SCRIPT FLUSH only support SYNC|ASYNC option");
 const NOT_BUSY = errorReply("NOTBUSY", "No scripts in execution right now.");
-const AGAIN = "Send it again for all.";
+const AGAIN = "Send the command again to apply it to all shards.";
 /** SCRIPT covers all shards even on the cluster port, because EVALSHA runs wherever its keys are. */
 const EVERYWHERE = { redirect: false, stale: false } as const;
 
@@ -38,7 +38,7 @@ export function scriptAnswers(node: NodeApi): Answers<unknown> {
       if (rest.length > 0 || (mode !== undefined && !["async", "sync"].includes(word(mode)))) return BAD_FLUSH;
       const later = new Later();
       askAll(EVERYWHERE, node, scripts.flush, [], shards(), (replies) => {
-        later.complete(failureOf(scripts.flush, replies, "some shards have forgotten their scripts", AGAIN) ?? OK);
+        later.complete(failureOf(scripts.flush, replies, "some shards have flushed their scripts", AGAIN) ?? OK);
       });
       return later;
     },

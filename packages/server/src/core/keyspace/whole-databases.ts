@@ -20,13 +20,15 @@ export function flush(
   // The any-slots flag tells the shard to flush only one database.
   if (!isWhole) for (const [group, slot] of shards) shards.set(group, inAnySlots(slot));
   askAll(client, node, FLUSH, [], shards, (replies) => {
-    later.complete(failureOf(FLUSH, replies, "some shards are empty", "Send it again to empty all.") ?? OK);
+    later.complete(
+      failureOf(FLUSH, replies, "some shards are empty", "Send the command again to flush all shards.") ?? OK,
+    );
   });
   return later;
 }
 
 const NOT_ON_CLUSTER_PORT = err(
-  "SWAPDB is not allowed in cluster mode: clients of this port send it to one node or to each. Send it to the RESP port of any node",
+  "SWAPDB is not allowed in cluster mode: cluster clients may send it to one node or to every node. Send it to the RESP port of any node",
 );
 
 function oneOf(arg: Uint8Array | undefined, place: "first" | "second"): number | Reply {
@@ -43,7 +45,7 @@ export function swap(args: readonly Uint8Array[], client: Asking, node: NodeApi)
   if (one === other) return OK;
   const later = new Later();
   askAll(client, node, SWAP, [Uint8Array.of(one, other)], shardsOf(slotsFor(client, node)), (replies) => {
-    const advice = "Sent again, it would undo what the others have done.";
+    const advice = "Sending the command again would undo the swap on those shards.";
     later.complete(failureOf(SWAP, replies, "some shards have swapped their keys", advice) ?? OK);
   });
   return later;

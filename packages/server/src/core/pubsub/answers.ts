@@ -41,8 +41,12 @@ export interface Listener extends Receiver {
   subscriber: Subscriber | undefined;
 }
 
-const TOO_MUCH = err(`the names are more than ${REPLY_BYTES_MAX} bytes; give a pattern that fewer of them match`);
-const TOO_COSTLY = err("there are too many channels to search for this pattern; give one with its stars at the ends");
+const TOO_MUCH = err(
+  `the channel names are more than ${REPLY_BYTES_MAX} bytes; use a pattern that matches fewer channels`,
+);
+const TOO_COSTLY = err(
+  "there are too many channels to search for this pattern; use a pattern with * only at the start or end",
+);
 
 const several = (replies: readonly Reply[]): Reply =>
   replies.length === 1 ? (replies[0] as Reply) : { type: "several", replies };

@@ -353,7 +353,7 @@ describe("limits", () => {
     };
     while (subscribe()) expect(subscribers.length).toBeLessThan(100);
     expect(all(client(), "SUBSCRIBE", ...names.slice(1))).toEqual([
-      "-ERR this node has as many subscriptions as it can hold; use fewer, or another node",
+      "-ERR this node has as many subscriptions as it can hold; use fewer subscriptions, or another node",
     ]);
     pubsub.end(subscribers[0] as Subscriber);
     expect([subscribe(), subscribe()]).toEqual([true, false]);

@@ -40,9 +40,9 @@ export const nameTooLong = (length: number): ErrorReply =>
 const TOO_MANY = err(
   `a connection has at most ${CONNECTION_SUBSCRIPTIONS_MAX} subscriptions; open another, or subscribe to a pattern`,
 );
-const NODE_FULL = err("this node has as many subscriptions as it can hold; use fewer, or another node");
+const NODE_FULL = err("this node has as many subscriptions as it can hold; use fewer subscriptions, or another node");
 const PATTERNS_FULL = err(
-  "this node has as many patterns as it can compare messages with; use fewer, or such with their stars at the ends",
+  "this node has as many patterns as it can match messages against; use fewer patterns, or patterns with * only at the start or end",
 );
 
 /** The subscriptions of all connections of a node. Names are decoded as latin1. */

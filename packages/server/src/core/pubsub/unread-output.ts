@@ -52,7 +52,7 @@ export class UnreadOutput {
     const bytes = subscriber.receiver.unsentBytes;
     if (bytes <= SUBSCRIBER_UNREAD_BYTES_WATCHED) return;
     this.#look(subscriber, bytes);
-    if (bytes > SUBSCRIBER_UNREAD_BYTES_MAX) this.#close(subscriber, "more unread than one may have");
+    if (bytes > SUBSCRIBER_UNREAD_BYTES_MAX) this.#close(subscriber, "its unread output exceeded the hard limit");
     while (this.#bytes > SUBSCRIBERS_UNREAD_BYTES_MAX) this.#closeLargest();
   }
 
@@ -66,7 +66,7 @@ export class UnreadOutput {
       }
       const { sinceMs } = this.#look(subscriber, unsentBytes);
       if (sinceMs !== undefined && nowMs - sinceMs >= SUBSCRIBER_UNREAD_SOFT_MS) {
-        this.#close(subscriber, "much unread for too long");
+        this.#close(subscriber, "its unread output exceeded the soft limit for too long");
       }
     }
   }
@@ -100,7 +100,8 @@ export class UnreadOutput {
       most = bytes;
       largest = subscriber;
     }
-    if (largest !== undefined) this.#close(largest, "all subscribers together have too much unread, and it the most");
+    if (largest !== undefined)
+      this.#close(largest, "the unread output of all subscribers exceeded the limit, and this subscriber had the most");
   }
 
   #close(subscriber: Subscriber, why: string): void {

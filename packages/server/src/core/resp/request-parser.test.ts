@@ -211,7 +211,7 @@ test("when the node has no room for incomplete commands, the one that grows is r
     highest = Math.max(highest, budget.taken);
   }
   expect(highest).toBeGreaterThan(INPUT_BYTES_FREE);
-  expect(found).toEqual([{ refused: "too much is arriving on all connections at once; try again" }]);
+  expect(found).toEqual([{ refused: "the node's memory for client input is full; try again" }]);
   parser.push(latin1Bytes("PING\r\n"));
   expect(drain(parser)).toEqual([["PING"]]);
   parser.push(encodeCommand(["SET", "k", new Uint8Array(INPUT_BYTES_FREE / 2)]));
@@ -333,7 +333,7 @@ test("a command that is refused when its last argument has arrived does not take
   const large = "x".repeat(INPUT_BYTES_FREE);
   parser.push(encodeCommand(["ECHO", large]));
   expect(drain(parser)).toEqual([
-    { refused: "too much is arriving on all connections at once; try again" },
+    { refused: "the node's memory for client input is full; try again" },
     ["PING"],
     ["ECHO", large],
   ]);

@@ -174,7 +174,7 @@ export class RequestParser {
       let room = this.#roomFor(chunk);
       // Between commands there is nothing to reject. The connection keeps further input in its backlog.
       if (!this.#charge(room) && this.#missing > 0) {
-        this.#refuse("too much is arriving on all connections at once; try again");
+        this.#refuse("the node's memory for client input is full; try again");
         this.#refusal = this.#problem;
         this.#skipArrived();
         room = this.#roomFor(chunk);

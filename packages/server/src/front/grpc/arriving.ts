@@ -62,7 +62,7 @@ export class Arriving {
     this.#bytes += bytes;
     const small = arrival.bytes <= ARRIVING_SMALL_BYTES;
     if (this.#bytes > ARRIVING_BYTES_MAX + (small ? ARRIVING_SMALL_BYTES_MAX : 0)) {
-      throw new Error("too much is arriving in all calls at once; nothing was done, try again");
+      throw new Error("the node's memory for incoming requests is full; nothing was done, try again");
     }
   }
 
@@ -77,7 +77,7 @@ export class Arriving {
       if (bytesSeen === undefined || bytes - bytesSeen >= UNFINISHED_BYTES_MIN) continue;
       call.sendStatus({
         code: status.DEADLINE_EXCEEDED,
-        details: "the call's client sends nothing more and does not end; nothing was done",
+        details: "the client stopped sending before its request was complete; nothing was done",
       });
     }
   }

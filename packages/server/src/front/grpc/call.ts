@@ -139,7 +139,7 @@ export class DeadlineCall implements Entrant {
   }
 
   #unknownOutcome(): Reply {
-    const advice = this.#work.isNumbered ? "send it again under its number" : "read the key to find out";
+    const advice = this.#work.isNumbered ? "send it again with the same number" : "read the key to find out";
     return errorReply(
       INDETERMINATE,
       `no answer within ${this.#timeoutMs} ms: the write may or may not take effect; ${advice}`,

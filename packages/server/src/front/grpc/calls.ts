@@ -115,7 +115,8 @@ export class Calls {
     const refusal = userFor(this.#node, access, asker, spec, args);
     if (typeof refusal !== "string") return refusal;
     if (refusal === "unauthenticated" || refusal === "loading") return strangerStatus(refusal, authorization);
-    const what = refusal === "command" ? `run the '${spec.name}' command, which this call is` : `access the ${refusal}`;
+    const what =
+      refusal === "command" ? `run the '${spec.name}' command, which this call requires` : `access the ${refusal}`;
     return { code: status.PERMISSION_DENIED, details: `the user has no permissions to ${what}` };
   }
 

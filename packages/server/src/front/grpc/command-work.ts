@@ -28,7 +28,7 @@ export interface Command {
 
 /** gRPC clients are never redirected, read only from leaders, and use database 0. */
 const GRPC_CLIENT = { redirect: false, stale: false, database: 0 } as const;
-const NOT_ONCE = err("the keys lie in several shards, and only a write of one shard can take effect once");
+const NOT_ONCE = err("the command writes to several shards, and `once` supports only writes to one shard");
 
 /** Routes the commands of gRPC calls with the dispatcher, and wraps each as `Work` that a call can retry. */
 export class CommandWork {
@@ -75,7 +75,7 @@ export class CommandWork {
 
   #withHandler({ spec, args, originIn }: Command): Work | Reply {
     const handler = this.#dispatcher.handlers[spec.name];
-    if (handler === undefined) return err(`'${spec.name}' is a command of Redis connections, which calls have none of`);
+    if (handler === undefined) return err(`'${spec.name}' is available only on Redis connections, not through gRPC`);
     const isWrite = spec.flags.includes("write");
     if (isWrite && originIn !== undefined) return NOT_ONCE;
     const run: Work["run"] = (complete) => {

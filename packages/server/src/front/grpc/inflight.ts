@@ -24,7 +24,7 @@ export class Inflight {
 
   /** The error message for a rejected call. */
   get full(): string {
-    return `${this.#running.size} calls are open on this node and ${this.#waiting.size} wait; nothing was done, try again later or raise --max-inflight`;
+    return `${this.#running.size} calls are in flight on this node and ${this.#waiting.size} are queued; nothing was done, try again later or raise --max-inflight`;
   }
 
   /** Starts or queues the call. Returns false if the queue is full. */

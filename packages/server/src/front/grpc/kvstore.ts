@@ -12,8 +12,8 @@ import {
   type ValueMessage,
 } from "./service.ts";
 
-const NOT_UTF8 = err("the key or value is not UTF-8, which the strings of this service must be");
-const VALUE_NOT_UTF8 = err("the value is not UTF-8, so this service cannot carry it; read it over RESP");
+const NOT_UTF8 = err("the key or value is not UTF-8, which this service requires");
+const VALUE_NOT_UTF8 = err("the value is not UTF-8, so this service cannot return it; read it over RESP");
 
 /** Returns `ERROR: ` followed by the RESP error text. The generic prefix ERR is left out. */
 function errorText(reply: Reply): Uint8Array {

@@ -77,7 +77,7 @@ function answer(request: ReflectionRequest, protos: readonly Proto[]): Reflectio
 }
 
 const NOT_FOUND: ReflectionResponse = {
-  error_response: { error_code: status.NOT_FOUND, error_message: "this node has no such thing" },
+  error_response: { error_code: status.NOT_FOUND, error_message: "this node has no such file, symbol or extension" },
 };
 
 /** Clients send full names with or without a leading dot. */

@@ -11,5 +11,6 @@ export function strangerStatus(
 }
 
 const LOADING =
-  "the node has not heard from the cluster's map since it started, and cannot know who may come in by now; try again, or at another node";
-const PASSWORD_WANTED = "a user and a password are wanted: metadata `authorization: Basic <base64 of user:password>`";
+  "the node has not loaded the ACL users since it started, so it cannot check this call; try again, or use another node";
+const PASSWORD_WANTED =
+  "a user and a password are required: send the metadata `authorization: Basic <base64 of user:password>`";

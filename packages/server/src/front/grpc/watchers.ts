@@ -25,7 +25,9 @@ export class Watchers<Message> {
 
   add(stream: WatchStream<Message>, look: Look<Message>): void {
     if (this.#closed || this.#watchers.size >= WATCHERS_MAX) {
-      const why = this.#closed ? "this node is closing" : `${WATCHERS_MAX} others watch already`;
+      const why = this.#closed
+        ? "this node is closing"
+        : `this node already has ${WATCHERS_MAX} Watch streams; use another node`;
       stream.emit("error", Object.assign(new Error(why), { code: status.RESOURCE_EXHAUSTED, details: why }));
       return;
     }

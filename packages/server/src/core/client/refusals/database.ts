@@ -14,7 +14,7 @@ const OUT_OF_RANGE = err(
 
 /** The error for a command on keys after a failed SELECT. */
 export const ELSEWHERE: ErrorReply = err(
-  "no such database: the connection's last SELECT was refused, and its keys are not those of the database before. Correct the " +
+  "no such database: the connection's last SELECT failed, so commands on keys are refused. Correct the " +
     "number in the client's URL or settings, or send SELECT 0",
 );
 

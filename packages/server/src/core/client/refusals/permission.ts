@@ -9,7 +9,7 @@ const NOT_AUTHENTICATED = errorReply("NOAUTH", "Authentication required.");
 const WRONG_PASSWORD = errorReply("WRONGPASS", "invalid username-password pair or user is disabled.");
 export const LOADING: ErrorReply = errorReply(
   "LOADING",
-  "the node has not heard from the cluster's map since it started, and cannot know whether a password is wanted by now. Try again, or at another node",
+  "the node has not loaded the ACL users since it started, so it cannot check this client. Try again, or use another node",
 );
 /** Builds the reply for an EXEC that is itself rejected. The transaction is discarded, whatever the reason. */
 export const discardedBecauseOf = ({ kind, text }: ErrorReply): ErrorReply =>
@@ -17,10 +17,10 @@ export const discardedBecauseOf = ({ kind, text }: ErrorReply): ErrorReply =>
 export const RULES_CHANGED: ErrorReply = discardedBecauseOf(
   errorReply("NOPERM", "ACLs rules changed between the moment the transaction was accumulated and the EXEC call"),
 );
-const SCRIPT_RULES_CHANGED = errorReply("NOPERM", "ACLs rules changed before the script began. Send it again");
+const SCRIPT_RULES_CHANGED = errorReply("NOPERM", "ACLs rules changed before the script started. Send it again");
 /** The reply to EXEC if MULTI arrived before the node had loaded the ACL users. */
 export const LOADED_SINCE: ErrorReply = discardedBecauseOf(
-  errorReply("LOADING", "the node had not heard who may come in when it began. Try again"),
+  errorReply("LOADING", "the node had not loaded the ACL users when MULTI arrived. Try again"),
 );
 const FRAMES_TRANSACTION: ReadonlySet<string> = new Set(["multi", "exec", "discard"]);
 

@@ -13,7 +13,7 @@ import {
 import { missingFor } from "./missing-types.ts";
 
 const NO_FUNCTIONS = "There are no functions: EVAL and EVALSHA run the same code as scripts.";
-const SAVED = "Nothing has to be saved: what was acknowledged is synced on the disks of a majority.";
+const SAVED = "Nothing has to be saved: every acknowledged write is already on the disks of a majority of replicas.";
 const LEADERS =
   "Leaders are elected automatically. To add a node, start it with --join; to remove one, run `sherd cluster remove`.";
 
@@ -27,10 +27,13 @@ const REFUSED: ReadonlyMap<string, ErrorReply> = new Map([
   ["failover", err(`FAILOVER not allowed in cluster mode. ${LEADERS}`)],
   ["save", err(`SAVE writes no file here. ${SAVED}`)],
   ["bgsave", err(`BGSAVE writes no file here. ${SAVED}`)],
-  ["bgrewriteaof", err(`BGREWRITEAOF has nothing to rewrite: the log is recycled by itself. ${SAVED}`)],
+  [
+    "bgrewriteaof",
+    err(`BGREWRITEAOF has nothing to rewrite: the write-ahead log is truncated automatically. ${SAVED}`),
+  ],
   ["shutdown", err("SHUTDOWN does not stop a node: send SIGTERM to its process.")],
-  ["psync", err("PSYNC is not how replicas follow here: every node has a port of its own for the others.")],
-  ["sync", err("SYNC is not how replicas follow here: every node has a port of its own for the others.")],
+  ["psync", err("PSYNC is not supported: nodes replicate with Raft, on a separate port.")],
+  ["sync", err("SYNC is not supported: nodes replicate with Raft, on a separate port.")],
 ]);
 /** Clients look for `unknown command` to detect that functions or a data type are missing, and then fall back. */
 const FUNCTIONS: ReadonlySet<string> = new Set(["fcall", "fcall_ro"]);

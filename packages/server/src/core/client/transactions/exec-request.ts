@@ -16,7 +16,7 @@ import { isHere, type Queued } from "./queued.ts";
 /** The local commands have run, but the shard's replies were dropped and the repeated read failed. */
 const ONLY_HERE = errorReply(
   "INDETERMINATE",
-  "the transaction was run (PUBLISH, ...), but its reads had to be repeated for the reply and could not be",
+  "the transaction's server commands, such as PUBLISH, have run, but its reads had to be repeated and failed",
 );
 
 /** An EXEC in flight. It runs the transaction's local commands, and merges their replies with those of the shard. */

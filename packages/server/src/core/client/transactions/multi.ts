@@ -26,7 +26,7 @@ import { CostlyAnswers, type Queued } from "./queued.ts";
 /** The memory that a queued argument of a local command takes in addition to its bytes. */
 export const TRANSACTION_ARGUMENT_OVERHEAD_BYTES = 100;
 
-export const NO_ROOM: ErrorReply = err("the node holds too much unfinished input; try again");
+export const NO_ROOM: ErrorReply = err("the node's memory for client input is full; try again");
 export const TOO_LARGE: ErrorReply = err(
   `the transaction is too large: at most ${TRANSACTION_COMMANDS_MAX} commands and ${TRANSACTION_BYTES_MAX} bytes are allowed`,
 );

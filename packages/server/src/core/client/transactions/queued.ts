@@ -24,8 +24,8 @@ export const isHere = (queued: Queued): queued is QueuedHere => "answer" in queu
 
 /** The shard has already executed its part by then, so only the individual command can fail. */
 const NOT_RUN = err(
-  `not run: the transaction's answers before it that the node gives itself exceed ${TRANSACTION_NODE_ANSWERS_BYTES_MAX} bytes, ` +
-    `or took more than ${TRANSACTION_NODE_ANSWERS_MS_MAX} ms`,
+  `not run: the earlier server commands of this transaction, such as INFO, returned more than ${TRANSACTION_NODE_ANSWERS_BYTES_MAX} bytes ` +
+    `or took more than ${TRANSACTION_NODE_ANSWERS_MS_MAX} ms; send this command separately`,
 );
 
 /** The size and time budget for the expensive local commands of one transaction, which block the event loop. */

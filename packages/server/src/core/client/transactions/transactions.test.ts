@@ -267,7 +267,7 @@ test("commands behind MULTI that the node answers itself are limited when they a
   client.pipeline(...Array.from({ length: TRANSACTION_NODE_ANSWERS_MAX }, () => ["COMMAND", "COUNT"]));
   expect(new Set(client.take())).toEqual(new Set(["QUEUED"]));
   expect(client.ask("PING")).toBe("QUEUED");
-  expect(client.ask("INFO")).toMatch(/^-ERR the transaction is too large: at most 128 commands/);
+  expect(client.ask("INFO")).toMatch(/^-ERR the transaction is too large: at most 128 server commands/);
   expect(client.ask("EXEC")).toBe(ABORTED);
   expect(node.executed).toEqual([]);
   // Of one transaction.
@@ -389,7 +389,7 @@ test("watched keys count as input of the node until they are not watched any mor
   gone.connection.onClose();
   expect(connections.input.takenBytes).toBe(0);
   connections.input.take(INPUT_BYTES_MAX);
-  expect(client.ask("WATCH", key)).toMatch(/^-ERR the node holds too much/);
+  expect(client.ask("WATCH", key)).toMatch(/^-ERR the node's memory for client input is full/);
 });
 
 test("transactions that idle with most of the node's memory for input are given up, the largest first", () => {

@@ -45,12 +45,12 @@ const NOT_INSIDE = err("Command not allowed inside a transaction");
 /** This is Redis' error: SUBSCRIBE may be used in a transaction, but SSUBSCRIBE may not. */
 const SSUBSCRIBE_INSIDE = err("SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
 const TOO_MANY_FOR_NODE = err(
-  `the transaction is too large: at most ${TRANSACTION_NODE_ANSWERS_MAX} commands that the node answers itself are allowed, ` +
-    "beside fast ones such as PING",
+  `the transaction is too large: at most ${TRANSACTION_NODE_ANSWERS_MAX} server commands such as INFO are allowed, ` +
+    "not counting fast ones such as PING",
 );
 const GIVEN_UP = errorReply(
   "EXECABORT",
-  "Transaction discarded: the node needed the memory of what was queued and watched for other clients. Try again",
+  "Transaction discarded: the node needed the memory of its queued commands and watched keys for other clients. Try again",
 );
 /** Commands that close or reset the connection run immediately instead of being queued. */
 const AT_ONCE: ReadonlySet<string> = new Set(["quit", "reset"]);

@@ -21,16 +21,16 @@ export interface BatchReply {
   readonly results: readonly Result[];
 }
 
-const NOTHING = err("the operation is none that this node knows");
+const NOTHING = err("the operation is empty, or of a kind that this node does not support");
 const NO_TIME: Failure = {
   code: status.DEADLINE_EXCEEDED,
   reason: "",
-  details: "the time of the call was over before this operation began; nothing was done",
+  details: "the call's deadline passed before this operation started; nothing was done",
 };
 const NO_ROOM: Failure = {
   code: status.RESOURCE_EXHAUSTED,
   reason: "",
-  details: `the values of a batch have up to ${BATCH_VALUES_BYTES_MAX} bytes together; get this one by another call`,
+  details: `a batch returns at most ${BATCH_VALUES_BYTES_MAX} bytes of values; get this value in another call`,
 };
 
 /** Runs the operations of a batch like separate calls, with as many in flight as one connection may have. */

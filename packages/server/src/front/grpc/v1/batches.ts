@@ -15,7 +15,7 @@ const TOO_LONG = failureOf(err(`a batch has at most ${BATCH_OPERATIONS_MAX} oper
 const NO_ROOM: Failure = {
   code: status.RESOURCE_EXHAUSTED,
   reason: "",
-  details: "too many batches are open on this node; nothing was done, try again later",
+  details: "too many batches are in flight on this node; nothing was done, try again later",
 };
 
 /** Bounds the batches in memory. A batch's message is kept until its last operation has completed. */

@@ -41,7 +41,7 @@ interface CommandRequest {
 
 /** Indexed by the values of `PutRequest.Condition`. */
 const CONDITIONS: readonly (readonly Uint8Array[] | undefined)[] = [[], [utf8Bytes("NX")], [utf8Bytes("XX")]];
-const NO_CONDITION = err("`only_if` is a condition that this node does not know");
+const NO_CONDITION = err("`only_if` has a value that this node does not support");
 const PX = utf8Bytes("PX");
 
 const get: Operation<KeyRequest, { found: boolean; value: Uint8Array }> = {

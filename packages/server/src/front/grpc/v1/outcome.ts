@@ -20,7 +20,10 @@ export interface Running {
 /**
  * A session returns the reply that it stored for a sequence number, even if the number is reused for another command.
  */
-const OF_ANOTHER = failureOf(err("the answer is that of another command: was the number given to two writes?"), true);
+const OF_ANOTHER = failureOf(
+  err("the session returned the reply of another command; use a new number for each write"),
+  true,
+);
 
 /** Runs an operation. Returns undefined if it has already ended. */
 export function operate<In, Out>(

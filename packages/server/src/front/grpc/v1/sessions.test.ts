@@ -61,7 +61,7 @@ class World {
 /** In the shards 1, 2, 3. */
 const [FIRST, SECOND, THIRD] = ["b", "c", "a"].map((name) => Buffer.from(name)) as [Buffer, Buffer, Buffer];
 
-test("a write goes to its shard under its number there, and again under the same while its outcome is not known", async () => {
+test("a write goes to its shard with the same number there, and again under the same while its outcome is not known", async () => {
   const world = await World.start();
   expect([FIRST, SECOND, THIRD].map((key) => world.node.shardOf(slotOfKey(key)))).toEqual([1, 2, 3]);
   const session = await world.session();
@@ -115,7 +115,7 @@ test("a number that was given to two writes: the answer of the first is none of 
   ] as const) {
     await expect(world.client.call(name, { ...message, once })).rejects.toMatchObject({
       code: status.FAILED_PRECONDITION,
-      details: expect.stringContaining("given to two writes"),
+      details: expect.stringContaining("reply of another command"),
     });
   }
 });

@@ -27,9 +27,9 @@ export interface Once {
   readonly done_below: string;
 }
 
-const NO_SESSION = err("`session` is not what OpenSession answered");
+const NO_SESSION = err("`session` is not a token that OpenSession returned");
 const NO_NUMBER = err(
-  `\`number\` and \`done_below\` are counted from 1, done_below is at most number, and less than ${CLIENT_SESSION_WINDOW} below it`,
+  `\`number\` and \`done_below\` start at 1, and done_below must be at most number and less than ${CLIENT_SESSION_WINDOW} below it`,
 );
 const NO_SHARD = err("the cluster has no shards yet; try again");
 
@@ -43,7 +43,7 @@ export function originOf(once: Once | null): Command["originIn"] {
     if (below < 1 || below > number || number > NUMBER_MAX || number - below >= CLIENT_SESSION_WINDOW) return NO_NUMBER;
     const session = token.in(shard);
     if (session === undefined) {
-      const text = `shard ${shard} could not be reached when the session was opened; nothing was done, open another`;
+      const text = `shard ${shard} could not be reached when the session was opened; nothing was done, open a new session`;
       return errorReply(SESSION_ERROR.unknown, text);
     }
     return { session, sequence: token.base + number, ackedBelow: token.base + below, isFromClient: true };

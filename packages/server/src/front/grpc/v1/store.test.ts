@@ -136,7 +136,7 @@ test("a batch: each operation by itself, the results in order, however many run 
       {
         error: { code: status.FAILED_PRECONDITION, reason: "ERR", message: "value is not an integer or out of range" },
       },
-      { error: { code: status.INVALID_ARGUMENT, reason: "ERR", message: expect.stringContaining("none that") } },
+      { error: { code: status.INVALID_ARGUMENT, reason: "ERR", message: expect.stringContaining("does not support") } },
       { delete: { deleted: true } },
     ],
   });
