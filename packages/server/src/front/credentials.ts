@@ -5,7 +5,7 @@ import type { NodeApi } from "../core/node/index.ts";
 const BASIC = /^Basic +([A-Za-z0-9+/_-]+={0,2})$/i;
 
 /** The sender of a gRPC call or an HTTP request. */
-export interface Asker {
+export interface Requester {
   /** The HTTP `Authorization` header, which gRPC calls carry as metadata. Undefined means the default user. */
   readonly authorization: string | undefined;
   /** The sender's `host:port`. */
@@ -21,7 +21,7 @@ export type Refusal = "unauthenticated" | "loading" | "command" | "key" | "chann
 export function refusalOf(
   node: NodeApi,
   access: Access,
-  asker: Asker,
+  asker: Requester,
   spec: CommandSpec,
   args: readonly Uint8Array[],
 ): Refusal | undefined {
@@ -33,7 +33,7 @@ export function refusalOf(
 export function userFor(
   node: NodeApi,
   access: Access,
-  asker: Asker,
+  asker: Requester,
   spec: CommandSpec,
   args: readonly Uint8Array[],
 ): User | Refusal {
@@ -41,7 +41,7 @@ export function userFor(
   if (typeof user === "string" || user.unrestricted) return user;
   const denial = denialOf(user, spec, args);
   if (denial === undefined) return user;
-  note(access, asker, denial.reason, denial.object, user.name);
+  logDenial(access, asker, denial.reason, denial.object, user.name);
   return denial.reason;
 }
 
@@ -49,16 +49,16 @@ export function userFor(
  * Returns the reason why authentication fails, if it does. Like `refusalOf`, this function records a wrong password, so
  * call only one of them.
  */
-export function strangerRefusalOf(
+export function authRefusalOf(
   node: NodeApi,
   access: Access,
-  asker: Asker,
+  asker: Requester,
 ): "unauthenticated" | "loading" | undefined {
   const user = knownUser(node, access, asker);
   return typeof user === "string" ? user : undefined;
 }
 
-function knownUser(node: NodeApi, access: Access, asker: Asker): User | "unauthenticated" | "loading" {
+function knownUser(node: NodeApi, access: Access, asker: Requester): User | "unauthenticated" | "loading" {
   const { authorization, address, protocol } = asker;
   const user = userOf(access, asker);
   if (user !== undefined) return user;
@@ -67,20 +67,20 @@ function knownUser(node: NodeApi, access: Access, asker: Asker): User | "unauthe
   if (!access.current) return "loading";
   const name = nameOf(authorization);
   const host = address.replace(/:\d+$/, "");
-  note(access, asker, "auth", protocol, name);
+  logDenial(access, asker, "auth", protocol, name);
   node.complain(`auth ${host}`, "a client offered a wrong password", { address: host, user: name, protocol });
   return "unauthenticated";
 }
 
 type Reason = Parameters<Access["log"]["add"]>[0]["reason"];
 
-function note(access: Access, { address, protocol }: Asker, reason: Reason, object: string, userName: string): void {
+function logDenial(access: Access, { address, protocol }: Requester, reason: Reason, object: string, userName: string): void {
   const client = `${protocol} addr=${address}`;
   access.log.add({ reason, context: "toplevel", object, userName, client }, Date.now());
 }
 
 /** Returns undefined if authentication fails. */
-function userOf(access: Access, { authorization, protocol }: Asker): User | undefined {
+function userOf(access: Access, { authorization, protocol }: Requester): User | undefined {
   // HTTP uses the last known default user, because a node's status is needed most when the node cannot reach its peers.
   if (authorization === undefined) return protocol === "HTTP" ? access.lastInitial : access.initial;
   const encoded = BASIC.exec(authorization)?.[1];

@@ -1,34 +1,34 @@
 import type { Socket } from "node:net";
 
 /** How long a client may take to read its last output and close its side. */
-const LEAVING_MS = 1_000;
+const LINGER_MS = 1_000;
 /**
  * The maximum number of lingering sockets per port. They no longer count as connections, but each holds a file
  * descriptor.
  */
-const LEAVING_MAX = 1_000;
+const LINGERING_MAX = 1_000;
 
 /**
  * Implements a lingering close for sockets whose output is complete but whose clients have not closed yet. Further
  * input is read and discarded, because closing a socket with unread input resets the connection, which can lose the
  * last output.
  */
-export class Leaving {
+export class LingeringSockets {
   /** The sockets with their timeouts, oldest first. */
   readonly #sockets: Map<Socket, NodeJS.Timeout> = new Map();
 
   add(socket: Socket): void {
     const [oldest] = this.#sockets.keys();
-    if (oldest !== undefined && this.#sockets.size >= LEAVING_MAX) this.#cut(oldest);
+    if (oldest !== undefined && this.#sockets.size >= LINGERING_MAX) this.#destroy(oldest);
     this.#sockets.set(
       socket,
-      setTimeout(() => this.#cut(socket), LEAVING_MS),
+      setTimeout(() => this.#destroy(socket), LINGER_MS),
     );
     socket.once("close", () => this.#forget(socket));
     socket.resume();
   }
 
-  #cut(socket: Socket): void {
+  #destroy(socket: Socket): void {
     this.#forget(socket);
     socket.destroy();
   }

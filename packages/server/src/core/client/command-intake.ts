@@ -18,20 +18,20 @@ import type { Turn } from "../gate/index.ts";
 import type { CommandOrigin } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { Parsed, type RequestParser } from "../resp/index.ts";
-import type { LocalAnswers } from "./answers/index.ts";
+import type { LocalCommands } from "./answers/index.ts";
 import {
   concernsKeys,
-  databaseWanted,
+  parseDatabase,
   discardedBecauseOf,
-  ELSEWHERE,
+  NO_DATABASE_SELECTED,
   LOADING,
   refusalOf,
   requestRefusalOf,
-  unknownOrRefused,
+  unknownCommandError,
 } from "./refusals/index.ts";
-import { LateReply, OpenRequest, type ReplyQueue, RewrittenRequest, type ShardOrder } from "./requests/index.ts";
+import { DeferredReply, InFlightRequest, type ReplyQueue, RewrittenRequest, type ShardOrder } from "./requests/index.ts";
 import { NOT_ONCE, originOf, shardSessionCommand } from "./sessions.ts";
-import { type Client, isCostly, type Shared } from "./state/index.ts";
+import { type Client, isExpensive, type SharedState } from "./state/index.ts";
 import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts";
 
 /** The maximum number of commands in flight on one connection. At the limit, the connection is not read. */
@@ -66,8 +66,8 @@ interface HeldLocal {
  */
 export class CommandIntake {
   readonly #client: Client & Turn;
-  readonly #shared: Shared;
-  readonly #answers: LocalAnswers;
+  readonly #shared: SharedState;
+  readonly #localCommands: LocalCommands;
   readonly #node: NodeApi;
   readonly #dispatcher: Dispatcher;
   readonly #parser: RequestParser;
@@ -75,20 +75,20 @@ export class CommandIntake {
   readonly #order: ShardOrder;
   readonly #shardOf: ShardOf | undefined;
   /** The oldest command that has not started. */
-  #held: OpenRequest | HeldLocal | undefined;
+  #held: InFlightRequest | HeldLocal | undefined;
   /** The user for whom the held command was checked. A change of ACL rules replaces the `User` object. */
   #heldFor: User | undefined;
   /** A local command whose reply is deferred. All earlier commands have completed, and no later command starts. */
-  #later: LateReply | undefined;
+  #deferred: DeferredReply | undefined;
   /** An EXEC in flight that contains SELECT. No later command starts until the database has changed. */
   #selecting: ExecRequest | undefined;
   /** Undefined until the first MULTI or WATCH. */
   #transactions: Transactions | undefined;
 
-  constructor(client: Client & Turn, shared: Shared, answers: LocalAnswers) {
+  constructor(client: Client & Turn, shared: SharedState, answers: LocalCommands) {
     this.#client = client;
     this.#shared = shared;
-    this.#answers = answers;
+    this.#localCommands = answers;
     this.#node = shared.node;
     this.#dispatcher = shared.dispatcher;
     this.#parser = client.parser;
@@ -98,16 +98,16 @@ export class CommandIntake {
   }
 
   /** True if a command was parsed and has not started. */
-  get holds(): boolean {
+  get hasHeldCommand(): boolean {
     return this.#held !== undefined;
   }
 
   /** Whether another command may start, given the limits on commands in flight and on unread replies. */
-  get mayTake(): boolean {
-    if (this.#later !== undefined || this.#isSelecting()) return false;
-    const { unread, repeats, length } = this.#replies;
+  get mayStart(): boolean {
+    if (this.#deferred !== undefined || this.#isSelecting()) return false;
+    const { isBackedUp: unread, readsToRepeat: repeats, length } = this.#replies;
     if (unread || repeats > 0 || length >= CONNECTION_INFLIGHT_MAX) return false;
-    const left = CONNECTIONS_INFLIGHT_MAX - this.#shared.openRequests;
+    const left = CONNECTIONS_INFLIGHT_MAX - this.#shared.requestsInFlight;
     return length === 0 || length < left;
   }
 
@@ -118,16 +118,16 @@ export class CommandIntake {
 
   /** Starts the next command. Returns false if no command can start. */
   next(): boolean {
-    return this.#held === undefined ? this.#take() : this.#retry();
+    return this.#held === undefined ? this.#parseNext() : this.#retry();
   }
 
   /**
    * Repeats the reads whose replies were dropped as outdated or too large to buffer. A repeated read returns the
    * shard's current data, possibly much later, so it is checked against the current ACL rules.
    */
-  readAgain(): void {
-    this.#replies.readAgain((request) => {
-      this.#shared.openRequests += 1;
+  repeatReads(): void {
+    this.#replies.repeatReads((request) => {
+      this.#shared.requestsInFlight += 1;
       const refusal = requestRefusalOf(request, this.#client, this.#shared);
       if (refusal === undefined) return this.#node.execute(request);
       request.complete(refusal);
@@ -141,8 +141,8 @@ export class CommandIntake {
   }
 
   /** Must be called when a request has completed. */
-  answered(request: OpenRequest): void {
-    this.#order.answered(request);
+  onCompleted(request: InFlightRequest): void {
+    this.#order.completed(request);
     this.#dispatcher.release(request);
   }
 
@@ -151,28 +151,28 @@ export class CommandIntake {
     this.#parser.close();
     this.#client.backlog.clear();
     this.#transactions?.end();
-    this.#later?.later.abandon();
-    this.#later = undefined;
-    this.#client.late = undefined;
+    this.#deferred?.later.abandon();
+    this.#deferred = undefined;
+    this.#client.deferredReply = undefined;
     this.#replies.clear();
     this.dropHeld();
   }
 
   /** Parses and starts one command. Returns false if there is none, or if it must wait. */
-  #take(): boolean {
+  #parseNext(): boolean {
     const parser = this.#parser;
     switch (parser.next()) {
       case Parsed.command:
-        return this.#dispatch();
+        return this.#startParsed();
       case Parsed.refused:
         // The rejected command may have been part of a transaction, which must not run without it.
         this.#transactions?.abort();
-        return this.#answer(err(parser.problem));
+        return this.#reply(err(parser.problem));
       case Parsed.early:
         this.#transactions?.abort();
-        return this.#answer(LOADING);
+        return this.#reply(LOADING);
       case Parsed.broken:
-        this.#answer(err(parser.problem));
+        this.#reply(err(parser.problem));
         this.#client.finish();
         return false;
       default:
@@ -190,14 +190,14 @@ export class CommandIntake {
     return true;
   }
 
-  #dispatch(): boolean {
+  #startParsed(): boolean {
     const parser = this.#parser;
     const spec = findCommand(parser.source, parser.from(0), parser.to(0));
-    return spec === once ? this.#dispatchOnce(once) : this.#begin(spec, 0, undefined);
+    return spec === once ? this.#startOnce(once) : this.#checkAndStart(spec, 0, undefined);
   }
 
   /** Handles SHERD.ONCE: parses the three numbers, and starts the wrapped command like any other. */
-  #dispatchOnce(spec: CommandSpec): boolean {
+  #startOnce(spec: CommandSpec): boolean {
     const parser = this.#parser;
     const given = Array.from({ length: parser.argCount - 1 }, (_, at) => parser.arg(at + 1));
     if (!arityFits(spec, given.length)) return this.#reject(spec, given, wrongArity(spec.name));
@@ -206,11 +206,11 @@ export class CommandIntake {
     if ("kind" in origin) return this.#reject(spec, given, origin);
     const inner = findCommand(parser.source, parser.from(ONCE_ARGS), parser.to(ONCE_ARGS));
     const fits = inner === undefined || inner.opcode !== 0 || inner.subcommands !== undefined || inner.name === "exec";
-    return fits ? this.#begin(inner, ONCE_ARGS, origin) : this.#reject(spec, given, NOT_ONCE);
+    return fits ? this.#checkAndStart(inner, ONCE_ARGS, origin) : this.#reject(spec, given, NOT_ONCE);
   }
 
   /** Checks and starts the command whose name is the parser's argument `at`. Returns false if the command must wait. */
-  #begin(named: CommandSpec | undefined, at: number, origin: CommandOrigin | undefined): boolean {
+  #checkAndStart(named: CommandSpec | undefined, at: number, origin: CommandOrigin | undefined): boolean {
     const parser = this.#parser;
     const count = parser.argCount - at;
     let spec = named;
@@ -225,20 +225,20 @@ export class CommandIntake {
     this.#shared.commands += 1;
     client.commands += 1;
     if (spec !== undefined) client.lastCommand = spec;
-    if (this.#shared.monitors.size > 0 && spec !== undefined) this.#show(spec, args);
+    if (this.#shared.monitors.size > 0 && spec !== undefined) this.#feedMonitors(spec, args);
     const refusal = client.subscriber?.refusalOf(spec, args);
     if (refusal !== undefined) return this.#reject(spec, args, refusal);
-    if (client.elsewhere && spec !== undefined && concernsKeys(spec, args)) {
+    if (client.selectFailed && spec !== undefined && concernsKeys(spec, args)) {
       this.#transactions?.abort();
-      return this.#reject(spec, args, ELSEWHERE);
+      return this.#reject(spec, args, NO_DATABASE_SELECTED);
     }
     if (this.#transactions !== undefined) {
       const queued = this.#transactions.queue(spec, parser.arg(at), args);
       if (queued !== undefined)
-        return queued.type === "error" ? this.#reject(spec, args, queued) : this.#answer(queued);
+        return queued.type === "error" ? this.#reject(spec, args, queued) : this.#reply(queued);
     }
-    if (spec === undefined) return this.#reject(spec, args, unknownOrRefused(parser.arg(at), args));
-    return spec.opcode === 0 ? this.#local(spec, args, origin) : this.#route(spec, args, origin);
+    if (spec === undefined) return this.#reject(spec, args, unknownCommandError(parser.arg(at), args));
+    return spec.opcode === 0 ? this.#startLocal(spec, args, origin) : this.#route(spec, args, origin);
   }
 
   /** Starts a command on keys. Returns false if the command must wait. */
@@ -250,7 +250,7 @@ export class CommandIntake {
         ? this.#dispatcher.route(spec, args, client.database, this.#shardOf, true)
         : this.#dispatcher.routeToOneShard(spec, args, client.database, this.#shardOf);
     if (typeof route !== "number") {
-      return route === USE_HANDLER ? this.#local(spec, args, undefined) : this.#reject(spec, args, route);
+      return route === USE_HANDLER ? this.#startLocal(spec, args, undefined) : this.#reject(spec, args, route);
     }
     const group = this.#node.shardOf(route);
     if (group === undefined) return this.#reject(spec, args, SLOT_NOT_SERVED);
@@ -258,30 +258,30 @@ export class CommandIntake {
     const script = withAclRules(client.user, spec, args);
     const request =
       script === undefined
-        ? new OpenRequest(client, spec, args, route, group, isWrite(spec), arrivedUs)
+        ? new InFlightRequest(client, spec, args, route, group, isWrite(spec), arrivedUs)
         : new RewrittenRequest(client, spec, script, route, group, arrivedUs, client.user);
     if (request.write) request.origin = origin;
     return this.#start(request);
   }
 
   #retry(): boolean {
-    const held = this.#held as OpenRequest | HeldLocal;
+    const held = this.#held as InFlightRequest | HeldLocal;
     this.#held = undefined;
     const refusal = this.#refusalSince(held);
     if (refusal !== undefined) {
       // A later EXEC would otherwise wait for this WATCH's versions.
-      if (held instanceof WatchRequest) held.giveUp();
+      if (held instanceof WatchRequest) held.cancel();
       return this.#reject(held.spec, held.args, refusal);
     }
-    return held instanceof OpenRequest ? this.#startHeld(held) : this.#local(held.spec, held.args, held.origin);
+    return held instanceof InFlightRequest ? this.#startHeld(held) : this.#startLocal(held.spec, held.args, held.origin);
   }
 
   /** Returns an error if a held command that was allowed when it arrived is no longer allowed. */
-  #refusalSince(held: OpenRequest | HeldLocal): ErrorReply | undefined {
+  #refusalSince(held: InFlightRequest | HeldLocal): ErrorReply | undefined {
     const client = this.#client;
     if (client.user !== this.#heldFor) {
       const refusal =
-        held instanceof OpenRequest
+        held instanceof InFlightRequest
           ? requestRefusalOf(held, client, this.#shared)
           : refusalOf(client, this.#shared, held.spec, held.args);
       if (refusal !== undefined) return refusal;
@@ -291,48 +291,48 @@ export class CommandIntake {
   }
 
   /** Holds a command that must wait. Always returns false, which callers return in turn. */
-  #hold(held: OpenRequest | HeldLocal): boolean {
+  #hold(held: InFlightRequest | HeldLocal): boolean {
     this.#held = held;
     this.#heldFor = this.#client.user;
     return false;
   }
 
-  #show(spec: CommandSpec, args: readonly Uint8Array[]): void {
+  #feedMonitors(spec: CommandSpec, args: readonly Uint8Array[]): void {
     this.#shared.monitors.show(this.#client, spec, args, this.#shared.facts.wallMs());
   }
 
   /** Starts a request that may be an EXEC. */
-  #startHeld(request: OpenRequest): boolean {
+  #startHeld(request: InFlightRequest): boolean {
     const isStarted = this.#start(request);
     if (isStarted && request instanceof ExecRequest && request.selects) this.#selecting = request;
     return isStarted;
   }
 
-  #start(request: OpenRequest): boolean {
-    if (this.#shared.pause.holds(request.write) || !this.#order.mayBegin(request)) return this.#hold(request);
+  #start(request: InFlightRequest): boolean {
+    if (this.#shared.pause.holds(request.write) || !this.#order.mayStart(request)) return this.#hold(request);
     if (request.write && !this.#dispatcher.admitWrite(request, this.#client)) return this.#hold(request);
-    this.#order.began(request);
-    this.#shared.openRequests += 1;
-    this.#replies.place(request);
+    this.#order.started(request);
+    this.#shared.requestsInFlight += 1;
+    this.#replies.enqueue(request);
     if (request.mayRunScripts) {
       request.traced = this.#shared.monitors.size > 0;
-      this.#replies.holdMessagesBehind(request);
+      this.#replies.holdMessagesAfter(request);
     }
     this.#node.execute(request);
     return true;
   }
 
   /** Starts a local command. It may change how replies are encoded, so all earlier replies must be written first. */
-  #local(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
+  #startLocal(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
     if (spec.family === "transactions") return this.#transact(spec, args, origin);
     if (spec.family === "sessions") return this.#changeSession(spec, args);
     if (!this.#replies.empty || this.#shared.pause.holdsCommand(spec)) return this.#hold({ spec, args, origin });
     // A command with an opcode does its work on the shards, not in its handler.
-    if (spec.opcode > 0 || !isCostly(spec, this.#shared.pubsub)) return this.#answerLocally(spec, args);
-    return this.#admitted({ spec, args, origin }, () => this.#answerLocally(spec, args));
+    if (spec.opcode > 0 || !isExpensive(spec, this.#shared.pubsub)) return this.#runLocal(spec, args);
+    return this.#runWhenAdmitted({ spec, args, origin }, () => this.#runLocal(spec, args));
   }
 
-  #admitted(held: HeldLocal, run: () => boolean): boolean {
+  #runWhenAdmitted(held: HeldLocal, run: () => boolean): boolean {
     return this.#node.gate.run(this.#client, run) ?? this.#hold(held);
   }
 
@@ -348,52 +348,52 @@ export class CommandIntake {
     return this.#start(new RewrittenRequest(this.#client, spec, run, slot, group, arrivedUs));
   }
 
-  #answerLocally(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
-    const answer = this.#answers.answer(spec, args, this.#client);
-    return answer instanceof LateReply ? this.#await(answer) : this.#answer(answer);
+  #runLocal(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
+    const answer = this.#localCommands.execute(spec, args, this.#client);
+    return answer instanceof DeferredReply ? this.#await(answer) : this.#reply(answer);
   }
 
-  #await(late: LateReply): boolean {
-    this.#later = late;
-    this.#client.late = late.later;
-    this.#replies.place(late);
-    late.later.await((reply) => this.#arrived(late, reply));
+  #await(late: DeferredReply): boolean {
+    this.#deferred = late;
+    this.#client.deferredReply = late.later;
+    this.#replies.enqueue(late);
+    late.later.await((reply) => this.#onDeferredReply(late, reply));
     return true;
   }
 
-  #arrived(late: LateReply, reply: Reply): void {
-    this.#later = undefined;
-    this.#client.late = undefined;
+  #onDeferredReply(late: DeferredReply, reply: Reply): void {
+    this.#deferred = undefined;
+    this.#client.deferredReply = undefined;
     this.#replies.removeOnly(late);
     const { timer } = this.#shared;
     timer.answeredLocally(late.command, reply, timer.sinceUs(late.fromUs));
-    this.#answer(reply);
+    this.#reply(reply);
     this.#client.wake();
     this.#node.requestPass();
   }
 
   #transact(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {
     if (this.#transactions === undefined) {
-      this.#transactions = new Transactions(this.#client, this.#shared, this.#answers);
+      this.#transactions = new Transactions(this.#client, this.#shared, this.#localCommands);
       this.#client.transaction = this.#transactions;
     }
     // An EXEC that involves a shard asks admission control later, when the shard has replied.
-    const costly = spec.name === "exec" && this.#transactions.isCostlyHere && !this.#transactions.asksShard;
+    const costly = spec.name === "exec" && this.#transactions.hasExpensiveLocalCommands && !this.#transactions.needsShard;
     const held = { spec, args, origin };
-    return costly ? this.#admitted(held, () => this.#step(held)) : this.#step(held);
+    return costly ? this.#runWhenAdmitted(held, () => this.#step(held)) : this.#step(held);
   }
 
   #step(held: HeldLocal): boolean {
     const { spec, args, origin } = held;
     const transactions = this.#transactions as Transactions;
-    const step = transactions.take(spec, args);
-    if (step instanceof OpenRequest) {
+    const step = transactions.handle(spec, args);
+    if (step instanceof InFlightRequest) {
       if (step.write) step.origin = origin;
       return this.#startHeld(step);
     }
     if (step !== undefined) {
       this.#shared.timer.countLocal(spec, step);
-      return this.#answer(step);
+      return this.#reply(step);
     }
     return this.#hold(held);
   }
@@ -402,9 +402,9 @@ export class CommandIntake {
   #reject(spec: CommandSpec | undefined, args: readonly Uint8Array[], reply: Reply): boolean {
     // A client that ignores a failed SELECT would send its next commands to the wrong database.
     const [wanted] = args;
-    const isOther = spec?.name === "select" && wanted !== undefined && databaseWanted(wanted) !== this.#client.database;
-    if (isOther) this.#client.elsewhere = true;
-    return this.#answer(this.#shared.refused(spec, spec?.name === "exec" ? this.#discard(reply) : reply));
+    const isOther = spec?.name === "select" && wanted !== undefined && parseDatabase(wanted) !== this.#client.database;
+    if (isOther) this.#client.selectFailed = true;
+    return this.#reply(this.#shared.countRejected(spec, spec?.name === "exec" ? this.#discard(reply) : reply));
   }
 
   /** A rejected EXEC ends the transaction, as a successful one does. Later commands must not be queued. */
@@ -414,7 +414,7 @@ export class CommandIntake {
   }
 
   /** Queues a reply. Always returns true, which callers return in turn: another command may start. */
-  #answer(reply: Reply): boolean {
+  #reply(reply: Reply): boolean {
     if (reply.type === "error") this.#shared.statistics.recordError(reply.kind);
     this.#replies.add(reply);
     return true;

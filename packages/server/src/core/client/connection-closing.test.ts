@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { decodeKeyWait, encodeKeyTold, KEY_WAIT } from "../machine/index.ts";
 import type { Request } from "../replica/index.ts";
-import { RETIRED_SILENT_MS } from "./connection.ts";
+import { DRAIN_IDLE_MS } from "./connection.ts";
 import { BACKLOG_BYTES_FREE } from "./state/index.ts";
 import { world } from "./testing/world.ts";
 
@@ -94,11 +94,11 @@ test("a client that goes away leaves its commands to the node and nothing behind
 test("at shutdown a connection serves on until nothing is open and its client is silent, then closes", () => {
   const { node, client, after } = world(manual);
   const other = world();
-  other.after(RETIRED_SILENT_MS);
-  other.client.connection.retire();
+  other.after(DRAIN_IDLE_MS);
+  other.client.connection.beginDrain();
   expect(other.client.closed).toBe(true);
   client.pipeline(["SET", "k", "1"], ["GET", "k"]);
-  client.connection.retire();
+  client.connection.beginDrain();
   client.send("GET", "k");
   client.sendRaw("*1\r\n$4\r\nPI");
   for (let turn = 0; turn < 3; turn += 1) {
@@ -110,9 +110,9 @@ test("at shutdown a connection serves on until nothing is open and its client is
   client.sendRaw("NG\r\n");
   expect(client.take()).toEqual(["PONG"]);
   // What it sends at the sight of the reply would be lost.
-  after(RETIRED_SILENT_MS - 1);
+  after(DRAIN_IDLE_MS - 1);
   expect(client.ask("PING")).toBe("PONG");
-  after(RETIRED_SILENT_MS - 1);
+  after(DRAIN_IDLE_MS - 1);
   expect(client.closed).toBe(false);
   after(1);
   expect(client.closed).toBe(true);
@@ -124,7 +124,7 @@ test("a connection that is shut down takes nothing more, answers all that had ar
   // What cannot be taken yet is left in the system's buffers.
   client.send("GET", "k");
   expect(client.paused).toBe(true);
-  client.connection.retire();
+  client.connection.beginDrain();
   client.connection.shutDown();
   client.send("SET", "k", "2");
   for (let turn = 0; turn < 3; turn += 1) {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { CONNECTION_OUTPUT_BYTES_MAX, VALUE_BYTES_MAX } from "../base/index.ts";
 import { CONNECTION_INFLIGHT_MAX, CONNECTIONS_INFLIGHT_MAX } from "./command-intake.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/reply-queue.ts";
-import { COMMANDS_PER_CLOCK_LOOK } from "./state/index.ts";
+import { COMMANDS_PER_CLOCK_CHECK } from "./state/index.ts";
 import { type Shown } from "./testing/fake-client.ts";
 import type { FakeNode } from "./testing/fake-node.ts";
 import { world } from "./testing/world.ts";
@@ -186,10 +186,10 @@ test("of a million commands that cost nothing each turn takes a few, and others 
   let nowMs = 0;
   // Whoever looks at the clock finds that much time has passed.
   const { node, client, another } = world({}, { uptimeMs: () => (nowMs += 11) });
-  client.pipeline(...Array.from({ length: 10 * COMMANDS_PER_CLOCK_LOOK }, () => ["PING"]));
+  client.pipeline(...Array.from({ length: 10 * COMMANDS_PER_CLOCK_CHECK }, () => ["PING"]));
   const first = client.take().length;
   expect(first).toBeGreaterThan(0);
-  expect(first).toBeLessThan(4 * COMMANDS_PER_CLOCK_LOOK);
+  expect(first).toBeLessThan(4 * COMMANDS_PER_CLOCK_CHECK);
   const other = another();
   other.send("PING");
   expect(other.take()).toHaveLength(1);
@@ -198,5 +198,5 @@ test("of a million commands that cost nothing each turn takes a few, and others 
     node.pass();
     all += client.take().length;
   }
-  expect(all).toBe(10 * COMMANDS_PER_CLOCK_LOOK);
+  expect(all).toBe(10 * COMMANDS_PER_CLOCK_CHECK);
 });

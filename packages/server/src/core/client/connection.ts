@@ -1,14 +1,14 @@
 import { NIL, type Reply } from "../command/index.ts";
 import type { Turn } from "../gate/index.ts";
 import type { PushedMessage } from "../pubsub/index.ts";
-import type { LocalAnswers } from "./answers/index.ts";
+import type { LocalCommands } from "./answers/index.ts";
 import { CommandIntake } from "./command-intake.ts";
-import type { ClientSocket, OpenRequest } from "./requests/index.ts";
+import type { ClientSocket, InFlightRequest } from "./requests/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
-import { Client, COMMANDS_PER_CLOCK_LOOK, type Shared } from "./state/index.ts";
+import { Client, COMMANDS_PER_CLOCK_CHECK, type SharedState } from "./state/index.ts";
 
 /** During shutdown, a connection closes after it has been idle this long. Its client has been redirected by then. */
-export const RETIRED_SILENT_MS = 200;
+export const DRAIN_IDLE_MS = 200;
 
 /**
  * One client's connection. It decides when commands are read, when replies are flushed, and when the socket closes. The
@@ -16,11 +16,11 @@ export const RETIRED_SILENT_MS = 200;
  * only after every accepted command has its reply.
  */
 export class Connection extends Client implements Turn {
-  readonly #shared: Shared;
+  readonly #shared: SharedState;
   readonly #intake: CommandIntake;
   #running = false;
   /** The connection is scheduled to run at the end of this event-loop iteration. */
-  #listed = false;
+  #scheduled = false;
   #paused = false;
   /** There is input that could not be processed yet. */
   #waiting = false;
@@ -29,11 +29,11 @@ export class Connection extends Client implements Turn {
   /** New input is ignored, because the client has closed its side or the shutdown deadline has passed. */
   #ended = false;
   /** The client has closed its side, so it may no longer read the reply to a blocking command. */
-  #left = false;
+  #halfClosed = false;
   /** The node is shutting down. The socket closes as soon as the client is idle. */
-  #retiring = false;
+  #draining = false;
 
-  constructor(id: number, socket: ClientSocket, redirect: boolean, shared: Shared, answers: LocalAnswers) {
+  constructor(id: number, socket: ClientSocket, redirect: boolean, shared: SharedState, answers: LocalCommands) {
     super(id, socket, redirect, shared, shared.access, shared.facts.wallMs(), shared.nowMs);
     this.#shared = shared;
     this.#intake = new CommandIntake(this, shared, answers);
@@ -45,25 +45,25 @@ export class Connection extends Client implements Turn {
     if (this.#running) return this.replies.pushOwn(message);
     if (!this.replies.push(message)) return;
     if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
-    this.#list();
+    this.#schedule();
     this.#shared.node.requestPass();
   }
 
-  override dismiss(): void {
+  override revokeAccess(): void {
     this.user = undefined;
     this.#intake.dropHeld();
     this.finish();
-    this.#list();
+    this.#schedule();
     this.#shared.node.requestPass();
   }
 
   override get busy(): boolean {
-    return this.replies.length > 0 || this.#intake.holds;
+    return this.replies.length > 0 || this.#intake.hasHeldCommand;
   }
 
-  override tell(reply: Reply): void {
+  override sendUnsolicited(reply: Reply): void {
     this.replies.out.reply(reply);
-    this.#list();
+    this.#schedule();
     this.#shared.node.requestPass();
   }
 
@@ -74,7 +74,7 @@ export class Connection extends Client implements Turn {
   }
 
   override wake(): void {
-    this.#list();
+    this.#schedule();
   }
 
   /** The key under which admission control accounts for this client's cost. */
@@ -115,7 +115,7 @@ export class Connection extends Client implements Turn {
    */
   onEnd(): void {
     this.#ended = true;
-    this.#left = true;
+    this.#halfClosed = true;
     this.#run();
   }
 
@@ -137,11 +137,11 @@ export class Connection extends Client implements Turn {
    * Starts a graceful shutdown. The connection keeps serving until it has nothing in flight and has been idle for a
    * moment, so that a client that is being redirected or is waiting for replies loses nothing.
    */
-  retire(): void {
-    this.#retiring = true;
-    this.#shared.retiring = true;
+  beginDrain(): void {
+    this.#draining = true;
+    this.#shared.draining = true;
     this.#shared.unpause();
-    this.#shared.stopDeciding();
+    this.#shared.stopAwaitingUsers();
     this.#run();
   }
 
@@ -153,52 +153,52 @@ export class Connection extends Client implements Turn {
     this.#run();
   }
 
-  override onPassEnd(): void {
-    this.#listed = false;
+  override onIterationEnd(): void {
+    this.#scheduled = false;
     this.#run();
   }
 
   /** A request has completed. Writes its reply, and the later replies that were waiting for it. */
-  override settled(request: OpenRequest): void {
-    this.#shared.openRequests -= 1;
-    if (!this.closed && this.replies.dropped(request)) return this.#list();
+  override onCompleted(request: InFlightRequest): void {
+    this.#shared.requestsInFlight -= 1;
+    if (!this.closed && this.replies.dropIfNeeded(request)) return this.#schedule();
     this.#shared.timer.answered(request);
     if (request.traced)
       this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.facts.wallMs());
-    this.#intake.answered(request);
+    this.#intake.onCompleted(request);
     if (this.closed) return;
-    if (!this.replies.settled(request)) {
+    if (!this.replies.complete(request)) {
       // The reply waits for an earlier one, but the held command may have been waiting only for this request.
-      if (this.#intake.holds) this.#list();
+      if (this.#intake.hasHeldCommand) this.#schedule();
       return;
     }
     if (this.#running) return;
     // No new command may start while the node is completing requests. The connection continues at the end of the
     // iteration.
     if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
-    this.#list();
+    this.#schedule();
   }
 
-  override retried(request: OpenRequest): void {
+  override onRetried(request: InFlightRequest): void {
     // If this read is already overtaken, so are the reads after it, and no command has started since.
     if (this.closed || request.write || request.overtaken) return;
     this.replies.overtake(request);
-    this.#list();
+    this.#schedule();
   }
 
-  override postponed(request: OpenRequest, bytes: number): void {
+  override onPostponed(request: InFlightRequest, bytes: number): void {
     // The client has disconnected, so the read need not be repeated.
     if (this.closed) return request.complete(NIL);
-    this.#shared.openRequests -= 1;
-    this.replies.postponed(request, bytes);
-    this.#list();
+    this.#shared.requestsInFlight -= 1;
+    this.replies.postpone(request, bytes);
+    this.#schedule();
   }
 
   /** Starts commands until the input is used up or a command must wait, and then flushes the replies. */
   #run(): void {
     if (this.#running || this.closed) return;
     if (this.user === undefined && this.#shared.access.undecided) {
-      this.#waiting = this.unfinished;
+      this.#waiting = this.hasPartialInput;
       this.#regulateInput();
       return;
     }
@@ -206,29 +206,29 @@ export class Connection extends Client implements Turn {
     if (!this.#isStalled()) this.backlog.setStalled(false);
     this.#running = true;
     let more = true;
-    for (let taken = 1; more && !this.#finishing && this.#intake.mayTake; taken += 1) {
+    for (let taken = 1; more && !this.#finishing && this.#intake.mayStart; taken += 1) {
       more = this.#intake.next();
       this.replies.endCommand();
       if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
-      if (taken % COMMANDS_PER_CLOCK_LOOK === 0 && this.#shared.turn.isOver) {
-        this.#list();
+      if (taken % COMMANDS_PER_CLOCK_CHECK === 0 && this.#shared.timeSlice.isOver) {
+        this.#schedule();
         this.#shared.node.requestPass();
         break;
       }
     }
     this.#running = false;
-    this.#waiting = more || this.#intake.holds;
+    this.#waiting = more || this.#intake.hasHeldCommand;
     this.#flush();
-    if (this.replies.repeats > 0 && !this.replies.unread) {
-      this.#intake.readAgain();
+    if (this.replies.readsToRepeat > 0 && !this.replies.isBackedUp) {
+      this.#intake.repeatReads();
       // Reads that the user's ACL rules no longer allow have just been rejected.
       this.#flush();
     }
-    const over = !this.busy && this.#isOver(more);
+    const over = !this.busy && this.#shouldClose(more);
     if (over) this.#finishing = true;
     this.#regulateInput();
     if (over) this.socket.close();
-    else if (this.#left) this.blockedBy?.unblock?.();
+    else if (this.#halfClosed) this.blockedBy?.unblock?.();
   }
 
   /** Pauses or resumes the socket. */
@@ -255,23 +255,23 @@ export class Connection extends Client implements Turn {
    * at a known time.
    */
   #isStalled(): boolean {
-    return this.replies.unread || this.blockedBy !== undefined;
+    return this.replies.isBackedUp || this.blockedBy !== undefined;
   }
 
-  #isOver(more: boolean): boolean {
+  #shouldClose(more: boolean): boolean {
     if (this.#finishing) return true;
-    return !more && (this.#ended || (this.#retiring && !this.unfinished && this.#isSilent()));
+    return !more && (this.#ended || (this.#draining && !this.hasPartialInput && this.#isIdle()));
   }
 
   /** Closing right after a reply could lose the next command, which the client sends as soon as it sees that reply. */
-  #isSilent(): boolean {
-    return this.#shared.nowMs - this.activeMs >= RETIRED_SILENT_MS;
+  #isIdle(): boolean {
+    return this.#shared.nowMs - this.activeMs >= DRAIN_IDLE_MS;
   }
 
-  #list(): void {
-    if (this.#listed) return;
-    this.#listed = true;
-    this.#shared.list(this);
+  #schedule(): void {
+    if (this.#scheduled) return;
+    this.#scheduled = true;
+    this.#shared.schedule(this);
   }
 
   #flush(): void {

@@ -1,32 +1,32 @@
 import type { ServerFacts } from "../admin/index.ts";
 import { LEADERLESS_HOLD_MS } from "../base/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import { LocalAnswers } from "./answers/index.ts";
+import { LocalCommands } from "./answers/index.ts";
 import { Connection } from "./connection.ts";
-import { Figures } from "./figures.ts";
-import { mayListen } from "./refusals/index.ts";
+import { ClientStatisticsView } from "./figures.ts";
+import { allowsSubscriptions } from "./refusals/index.ts";
 import type { ClientSocket } from "./requests/index.ts";
-import { Shared } from "./state/index.ts";
-import { Upkeep } from "./upkeep.ts";
+import { SharedState } from "./state/index.ts";
+import { ClientReaper } from "./upkeep.ts";
 
 /**
  * All connections of a node, on both RESP ports. This class opens them, and notifies them of event-loop iterations,
  * ticks and new cluster maps.
  */
-export class Connections extends Shared {
-  readonly upkeep: Upkeep = new Upkeep(this);
-  readonly #answers: LocalAnswers = new LocalAnswers(this, new Figures(this, this.upkeep));
+export class Connections extends SharedState {
+  readonly upkeep: ClientReaper = new ClientReaper(this);
+  readonly #localCommands: LocalCommands = new LocalCommands(this, new ClientStatisticsView(this, this.upkeep));
   #lastId = 0;
   /**
    * Until this time, unauthenticated clients wait for the node to load the ACL users. Undefined before the first tick.
    */
-  #decidedByMs: number | undefined;
+  #usersDeadlineMs: number | undefined;
 
   constructor(node: NodeApi, facts: ServerFacts) {
     super(node, facts);
     this.access.update(node.map?.users?.list, node.mapIsCurrent);
     node.onMap(() => this.#onMap());
-    node.onPassEnd(() => this.#onPassEnd());
+    node.onPassEnd(() => this.#onIterationEnd());
     node.onTick((nowMs) => this.#onTick(nowMs));
   }
 
@@ -41,7 +41,7 @@ export class Connections extends Shared {
     }
     this.#lastId += 1;
     this.accepted += 1;
-    const connection = new Connection(this.#lastId, socket, redirect, this, this.#answers);
+    const connection = new Connection(this.#lastId, socket, redirect, this, this.#localCommands);
     this.clients.set(connection.id, connection);
     return connection;
   }
@@ -49,14 +49,14 @@ export class Connections extends Shared {
   #onTick(nowMs: number): number | undefined {
     this.timer.onTick();
     if (nowMs >= (this.pause.endsMs ?? Number.POSITIVE_INFINITY)) this.unpause();
-    this.#decidedByMs ??= nowMs + LEADERLESS_HOLD_MS;
-    if (nowMs >= this.#decidedByMs) this.stopDeciding();
-    if (this.retiring) this.wakeAll();
+    this.#usersDeadlineMs ??= nowMs + LEADERLESS_HOLD_MS;
+    if (nowMs >= this.#usersDeadlineMs) this.stopAwaitingUsers();
+    if (this.draining) this.wakeAll();
     this.waits.tick(nowMs);
     this.upkeep.tick(nowMs);
     this.slow.watch(this.node.latencySources);
     const hasStalled = this.upkeep.stalled.tick(nowMs);
-    return this.retiring || hasStalled || this.waits.waiting > 0 ? nowMs : this.pause.endsMs;
+    return this.draining || hasStalled || this.waits.waiting > 0 ? nowMs : this.pause.endsMs;
   }
 
   /**
@@ -70,22 +70,22 @@ export class Connections extends Shared {
     for (const client of this.clients.values()) {
       const { user, subscriber } = client;
       const now = user === undefined ? this.access.initial : this.access.renewed(user);
-      if (now === undefined && user !== undefined) client.dismiss();
-      else if (now !== undefined && subscriber !== undefined && !mayListen(now, subscriber)) client.dismiss();
+      if (now === undefined && user !== undefined) client.revokeAccess();
+      else if (now !== undefined && subscriber !== undefined && !allowsSubscriptions(now, subscriber)) client.revokeAccess();
       else client.user = now;
     }
   }
 
-  #onPassEnd(): void {
+  #onIterationEnd(): void {
     this.timer.onPassEnd();
-    this.turn.begin();
-    if (this.listed.length > 0) {
-      const { listed } = this;
+    this.timeSlice.begin();
+    if (this.scheduled.length > 0) {
+      const { scheduled: listed } = this;
       // Clients with more to do schedule themselves again, for the next iteration.
-      this.listed = [];
-      for (const client of listed) client.onPassEnd();
+      this.scheduled = [];
+      for (const client of listed) client.onIterationEnd();
     }
     this.timer.onPassOver();
-    this.turn.begin();
+    this.timeSlice.begin();
   }
 }

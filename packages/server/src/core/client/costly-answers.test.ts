@@ -4,7 +4,7 @@ import { GATE_LIMITS } from "../gate/index.ts";
 import type { FakeClient } from "./testing/fake-client.ts";
 import type { FakeNodeOptions } from "./testing/fake-node.ts";
 import { type World, world } from "./testing/world.ts";
-import { TRANSACTION_NODE_ANSWERS_MS_MAX } from "./transactions/queued.ts";
+import { TRANSACTION_LOCAL_MS_MAX } from "./transactions/queued.ts";
 
 /** INFO cpu and PUBLISH take so long. */
 function busy(tookMs: number, options: FakeNodeOptions = {}): World {
@@ -100,7 +100,7 @@ test("PUBLISH is one of them while there are patterns that make it slow", () => 
 });
 
 test("one EXEC does not publish for longer than the node may stand still, whenever the patterns came", () => {
-  const { node, client, another } = busy(TRANSACTION_NODE_ANSWERS_MS_MAX);
+  const { node, client, another } = busy(TRANSACTION_LOCAL_MS_MAX);
   const commands = Array.from({ length: 300 }, () => ["PUBLISH", "news", "x"]);
   client.pipeline(["MULTI"], ...commands);
   client.take();

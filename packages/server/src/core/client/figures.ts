@@ -1,19 +1,19 @@
 import type { ClientBuffers, ClientFigures } from "../admin/index.ts";
 import type { Counts } from "../statistics/index.ts";
-import { shownLimits } from "./shown-limits.ts";
-import type { Shared } from "./state/index.ts";
-import type { Upkeep } from "./upkeep.ts";
+import { infoLimits } from "./shown-limits.ts";
+import type { SharedState } from "./state/index.ts";
+import type { ClientReaper } from "./upkeep.ts";
 
 /** The client statistics that INFO and MEMORY report. They are computed on demand. */
-export class Figures implements ClientFigures {
+export class ClientStatisticsView implements ClientFigures {
   readonly limits: Readonly<Record<string, number>>;
-  readonly #shared: Shared;
-  readonly #upkeep: Upkeep;
+  readonly #shared: SharedState;
+  readonly #reaper: ClientReaper;
 
-  constructor(shared: Shared, upkeep: Upkeep) {
+  constructor(shared: SharedState, upkeep: ClientReaper) {
     this.#shared = shared;
-    this.#upkeep = upkeep;
-    this.limits = { ...shownLimits, limit_input_backlogs_bytes: shared.backlogs.bytesMax };
+    this.#reaper = upkeep;
+    this.limits = { ...infoLimits, limit_input_backlogs_bytes: shared.backlogs.bytesMax };
   }
 
   get connected(): number {
@@ -39,29 +39,29 @@ export class Figures implements ClientFigures {
   }
 
   get unreadReplyBytes(): number {
-    return this.#upkeep.unreadBytes;
+    return this.#reaper.unreadBytes;
   }
 
   get commandsPerSecond(): number {
-    return this.#upkeep.rates.commandsPerSecond;
+    return this.#reaper.rates.commandsPerSecond;
   }
 
   get inputBytesPerSecond(): number {
-    return this.#upkeep.rates.inputBytesPerSecond;
+    return this.#reaper.rates.inputBytesPerSecond;
   }
 
   get outputBytesPerSecond(): number {
-    return this.#upkeep.rates.outputBytesPerSecond;
+    return this.#reaper.rates.outputBytesPerSecond;
   }
 
   get memoryPeakBytes(): number {
-    return this.#upkeep.rates.memoryPeakBytes;
+    return this.#reaper.rates.memoryPeakBytes;
   }
 
   get counts(): Counts {
     const { accepted, rejected, commands, inputBytes, outputBytes, node } = this.#shared;
-    const { closedIdle, closedSlow, closedUnread } = this.#upkeep;
-    const { hits, misses, expired } = node.inspect().keyspace;
+    const { closedIdle, closedSlow, closedUnread } = this.#reaper;
+    const { hits, misses, expired } = node.figures.keyspace;
     return {
       accepted,
       rejected,
@@ -71,7 +71,7 @@ export class Figures implements ClientFigures {
       closedIdle,
       closedSlow,
       closedUnread,
-      closedStalled: this.#upkeep.stalled.closed,
+      closedStalled: this.#reaper.stalled.closed,
       keyspaceHits: hits,
       keyspaceMisses: misses,
       expiredKeys: expired,

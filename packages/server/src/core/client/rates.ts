@@ -1,4 +1,4 @@
-import type { Shared } from "./state/index.ts";
+import type { SharedState } from "./state/index.ts";
 
 /** The clients' total throughput during the last second, and the peak memory use. */
 export class Rates {
@@ -6,12 +6,12 @@ export class Rates {
   inputBytesPerSecond = 0;
   outputBytesPerSecond = 0;
   memoryPeakBytes = 0;
-  readonly #shared: Shared;
+  readonly #shared: SharedState;
   #commands = 0;
   #inputBytes = 0;
   #outputBytes = 0;
 
-  constructor(shared: Shared) {
+  constructor(shared: SharedState) {
     this.#shared = shared;
   }
 

@@ -26,11 +26,11 @@ import { WAIT_MS_MAX } from "./answers/index.ts";
 import { CONNECTION_INFLIGHT_MAX, CONNECTIONS_INFLIGHT_MAX } from "./command-intake.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
 import { BACKLOG_BYTES_MAX, MONITOR_OUTPUT_BYTES_MAX } from "./state/index.ts";
-import { TRANSACTION_NODE_ANSWERS_MAX } from "./transactions/index.ts";
+import { TRANSACTION_LOCAL_COMMANDS_MAX } from "./transactions/index.ts";
 import { UNREAD_REPLIES_BYTES_MAX } from "./upkeep.ts";
 
 /** The limits that clients can reach, under their names in INFO. docs/use/limits.md explains them. */
-export const shownLimits: Readonly<Record<string, number>> = {
+export const infoLimits: Readonly<Record<string, number>> = {
   limit_connections: CONNECTIONS_MAX,
   limit_key_bytes: KEY_BYTES_MAX,
   limit_value_bytes: VALUE_BYTES_MAX,
@@ -54,7 +54,7 @@ export const shownLimits: Readonly<Record<string, number>> = {
   limit_monitor_output_bytes: MONITOR_OUTPUT_BYTES_MAX,
   limit_transaction_commands: TRANSACTION_COMMANDS_MAX,
   limit_transaction_bytes: TRANSACTION_BYTES_MAX,
-  limit_transaction_node_answers: TRANSACTION_NODE_ANSWERS_MAX,
+  limit_transaction_node_answers: TRANSACTION_LOCAL_COMMANDS_MAX,
   limit_watched_keys: TRANSACTION_WATCHED_MAX,
   limit_waiting_requests: WAITING_REQUESTS_MAX,
   limit_waiting_bytes: WAITING_BYTES_MAX,

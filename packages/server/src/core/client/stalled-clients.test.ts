@@ -143,7 +143,7 @@ test("a client that is being closed is read, so that it gets to its last replies
   const it = world({ manual: true });
   it.client.send("GET", "k");
   flood(it, [it.client], TICK_MS);
-  it.client.connection.dismiss();
+  it.client.connection.revokeAccess();
   it.node.pass();
   expect([it.client.paused, it.client.closed, buffered(it.client)]).toEqual([false, false, 0]);
 });

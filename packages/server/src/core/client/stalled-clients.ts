@@ -1,4 +1,4 @@
-import { BACKLOG_BYTES_FREE, BACKLOG_BYTES_MAX, type Client, type Shared, STALL_MS_MAX } from "./state/index.ts";
+import { BACKLOG_BYTES_FREE, BACKLOG_BYTES_MAX, type Client, type SharedState, STALL_MS_MAX } from "./state/index.ts";
 
 const CLOSED = "a client was closed because it kept sending commands that could not be run";
 const UNREAD = "it does not read its replies";
@@ -9,9 +9,9 @@ const ADVICE = "send smaller pipelines, or read replies while sending";
 export class StalledClients {
   /** The number of clients that were closed since the start of the process. */
   closed = 0;
-  readonly #shared: Shared;
+  readonly #shared: SharedState;
 
-  constructor(shared: Shared) {
+  constructor(shared: SharedState) {
     this.#shared = shared;
   }
 

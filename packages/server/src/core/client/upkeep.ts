@@ -1,7 +1,7 @@
 import { INPUT_BYTES_MAX, UNFINISHED_BYTES_MIN, UNFINISHED_CHECK_MS } from "../base/index.ts";
 import { Rates } from "./rates.ts";
 import { StalledClients } from "./stalled-clients.ts";
-import type { Client, Shared } from "./state/index.ts";
+import type { Client, SharedState } from "./state/index.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
@@ -19,9 +19,9 @@ export const UNREAD_REPLIES_CHECK_MS = 250;
  */
 export const CLIENTS_CHECK_MS = 1_000;
 /** Connections, or the memory for partial commands (INPUT_BYTES_MAX), are scarce when this fraction is in use. */
-export const CLIENTS_SHORT_PART = 0.9;
+export const SCARCITY_THRESHOLD = 0.9;
 /** When resources are scarce, a client that has not authenticated within this time is disconnected. */
-export const STRANGER_MS_MAX = 10_000;
+export const UNAUTHENTICATED_MS_MAX = 10_000;
 /** A queued transaction of at most this size is never discarded for its memory. 10,000 of them take 80 MiB. */
 const TRANSACTION_SPARED_BYTES: number = 8 * KIB;
 
@@ -40,7 +40,7 @@ interface Progress {
  *
  * Slow clients are left alone while resources are plentiful.
  */
-export class Upkeep {
+export class ClientReaper {
   /** The numbers of clients disconnected since the start of the process, by reason. */
   closedIdle = 0;
   closedSlow = 0;
@@ -49,13 +49,13 @@ export class Upkeep {
   unreadBytes = 0;
   readonly rates: Rates;
   readonly stalled: StalledClients;
-  readonly #shared: Shared;
+  readonly #shared: SharedState;
   readonly #unfinished: Map<Client, Progress> = new Map();
   #addedUpMs = 0;
   #checkedMs = 0;
-  #lookedMs = 0;
+  #slowCheckedMs = 0;
 
-  constructor(shared: Shared) {
+  constructor(shared: SharedState) {
     this.#shared = shared;
     this.rates = new Rates(shared);
     this.stalled = new StalledClients(shared);
@@ -70,10 +70,10 @@ export class Upkeep {
     this.rates.measure(nowMs - this.#checkedMs);
     this.#checkedMs = nowMs;
     if (this.#shared.settings.timeoutSeconds > 0) this.#closeIdle(nowMs);
-    if (this.isShort) this.#closeStrangers();
-    if (this.#inputIsShort) this.#giveUpTransactions();
-    if (nowMs - this.#lookedMs < UNFINISHED_CHECK_MS) return;
-    this.#lookedMs = nowMs;
+    if (this.isUnderPressure) this.#closeUnauthenticated();
+    if (this.#isInputScarce) this.#evictTransactions();
+    if (nowMs - this.#slowCheckedMs < UNFINISHED_CHECK_MS) return;
+    this.#slowCheckedMs = nowMs;
     this.#closeSlow();
   }
 
@@ -101,15 +101,15 @@ export class Upkeep {
   #closeIdle(nowMs: number): void {
     const oldestMs = nowMs - this.#shared.settings.timeoutSeconds * 1000;
     for (const client of this.#shared.all) {
-      if (client.activeMs > oldestMs || client.busy || client.listens) continue;
+      if (client.activeMs > oldestMs || client.busy || client.isListening) continue;
       this.closedIdle += 1;
       client.kill();
     }
   }
 
   /** Without this, clients that have no password could use up all connections. */
-  #closeStrangers(): void {
-    const oldestMs = this.#shared.facts.wallMs() - STRANGER_MS_MAX;
+  #closeUnauthenticated(): void {
+    const oldestMs = this.#shared.facts.wallMs() - UNAUTHENTICATED_MS_MAX;
     for (const client of this.#shared.all) {
       if (client.user !== undefined || client.openedMs > oldestMs) continue;
       this.closedIdle += 1;
@@ -120,15 +120,15 @@ export class Upkeep {
   /**
    * A client can keep a transaction or watched keys indefinitely, which would leave no input budget for other clients.
    */
-  #giveUpTransactions(): void {
+  #evictTransactions(): void {
     const all = Array.from(this.#shared.all, (client) => ({
       client,
       bytes: client.load.transactionBytes,
     }));
     all.sort((left, right) => right.bytes - left.bytes);
     for (const { client, bytes } of all) {
-      if (bytes <= TRANSACTION_SPARED_BYTES || !this.#inputIsShort) return;
-      client.transaction?.giveUp();
+      if (bytes <= TRANSACTION_SPARED_BYTES || !this.#isInputScarce) return;
+      client.transaction?.evict();
     }
   }
 
@@ -136,9 +136,9 @@ export class Upkeep {
   #closeSlow(): void {
     const before = new Map(this.#unfinished);
     this.#unfinished.clear();
-    if (!this.isShort) return;
+    if (!this.isUnderPressure) return;
     for (const client of this.#shared.all) {
-      if (client.busy || !client.unfinished) continue;
+      if (client.busy || !client.hasPartialInput) continue;
       const { commands, inputBytes } = client;
       const then = before.get(client);
       if (then?.commands === commands && inputBytes - then.inputBytes < UNFINISHED_BYTES_MIN) {
@@ -151,12 +151,12 @@ export class Upkeep {
   }
 
   /** Whether connections, or the memory for partial commands, are nearly used up. */
-  get isShort(): boolean {
+  get isUnderPressure(): boolean {
     const { size, settings } = this.#shared;
-    return size >= settings.clientsMax * CLIENTS_SHORT_PART || this.#inputIsShort;
+    return size >= settings.clientsMax * SCARCITY_THRESHOLD || this.#isInputScarce;
   }
 
-  get #inputIsShort(): boolean {
-    return this.#shared.input.takenBytes >= INPUT_BYTES_MAX * CLIENTS_SHORT_PART;
+  get #isInputScarce(): boolean {
+    return this.#shared.input.takenBytes >= INPUT_BYTES_MAX * SCARCITY_THRESHOLD;
   }
 }

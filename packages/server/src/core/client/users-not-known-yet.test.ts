@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { testSecrets } from "../access/testing/rules.ts";
 import { AUTH_FAILURES_MAX, LEADERLESS_HOLD_MS, utf8Bytes } from "../base/index.ts";
-import { STRANGER_ARG_BYTES_MAX } from "../resp/request-parser.ts";
-import { RETIRED_SILENT_MS } from "./connection.ts";
+import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../resp/request-parser.ts";
+import { DRAIN_IDLE_MS } from "./connection.ts";
 import { type World, world } from "./testing/world.ts";
 
 const NOT_IN = "-NOAUTH Authentication required.";
@@ -22,12 +22,12 @@ function justStarted(rulesOfDefault = "on nopass ~* &* +@all"): World {
 
 test("a moment after a start, whoever brings no password waits for the users of now, and is let in if there are none", () => {
   const { node, client } = justStarted();
-  client.pipeline(["SET", "a", "x".repeat(STRANGER_ARG_BYTES_MAX + 1)], ["STRLEN", "a"]);
+  client.pipeline(["SET", "a", "x".repeat(UNAUTHENTICATED_ARG_BYTES_MAX + 1)], ["STRLEN", "a"]);
   client.send("PING");
   expect([client.take(), client.paused, node.executed]).toEqual([[], true, []]);
   node.hearOfMap();
   node.pass();
-  expect(client.take()).toEqual(["OK", STRANGER_ARG_BYTES_MAX + 1, "PONG"]);
+  expect(client.take()).toEqual(["OK", UNAUTHENTICATED_ARG_BYTES_MAX + 1, "PONG"]);
   expect(client.paused).toBe(false);
 });
 
@@ -63,7 +63,7 @@ test("where the meta group is not heard of for long, only a password that was kn
   expect(client.ask("GET", "a")).toBe(null);
   // A value that is larger than those of strangers may be: nobody is a stranger for having come early.
   const early = another();
-  const large = "x".repeat(STRANGER_ARG_BYTES_MAX + 1);
+  const large = "x".repeat(UNAUTHENTICATED_ARG_BYTES_MAX + 1);
   early.pipeline(["SET", "a", large], ["MSET", ...Array.from({ length: 10 }, () => "x")], ["PING"]);
   early.pipeline(["MULTI"], ["SET", "a", large], ["EXEC"]);
   expect(early.take()).toEqual([LOADING, LOADING, LOADING, "OK", LOADING, expect.stringMatching(/^-EXECABORT/)]);
@@ -115,9 +115,9 @@ test("a transaction that began before it was known who sends it is not run, nor 
 test("a node that stops does not wait to hear who may come in", () => {
   const { node, client, after } = justStarted();
   client.send("GET", "a");
-  client.connection.retire();
+  client.connection.beginDrain();
   node.pass();
   expect(client.take()).toEqual([LOADING]);
-  after(RETIRED_SILENT_MS);
+  after(DRAIN_IDLE_MS);
   expect(client.closed).toBe(true);
 });

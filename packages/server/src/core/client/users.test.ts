@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { testSecrets } from "../access/testing/rules.ts";
 import { AUTH_FAILURES_MAX, KEY_BYTES_MAX, USER_RULES_BYTES_MAX, utf8Bytes, VALUE_BYTES_MAX } from "../base/index.ts";
-import { STRANGER_ARG_BYTES_MAX } from "../resp/request-parser.ts";
+import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../resp/request-parser.ts";
 import { Connections } from "./connections.ts";
 import { FakeClient, testFacts } from "./testing/fake-client.ts";
 import { FakeNode } from "./testing/fake-node.ts";
 import { readBefore } from "./testing/world.ts";
-import { CLIENTS_CHECK_MS, STRANGER_MS_MAX } from "./upkeep.ts";
+import { CLIENTS_CHECK_MS, UNAUTHENTICATED_MS_MAX } from "./upkeep.ts";
 
 const NOT_IN = "-NOAUTH Authentication required.";
 const WRONG = "-WRONGPASS invalid username-password pair or user is disabled.";
@@ -62,11 +62,11 @@ test("a stranger may send only little; who is known may send what everybody may"
   );
   expect(many.closed).toBe(true);
   const large = connect();
-  large.sendRaw(`*2\r\n$4\r\nAUTH\r\n$${STRANGER_ARG_BYTES_MAX + 1}\r\n`);
+  large.sendRaw(`*2\r\n$4\r\nAUTH\r\n$${UNAUTHENTICATED_ARG_BYTES_MAX + 1}\r\n`);
   expect(large.take()).toEqual(["-ERR Protocol error: unauthenticated bulk length"]);
   expect(large.closed).toBe(true);
   const known = connect();
-  known.pipeline(["AUTH", "secret"], ["SET", "a", "x".repeat(STRANGER_ARG_BYTES_MAX + 1)]);
+  known.pipeline(["AUTH", "secret"], ["SET", "a", "x".repeat(UNAUTHENTICATED_ARG_BYTES_MAX + 1)]);
   expect(known.take()).toEqual(["OK", "OK"]);
 });
 
@@ -80,7 +80,7 @@ test("when connections run short, those who have not said who they are make room
   const known = new FakeClient(connections);
   expect(known.ask("AUTH", "secret")).toBe("OK");
   const strangers = [new FakeClient(connections)];
-  wallMs += STRANGER_MS_MAX;
+  wallMs += UNAUTHENTICATED_MS_MAX;
   node.tick(CLIENTS_CHECK_MS);
   // There is still room.
   expect(strangers[0]?.destroyed).toBe(false);

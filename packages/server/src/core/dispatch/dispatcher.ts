@@ -9,7 +9,7 @@ import {
   type ShardOf,
 } from "../command/index.ts";
 import type { Turn } from "../gate/index.ts";
-import { type Asking, keyspaceAnswers } from "../keyspace/index.ts";
+import { type KeyspaceClient, keyspaceHandlers } from "../keyspace/index.ts";
 import type { NodeApi, Request } from "../node/index.ts";
 import { scatterGatherHandlers } from "./scatter-gather.ts";
 
@@ -25,7 +25,7 @@ export interface CostedRequest extends Request {
 /** Makes the decisions between a parsed command and `NodeApi.execute` that do not depend on the protocol. */
 export class Dispatcher {
   /** Handlers by command name, for multi-shard commands, blocking commands and commands on the whole keyspace. */
-  readonly handlers: Answers<Asking>;
+  readonly handlers: Answers<KeyspaceClient>;
   readonly #node: NodeApi;
   readonly #shardOf: ShardOf;
 
@@ -33,7 +33,7 @@ export class Dispatcher {
   constructor(node: NodeApi, uptimeMs: () => number, randomBytes: (count: number) => Uint8Array) {
     this.#node = node;
     this.#shardOf = (slot) => node.shardOf(slot);
-    this.handlers = { ...scatterGatherHandlers(node), ...keyspaceAnswers(node, uptimeMs, randomBytes) };
+    this.handlers = { ...scatterGatherHandlers(node), ...keyspaceHandlers(node, uptimeMs, randomBytes) };
   }
 
   /**

@@ -17,7 +17,7 @@ import {
   SLOT_NOT_SERVED,
   slotOfKey,
 } from "../command/index.ts";
-import { type Asking, askShard, failureOf } from "../keyspace/index.ts";
+import { type KeyspaceClient, sendToShard, failureOf } from "../keyspace/index.ts";
 import type { NodeApi } from "../node/index.ts";
 
 /** The part of a command that one shard executes. */
@@ -26,7 +26,7 @@ interface Part {
   slot: Slot;
   readonly args: Uint8Array[];
   /** The positions of this part's keys among the keys of the whole command. */
-  readonly places: number[];
+  readonly positions: number[];
 }
 
 type Parts = ReadonlyMap<GroupId, Part>;
@@ -40,9 +40,9 @@ function sum(_: Parts, replies: Replies): Reply {
   return integer(total);
 }
 
-function inPlaces(parts: Parts, replies: Replies): Reply {
+function inKeyOrder(parts: Parts, replies: Replies): Reply {
   const items: Reply[] = [];
-  for (const [group, { places }] of parts) {
+  for (const [group, { positions: places }] of parts) {
     const reply = replies.get(group);
     assert(reply?.type === "array", "a shard answers with a value for each key");
     for (const [at, place] of places.entries()) items[place] = reply.items[at] ?? NIL;
@@ -54,7 +54,7 @@ function inPlaces(parts: Parts, replies: Replies): Reply {
 const JOINS: Readonly<Record<string, Join>> = {
   del: sum,
   exists: sum,
-  mget: inPlaces,
+  mget: inKeyOrder,
   mset: () => OK,
   touch: sum,
   unlink: sum,
@@ -70,10 +70,10 @@ function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi):
     const slot = slotOfKey(key);
     const group = node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;
-    const part = parts.get(group) ?? { slot, args: [], places: [] };
+    const part = parts.get(group) ?? { slot, args: [], positions: [] };
     parts.set(group, part);
     part.args.push(...args.slice(place * step, (place + 1) * step));
-    part.places.push(place);
+    part.positions.push(place);
   }
   for (const part of parts.values()) {
     const admitted = admit(spec, part.args, (slot) => node.shardOf(slot));
@@ -83,7 +83,7 @@ function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi):
   return parts;
 }
 
-function ask(spec: CommandSpec, join: Join, args: readonly Uint8Array[], client: Asking, node: NodeApi): Reply | Later {
+function scatterGather(spec: CommandSpec, join: Join, args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | Later {
   const parts = partsOf(spec, args, node);
   if ("type" in parts) return parts;
   const later = new Later();
@@ -91,7 +91,7 @@ function ask(spec: CommandSpec, join: Join, args: readonly Uint8Array[], client:
   let bytes = 0;
   for (const [group, part] of parts) {
     if (isWrite(spec)) client.wrote?.(group);
-    askShard(client, node, spec, part.slot, part.args, (reply) => {
+    sendToShard(client, node, spec, part.slot, part.args, (reply) => {
       if (later.reply !== undefined) return;
       bytes += replyBytes(reply);
       if (bytes > REPLY_BYTES_MAX) return later.complete(TOO_LONG);
@@ -113,10 +113,10 @@ function ask(spec: CommandSpec, join: Join, args: readonly Uint8Array[], client:
  * Returns the handlers for multi-key commands whose keys span several shards. These commands are atomic only within
  * each shard.
  */
-export const scatterGatherHandlers = (node: NodeApi): Answers<Asking> =>
+export const scatterGatherHandlers = (node: NodeApi): Answers<KeyspaceClient> =>
   Object.fromEntries(
     Object.entries(JOINS).map(([name, join]) => {
       const spec = commandByName(utf8Bytes(name)) as CommandSpec;
-      return [name, (args, client) => ask(spec, join, args, client, node)];
+      return [name, (args, client) => scatterGather(spec, join, args, client, node)];
     }),
   );

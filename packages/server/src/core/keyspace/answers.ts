@@ -12,11 +12,11 @@ import {
 } from "../command/index.ts";
 import { RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import { blockingAnswers } from "./blocking.ts";
+import { blockingHandlers } from "./blocking.ts";
 import { KeysCommand, keysInSlot } from "./keys.ts";
 import { scan } from "./scan.ts";
-import { scriptAnswers } from "./scripts.ts";
-import { type Asking, askAll, askShard, errorAmong, shardsOf, slotsToRead } from "./shards.ts";
+import { scriptHandlers } from "./scripts.ts";
+import { type KeyspaceClient, sendToShards, sendToShard, errorAmong, shardsOf, slotsToRead } from "./shards.ts";
 import { flush, swap } from "./whole-databases.ts";
 
 /** RANDOMKEY returns nil after this many shards have turned out to hold only expired keys. */
@@ -27,7 +27,7 @@ const RANDOM_KEY_SHARDS_MAX = 16;
  * called.
  */
 function countAll(
-  client: Asking,
+  client: KeyspaceClient,
   node: NodeApi,
   done: (later: Later, counts: ReadonlyMap<GroupId, Reply>, shards: ReadonlyMap<GroupId, Slot>) => void,
 ): Later {
@@ -35,7 +35,7 @@ function countAll(
   slotsToRead(client, node, (ranges) => {
     if ("type" in ranges) return later.complete(ranges);
     const shards = shardsOf(ranges);
-    askAll(client, node, SHARD_KEYS, [], shards, (counts) => {
+    sendToShards(client, node, SHARD_KEYS, [], shards, (counts) => {
       const failed = errorAmong(counts);
       if (failed !== undefined) later.complete(failed);
       else done(later, counts, shards);
@@ -46,7 +46,7 @@ function countAll(
 
 const countOf = (reply: Reply): number => (reply.type === "integer" ? Number(reply.value) : 0);
 
-const size = (client: Asking, node: NodeApi): Later =>
+const size = (client: KeyspaceClient, node: NodeApi): Later =>
   countAll(client, node, (later, counts) => {
     let sum = 0;
     for (const count of counts.values()) sum += countOf(count);
@@ -66,7 +66,7 @@ function fraction(randomBytes: RandomBytes): number {
  * Picks a shard at random, weighted by its number of keys. If its keys have been deleted or have expired, another shard
  * is tried.
  */
-const randomKey = (client: Asking, node: NodeApi, randomBytes: RandomBytes): Later =>
+const randomKey = (client: KeyspaceClient, node: NodeApi, randomBytes: RandomBytes): Later =>
   countAll(client, node, (later, counts, shards) => {
     const left = [...counts].filter(([, count]) => countOf(count) > 0);
     let asked = 0;
@@ -77,7 +77,7 @@ const randomKey = (client: Asking, node: NodeApi, randomBytes: RandomBytes): Lat
       const [chosen] = left.splice(Math.max(0, at), 1);
       asked += 1;
       if (chosen === undefined || asked > RANDOM_KEY_SHARDS_MAX) return later.complete(NIL);
-      askShard(client, node, RANDOM_KEY, shards.get(chosen[0]) as Slot, [], (reply) => {
+      sendToShard(client, node, RANDOM_KEY, shards.get(chosen[0]) as Slot, [], (reply) => {
         if (reply.type === "nil") ask();
         else later.complete(reply);
       });
@@ -87,22 +87,22 @@ const randomKey = (client: Asking, node: NodeApi, randomBytes: RandomBytes): Lat
 
 const INVALID_SLOT = err("Invalid slot");
 
-function countInSlot(args: readonly Uint8Array[], client: Asking, node: NodeApi): Reply | Later {
+function countInSlot(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | Later {
   const slot = parseInt64(args[0] as Uint8Array);
   if (slot === undefined) return NOT_AN_INTEGER;
   if (slot < 0n || slot >= SLOT_COUNT) return INVALID_SLOT;
   const at = Number(slot) as Slot;
   if (node.shardOf(at) === undefined) return SLOT_NOT_SERVED;
   const later = new Later();
-  askShard(client, node, SLOT_KEYS, at, [], (reply) => later.complete(reply));
+  sendToShard(client, node, SLOT_KEYS, at, [], (reply) => later.complete(reply));
   return later;
 }
 
 /** Returns the handlers of this folder. `uptimeMs` is a monotonic clock. */
-export function keyspaceAnswers(node: NodeApi, uptimeMs: () => number, randomBytes: RandomBytes): Answers<Asking> {
+export function keyspaceHandlers(node: NodeApi, uptimeMs: () => number, randomBytes: RandomBytes): Answers<KeyspaceClient> {
   const keys = new KeysCommand(node, uptimeMs);
   return {
-    ...blockingAnswers(node),
+    ...blockingHandlers(node),
     "cluster|countkeysinslot": (args, client) => countInSlot(args, client, node),
     "cluster|getkeysinslot": (args, client) => keysInSlot(args, client, node),
     dbsize: (_, client) => size(client, node),
@@ -110,7 +110,7 @@ export function keyspaceAnswers(node: NodeApi, uptimeMs: () => number, randomByt
     flushdb: (args, client) => flush(args, client, node, false),
     keys: (args, client) => keys.run(args, client),
     randomkey: (_, client) => randomKey(client, node, randomBytes),
-    ...scriptAnswers(node),
+    ...scriptHandlers(node),
     swapdb: (args, client) => swap(args, client, node),
     scan: (args, client) => scan(args, client, node, uptimeMs),
   };

@@ -11,10 +11,10 @@ import {
 } from "../command/index.ts";
 import { decodeKeyTold, encodeKeyWait, KEY_WAIT, type KeyTold } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import { type Asking, askShard } from "./shards.ts";
+import { type KeyspaceClient, sendToShard } from "./shards.ts";
 
 /** The minimum interval between requests to be notified, if the leader answers immediately without a ready key. */
-const AGAIN_MS = 50;
+const RETRY_MS = 50;
 
 /**
  * One blocked client. The command is first sent like any other, and the shard executes it without blocking. If it finds
@@ -22,18 +22,18 @@ const AGAIN_MS = 50;
  * command is sent again. No log entry ever blocks, so across leader changes an element is removed only by a command
  * whose reply goes to its client.
  */
-class Wait {
+class BlockedClient {
   readonly later: Later = new Later(
     () => {
       this.#isOver = true;
     },
     (reply = NIL_ARRAY) => {
-      if (this.#isTaking) this.#unblocked = reply;
+      if (this.#isInFlight) this.#unblocked = reply;
       else this.#finish(reply);
     },
   );
-  readonly #client: Asking;
-  readonly #waits: Waits;
+  readonly #client: KeyspaceClient;
+  readonly #all: BlockedClients;
   readonly #spec: CommandSpec;
   #args: readonly Uint8Array[];
   readonly #slot: Slot;
@@ -41,22 +41,22 @@ class Wait {
   readonly #sinceMs: number;
   #isOver = false;
   /** A command that may remove an element is in flight, so a timeout must wait for its reply. */
-  #isTaking = false;
+  #isInFlight = false;
   /** The client was unblocked while a command was in flight. This is the reply if that command finds nothing. */
   #unblocked: Reply | undefined;
   /** The time of the next request to be notified. */
-  againMs: number = Number.POSITIVE_INFINITY;
+  retryAtMs: number = Number.POSITIVE_INFINITY;
 
   constructor(
-    client: Asking,
-    waits: Waits,
+    client: KeyspaceClient,
+    waits: BlockedClients,
     spec: CommandSpec,
     args: readonly Uint8Array[],
     slot: Slot,
     blocking: Blocking,
   ) {
     this.#client = client;
-    this.#waits = waits;
+    this.#all = waits;
     this.#spec = spec;
     this.#args = args;
     this.#slot = slot;
@@ -66,83 +66,83 @@ class Wait {
 
   begin(): void {
     const { before } = this.#blocking;
-    if (before === undefined) return this.take();
+    if (before === undefined) return this.attempt();
     this.#execute(before.spec, before.args, (reply) => {
       if (reply.type === "error") return this.#finish(reply);
       this.#args = before.then(reply);
       this.#blocking = this.#spec.blocks?.(this.#args) as Blocking;
-      this.take();
+      this.attempt();
     });
   }
 
   /** Sends the command. After a notification, `told` restricts it to this client's share of one key. */
-  take(told?: KeyTold): void {
+  attempt(told?: KeyTold): void {
     const args = told === undefined ? this.#args : this.#blocking.from(told.at, told.most);
     this.#execute(this.#spec, args, (reply) => {
       if (reply.type !== "nil" && reply.type !== "nilArray") {
-        if (told !== undefined && reply.type === "error") this.#pass(told);
+        if (told !== undefined && reply.type === "error") this.#passOn(told);
         this.#finish(reply);
       } else if (this.#unblocked !== undefined) this.#finish(this.#unblocked);
-      else this.#ask();
+      else this.#awaitKey();
     });
   }
 
   #execute(spec: CommandSpec, args: readonly Uint8Array[], done: (reply: Reply) => void): void {
-    this.#isTaking = true;
+    this.#isInFlight = true;
     const { redirect, stale, database = 0 } = this.#client;
     const complete = (reply: Reply): void => {
-      this.#isTaking = false;
+      this.#isInFlight = false;
       if (!this.#isOver) done(reply);
     };
-    this.#waits.node.execute({ spec, args, slot: inDatabase(database, this.#slot), redirect, stale, complete });
+    this.#all.node.execute({ spec, args, slot: inDatabase(database, this.#slot), redirect, stale, complete });
   }
 
   /** Passes on a notification that this client will not use, so that the next blocked client is woken immediately. */
-  #pass({ at }: KeyTold): void {
+  #passOn({ at }: KeyTold): void {
     const { keys, marks } = this.#blocking;
     const only = { keys: keys.slice(at, at + 1), ...(marks && { marks: marks.slice(at, at + 1) }) };
     this.#askLeader({ ...this.#blocking, ...only }, 0, 0, () => undefined);
   }
 
-  #ask(): void {
-    if (this.#isLate) return this.#finish(NIL_ARRAY);
+  #awaitKey(): void {
+    if (this.#hasTimedOut) return this.#finish(NIL_ARRAY);
     const { timeoutMs } = this.#blocking;
-    const askedMs = this.#waits.nowMs;
+    const askedMs = this.#all.nowMs;
     const waitedMs = askedMs - this.#sinceMs;
     this.#askLeader(this.#blocking, waitedMs, timeoutMs === 0 ? undefined : timeoutMs - waitedMs, (reply) => {
       const told = decodeKeyTold(reply);
       // The client may have disconnected meanwhile.
-      if (this.#isOver) return told && this.#pass(told);
-      if (told !== undefined) return this.take(told);
+      if (this.#isOver) return told && this.#passOn(told);
+      if (told !== undefined) return this.attempt(told);
       // Back off, because an error or a leader that steps down replies immediately.
-      if (this.#waits.nowMs - askedMs < AGAIN_MS) this.againMs = askedMs + AGAIN_MS;
-      else this.#ask();
+      if (this.#all.nowMs - askedMs < RETRY_MS) this.retryAtMs = askedMs + RETRY_MS;
+      else this.#awaitKey();
     });
   }
 
   #askLeader(blocking: Blocking, waitedMs: number, leftMs: number | undefined, complete: (reply: Reply) => void): void {
     const args = encodeKeyWait(blocking, waitedMs, leftMs);
-    askShard({ ...this.#client, stale: false }, this.#waits.node, KEY_WAIT, this.#slot, args, complete);
+    sendToShard({ ...this.#client, stale: false }, this.#all.node, KEY_WAIT, this.#slot, args, complete);
   }
 
-  get #isLate(): boolean {
+  get #hasTimedOut(): boolean {
     const { timeoutMs } = this.#blocking;
-    return timeoutMs > 0 && this.#waits.nowMs - this.#sinceMs >= timeoutMs;
+    return timeoutMs > 0 && this.#all.nowMs - this.#sinceMs >= timeoutMs;
   }
 
   /** The time of the next timeout or retry. */
   get nextMs(): number {
     const { timeoutMs } = this.#blocking;
-    return Math.min(this.againMs, timeoutMs > 0 ? this.#sinceMs + timeoutMs : Number.POSITIVE_INFINITY);
+    return Math.min(this.retryAtMs, timeoutMs > 0 ? this.#sinceMs + timeoutMs : Number.POSITIVE_INFINITY);
   }
 
   /** Returns false if the client is no longer blocked. */
   tick(nowMs: number): boolean {
     if (this.#isOver) return false;
-    if (!this.#isTaking && this.#isLate) this.#finish(NIL_ARRAY);
-    else if (nowMs >= this.againMs) {
-      this.againMs = Number.POSITIVE_INFINITY;
-      this.#ask();
+    if (!this.#isInFlight && this.#hasTimedOut) this.#finish(NIL_ARRAY);
+    else if (nowMs >= this.retryAtMs) {
+      this.retryAtMs = Number.POSITIVE_INFINITY;
+      this.#awaitKey();
     }
     return !this.#isOver;
   }
@@ -153,9 +153,9 @@ class Wait {
   }
 }
 
-class Waits {
+class BlockedClients {
   readonly node: NodeApi;
-  readonly #open: Set<Wait> = new Set();
+  readonly #open: Set<BlockedClient> = new Set();
 
   constructor(node: NodeApi) {
     this.node = node;
@@ -173,14 +173,14 @@ class Waits {
     return this.node.nowMs;
   }
 
-  begin(spec: CommandSpec, args: readonly Uint8Array[], client: Asking): Reply | Later {
+  begin(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient): Reply | Later {
     const slot = admit(spec, args, client.redirect ? undefined : (at) => this.node.shardOf(at));
     if (typeof slot !== "number") return slot;
     // Copy the arguments, which are views of the connection's input buffer.
     const kept = args.map((arg) => arg.slice());
     const blocking = spec.blocks?.(kept);
     assert(blocking !== undefined, "only a command that waits comes here");
-    const wait = new Wait(client, this, spec, kept, slot, blocking);
+    const wait = new BlockedClient(client, this, spec, kept, slot, blocking);
     this.#open.add(wait);
     wait.begin();
     return wait.later;
@@ -188,10 +188,10 @@ class Waits {
 }
 
 /** Returns the handlers of all blocking commands. */
-export function blockingAnswers(node: NodeApi): Answers<Asking> {
-  const waits = new Waits(node);
+export function blockingHandlers(node: NodeApi): Answers<KeyspaceClient> {
+  const waits = new BlockedClients(node);
   const those = allCommands.filter(({ blocks }) => blocks !== undefined);
   return Object.fromEntries(
-    those.map((spec) => [spec.name, (args: readonly Uint8Array[], client: Asking) => waits.begin(spec, args, client)]),
+    those.map((spec) => [spec.name, (args: readonly Uint8Array[], client: KeyspaceClient) => waits.begin(spec, args, client)]),
   );
 }

@@ -12,6 +12,6 @@
  *
  * It does not: read rows or check expiry (the replica does).
  */
-export { keyspaceAnswers } from "./answers.ts";
+export { keyspaceHandlers } from "./answers.ts";
 export { failureOf } from "./failure.ts";
-export { type Asking, askShard } from "./shards.ts";
+export { type KeyspaceClient, sendToShard } from "./shards.ts";

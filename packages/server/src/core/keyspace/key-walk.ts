@@ -3,7 +3,7 @@ import { compareBytes, PATTERN_BYTES_MAX, type Slot } from "../base/index.ts";
 import { type ErrorReply, err } from "../command/index.ts";
 import { decodeKeyPageReply, encodeKeyPageRequest, KEY_PAGE } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import { type Asking, askShard, type ShardSlots } from "./shards.ts";
+import { type KeyspaceClient, sendToShard, type ShardSlots } from "./shards.ts";
 
 /** The position of an iteration over the keys. `place` is defined by `KeyPageRequest`. */
 export interface KeyPosition {
@@ -13,7 +13,7 @@ export interface KeyPosition {
   readonly last?: Uint8Array | undefined;
 }
 
-export interface KeysWanted {
+export interface KeyQuery {
   readonly from: KeyPosition;
   readonly keysMax: number;
   readonly pattern: Uint8Array | undefined;
@@ -36,10 +36,10 @@ const NO_PAGE = err(
  * and never calls `done`, if no slots are left. Otherwise `done` is called, possibly synchronously.
  */
 export function readKeys(
-  client: Asking,
+  client: KeyspaceClient,
   node: NodeApi,
   ranges: readonly ShardSlots[],
-  { from, keysMax, pattern }: KeysWanted,
+  { from, keysMax, pattern }: KeyQuery,
   done: (found: KeysFound | ErrorReply) => void,
 ): boolean {
   const at = ranges.findIndex(({ to }) => to >= from.slot);
@@ -48,20 +48,20 @@ export function readKeys(
   const behindStart = from.slot >= range.from;
   const slot = behindStart ? from.slot : range.from;
   const args = encodeKeyPageRequest({ place: behindStart ? from.place : 0, toSlot: range.to, keysMax, pattern });
-  askShard(client, node, KEY_PAGE, slot, args, (reply) => {
+  sendToShard(client, node, KEY_PAGE, slot, args, (reply) => {
     if (reply.type === "error") return done(reply);
     const page = decodeKeyPageReply(reply);
     if (page === undefined) return done(NO_PAGE);
     const following = ranges[at + 1];
     const next = page.next ?? (following && { slot: following.from, place: 0 });
-    const keys = notAnswered(page.keys, from);
+    const keys = withoutRepeats(page.keys, from);
     done({ keys, examined: page.examined, next: next && { ...next, last: keys.at(-1) ?? from.last } });
   });
   return true;
 }
 
 /** Drops keys that were already returned. A leader that does not know the position restarts the slot, in key order. */
-function notAnswered(keys: readonly Uint8Array[], { slot, place, last }: KeyPosition): readonly Uint8Array[] {
+function withoutRepeats(keys: readonly Uint8Array[], { slot, place, last }: KeyPosition): readonly Uint8Array[] {
   if (place === 0 || last === undefined || keySlot(last) !== slot) return keys;
   let at = 0;
   const again = (key: Uint8Array): boolean => keySlot(key) === slot && compareBytes(key, last) <= 0;

@@ -9,7 +9,7 @@ import {
   transactions,
 } from "../command/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import { type Asking, askShard } from "./shards.ts";
+import { type KeyspaceClient, sendToShard } from "./shards.ts";
 
 const TYPE = commandByName(utf8Bytes("type")) as CommandSpec;
 
@@ -20,7 +20,7 @@ type Done = (keys: Keys | ErrorReply) => void;
  * Filters keys by the type of their values. The keys must belong to one shard and be sorted by slot. `done` may be
  * called synchronously.
  */
-export function keysOfType(client: Asking, node: NodeApi, keys: Keys, type: string, done: Done): void {
+export function keysOfType(client: KeyspaceClient, node: NodeApi, keys: Keys, type: string, done: Done): void {
   const [first] = keys;
   if (first === undefined) return done(keys);
   const slot = slotOfKey(first);
@@ -28,7 +28,7 @@ export function keysOfType(client: Asking, node: NodeApi, keys: Keys, type: stri
   const asked = new TransactionEncoder();
   for (const key of keys) asked.add(TYPE.opcode, [key]);
   const at = others < 0 ? slot : inAnySlots(slot);
-  askShard(client, node, transactions.read, at, [asked.finish([])], (reply) => {
+  sendToShard(client, node, transactions.read, at, [asked.finish([])], (reply) => {
     if (reply.type !== "error") return done(ofType(keys, reply, type));
     if (others < 0 || reply.kind !== "ERR") return done(reply);
     // During an upgrade the leader may run an older release, which accepts the keys of only one slot per request.

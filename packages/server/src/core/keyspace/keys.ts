@@ -2,7 +2,7 @@ import { assert, type GroupId, KEY_PAGE_KEYS_MAX, PATTERN_BYTES_MAX, SLOT_COUNT,
 import { array, bulk, err, Later, NOT_AN_INTEGER, parseInt64, type Reply } from "../command/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-walk.ts";
-import { type Asking, type ShardSlots, slotsToRead } from "./shards.ts";
+import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
 
 const MIB = 1024 * 1024;
 /** The maximum size of a reply to KEYS or CLUSTER GETKEYSINSLOT. SCAN has no such limit. */
@@ -12,7 +12,7 @@ const KEYS_OVERHEAD_BYTES = 100;
 /** KEYS fails after this time, because reading a whole cluster can take very long. */
 const KEYS_MS_MAX = 30_000;
 /** The maximum number of concurrent KEYS commands. Each may buffer KEYS_BYTES_MAX. */
-export const KEYS_AT_ONCE_MAX = 4;
+export const KEYS_IN_FLIGHT_MAX = 4;
 
 const TOO_MANY: Reply = err(
   `the keys take more than ${KEYS_BYTES_MAX} bytes together; use SCAN, which returns them in batches`,
@@ -21,12 +21,12 @@ const TOO_LONG: Reply = err(
   `the keys could not be read within ${KEYS_MS_MAX / 1000} s; use SCAN, which returns them in batches`,
 );
 const BUSY: Reply = err(
-  `${KEYS_AT_ONCE_MAX} other KEYS commands are running on this node; try again later, or use SCAN`,
+  `${KEYS_IN_FLIGHT_MAX} other KEYS commands are running on this node; try again later, or use SCAN`,
 );
 const INVALID_SLOT: Reply = err("Invalid slot or number of keys");
 
 /** Collects the keys of one command until all reads have finished or one has failed. */
-class Gathering extends Later {
+class KeyCollector extends Later {
   readonly keys: Uint8Array[] = [];
   #bytes = 0;
   #ended = false;
@@ -68,7 +68,7 @@ export class KeysCommand {
   readonly #node: NodeApi;
   readonly #uptimeMs: () => number;
   /** The number of KEYS commands in flight. */
-  #underWay = 0;
+  #inFlight = 0;
 
   /** `uptimeMs` is a monotonic clock. */
   constructor(node: NodeApi, uptimeMs: () => number) {
@@ -77,15 +77,15 @@ export class KeysCommand {
   }
 
   /** Reads all shards concurrently, each page by page. */
-  run([given]: readonly Uint8Array[], client: Asking): Reply | Later {
+  run([given]: readonly Uint8Array[], client: KeyspaceClient): Reply | Later {
     assert(given !== undefined, "the table says that KEYS has a pattern");
     if (given.length > PATTERN_BYTES_MAX) return PATTERN_TOO_LONG;
-    if (this.#underWay >= KEYS_AT_ONCE_MAX) return BUSY;
+    if (this.#inFlight >= KEYS_IN_FLIGHT_MAX) return BUSY;
     const pattern = given.slice();
     const until = this.#uptimeMs() + KEYS_MS_MAX;
-    this.#underWay += 1;
-    const gathering = new Gathering(() => {
-      this.#underWay -= 1;
+    this.#inFlight += 1;
+    const gathering = new KeyCollector(() => {
+      this.#inFlight -= 1;
     });
     let open = 0;
     const walk = (ranges: readonly ShardSlots[], from: KeyPosition): void => {
@@ -125,13 +125,13 @@ function rangesByShard(all: readonly ShardSlots[]): ShardSlots[][] {
 }
 
 /** Handles CLUSTER GETKEYSINSLOT. */
-export function keysInSlot(args: readonly Uint8Array[], client: Asking, node: NodeApi): Reply | Later {
+export function keysInSlot(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | Later {
   const [slot, count] = args.map(parseInt64);
   if (slot === undefined || count === undefined) return NOT_AN_INTEGER;
   if (slot < 0n || slot >= SLOT_COUNT || count < 0n) return INVALID_SLOT;
   const at = Number(slot) as Slot;
   const group = node.shardOf(at);
-  const gathering = new Gathering(() => {});
+  const gathering = new KeyCollector(() => {});
   if (group === undefined || count === 0n) {
     gathering.finish();
     return gathering;

@@ -6,7 +6,7 @@ import { world } from "../client/testing/world.ts";
 import { errorReply, OK, type Reply } from "../command/index.ts";
 import { encodeKeyPageReply, FLUSH, KEY_PAGE } from "../machine/index.ts";
 import type { Request } from "../node/index.ts";
-import { KEYS_AT_ONCE_MAX } from "./keys.ts";
+import { KEYS_IN_FLIGHT_MAX } from "./keys.ts";
 import { SCAN_READS_MAX } from "./scan.ts";
 
 const NO_LEADER = errorReply("CLUSTERDOWN", "The shard has no leader");
@@ -140,7 +140,7 @@ test("arguments that are none are refused as by Redis, and long patterns are", (
 
 test("so many KEYS at once and no more; one whose client has gone makes room", () => {
   const { node, connections } = world({ manual: true });
-  const clients = Array.from({ length: KEYS_AT_ONCE_MAX + 1 }, () => new FakeClient(connections));
+  const clients = Array.from({ length: KEYS_IN_FLIGHT_MAX + 1 }, () => new FakeClient(connections));
   for (const client of clients) client.send("KEYS", "*");
   expect(clients.at(-1)?.take()).toEqual([expect.stringMatching(/^-ERR 4 other KEYS commands are running/)]);
   clients[0]?.connection.onClose();

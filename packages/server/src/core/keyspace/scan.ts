@@ -15,7 +15,7 @@ import { PLACES_END } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-walk.ts";
 import { keysOfType } from "./keys-of-type.ts";
-import { type Asking, type ShardSlots, slotsToRead } from "./shards.ts";
+import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
 
 const MIB = 1024 * 1024;
 /** A SCAN call returns what it has found after this many shard reads. */
@@ -59,7 +59,7 @@ interface ScanOptions {
 /** Handles SCAN. `uptimeMs` is a monotonic clock. */
 export function scan(
   args: readonly Uint8Array[],
-  client: Asking,
+  client: KeyspaceClient,
   node: NodeApi,
   uptimeMs: () => number,
 ): Reply | Later {

@@ -14,7 +14,7 @@ import {
 } from "../command/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { failureOf } from "./failure.ts";
-import { askAll, askShard, errorAmong, shardsOf, slotsFor } from "./shards.ts";
+import { sendToShards, sendToShard, errorAmong, shardsOf, slotsFor } from "./shards.ts";
 
 const BAD_FLUSH = err("SCRIPT FLUSH only support SYNC|ASYNC option");
 const NOT_BUSY = errorReply("NOTBUSY", "No scripts in execution right now.");
@@ -23,12 +23,12 @@ const AGAIN = "Send the command again to apply it to all shards.";
 const EVERYWHERE = { redirect: false, stale: false } as const;
 
 /** Returns the handlers of SCRIPT. Each shard has its own script cache, so they go to all shards. */
-export function scriptAnswers(node: NodeApi): Answers<unknown> {
+export function scriptHandlers(node: NodeApi): Answers<unknown> {
   const shards = (): ReturnType<typeof shardsOf> => shardsOf(slotsFor(EVERYWHERE, node));
   return {
     "script|load": (args) => {
       const later = new Later();
-      askAll(EVERYWHERE, node, scripts.load, args, shards(), (replies) => {
+      sendToShards(EVERYWHERE, node, scripts.load, args, shards(), (replies) => {
         const [sha] = replies.values();
         later.complete(failureOf(scripts.load, replies, "some shards have the script", AGAIN) ?? (sha as Reply));
       });
@@ -37,14 +37,14 @@ export function scriptAnswers(node: NodeApi): Answers<unknown> {
     "script|flush": ([mode, ...rest]) => {
       if (rest.length > 0 || (mode !== undefined && !["async", "sync"].includes(word(mode)))) return BAD_FLUSH;
       const later = new Later();
-      askAll(EVERYWHERE, node, scripts.flush, [], shards(), (replies) => {
+      sendToShards(EVERYWHERE, node, scripts.flush, [], shards(), (replies) => {
         later.complete(failureOf(scripts.flush, replies, "some shards have flushed their scripts", AGAIN) ?? OK);
       });
       return later;
     },
     "script|exists": (args) => {
       const later = new Later();
-      askAll(EVERYWHERE, node, scripts.exists, args, shards(), (replies) => {
+      sendToShards(EVERYWHERE, node, scripts.exists, args, shards(), (replies) => {
         later.complete(errorAmong(replies) ?? everywhere(args.length, [...replies.values()]));
       });
       return later;
@@ -53,7 +53,7 @@ export function scriptAnswers(node: NodeApi): Answers<unknown> {
       if (args.length > 1) return SYNTAX_ERROR;
       // All shards have the same scripts, so one shard is enough.
       const later = new Later();
-      askShard(EVERYWHERE, node, scripts.kept, 0 as Slot, args, (reply) => later.complete(reply));
+      sendToShard(EVERYWHERE, node, scripts.kept, 0 as Slot, args, (reply) => later.complete(reply));
       return later;
     },
     // A script runs to completion before the node handles another command, and it stops by itself at its limit.

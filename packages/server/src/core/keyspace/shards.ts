@@ -17,7 +17,7 @@ export interface KeyScope {
 }
 
 /** The client on whose behalf a handler sends requests to the shards. */
-export interface Asking extends KeyScope {
+export interface KeyspaceClient extends KeyScope {
   /** Any replica may serve the client's reads. */
   readonly stale: boolean;
   /** The default is 0. */
@@ -79,8 +79,8 @@ export function shardsOf(ranges: readonly ShardSlots[]): Map<GroupId, Slot> {
 }
 
 /** Sends a request to a shard's leader, on any node. It completes within a bounded time, possibly synchronously. */
-export function askShard(
-  { stale, database = 0 }: Asking,
+export function sendToShard(
+  { stale, database = 0 }: KeyspaceClient,
   node: NodeApi,
   spec: CommandSpec,
   slot: Slot,
@@ -92,8 +92,8 @@ export function askShard(
 }
 
 /** Sends a request to all these shards concurrently, and calls `done` when all have replied. */
-export function askAll(
-  client: Asking,
+export function sendToShards(
+  client: KeyspaceClient,
   node: NodeApi,
   spec: CommandSpec,
   args: readonly Uint8Array[],
@@ -105,7 +105,7 @@ export function askAll(
     if (replies.size === shards.size) done(replies);
   };
   for (const [group, slot] of shards) {
-    askShard(client, node, spec, slot, args, (reply) => {
+    sendToShard(client, node, spec, slot, args, (reply) => {
       replies.set(group, reply);
       answered();
     });

@@ -3,12 +3,12 @@ import { databaseNamed, err, Later, NOT_AN_INTEGER, OK, type Reply, SYNTAX_ERROR
 import { FLUSH, SWAP } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { failureOf } from "./failure.ts";
-import { type Asking, askAll, shardsOf, slotsFor } from "./shards.ts";
+import { type KeyspaceClient, sendToShards, shardsOf, slotsFor } from "./shards.ts";
 
 /** Handles FLUSHALL if `isWhole` is true, and FLUSHDB otherwise. */
 export function flush(
   [mode, ...rest]: readonly Uint8Array[],
-  client: Asking,
+  client: KeyspaceClient,
   node: NodeApi,
   isWhole: boolean,
 ): Reply | Later {
@@ -19,7 +19,7 @@ export function flush(
   const shards = shardsOf(slotsFor(client, node));
   // The any-slots flag tells the shard to flush only one database.
   if (!isWhole) for (const [group, slot] of shards) shards.set(group, inAnySlots(slot));
-  askAll(client, node, FLUSH, [], shards, (replies) => {
+  sendToShards(client, node, FLUSH, [], shards, (replies) => {
     later.complete(
       failureOf(FLUSH, replies, "some shards are empty", "Send the command again to flush all shards.") ?? OK,
     );
@@ -37,14 +37,14 @@ function oneOf(arg: Uint8Array | undefined, place: "first" | "second"): number |
 }
 
 /** Handles SWAPDB. No row moves: each shard swaps two entries of its database mapping. */
-export function swap(args: readonly Uint8Array[], client: Asking, node: NodeApi): Reply | Later {
+export function swap(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | Later {
   if (client.redirect) return NOT_ON_CLUSTER_PORT;
   const [one, other] = [oneOf(args[0], "first"), oneOf(args[1], "second")];
   if (typeof one !== "number") return one;
   if (typeof other !== "number") return other;
   if (one === other) return OK;
   const later = new Later();
-  askAll(client, node, SWAP, [Uint8Array.of(one, other)], shardsOf(slotsFor(client, node)), (replies) => {
+  sendToShards(client, node, SWAP, [Uint8Array.of(one, other)], shardsOf(slotsFor(client, node)), (replies) => {
     const advice = "Sending the command again would undo the swap on those shards.";
     later.complete(failureOf(SWAP, replies, "some shards have swapped their keys", advice) ?? OK);
   });

@@ -32,7 +32,7 @@ const MIB = 1024 * 1024;
 const CHANNELS_STEPS_MAX: number = 4 * MIB;
 
 /** The client that sends a pub/sub command. */
-export interface Listener extends Receiver {
+export interface PubSubClient extends Receiver {
   /** The client has disconnected. */
   readonly closed: boolean;
   /** The client uses the cluster port, and is redirected to the leader of a shard channel's shard. */
@@ -44,7 +44,7 @@ export interface Listener extends Receiver {
 const TOO_MUCH = err(
   `the channel names are more than ${REPLY_BYTES_MAX} bytes; use a pattern that matches fewer channels`,
 );
-const TOO_COSTLY = err(
+const TOO_EXPENSIVE = err(
   "there are too many channels to search for this pattern; use a pattern with * only at the start or end",
 );
 
@@ -52,7 +52,7 @@ const several = (replies: readonly Reply[]): Reply =>
   replies.length === 1 ? (replies[0] as Reply) : { type: "several", replies };
 
 /** Each channel gets its own reply, which contains the new subscription count. */
-function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answer<Listener> {
+function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answer<PubSubClient> {
   const named = utf8Bytes(word);
   return (args, client) => {
     // An EXEC continues after its client has disconnected, and such a subscription would never be removed.
@@ -75,7 +75,7 @@ function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answer
 /**
  * Without arguments, ends all subscriptions of the kind. As in Redis, a name that was not subscribed also gets a reply.
  */
-function unsubscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answer<Listener> {
+function unsubscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answer<PubSubClient> {
   const named = utf8Bytes(word);
   return (args, { subscriber }) => {
     const names = args.length > 0 ? args.map(latin1) : [...(subscriber?.names[kind] ?? [])];
@@ -93,7 +93,7 @@ function unsubscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answ
   };
 }
 
-function publish(pubsub: PubSub, node: NodeApi, sharded: boolean): Answer<Listener> {
+function publish(pubsub: PubSub, node: NodeApi, sharded: boolean): Answer<PubSubClient> {
   return (args, client) => {
     const [channel, message] = args as [Uint8Array, Uint8Array];
     if (channel.length > CHANNEL_BYTES_MAX) return nameTooLong(channel.length);
@@ -106,7 +106,7 @@ function publish(pubsub: PubSub, node: NodeApi, sharded: boolean): Answer<Listen
  * Redirects cluster clients to the leader of the channel's shard, as Redis Cluster does. Other clients are served by
  * this node. Every message reaches all nodes anyway, so the redirect exists only because cluster clients expect it.
  */
-function redirected(node: NodeApi, { redirect }: Listener, channels: readonly Uint8Array[]): Reply | undefined {
+function redirected(node: NodeApi, { redirect }: PubSubClient, channels: readonly Uint8Array[]): Reply | undefined {
   if (!redirect) return undefined;
   const first = channels[0] as Uint8Array;
   const slot: Slot = toSlot(keySlot(first));
@@ -117,14 +117,14 @@ function redirected(node: NodeApi, { redirect }: Listener, channels: readonly Ui
   return movedTo(node, slot, node.shardOf(slot));
 }
 
-function channels(pubsub: PubSub, sharded: boolean): Answer<Listener> {
+function channels(pubsub: PubSub, sharded: boolean): Answer<PubSubClient> {
   return (args) => {
     if (args.length > 1) return wrongForm("PUBSUB", sharded ? "shardchannels" : "channels");
     const glob = new Glob(args[0] === undefined ? "*" : latin1(args[0].subarray(0, CHANNEL_BYTES_MAX)));
     const items: Reply[] = [];
     let bytes = 0;
     for (const name of pubsub.channels(sharded)) {
-      if (glob.steps > CHANNELS_STEPS_MAX) return TOO_COSTLY;
+      if (glob.steps > CHANNELS_STEPS_MAX) return TOO_EXPENSIVE;
       if (!glob.matches(name)) continue;
       bytes += name.length;
       if (bytes > REPLY_BYTES_MAX) return TOO_MUCH;
@@ -134,7 +134,7 @@ function channels(pubsub: PubSub, sharded: boolean): Answer<Listener> {
   };
 }
 
-function numbers(pubsub: PubSub, sharded: boolean): Answer<Listener> {
+function numbers(pubsub: PubSub, sharded: boolean): Answer<PubSubClient> {
   return (args) => ({
     type: "array",
     items: args.flatMap((channel) => [bulk(channel), integer(pubsub.subscribersOf(sharded, latin1(channel)))]),
@@ -142,7 +142,7 @@ function numbers(pubsub: PubSub, sharded: boolean): Answer<Listener> {
 }
 
 /** Returns the handlers of the pub/sub commands. */
-export function pubsubAnswers(pubsub: PubSub, node: NodeApi): Answers<Listener> {
+export function pubsubHandlers(pubsub: PubSub, node: NodeApi): Answers<PubSubClient> {
   const subscribeToShardChannels = subscribe(pubsub, "ssubscribe", "shardChannel");
   return {
     psubscribe: subscribe(pubsub, "psubscribe", "pattern"),

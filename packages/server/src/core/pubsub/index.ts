@@ -9,7 +9,7 @@
  * It does not: send messages to other nodes (`node/broadcast` does), own connections (it sees only `Receiver`), or
  * guarantee delivery.
  */
-export { type Listener, pubsubAnswers } from "./answers.ts";
+export { type PubSubClient, pubsubHandlers } from "./answers.ts";
 export { PubSub } from "./pubsub.ts";
 export type { PushedMessage } from "./pushed-message.ts";
 export { type Receiver, Subscriber, type SubscriptionKind } from "./subscriber.ts";

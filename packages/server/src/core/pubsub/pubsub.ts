@@ -3,7 +3,7 @@ import { type ErrorReply, err } from "../command/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { PushedMessage } from "./pushed-message.ts";
 import type { Subscriber, SubscriptionKind } from "./subscriber.ts";
-import { UnreadOutput } from "./unread-output.ts";
+import { SubscriberOutputLimits } from "./unread-output.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
@@ -47,7 +47,7 @@ const PATTERNS_FULL = err(
 
 /** The subscriptions of all connections of a node. Names are decoded as latin1. */
 export class PubSub {
-  readonly unread: UnreadOutput;
+  readonly unread: SubscriberOutputLimits;
   readonly #node: NodeApi;
   readonly #channels: Map<string, Set<Subscriber>> = new Map();
   readonly #patterns: Map<string, Pattern> = new Map();
@@ -59,7 +59,7 @@ export class PubSub {
 
   constructor(node: NodeApi) {
     this.#node = node;
-    this.unread = new UnreadOutput(node);
+    this.unread = new SubscriberOutputLimits(node);
     node.onPublished(({ sharded, channel, message }) => void this.#deliver(sharded, channel, message));
     node.onTick((nowMs) => {
       this.unread.onTick(nowMs);

@@ -30,7 +30,7 @@ interface Unread {
  * Enforces the output buffer limits of subscribers: a hard limit, a soft limit, and a limit for all subscribers
  * together. Slow subscribers are disconnected, so a publisher never waits.
  */
-export class UnreadOutput {
+export class SubscriberOutputLimits {
   /** The number of subscribers disconnected since the start of the process. */
   closed = 0;
   readonly #node: Pick<NodeApi, "complain">;
@@ -51,7 +51,7 @@ export class UnreadOutput {
   pushed(subscriber: Subscriber): void {
     const bytes = subscriber.receiver.unsentBytes;
     if (bytes <= SUBSCRIBER_UNREAD_BYTES_WATCHED) return;
-    this.#look(subscriber, bytes);
+    this.#track(subscriber, bytes);
     if (bytes > SUBSCRIBER_UNREAD_BYTES_MAX) this.#close(subscriber, "its unread output exceeded the hard limit");
     while (this.#bytes > SUBSCRIBERS_UNREAD_BYTES_MAX) this.#closeLargest();
   }
@@ -64,7 +64,7 @@ export class UnreadOutput {
         this.forget(subscriber);
         continue;
       }
-      const { sinceMs } = this.#look(subscriber, unsentBytes);
+      const { sinceMs } = this.#track(subscriber, unsentBytes);
       if (sinceMs !== undefined && nowMs - sinceMs >= SUBSCRIBER_UNREAD_SOFT_MS) {
         this.#close(subscriber, "its unread output exceeded the soft limit for too long");
       }
@@ -79,7 +79,7 @@ export class UnreadOutput {
     this.#watched.delete(subscriber);
   }
 
-  #look(subscriber: Subscriber, bytes: number): Unread {
+  #track(subscriber: Subscriber, bytes: number): Unread {
     let unread = this.#watched.get(subscriber);
     if (unread === undefined) {
       unread = { bytes: 0, sinceMs: undefined };

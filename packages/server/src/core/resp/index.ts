@@ -11,7 +11,7 @@
  */
 export { ReplyWriter, type RespVersion } from "./reply-writer.ts";
 export {
-  type Admission,
+  type AuthState,
   COMMAND_ARGS_MAX,
   INLINE_BYTES_MAX,
   INPUT_BYTES_FREE,

@@ -70,7 +70,7 @@ export class ReplyWriter {
   }
 
   /** Takes a buffer from the pool, if that avoids growing the current one. */
-  #makeRoom(bytes: number): void {
+  #takePooledBuffer(bytes: number): void {
     const needed = this.#tail.length + bytes;
     const spare = needed <= this.#tail.raw.length ? undefined : spares.at(-1);
     if (spare === undefined || needed > spare.raw.length) return;
@@ -91,7 +91,7 @@ export class ReplyWriter {
   }
 
   #packed({ type, count, before, bytes }: Packed): void {
-    if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#makeRoom(bytes.length + HEAD_BYTES_MAX);
+    if (bytes.length < REPLY_UNCOPIED_BYTES_MIN) this.#takePooledBuffer(bytes.length + HEAD_BYTES_MAX);
     if (this.resp === 2 || type === "array") this.#head(STAR, count);
     else if (type === "set") this.#head(TILDE, count);
     else this.#head(PERCENT, count / 2);
@@ -239,14 +239,14 @@ export class ReplyWriter {
   }
 
   #double(value: number): void {
-    if (Number.isSafeInteger(value) && value >= 0) return this.#wholeDouble(value);
+    if (Number.isSafeInteger(value) && value >= 0) return this.#integralDouble(value);
     const text = Number.isFinite(value) ? String(value) : Number.isNaN(value) ? "nan" : value > 0 ? "inf" : "-inf";
     if (this.resp === 3) return this.#text(`,${text}\r\n`);
     this.#head(DOLLAR, text.length);
     this.#text(`${text}\r\n`);
   }
 
-  #wholeDouble(value: number): void {
+  #integralDouble(value: number): void {
     if (this.resp === 3) return this.#head(COMMA, value);
     const digits = digitsOf(value);
     this.#head(DOLLAR, digits);

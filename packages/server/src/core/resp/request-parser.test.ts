@@ -20,13 +20,13 @@ class Budget implements InputBudget {
     this.max = max;
   }
 
-  take(bytes: number): boolean {
+  reserve(bytes: number): boolean {
     if (this.taken + bytes > this.max) return false;
     this.taken += bytes;
     return true;
   }
 
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.taken -= bytes;
   }
 }

@@ -13,9 +13,9 @@ export const SKIPPED_BYTES_MAX: number = 512 * MIB;
 /** A command with too many arguments is also skipped. Above this count the connection is closed. */
 const SKIPPED_ARGS_MAX: number = 1024 * 1024;
 /** The maximum number of arguments from an unauthenticated client, as in Redis. */
-const STRANGER_ARGS_MAX = 10;
+const UNAUTHENTICATED_ARGS_MAX = 10;
 /** The maximum length of an argument from an unauthenticated client, as in Redis. */
-export const STRANGER_ARG_BYTES_MAX: number = 16 * KIB;
+export const UNAUTHENTICATED_ARG_BYTES_MAX: number = 16 * KIB;
 /**
  * Each connection may buffer this much of a partial command outside the shared budget. It is the size of one socket
  * read.
@@ -42,17 +42,17 @@ export type Parsed = (typeof Parsed)[keyof typeof Parsed];
 /** The memory budget for partial commands, which all connections share. */
 export interface InputBudget {
   /** Reserves memory. Returns false if not enough is left. */
-  take(bytes: number): boolean;
-  give(bytes: number): void;
+  reserve(bytes: number): boolean;
+  release(bytes: number): void;
 }
 
 /** Tells the parser whether authentication is known to be required. */
-export interface Admission {
+export interface AuthState {
   /** The ACL users are still loading, and may turn out to allow clients without a password. */
   readonly mayBeOpen: boolean;
 }
 
-const STRICT: Admission = { mayBeOpen: false };
+const STRICT: AuthState = { mayBeOpen: false };
 
 const CR = 0x0d;
 const LF = 0x0a;
@@ -74,9 +74,9 @@ const DIGITS_MAX = 10;
  */
 export class RequestParser {
   /** The client has not authenticated, so smaller limits apply. */
-  stranger = false;
+  unauthenticated = false;
   readonly #budget: InputBudget;
-  readonly #admission: Admission;
+  readonly #auth: AuthState;
   #charged = 0;
   #bytes: Uint8Array = EMPTY_BYTES;
   /** The command's first byte. `#at` is the first unparsed byte, and `#end` is the end of the input. */
@@ -106,9 +106,9 @@ export class RequestParser {
   #refusal: string | undefined;
   #problem = "";
 
-  constructor(budget: InputBudget, admission: Admission = STRICT) {
+  constructor(budget: InputBudget, admission: AuthState = STRICT) {
     this.#budget = budget;
-    this.#admission = admission;
+    this.#auth = admission;
   }
 
   /** Whether no part of another command has arrived. */
@@ -171,16 +171,16 @@ export class RequestParser {
       return;
     }
     if (!this.#owned || this.#end + chunk.length > this.#bytes.length) {
-      let room = this.#roomFor(chunk);
+      let room = this.#capacityFor(chunk);
       // Between commands there is nothing to reject. The connection keeps further input in its backlog.
       if (!this.#charge(room) && this.#missing > 0) {
         this.#refuse("the node's memory for client input is full; try again");
         this.#refusal = this.#problem;
         this.#skipArrived();
-        room = this.#roomFor(chunk);
+        room = this.#capacityFor(chunk);
         this.#charge(room);
       }
-      this.#makeRoom(room);
+      this.#grow(room);
     }
     this.#bytes.set(chunk, this.#end);
     this.#end += chunk.length;
@@ -225,7 +225,7 @@ export class RequestParser {
         }
         this.#missing = count;
         this.#argCount = 0;
-        if (this.stranger && count > STRANGER_ARGS_MAX) return this.#tooMuch("unauthenticated multibulk length");
+        if (this.unauthenticated && count > UNAUTHENTICATED_ARGS_MAX) return this.#refuseUnauthenticated("unauthenticated multibulk length");
         if (count > COMMAND_ARGS_MAX) return this.#refuse(tooManyArguments(count));
       }
       const parsed = this.#skipping ? this.#skip() : this.#args();
@@ -298,7 +298,7 @@ export class RequestParser {
     if (length < 0 || length > SKIPPED_BYTES_MAX) return this.#broken("invalid bulk length");
     this.#bulkBytes = length;
     if (this.#skipping) return Parsed.command;
-    if (this.stranger && length > STRANGER_ARG_BYTES_MAX) return this.#tooMuch("unauthenticated bulk length");
+    if (this.unauthenticated && length > UNAUTHENTICATED_ARG_BYTES_MAX) return this.#refuseUnauthenticated("unauthenticated bulk length");
     if (length > VALUE_BYTES_MAX) {
       return this.#refuse(`an argument is ${length} bytes long; at most ${VALUE_BYTES_MAX} are allowed`);
     }
@@ -386,8 +386,8 @@ export class RequestParser {
    * Rejects an oversized command from an unauthenticated client. While the ACL users are loading, the client keeps its
    * connection and may try again.
    */
-  #tooMuch(problem: string): Parsed {
-    if (!this.#admission.mayBeOpen) return this.#broken(problem);
+  #refuseUnauthenticated(problem: string): Parsed {
+    if (!this.#auth.mayBeOpen) return this.#broken(problem);
     this.#refuse(problem);
     return Parsed.early;
   }
@@ -400,14 +400,14 @@ export class RequestParser {
   /** Reserves memory for a buffer of this size. Returns false if the shared budget is exhausted. */
   #charge(room: number): boolean {
     const charge = this.#skipping ? 0 : Math.max(0, room - INPUT_BYTES_FREE);
-    if (charge > this.#charged && !this.#budget.take(charge - this.#charged)) return false;
-    if (charge < this.#charged) this.#budget.give(this.#charged - charge);
+    if (charge > this.#charged && !this.#budget.reserve(charge - this.#charged)) return false;
+    if (charge < this.#charged) this.#budget.release(this.#charged - charge);
     this.#charged = charge;
     return true;
   }
 
   /** Returns the buffer size for the current command once this chunk is added. */
-  #roomFor(chunk: Uint8Array): number {
+  #capacityFor(chunk: Uint8Array): number {
     const needed = this.#end - this.#start + chunk.length;
     const parsed = this.#at - this.#start;
     // A buffer that ended with the current argument would be copied again for each of many arguments.
@@ -418,7 +418,7 @@ export class RequestParser {
   }
 
   /** Moves the current command into a buffer that the parser owns. */
-  #makeRoom(room: number): void {
+  #grow(room: number): void {
     const bytes = new Uint8Array(room);
     bytes.set(this.#bytes.subarray(this.#start, this.#end));
     this.#bytes = bytes;
@@ -429,7 +429,7 @@ export class RequestParser {
   }
 
   #release(): void {
-    if (this.#charged > 0) this.#budget.give(this.#charged);
+    if (this.#charged > 0) this.#budget.release(this.#charged);
     this.#charged = 0;
     this.#owned = false;
   }

@@ -4,7 +4,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { UNFINISHED_CHECK_MS } from "../../core/base/index.ts";
 import { FakeNode } from "../../core/client/testing/fake-node.ts";
 import { startGrpc } from "./index.ts";
-import { ARRIVING_BYTES_MAX, RECEIVE_BYTES_MAX } from "./limits.ts";
+import { PARTIAL_BYTES_MAX, RECEIVE_BYTES_MAX } from "./limits.ts";
 import { kvStoreService } from "./service.ts";
 
 const HOST = "127.0.0.1";
@@ -52,7 +52,7 @@ const whole = (): Buffer => message(kvStoreService["Put"]?.requestSerialize({ Ke
 test("messages that never end had no common limit: one connection could fill the memory", async () => {
   const client = await session();
   const part = message(Buffer.alloc(RECEIVE_BYTES_MAX - 1), RECEIVE_BYTES_MAX);
-  const most = Math.floor(ARRIVING_BYTES_MAX / part.length);
+  const most = Math.floor(PARTIAL_BYTES_MAX / part.length);
   const puts = Array.from({ length: most + 1 }, () => put(client));
   for (const { stream } of puts) stream.write(part);
   expect(await Promise.race(puts.map((each) => each.status))).toBe(status.RESOURCE_EXHAUSTED);

@@ -2,10 +2,10 @@ import type { ServerHttp2Stream } from "node:http2";
 import { type ServerInterceptingCallInterface, status } from "@grpc/grpc-js";
 import { assert, UNFINISHED_BYTES_MIN } from "../../core/base/index.ts";
 import {
-  ARRIVING_BYTES_MAX,
-  ARRIVING_PART_OVERHEAD_BYTES,
-  ARRIVING_SMALL_BYTES,
-  ARRIVING_SMALL_BYTES_MAX,
+  PARTIAL_BYTES_MAX,
+  FRAGMENT_OVERHEAD_BYTES,
+  PARTIAL_SMALL_BYTES,
+  PARTIAL_SMALL_BYTES_MAX,
 } from "./limits.ts";
 
 /**
@@ -18,7 +18,7 @@ interface CallOfLibrary {
 }
 
 /** A call whose client has not finished sending. */
-interface Arrival {
+interface PartialRequest {
   readonly call: ServerInterceptingCallInterface;
   bytes: number;
   /** The value of `bytes` at the previous check. Undefined if the call started after that check. */
@@ -29,39 +29,39 @@ interface Arrival {
  * Bounds the total memory of partially received requests, and the time that each may stall. Otherwise a client that
  * sends part of a message and stops would hold that memory until it disconnects.
  */
-export class Arriving {
-  readonly #arrivals = new Set<Arrival>();
+export class PartialRequests {
+  readonly #requests = new Set<PartialRequest>();
   #bytes = 0;
 
   /** `call` must be the object that grpc-js passes to the first interceptor. */
   watch(call: ServerInterceptingCallInterface): void {
     const { stream, decoder } = call as unknown as CallOfLibrary;
     assert(typeof stream.close === "function" && typeof decoder.write === "function", "grpc-js reads as it did");
-    const arrival: Arrival = { call, bytes: 0, bytesSeen: undefined };
-    this.#arrivals.add(arrival);
+    const arrival: PartialRequest = { call, bytes: 0, bytesSeen: undefined };
+    this.#requests.add(arrival);
     const write = decoder.write.bind(decoder);
     decoder.write = (part) => {
       // An exception thrown here ends the call with RESOURCE_EXHAUSTED.
-      if (this.#arrivals.has(arrival)) this.#grow(arrival, part.length + ARRIVING_PART_OVERHEAD_BYTES);
+      if (this.#requests.has(arrival)) this.#grow(arrival, part.length + FRAGMENT_OVERHEAD_BYTES);
       return write(ownMemory(part));
     };
     const over = (): void => {
-      if (this.#arrivals.delete(arrival)) this.#bytes -= arrival.bytes;
+      if (this.#requests.delete(arrival)) this.#bytes -= arrival.bytes;
     };
     stream.once("end", over);
     stream.once("close", over);
     // A call that was ended early keeps its fragments until its stream is closed, which the client may never do.
     // Closing the stream synchronously would lose the status.
     stream.once("finish", () => {
-      if (this.#arrivals.has(arrival)) setImmediate(() => stream.close());
+      if (this.#requests.has(arrival)) setImmediate(() => stream.close());
     });
   }
 
-  #grow(arrival: Arrival, bytes: number): void {
+  #grow(arrival: PartialRequest, bytes: number): void {
     arrival.bytes += bytes;
     this.#bytes += bytes;
-    const small = arrival.bytes <= ARRIVING_SMALL_BYTES;
-    if (this.#bytes > ARRIVING_BYTES_MAX + (small ? ARRIVING_SMALL_BYTES_MAX : 0)) {
+    const small = arrival.bytes <= PARTIAL_SMALL_BYTES;
+    if (this.#bytes > PARTIAL_BYTES_MAX + (small ? PARTIAL_SMALL_BYTES_MAX : 0)) {
       throw new Error("the node's memory for incoming requests is full; nothing was done, try again");
     }
   }
@@ -70,8 +70,8 @@ export class Arriving {
    * Must be called every UNFINISHED_CHECK_MS. Ends the calls that received less than UNFINISHED_BYTES_MIN since the
    * last check.
    */
-  look(): void {
-    for (const arrival of this.#arrivals) {
+  check(): void {
+    for (const arrival of this.#requests) {
       const { call, bytes, bytesSeen } = arrival;
       arrival.bytesSeen = bytes;
       if (bytesSeen === undefined || bytes - bytesSeen >= UNFINISHED_BYTES_MIN) continue;

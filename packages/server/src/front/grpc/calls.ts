@@ -5,9 +5,9 @@ import type { NodeApi } from "../../core/node/index.ts";
 import { userFor } from "../credentials.ts";
 import { DeadlineCall, type Work } from "./call.ts";
 import { type Command, CommandWork } from "./command-work.ts";
-import { Inflight } from "./inflight.ts";
+import { InFlightLimit } from "./inflight.ts";
 import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, INFLIGHT_DEFAULT } from "./limits.ts";
-import { strangerStatus } from "./stranger-status.ts";
+import { authFailureStatus } from "./stranger-status.ts";
 
 export interface CallOptions {
   /** The deadline for calls that have none. Until the deadline, a call waits for elections and unreachable nodes. */
@@ -40,9 +40,9 @@ export interface Refusal {
 }
 
 /** Receives the outcome of a command. Exactly one method is called, or none after `abandon`. */
-export interface Asker {
+export interface ReplyReceiver {
   /** `isValid` is false if the command is invalid regardless of the data. */
-  answer(reply: Reply, isValid: boolean): void;
+  reply(reply: Reply, isValid: boolean): void;
   refuse(refusal: Refusal): void;
 }
 
@@ -51,17 +51,17 @@ export class Calls {
   readonly #node: NodeApi;
   readonly #options: CallOptions;
   readonly #commandWork: CommandWork;
-  readonly #inflight: Inflight;
+  readonly #inflight: InFlightLimit;
 
   constructor(node: NodeApi, options: CallOptions) {
     this.#node = node;
     this.#options = options;
     this.#commandWork = new CommandWork(node);
-    this.#inflight = new Inflight(options.inflightMax ?? INFLIGHT_DEFAULT);
+    this.#inflight = new InFlightLimit(options.inflightMax ?? INFLIGHT_DEFAULT);
   }
 
   /** Runs a command. Returns undefined if the call has already ended. */
-  run(call: AnyCall, command: Command, asker: Asker): DeadlineCall | undefined {
+  run(call: AnyCall, command: Command, asker: ReplyReceiver): DeadlineCall | undefined {
     return this.do(call, command, (user) => this.#commandWork.of(command, call.getPeer(), user), asker);
   }
 
@@ -73,7 +73,7 @@ export class Calls {
     call: AnyCall,
     { spec, args }: Pick<Command, "spec" | "args">,
     workOf: (user: () => User | undefined) => Work | Reply,
-    asker: Asker,
+    asker: ReplyReceiver,
   ): DeadlineCall | undefined {
     let user: User | undefined;
     const refusal = (): (() => void) | undefined => {
@@ -89,11 +89,11 @@ export class Calls {
     }
     const work = workOf(() => user);
     if ("type" in work) {
-      asker.answer(work, false);
+      asker.reply(work, false);
       return undefined;
     }
     return new DeadlineCall(work, this.#inflight, this.timeoutOf(call), {
-      answer: (reply) => asker.answer(reply, true),
+      reply: (reply) => asker.reply(reply, true),
       exhausted: (details) => asker.refuse({ code: status.RESOURCE_EXHAUSTED, details }),
       refusal,
     });
@@ -114,7 +114,7 @@ export class Calls {
     const asker = { authorization, address: call.getPeer(), protocol: "gRPC" };
     const refusal = userFor(this.#node, access, asker, spec, args);
     if (typeof refusal !== "string") return refusal;
-    if (refusal === "unauthenticated" || refusal === "loading") return strangerStatus(refusal, authorization);
+    if (refusal === "unauthenticated" || refusal === "loading") return authFailureStatus(refusal, authorization);
     const what =
       refusal === "command" ? `run the '${spec.name}' command, which this call requires` : `access the ${refusal}`;
     return { code: status.PERMISSION_DENIED, details: `the user has no permissions to ${what}` };

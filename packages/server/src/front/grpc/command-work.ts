@@ -70,7 +70,7 @@ export class CommandWork {
       if (isWrite) this.#dispatcher.executeWhenAdmitted(request, client);
       else this.#node.execute(request);
     };
-    return { bytes: bytesOf(args), isWrite, isNumbered: origin !== undefined, run };
+    return { bytes: bytesOf(args), isWrite, isInSession: origin !== undefined, run };
   }
 
   #withHandler({ spec, args, originIn }: Command): Work | Reply {
@@ -84,7 +84,7 @@ export class CommandWork {
       else if (result.reply !== undefined) complete(result.reply);
       else result.await(complete);
     };
-    return { bytes: bytesOf(args), isWrite, isNumbered: false, run };
+    return { bytes: bytesOf(args), isWrite, isInSession: false, run };
   }
 }
 

@@ -10,7 +10,7 @@ interface Peer {
 }
 
 /** Closes connections that send too many wrong passwords, as the RESP ports do. */
-export class Guessing {
+export class AuthFailureLimit {
   readonly #peers: Map<string, Peer> = new Map();
 
   opened(socket: Socket): void {
@@ -23,12 +23,12 @@ export class Guessing {
   }
 
   /** `peer` is the result of the call's `getPeer`. */
-  right(peer: string): void {
+  succeeded(peer: string): void {
     const known = this.#peers.get(peer);
     if (known !== undefined) known.failures = 0;
   }
 
-  wrong(peer: string): void {
+  failed(peer: string): void {
     const known = this.#peers.get(peer);
     if (known === undefined) return;
     known.failures += 1;

@@ -34,11 +34,11 @@ export class Health {
     this.#ready = ready;
     const known: ReadonlySet<string> = new Set(["", ...names]);
     const Check: handleUnaryCall<HealthRequest, HealthResponse> = (call, callback) => {
-      if (known.has(call.request.service)) callback(null, this.#look());
+      if (known.has(call.request.service)) callback(null, this.#status());
       else callback({ code: status.NOT_FOUND, details: "this node has no such service" });
     };
     const Watch: handleServerStreamingCall<HealthRequest, HealthResponse> = (stream) =>
-      this.#watchers.add(stream, known.has(stream.request.service) ? () => this.#look() : () => SERVICE_UNKNOWN);
+      this.#watchers.add(stream, known.has(stream.request.service) ? () => this.#status() : () => SERVICE_UNKNOWN);
     server.addService(proto.services.get("grpc.health.v1.Health") as ServiceDefinition, { Check, Watch });
   }
 
@@ -48,7 +48,7 @@ export class Health {
     this.#watchers.close();
   }
 
-  #look(): HealthResponse {
+  #status(): HealthResponse {
     return !this.#closed && this.#ready() ? SERVING : NOT_SERVING;
   }
 }

@@ -1,20 +1,20 @@
 import { expect, test } from "vitest";
-import { type Entrant, Inflight } from "./inflight.ts";
+import { type LimitedCall, InFlightLimit } from "./inflight.ts";
 import { INFLIGHT_BYTES_MAX, WAITING_BYTES_MAX, WAITING_MAX } from "./limits.ts";
 
 /** Names of calls in the order in which they began. */
 class Calls {
   readonly begun: string[] = [];
 
-  make(name: string, bytes = 1): Entrant {
+  make(name: string, bytes = 1): LimitedCall {
     return { bytes, begin: () => void this.begun.push(name) };
   }
 }
 
 test("so many at once; the others begin in the order they came", () => {
-  const inflight = new Inflight(2);
+  const inflight = new InFlightLimit(2);
   const calls = new Calls();
-  const [a, b, c, d] = ["a", "b", "c", "d"].map((name) => calls.make(name)) as [Entrant, Entrant, Entrant, Entrant];
+  const [a, b, c, d] = ["a", "b", "c", "d"].map((name) => calls.make(name)) as [LimitedCall, LimitedCall, LimitedCall, LimitedCall];
   for (const call of [a, b, c, d]) expect(inflight.enter(call)).toBe(true);
   expect(calls.begun).toEqual(["a", "b"]);
   inflight.leave(b);
@@ -25,9 +25,9 @@ test("so many at once; the others begin in the order they came", () => {
 });
 
 test("who gives up while it waits never begins, and holds nobody up", () => {
-  const inflight = new Inflight(1);
+  const inflight = new InFlightLimit(1);
   const calls = new Calls();
-  const [a, b, c] = ["a", "b", "c"].map((name) => calls.make(name)) as [Entrant, Entrant, Entrant];
+  const [a, b, c] = ["a", "b", "c"].map((name) => calls.make(name)) as [LimitedCall, LimitedCall, LimitedCall];
   for (const call of [a, b, c]) inflight.enter(call);
   inflight.leave(b);
   inflight.leave(a);
@@ -35,7 +35,7 @@ test("who gives up while it waits never begins, and holds nobody up", () => {
 });
 
 test("the queue has an end", () => {
-  const inflight = new Inflight(1);
+  const inflight = new InFlightLimit(1);
   const calls = new Calls();
   const first = calls.make("first");
   inflight.enter(first);
@@ -47,7 +47,7 @@ test("the queue has an end", () => {
 });
 
 test("large values are bounded by their bytes, running and waiting; one alone may be of any size", () => {
-  const inflight = new Inflight(100);
+  const inflight = new InFlightLimit(100);
   const calls = new Calls();
   const huge = calls.make("huge", INFLIGHT_BYTES_MAX + 1);
   inflight.enter(huge);
@@ -63,7 +63,7 @@ test("large values are bounded by their bytes, running and waiting; one alone ma
 });
 
 test("the large call at the head gives up: those behind it begin", () => {
-  const inflight = new Inflight(100);
+  const inflight = new InFlightLimit(100);
   const calls = new Calls();
   const running = calls.make("running", 2);
   inflight.enter(running);
@@ -75,12 +75,12 @@ test("the large call at the head gives up: those behind it begin", () => {
 });
 
 test("calls that end while they begin do not deepen the stack", () => {
-  const inflight = new Inflight(1);
-  const first: Entrant = { bytes: 1, begin: () => {} };
+  const inflight = new InFlightLimit(1);
+  const first: LimitedCall = { bytes: 1, begin: () => {} };
   inflight.enter(first);
   let ended = 0;
   for (let n = 0; n < WAITING_MAX; n += 1) {
-    const call: Entrant = {
+    const call: LimitedCall = {
       bytes: 1,
       begin: () => {
         ended += 1;

@@ -2,7 +2,7 @@ import { assert } from "../../core/base/index.ts";
 import { INFLIGHT_BYTES_MAX, WAITING_BYTES_MAX, WAITING_MAX } from "./limits.ts";
 
 /** A call that counts against the limit. */
-export interface Entrant {
+export interface LimitedCall {
   /** The size of the call's keys and values. */
   readonly bytes: number;
   /** Called when the call may start. It is never called after `leave`. */
@@ -10,10 +10,10 @@ export interface Entrant {
 }
 
 /** Bounds the calls in flight by number and by bytes. Further calls wait in a bounded FIFO queue. */
-export class Inflight {
+export class InFlightLimit {
   readonly #max: number;
-  readonly #running = new Set<Entrant>();
-  readonly #waiting = new Set<Entrant>();
+  readonly #running = new Set<LimitedCall>();
+  readonly #waiting = new Set<LimitedCall>();
   #runningBytes = 0;
   #waitingBytes = 0;
   #draining = false;
@@ -28,9 +28,9 @@ export class Inflight {
   }
 
   /** Starts or queues the call. Returns false if the queue is full. */
-  enter(entrant: Entrant): boolean {
+  enter(entrant: LimitedCall): boolean {
     const { bytes } = entrant;
-    if (this.#waiting.size > 0 || !this.#hasRoom(bytes)) {
+    if (this.#waiting.size > 0 || !this.#hasCapacity(bytes)) {
       if (this.#waiting.size >= WAITING_MAX || this.#waitingBytes + bytes > WAITING_BYTES_MAX) return false;
       this.#waiting.add(entrant);
       this.#waitingBytes += bytes;
@@ -41,7 +41,7 @@ export class Inflight {
   }
 
   /** Removes a call that the node has finished, or that never started. */
-  leave(entrant: Entrant): void {
+  leave(entrant: LimitedCall): void {
     if (this.#running.delete(entrant)) {
       this.#runningBytes -= entrant.bytes;
       this.#drain();
@@ -54,13 +54,13 @@ export class Inflight {
     this.#drain();
   }
 
-  #hasRoom(bytes: number): boolean {
+  #hasCapacity(bytes: number): boolean {
     if (this.#running.size >= this.#max) return false;
     // A call of any size may run alone.
     return this.#running.size === 0 || this.#runningBytes + bytes <= INFLIGHT_BYTES_MAX;
   }
 
-  #run(entrant: Entrant): void {
+  #run(entrant: LimitedCall): void {
     this.#running.add(entrant);
     this.#runningBytes += entrant.bytes;
     entrant.begin();
@@ -71,7 +71,7 @@ export class Inflight {
     if (this.#draining) return;
     this.#draining = true;
     for (const next of this.#waiting) {
-      if (!this.#hasRoom(next.bytes)) break;
+      if (!this.#hasCapacity(next.bytes)) break;
       this.#waiting.delete(next);
       this.#waitingBytes -= next.bytes;
       this.#run(next);

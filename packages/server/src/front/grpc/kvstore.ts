@@ -49,7 +49,7 @@ export function addKvStore(server: Server, calls: Calls): void {
         call,
         { spec, args, check: textOnly },
         {
-          answer: (reply) => {
+          reply: (reply) => {
             callback(null, messageOf(reply));
             finished(resultOf(reply));
           },

@@ -37,20 +37,20 @@ export const RECEIVE_BYTES_MAX: number = VALUE_BYTES_MAX + MIB;
  * The maximum total size of partially received messages, as for RESP. The unauthenticated services have a second budget
  * of the same size.
  */
-export const ARRIVING_BYTES_MAX: number = INPUT_BYTES_MAX;
+export const PARTIAL_BYTES_MAX: number = INPUT_BYTES_MAX;
 /** A partial message of at most this size counts as small. */
-export const ARRIVING_SMALL_BYTES: number = INPUT_BYTES_FREE;
+export const PARTIAL_SMALL_BYTES: number = INPUT_BYTES_FREE;
 /** The extra budget for small messages, so that clients with large partial messages cannot lock out all others. */
-export const ARRIVING_SMALL_BYTES_MAX: number = 64 * MIB;
+export const PARTIAL_SMALL_BYTES_MAX: number = 64 * MIB;
 /** The memory of one fragment of a message in addition to its bytes. A fragment may be a single byte. */
-export const ARRIVING_PART_OVERHEAD_BYTES = 512;
+export const FRAGMENT_OVERHEAD_BYTES = 512;
 
 /** The maximum number of operations in a batch. */
 export const BATCH_OPERATIONS_MAX = 1_000;
 /** The maximum number of a batch's operations in flight, which equals the number of calls on one connection. */
-export const BATCH_AT_ONCE_MAX: number = STREAMS_PER_CONNECTION_MAX;
+export const BATCH_IN_FLIGHT_MAX: number = STREAMS_PER_CONNECTION_MAX;
 /** The maximum number of running batches. It is chosen so that all their operations fit into the queue of calls. */
-export const BATCHES_MAX: number = WAITING_MAX / BATCH_AT_ONCE_MAX;
+export const BATCHES_MAX: number = WAITING_MAX / BATCH_IN_FLIGHT_MAX;
 /** The maximum total size of the values in a batch's reply, which is one message. */
 export const BATCH_VALUES_BYTES_MAX: number = VALUE_BYTES_MAX;
 /**
@@ -61,7 +61,7 @@ export const SCAN_KEYS: number = BATCH_OPERATIONS_MAX - SMALL_SLOT_KEYS;
 /** The maximum size of a health or reflection request. These need no password, and contain only names. */
 export const OPEN_MESSAGE_BYTES_MAX = 65_536;
 /** The maximum number of calls without a password that wait for the ACL users to load. Further calls are rejected. */
-export const STRANGERS_WAITING_MAX = 4_096;
+export const UNAUTHENTICATED_WAITING_MAX = 4_096;
 
 /** The maximum number of streams of each `Watch` method. */
 export const WATCHERS_MAX = 1_024;

@@ -1,11 +1,11 @@
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { UNFINISHED_CHECK_MS } from "../../core/base/index.ts";
 import type { NodeApi } from "../../core/node/index.ts";
-import { Leaving } from "../leaving.ts";
+import { LingeringSockets } from "../leaving.ts";
 import { CLOSE_GRACE_MS, type Front, type Listen, listen, type SocketServer, socketServer } from "../listen.ts";
-import { Arriving } from "./arriving.ts";
+import { PartialRequests } from "./arriving.ts";
 import { type CallOptions, Calls } from "./calls.ts";
-import { Guessing } from "./guessing.ts";
+import { AuthFailureLimit } from "./guessing.ts";
 import { Health } from "./health.ts";
 import { addKvStore } from "./kvstore.ts";
 import {
@@ -17,7 +17,7 @@ import {
 } from "./limits.ts";
 import { loadProto } from "./protos.ts";
 import { addReflection } from "./reflection.ts";
-import { methodsOf, strangersTurnedAway } from "./strangers.ts";
+import { methodsOf, authInterceptor } from "./strangers.ts";
 import { addCluster } from "./v1/cluster.ts";
 import { addStore } from "./v1/store.ts";
 
@@ -31,10 +31,10 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
     loadProto("health.proto"),
   ];
   const stores = new Map([...proto.services, ...kvStoreProto.services]);
-  const guessing = new Guessing();
-  const arriving = { store: new Arriving(), open: new Arriving() };
+  const guessing = new AuthFailureLimit();
+  const arriving = { store: new PartialRequests(), open: new PartialRequests() };
   const server = new Server({
-    interceptors: [strangersTurnedAway(node, options, methodsOf(stores.values()), guessing, arriving)],
+    interceptors: [authInterceptor(node, options, methodsOf(stores.values()), guessing, arriving)],
     "grpc.max_receive_message_length": RECEIVE_BYTES_MAX,
     "grpc.max_send_message_length": -1,
     "grpc.max_concurrent_streams": STREAMS_PER_CONNECTION_MAX,
@@ -51,8 +51,8 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
   sockets.server.maxConnections = GRPC_CONNECTIONS_MAX;
   const port = await listen(sockets.server, "gRPC", options);
   const looks = setInterval(() => {
-    arriving.store.look();
-    arriving.open.look();
+    arriving.store.check();
+    arriving.open.check();
   }, UNFINISHED_CHECK_MS);
   return {
     host: options.host,
@@ -69,9 +69,9 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
 /**
  * Accepts connections and does TLS handshakes as every other port does, and then injects the connections into grpc-js.
  */
-function ownSockets(server: Server, options: Listen, guessing: Guessing): SocketServer {
+function ownSockets(server: Server, options: Listen, guessing: AuthFailureLimit): SocketServer {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
-  const leaving = new Leaving();
+  const leaving = new LingeringSockets();
   const socketOptions = { noDelay: true, ALPNProtocols: ["h2"] };
   return socketServer(options, "gRPC", socketOptions, (socket) => {
     // grpc-js has finished writing and waits for the client to close, which a hung or vanished client never does.

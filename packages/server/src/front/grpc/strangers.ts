@@ -1,20 +1,20 @@
 import { ServerInterceptingCall, type ServerInterceptor, type ServiceDefinition, status } from "@grpc/grpc-js";
 import type { NodeApi } from "../../core/node/index.ts";
-import { strangerRefusalOf } from "../credentials.ts";
-import type { Arriving } from "./arriving.ts";
+import { authRefusalOf } from "../credentials.ts";
+import type { PartialRequests } from "./arriving.ts";
 import type { CallOptions } from "./calls.ts";
-import type { Guessing } from "./guessing.ts";
-import { STRANGERS_WAITING_MAX } from "./limits.ts";
+import type { AuthFailureLimit } from "./guessing.ts";
+import { UNAUTHENTICATED_WAITING_MAX } from "./limits.ts";
 import { boundedOpenCall } from "./open-services.ts";
-import { strangerStatus } from "./stranger-status.ts";
+import { authFailureStatus } from "./stranger-status.ts";
 
 /**
  * Separate budgets for the data services and for the services that need no password, so that unauthenticated clients
  * cannot use up the former.
  */
-export interface Arrivals {
-  readonly store: Arriving;
-  readonly open: Arriving;
+export interface PartialRequestBudgets {
+  readonly store: PartialRequests;
+  readonly open: PartialRequests;
 }
 
 /** Maps the path of each method to its name in logs and metrics (`FinishedCall`). */
@@ -28,12 +28,12 @@ export function methodsOf(services: Iterable<ServiceDefinition>): ReadonlyMap<st
  * client could fill the memory with large messages that never complete. ACL rules are checked later, when the message
  * has arrived. A call without a password waits while the node is loading the ACL users.
  */
-export function strangersTurnedAway(
+export function authInterceptor(
   node: NodeApi,
   { access, onCall }: CallOptions,
   methods: ReadonlyMap<string, string>,
-  guessing: Guessing,
-  arriving: Arrivals,
+  guessing: AuthFailureLimit,
+  arriving: PartialRequestBudgets,
 ): ServerInterceptor {
   let waiting = 0;
   return (called, call) => {
@@ -49,10 +49,10 @@ export function strangersTurnedAway(
             const authorization = metadata.get("authorization")[0]?.toString();
             const asker = { authorization, address: call.getPeer(), protocol: "gRPC" };
             const decide = (): void => {
-              const refusal = strangerRefusalOf(node, access, asker);
+              const refusal = authRefusalOf(node, access, asker);
               if (authorization !== undefined) {
-                if (refusal === undefined) guessing.right(asker.address);
-                else guessing.wrong(asker.address);
+                if (refusal === undefined) guessing.succeeded(asker.address);
+                else guessing.failed(asker.address);
               }
               if (refusal === undefined) {
                 next(metadata);
@@ -60,11 +60,11 @@ export function strangersTurnedAway(
               }
               // A stream that is never read would never close.
               call.startRead();
-              const ended = strangerStatus(refusal, authorization);
+              const ended = authFailureStatus(refusal, authorization);
               call.sendStatus(ended);
               onCall?.({ method, keyBytes: 0, result: status[ended.code], ms: 0 });
             };
-            if (!access.undecided || authorization !== undefined || waiting >= STRANGERS_WAITING_MAX) {
+            if (!access.undecided || authorization !== undefined || waiting >= UNAUTHENTICATED_WAITING_MAX) {
               decide();
               return;
             }

@@ -9,21 +9,21 @@ export type WatchStream<Message> = Pick<
 /**
  * Returns the current state, as the same object while nothing changes. Returns undefined if it has ended the stream.
  */
-type Look<Message> = () => Message | undefined;
+type Poll<Message> = () => Message | undefined;
 
 interface Watcher<Message> {
-  readonly look: Look<Message>;
+  readonly poll: Poll<Message>;
   /** The message that was sent last. */
-  told: Message;
+  lastSent: Message;
 }
 
 /** Streams that get the current state, and then each change. The state has no change event, so it is polled. */
 export class Watchers<Message> {
   readonly #watchers = new Map<WatchStream<Message>, Watcher<Message>>();
-  #looks: NodeJS.Timeout | undefined;
+  #timer: NodeJS.Timeout | undefined;
   #closed = false;
 
-  add(stream: WatchStream<Message>, look: Look<Message>): void {
+  add(stream: WatchStream<Message>, look: Poll<Message>): void {
     if (this.#closed || this.#watchers.size >= WATCHERS_MAX) {
       const why = this.#closed
         ? "this node is closing"
@@ -34,16 +34,16 @@ export class Watchers<Message> {
     const told = look();
     if (told === undefined) return;
     stream.write(told);
-    this.#watchers.set(stream, { look, told });
+    this.#watchers.set(stream, { poll: look, lastSent: told });
     stream.on("cancelled", () => this.#leave(stream));
-    this.#looks ??= setInterval(() => this.#tell(), WATCH_MS);
+    this.#timer ??= setInterval(() => this.#sendChanges(), WATCH_MS);
   }
 
   /** Sends any last change, and ends all streams. */
   close(): void {
     this.#closed = true;
-    clearInterval(this.#looks);
-    for (const [stream, { look, told }] of this.#watchers) {
+    clearInterval(this.#timer);
+    for (const [stream, { poll: look, lastSent: told }] of this.#watchers) {
       const last = look();
       if (last === undefined) continue;
       if (last !== told) stream.write(last);
@@ -55,22 +55,22 @@ export class Watchers<Message> {
   #leave(stream: WatchStream<Message>): void {
     this.#watchers.delete(stream);
     if (this.#watchers.size > 0) return;
-    clearInterval(this.#looks);
-    this.#looks = undefined;
+    clearInterval(this.#timer);
+    this.#timer = undefined;
   }
 
-  #tell(): void {
+  #sendChanges(): void {
     for (const [stream, watcher] of this.#watchers) {
       // Skip a client that is not reading. It gets the newest state when it reads again.
       if (stream.writableNeedDrain) continue;
-      const now = watcher.look();
-      if (now === watcher.told) continue;
+      const now = watcher.poll();
+      if (now === watcher.lastSent) continue;
       if (now === undefined) {
         this.#leave(stream);
         continue;
       }
       stream.write(now);
-      watcher.told = now;
+      watcher.lastSent = now;
     }
   }
 }

@@ -2,10 +2,10 @@ import { Socket } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { INPUT_TURN_BYTES_MAX, INPUT_TURN_SOCKETS_MAX } from "../../core/base/index.ts";
-import { type Deferred, Inflow } from "./inflow.ts";
+import { type ThrottledSocket, InputThrottle } from "./inflow.ts";
 import { TcpClientSocket } from "./socket.ts";
 
-class FakeSocket implements Deferred {
+class FakeSocket implements ThrottledSocket {
   waits = false;
 
   defer(): void {
@@ -13,7 +13,7 @@ class FakeSocket implements Deferred {
     this.waits = true;
   }
 
-  goOn(): void {
+  undefer(): void {
     expect(this.waits).toBe(true);
     this.waits = false;
   }
@@ -23,7 +23,7 @@ const CHUNK_BYTES = 64 * 1024;
 const sockets = (count: number): FakeSocket[] => Array.from({ length: count }, () => new FakeSocket());
 
 test("beyond what a turn of the loop takes, sockets wait, and some go on in each of the next, in their order", async () => {
-  const inflow = new Inflow();
+  const inflow = new InputThrottle();
   const fit = sockets(INPUT_TURN_BYTES_MAX / CHUNK_BYTES);
   for (const socket of fit) inflow.arrived(socket, CHUNK_BYTES);
   const late = sockets(2 * INPUT_TURN_SOCKETS_MAX + 1);
@@ -44,7 +44,7 @@ test("beyond what a turn of the loop takes, sockets wait, and some go on in each
 });
 
 test("small commands are never kept waiting", () => {
-  const inflow = new Inflow();
+  const inflow = new InputThrottle();
   const [large, small] = sockets(2) as [FakeSocket, FakeSocket];
   inflow.arrived(large, INPUT_TURN_BYTES_MAX + 1);
   inflow.arrived(small, 100);
@@ -56,12 +56,12 @@ test("a socket reads when its turn has come and its connection wants it", () => 
   const client = new TcpClientSocket(socket);
   client.pause();
   client.defer();
-  client.goOn();
+  client.undefer();
   expect(socket.isPaused()).toBe(true);
   client.defer();
   client.resume();
   expect(socket.isPaused()).toBe(true);
-  client.goOn();
+  client.undefer();
   expect(socket.isPaused()).toBe(false);
   socket.destroy();
 });

@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import type { Connection, Connections } from "../../core/client/index.ts";
 import { onChunk } from "../../platform/net/index.ts";
-import { Leaving } from "../leaving.ts";
+import { LingeringSockets } from "../leaving.ts";
 import { CLOSE_GRACE_MS, CLOSE_SERVE_MS, type Front, type Listen, listen, socketServer } from "../listen.ts";
-import { Inflow } from "./inflow.ts";
+import { InputThrottle } from "./inflow.ts";
 import { TcpClientSocket } from "./socket.ts";
 
 export interface RespOptions extends Listen {
@@ -16,8 +16,8 @@ const TOO_MANY = "-ERR max number of clients reached\r\n";
 /** Listens for RESP clients. Both ports of a node share one `Connections`, and therefore its limits. */
 export async function startResp(connections: Connections, options: RespOptions): Promise<Front> {
   const open = new Map<Socket, Connection>();
-  const inflow = new Inflow();
-  const leaving = new Leaving();
+  const inflow = new InputThrottle();
+  const leaving = new LingeringSockets();
   const what = options.redirect ? "cluster" : "RESP";
   const socketOptions = { allowHalfOpen: true, noDelay: true };
   const { server, endHandshakes } = socketServer(options, what, socketOptions, (socket) => {
@@ -41,7 +41,7 @@ export async function startResp(connections: Connections, options: RespOptions):
           resolve();
         });
         endHandshakes();
-        for (const connection of open.values()) connection.retire();
+        for (const connection of open.values()) connection.beginDrain();
       }),
   };
 }
@@ -50,8 +50,8 @@ function accept(
   connections: Connections,
   redirect: boolean,
   open: Map<Socket, Connection>,
-  inflow: Inflow,
-  leaving: Leaving,
+  inflow: InputThrottle,
+  leaving: LingeringSockets,
   socket: Socket,
 ): void {
   // A client may disconnect at any time. The `close` event follows the error and does the cleanup.

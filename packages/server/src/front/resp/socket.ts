@@ -1,13 +1,13 @@
 import type { Socket } from "node:net";
 import type { ClientSocket } from "../../core/client/index.ts";
 import { SocketWriter } from "../../platform/net/index.ts";
-import type { Deferred } from "./inflow.ts";
+import type { ThrottledSocket } from "./inflow.ts";
 
 const address = (host: string | undefined, port: number | undefined): string =>
   host === undefined ? "?" : host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 
 /** Adapts a TCP socket to `ClientSocket`. */
-export class TcpClientSocket implements ClientSocket, Deferred {
+export class TcpClientSocket implements ClientSocket, ThrottledSocket {
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly #socket: Socket;
@@ -47,7 +47,7 @@ export class TcpClientSocket implements ClientSocket, Deferred {
     this.#socket.pause();
   }
 
-  goOn(): void {
+  undefer(): void {
     this.#deferred = false;
     if (!this.#paused) this.#socket.resume();
   }

@@ -1,7 +1,7 @@
 import { DEFAULT_USER } from "../../access/index.ts";
 import { latin1, utf8 } from "../../base/index.ts";
 import { type ErrorReply, err, type Reply, SYNTAX_ERROR, word } from "../../command/index.ts";
-import type { Client, Shared } from "../state/index.ts";
+import type { Client, SharedState } from "../state/index.ts";
 
 /**
  * The client types of CLIENT LIST and CLIENT KILL. No client is ever a master or a replica, because nodes use a
@@ -21,7 +21,7 @@ export const clientTypeOf = ({ subscriber }: Client): ClientType =>
 type Test = (client: Client) => boolean;
 
 /** Returns the clients that match the filters of `CLIENT KILL ID 5 TYPE normal SKIPME no ...`, or an error. */
-export function clientsChosenBy(args: readonly Uint8Array[], self: Client, shared: Shared): Client[] | Reply {
+export function clientsMatching(args: readonly Uint8Array[], self: Client, shared: SharedState): Client[] | Reply {
   const tests: Test[] = [];
   let skipMe = true;
   for (let at = 0; at < args.length; at += 2) {
@@ -42,7 +42,7 @@ export function clientsChosenBy(args: readonly Uint8Array[], self: Client, share
   return [...shared.all].filter((client) => !(skipMe && client === self) && tests.every((test) => test(client)));
 }
 
-function testOf(option: string, value: Uint8Array, { access, facts }: Shared): Test | Reply {
+function testOf(option: string, value: Uint8Array, { access, facts }: SharedState): Test | Reply {
   const text = latin1(value);
   switch (option) {
     case "id": {

@@ -179,7 +179,7 @@ test("of two pauses the stricter and the longer counts; a node that stops pauses
   client.send("PING");
   after(2_000);
   expect(client.take()).toEqual([]);
-  client.connection.retire();
+  client.connection.beginDrain();
   node.pass();
   expect(client.take()).toEqual(["PONG"]);
 });
@@ -211,7 +211,7 @@ test("CLIENT UNBLOCK ends the waiting of a client, but takes nothing from it", (
   expect(answered()).toEqual([[]]);
   expect(unblock()).toBe(0);
   // What was taken may be large, and its client idle from now on.
-  expect([...connections.all].map(({ late }) => late)).toEqual([undefined, undefined]);
+  expect([...connections.all].map(({ deferredReply: late }) => late)).toEqual([undefined, undefined]);
 });
 
 test("CLIENT UNBLOCK ends WAIT as its time would", () => {

@@ -19,8 +19,8 @@ import {
   wrongForm,
   ZERO,
 } from "../../command/index.ts";
-import { type Client, PauseMode, type Shared } from "../state/index.ts";
-import { clientsChosenBy, clientTypeNamed, clientTypeOf } from "./client-choice.ts";
+import { type Client, PauseMode, type SharedState } from "../state/index.ts";
+import { clientsMatching, clientTypeNamed, clientTypeOf } from "./client-choice.ts";
 import { NAME_CHARACTERS, nameFrom } from "./client-words.ts";
 
 /** The longest CLIENT PAUSE. A pause that an operator forgets ends after a month at most. */
@@ -44,7 +44,7 @@ function flagsOf({ load, subscriber, monitors, stale, blockedBy }: Client): stri
 }
 
 /** Formats one line of CLIENT LIST, with Redis' fields in Redis' order. `fd` and `events` are constants. */
-function describe(client: Client, { facts, nowMs }: Shared): string {
+function describe(client: Client, { facts, nowMs }: SharedState): string {
   const { load } = client;
   const { pendingBytes } = client.socket;
   const seconds = (ms: number): number => Math.max(0, Math.floor(ms / 1000));
@@ -76,7 +76,7 @@ function describe(client: Client, { facts, nowMs }: Shared): string {
     ["multi-mem", load.transactionBytes],
     ["rbs", load.outputCapacityBytes],
     ["obl", load.outputBytes],
-    ["oll", load.open],
+    ["oll", load.pendingReplies],
     ["omem", pendingBytes + load.waitingBytes],
     ["tot-mem", memory],
     ["events", "r"],
@@ -90,7 +90,7 @@ function describe(client: Client, { facts, nowMs }: Shared): string {
   return fields.map(([name, value]) => `${name}=${value}`).join(" ");
 }
 
-function list([option, ...values]: readonly Uint8Array[], shared: Shared): Reply {
+function list([option, ...values]: readonly Uint8Array[], shared: SharedState): Reply {
   let shown = [...shared.all];
   if (option !== undefined) {
     const [first] = values;
@@ -126,11 +126,11 @@ function setInfo(args: readonly Uint8Array[], client: Client): Reply {
 }
 
 /** The old form has one argument, an address. The new form has pairs of an option and its value. */
-function kill(args: readonly Uint8Array[], client: Client, shared: Shared): Reply {
+function kill(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply {
   const old = args.length === 1;
   const chosen = old
     ? [...shared.all].filter(({ socket }) => socket.remoteAddress === latin1(args[0] as Uint8Array))
-    : clientsChosenBy(args, client, shared);
+    : clientsMatching(args, client, shared);
   if (!Array.isArray(chosen)) return chosen;
   if (old && chosen.length === 0) return err("No such client");
   for (const each of chosen) {
@@ -141,7 +141,7 @@ function kill(args: readonly Uint8Array[], client: Client, shared: Shared): Repl
   return old ? OK : integer(chosen.length);
 }
 
-function pause([time, mode, ...rest]: readonly Uint8Array[], shared: Shared): Reply {
+function pause([time, mode, ...rest]: readonly Uint8Array[], shared: SharedState): Reply {
   if (rest.length > 0) return wrongForm("CLIENT", "pause");
   const kind = mode === undefined ? "all" : word(mode);
   if (kind !== "all" && kind !== "write") return err("CLIENT PAUSE mode must be WRITE or ALL");
@@ -169,7 +169,7 @@ function reply([mode]: readonly Uint8Array[], { replies }: Client): Reply {
   }
 }
 
-function unblock([given, reason, ...rest]: readonly Uint8Array[], { all }: Shared): Reply {
+function unblock([given, reason, ...rest]: readonly Uint8Array[], { all }: SharedState): Reply {
   if (rest.length > 0) return wrongForm("CLIENT", "unblock");
   if (reason !== undefined && !/^(timeout|error)$/.test(word(reason))) {
     return err("CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
@@ -194,7 +194,7 @@ function tracking([given, ...options]: readonly Uint8Array[]): Reply {
   return mode === "off" && options.every(isTrackingOption) ? OK : SYNTAX_ERROR;
 }
 
-export const clientAnswers = (shared: Shared): Answers<Client> => ({
+export const clientHandlers = (shared: SharedState): Answers<Client> => ({
   "client|caching": () =>
     err("CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"),
   "client|getname": (_, { name }) => (name === "" ? NIL : bulkText(name)),

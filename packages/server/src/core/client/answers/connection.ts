@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, utf8Bytes } from "../../base/index.ts";
 import { type Answers, err, OK, type Reply } from "../../command/index.ts";
-import { databaseWanted } from "../refusals/index.ts";
-import type { Client, Shared } from "../state/index.ts";
+import { parseDatabase } from "../refusals/index.ts";
+import type { Client, SharedState } from "../state/index.ts";
 import { wait, waitaof } from "./wait.ts";
 
 const PONG: Reply = { type: "simple", text: "PONG" };
@@ -10,20 +10,20 @@ const PONG_LISTENING: Reply = { type: "bulk", bytes: utf8Bytes("pong") };
 const RESET: Reply = { type: "simple", text: "RESET" };
 
 function select([wanted]: readonly Uint8Array[], client: Client): Reply {
-  const database = databaseWanted(wanted as Uint8Array);
-  client.elsewhere = typeof database !== "number";
+  const database = parseDatabase(wanted as Uint8Array);
+  client.selectFailed = typeof database !== "number";
   if (typeof database !== "number") return database;
   client.database = database;
   return OK;
 }
 
-function reset(client: Client, { access, pubsub, monitors }: Shared): Reply {
+function reset(client: Client, { access, pubsub, monitors }: SharedState): Reply {
   client.user = access.initial;
   client.resp = 2;
   client.name = "";
   client.stale = false;
-  client.redirect = client.toCluster;
-  client.elsewhere = false;
+  client.redirect = client.isOnClusterPort;
+  client.selectFailed = false;
   client.database = 0;
   client.replies.silence(0);
   client.transaction?.end();
@@ -33,7 +33,7 @@ function reset(client: Client, { access, pubsub, monitors }: Shared): Reply {
   return RESET;
 }
 
-export const connectionAnswers = (shared: Shared): Answers<Client> => ({
+export const connectionHandlers = (shared: SharedState): Answers<Client> => ({
   asking: () => OK,
   echo: ([text]) => ({ type: "bulk", bytes: text as Uint8Array }),
   monitor(_, client) {

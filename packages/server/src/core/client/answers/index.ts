@@ -8,5 +8,5 @@
  *
  * It does not: know about transactions, or decide when a command may run.
  */
-export { LocalAnswers } from "./local-answers.ts";
+export { LocalCommands } from "./local-answers.ts";
 export { WAIT_MS_MAX } from "./wait.ts";

@@ -9,59 +9,59 @@ import {
   isDivisible,
   type Reply,
 } from "../../command/index.ts";
-import { pubsubAnswers } from "../../pubsub/index.ts";
-import { misnamed } from "../refusals/index.ts";
-import { LateReply } from "../requests/index.ts";
-import type { Client, Shared } from "../state/index.ts";
-import { clientAnswers } from "./client.ts";
-import { connectionAnswers } from "./connection.ts";
-import { signInAnswers } from "./sign-in.ts";
-import { surveyAnswers } from "./survey.ts";
+import { pubsubHandlers } from "../../pubsub/index.ts";
+import { subcommandOrArityError } from "../refusals/index.ts";
+import { DeferredReply } from "../requests/index.ts";
+import type { Client, SharedState } from "../state/index.ts";
+import { clientHandlers } from "./client.ts";
+import { connectionHandlers } from "./connection.ts";
+import { authHandlers } from "./sign-in.ts";
+import { clusterCheckHandlers } from "./survey.ts";
 
 /** Executes and times local commands: all commands without an opcode, multi-shard commands and blocking commands. */
-export class LocalAnswers {
-  readonly #shared: Shared;
-  readonly #answers: ReadonlyMap<CommandSpec, Answer<Client>>;
+export class LocalCommands {
+  readonly #shared: SharedState;
+  readonly #handlers: ReadonlyMap<CommandSpec, Answer<Client>>;
 
-  constructor(shared: Shared, clients: ClientFigures) {
+  constructor(shared: SharedState, clients: ClientFigures) {
     const { node, facts, access, settings, slow, sinceReset, pubsub } = shared;
     const admin = adminAnswers({ node, facts, access, settings, slow, sinceReset, pubsub, clients });
     const keyspace = shared.dispatcher.handlers;
     this.#shared = shared;
-    this.#answers = bySpec({
-      ...connectionAnswers(shared),
-      ...clientAnswers(shared),
-      ...signInAnswers(shared),
-      ...pubsubAnswers(pubsub, node),
+    this.#handlers = bySpec({
+      ...connectionHandlers(shared),
+      ...clientHandlers(shared),
+      ...authHandlers(shared),
+      ...pubsubHandlers(pubsub, node),
       ...admin,
       ...keyspace,
-      ...surveyAnswers(admin, keyspace),
+      ...clusterCheckHandlers(admin, keyspace),
     });
   }
 
   /** Executes a local command. */
-  answer(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | LateReply {
+  execute(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | DeferredReply {
     const name = args[0];
     const inside = spec.subcommands === undefined || name === undefined ? undefined : findSubcommand(spec, name);
     const named = inside ?? spec;
-    const refusal = misnamed(spec, args);
+    const refusal = subcommandOrArityError(spec, args);
     if (refusal === undefined) return this.#timed(named, named === spec ? args : args.slice(1), client);
-    return this.#shared.refused(named, refusal);
+    return this.#shared.countRejected(named, refusal);
   }
 
   /** Commands with the `fast` flag, such as PING, are counted without reading the clock. */
-  #timed(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | LateReply {
+  #timed(spec: CommandSpec, args: readonly Uint8Array[], client: Client): Reply | DeferredReply {
     const { timer } = this.#shared;
     // `CommandIntake` recorded the container command, but CLIENT LIST shows the subcommand.
     client.lastCommand = spec;
     const fromUs = spec.flags.includes("fast") ? undefined : timer.nowUs();
-    const answer = (this.#answers.get(spec) as Answer<Client>)(args, client);
+    const answer = (this.#handlers.get(spec) as Answer<Client>)(args, client);
     const command = { spec, args, owner: client };
     if ("type" in answer) {
       timer.answeredLocally(command, answer, fromUs === undefined ? 0 : timer.sinceUs(fromUs));
       return answer;
     }
-    if (answer.reply === undefined) return new LateReply(answer, command, fromUs ?? timer.nowUs());
+    if (answer.reply === undefined) return new DeferredReply(answer, command, fromUs ?? timer.nowUs());
     timer.countLocal(spec, answer.reply);
     return answer.reply;
   }

@@ -17,7 +17,7 @@ import {
   word,
 } from "../../command/index.ts";
 import { authenticate } from "../refusals/index.ts";
-import type { Client, Shared } from "../state/index.ts";
+import type { Client, SharedState } from "../state/index.ts";
 import { NAME_CHARACTERS, nameFrom } from "./client-words.ts";
 
 const NO_PASSWORD = err(
@@ -31,7 +31,7 @@ const HELLO_UNAUTHENTICATED = errorReply(
 
 const isRefusal = (result: User | ErrorReply): result is ErrorReply => "kind" in result;
 
-function hello(args: readonly Uint8Array[], client: Client, shared: Shared): Reply {
+function hello(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply {
   let version = client.resp;
   let name: string | undefined;
   let { user } = client;
@@ -79,7 +79,7 @@ function hello(args: readonly Uint8Array[], client: Client, shared: Shared): Rep
   return mapOf(fields);
 }
 
-function auth(args: readonly Uint8Array[], client: Client, shared: Shared): Reply {
+function auth(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply {
   if (args.length > 2) return SYNTAX_ERROR;
   const { access } = shared;
   const [first, second] = args as [Uint8Array, Uint8Array | undefined];
@@ -92,7 +92,7 @@ function auth(args: readonly Uint8Array[], client: Client, shared: Shared): Repl
   return OK;
 }
 
-export const signInAnswers = (shared: Shared): Answers<Client> => ({
+export const authHandlers = (shared: SharedState): Answers<Client> => ({
   auth: (args, client) => auth(args, client, shared),
   hello: (args, client) => hello(args, client, shared),
 });

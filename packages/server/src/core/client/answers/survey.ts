@@ -1,6 +1,6 @@
 import { assert } from "../../base/index.ts";
 import type { Answer, Answers } from "../../command/index.ts";
-import type { Asking } from "../../keyspace/index.ts";
+import type { KeyspaceClient } from "../../keyspace/index.ts";
 import type { Client } from "../state/index.ts";
 
 /** The commands of `redis-cli --cluster check`, which it sends in this order with nothing in between. */
@@ -8,7 +8,7 @@ const STEPS = ["info", "cluster|nodes", "dbsize"] as const;
 type Step = (typeof STEPS)[number];
 
 /** Tracks how far one client has got in that sequence. */
-class Survey {
+class ClusterCheck {
   #done = 0;
   /** The client's command count at the latest step. */
   #command = 0;
@@ -33,13 +33,13 @@ class Survey {
  * the other nodes' keys would be counted twice. These wrappers detect the sequence, and make its DBSIZE count only this
  * node's keys.
  */
-export function surveyAnswers(about: Answers<Client>, ofKeys: Answers<Asking>): Answers<Client> {
-  const surveys = new WeakMap<Client, Survey>();
+export function clusterCheckHandlers(about: Answers<Client>, ofKeys: Answers<KeyspaceClient>): Answers<Client> {
+  const surveys = new WeakMap<Client, ClusterCheck>();
   const take = (step: Step, client: Client): boolean => surveys.get(client)?.take(step, client.commands) === true;
   const [info, nodes, size] = [about["info"], about["cluster|nodes"], ofKeys["dbsize"]];
   assert(info !== undefined && nodes !== undefined && size !== undefined, "the commands of a survey have answers");
   const first: Answer<Client> = (args, client) => {
-    if (!surveys.has(client)) surveys.set(client, new Survey());
+    if (!surveys.has(client)) surveys.set(client, new ClusterCheck());
     take("info", client);
     return info(args, client);
   };

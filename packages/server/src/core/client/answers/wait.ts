@@ -10,7 +10,7 @@ import {
   type Reply,
 } from "../../command/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import type { Client, ReplicaWait, Shared, WaitDone, Wanted } from "../state/index.ts";
+import type { Client, ReplicaWait, SharedState, WaitDone, WaitCondition } from "../state/index.ts";
 
 /** The longest time that WAIT blocks. */
 export const WAIT_MS_MAX = 60_000;
@@ -33,8 +33,8 @@ function reachableReplicas(node: NodeApi): number {
 
 function waitFor(
   { order }: Client,
-  { node, waits }: Shared,
-  wanted: Wanted,
+  { node, waits }: SharedState,
+  wanted: WaitCondition,
   forMs: number,
   answer: (...known: Parameters<WaitDone>) => Reply,
 ): Reply | Later {
@@ -45,7 +45,7 @@ function waitFor(
     if (begun !== undefined) waits.end(begun);
   };
   const later = new Later(end, (reply) => {
-    if (reply === undefined) begun?.settle(Number.POSITIVE_INFINITY);
+    if (reply === undefined) begun?.completeIfDue(Number.POSITIVE_INFINITY);
     else later.complete(reply);
     end();
   });
@@ -53,7 +53,7 @@ function waitFor(
   return later;
 }
 
-export function wait(args: readonly Uint8Array[], client: Client, shared: Shared): Reply | Later {
+export function wait(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply | Later {
   const [replicas, time] = args as [Uint8Array, Uint8Array];
   const wanted = parseInt64(replicas);
   if (wanted === undefined) return NOT_AN_INTEGER;
@@ -66,14 +66,14 @@ export function wait(args: readonly Uint8Array[], client: Client, shared: Shared
  * The "local" disk is the leader's. An acknowledged write is on the disks of a majority, which may not include the
  * leader.
  */
-export function waitaof(args: readonly Uint8Array[], client: Client, shared: Shared): Reply | Later {
+export function waitaof(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply | Later {
   const [local, replicas, time] = args as [Uint8Array, Uint8Array, Uint8Array];
   if (!/^[01]$/.test(latin1(local))) return err("value is out of range, must be between 0 and 1");
   const wanted = parseInt64(replicas);
   if (wanted === undefined || wanted < 0n) return err("value is out of range, must be positive");
   const forMs = timeOf(time);
   if (typeof forMs !== "number") return forMs;
-  const both: Wanted = { replicas: Number(wanted), leaders: latin1(local) === "1" };
+  const both: WaitCondition = { replicas: Number(wanted), leaders: latin1(local) === "1" };
   return waitFor(client, shared, both, forMs, (count, leadersHold) =>
     array([integer(leadersHold ? 1 : 0), integer(count)]),
   );

@@ -13,13 +13,13 @@ const OUT_OF_RANGE = err(
 );
 
 /** The error for a command on keys after a failed SELECT. */
-export const ELSEWHERE: ErrorReply = err(
+export const NO_DATABASE_SELECTED: ErrorReply = err(
   "no such database: the connection's last SELECT failed, so commands on keys are refused. Correct the " +
     "number in the client's URL or settings, or send SELECT 0",
 );
 
 /** Parses the argument of SELECT. */
-export function databaseWanted(wanted: Uint8Array): number | ErrorReply {
+export function parseDatabase(wanted: Uint8Array): number | ErrorReply {
   const text = latin1(wanted);
   if (!/^-?\d{1,10}$/.test(text)) return NOT_AN_INTEGER;
   const number = Number(text);

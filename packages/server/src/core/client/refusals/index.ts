@@ -8,15 +8,15 @@
  *
  * It does not: validate the arguments of individual commands (`command` does).
  */
-export { concernsKeys, databaseWanted, ELSEWHERE } from "./database.ts";
+export { concernsKeys, parseDatabase, NO_DATABASE_SELECTED } from "./database.ts";
 export {
   authenticate,
   discardedBecauseOf,
-  LOADED_SINCE,
+  MULTI_WHILE_LOADING,
   LOADING,
-  mayListen,
+  allowsSubscriptions,
   RULES_CHANGED,
   refusalOf,
   requestRefusalOf,
 } from "./permission.ts";
-export { misnamed, unknownOrRefused } from "./unknown.ts";
+export { subcommandOrArityError, unknownCommandError } from "./unknown.ts";

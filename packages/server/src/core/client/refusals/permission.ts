@@ -2,8 +2,8 @@ import { denialOf, denialText, isAlwaysAllowed, type User } from "../../access/i
 import { AUTH_FAILURES_MAX, latin1, latin1Bytes, utf8 } from "../../base/index.ts";
 import { type CommandSpec, type ErrorReply, errorReply, findSubcommand } from "../../command/index.ts";
 import type { Subscriber } from "../../pubsub/index.ts";
-import type { OpenRequest } from "../requests/index.ts";
-import type { Client, Shared } from "../state/index.ts";
+import type { InFlightRequest } from "../requests/index.ts";
+import type { Client, SharedState } from "../state/index.ts";
 
 const NOT_AUTHENTICATED = errorReply("NOAUTH", "Authentication required.");
 const WRONG_PASSWORD = errorReply("WRONGPASS", "invalid username-password pair or user is disabled.");
@@ -19,7 +19,7 @@ export const RULES_CHANGED: ErrorReply = discardedBecauseOf(
 );
 const SCRIPT_RULES_CHANGED = errorReply("NOPERM", "ACLs rules changed before the script started. Send it again");
 /** The reply to EXEC if MULTI arrived before the node had loaded the ACL users. */
-export const LOADED_SINCE: ErrorReply = discardedBecauseOf(
+export const MULTI_WHILE_LOADING: ErrorReply = discardedBecauseOf(
   errorReply("LOADING", "the node had not loaded the ACL users when MULTI arrived. Try again"),
 );
 const FRAMES_TRANSACTION: ReadonlySet<string> = new Set(["multi", "exec", "discard"]);
@@ -27,7 +27,7 @@ const FRAMES_TRANSACTION: ReadonlySet<string> = new Set(["multi", "exec", "disca
 /** Returns an error if the client may not run the command. An ACL denial also aborts the client's transaction. */
 export function refusalOf(
   client: Client,
-  shared: Shared,
+  shared: SharedState,
   spec: CommandSpec | undefined,
   args: readonly Uint8Array[],
 ): ErrorReply | undefined {
@@ -47,12 +47,12 @@ export function refusalOf(
   const denial = denialOf(user, named, args);
   if (denial === undefined) return undefined;
   const context = client.transaction?.abort() === true ? "multi" : "toplevel";
-  note(client, shared, { ...denial, context, userName: user.name });
+  logDenial(client, shared, { ...denial, context, userName: user.name });
   return errorReply("NOPERM", denialText(user, denial, false));
 }
 
 /** Returns an error if the client may no longer run a request that was built earlier. */
-export function requestRefusalOf(request: OpenRequest, client: Client, shared: Shared): ErrorReply | undefined {
+export function requestRefusalOf(request: InFlightRequest, client: Client, shared: SharedState): ErrorReply | undefined {
   // A transaction's commands were checked when they were queued, against rules that may have changed since.
   const { checkedFor } = request;
   if (checkedFor !== undefined) {
@@ -63,7 +63,7 @@ export function requestRefusalOf(request: OpenRequest, client: Client, shared: S
 }
 
 /** Whether the user's rules still allow all of the subscriptions. If not, the connection is closed, as in Redis. */
-export function mayListen({ channels }: User, { names }: Subscriber): boolean {
+export function allowsSubscriptions({ channels }: User, { names }: Subscriber): boolean {
   if (channels === undefined) return true;
   const byName = (name: string): boolean => channels.some(({ glob }) => glob.matches(name));
   return (
@@ -79,7 +79,7 @@ export function mayListen({ channels }: User, { names }: Subscriber): boolean {
  */
 export function authenticate(
   client: Client,
-  shared: Shared,
+  shared: SharedState,
   name: Uint8Array,
   password: Uint8Array,
 ): User | ErrorReply {
@@ -90,7 +90,7 @@ export function authenticate(
   // The node's copy of the users may be outdated, so the password is not reported as wrong.
   if (!shared.access.current) return LOADING;
   const userName = latin1(name.subarray(0, NAME_SHOWN_BYTES_MAX));
-  note(client, shared, { reason: "auth", context: "toplevel", object: "AUTH", userName });
+  logDenial(client, shared, { reason: "auth", context: "toplevel", object: "AUTH", userName });
   const address = client.socket.remoteAddress.replace(/:\d+$/, "");
   const fields = { address, user: utf8(latin1Bytes(userName)) };
   shared.node.complain(`auth ${address}`, "a client offered a wrong password", fields);
@@ -99,9 +99,9 @@ export function authenticate(
 
 const NAME_SHOWN_BYTES_MAX = 64;
 
-type Refused = Omit<Parameters<Shared["access"]["log"]["add"]>[0], "client">;
+type Refused = Omit<Parameters<SharedState["access"]["log"]["add"]>[0], "client">;
 
-function note({ id, socket, name }: Client, shared: Shared, refused: Refused): void {
+function logDenial({ id, socket, name }: Client, shared: SharedState, refused: Refused): void {
   const client = `id=${id} addr=${socket.remoteAddress} laddr=${socket.localAddress} name=${name}`;
   shared.access.log.add({ ...refused, client }, shared.facts.wallMs());
 }

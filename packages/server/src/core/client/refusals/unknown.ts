@@ -39,7 +39,7 @@ const REFUSED: ReadonlyMap<string, ErrorReply> = new Map([
 const FUNCTIONS: ReadonlySet<string> = new Set(["fcall", "fcall_ro"]);
 
 /** Returns the error for a command that is not in the command table. */
-export function unknownOrRefused(name: Uint8Array, args: readonly Uint8Array[]): ErrorReply {
+export function unknownCommandError(name: Uint8Array, args: readonly Uint8Array[]): ErrorReply {
   const known = REFUSED.get(word(name));
   if (known !== undefined) return known;
   const unknown = unknownCommand(name, args);
@@ -51,7 +51,7 @@ export function unknownOrRefused(name: Uint8Array, args: readonly Uint8Array[]):
 const NOT_BY_COMMAND: ReadonlyMap<string, string> = new Map([["cluster", `${LEADERS} Slots stay in their shards.`]]);
 
 /** Returns an error if the subcommand does not exist or the number of arguments is wrong. */
-export function misnamed(spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
+export function subcommandOrArityError(spec: CommandSpec, args: readonly Uint8Array[]): ErrorReply | undefined {
   const name = args[0];
   const named = spec.subcommands === undefined || name === undefined ? spec : findSubcommand(spec, name);
   if (named === undefined) {

@@ -1,9 +1,9 @@
 import type { Later } from "../../command/index.ts";
 import type { TimedCommand } from "../../statistics/index.ts";
-import { ReplyPlace } from "./open-request.ts";
+import { ReplyEntry } from "./open-request.ts";
 
 /** The reply queue entry of a local command whose reply is deferred. */
-export class LateReply extends ReplyPlace {
+export class DeferredReply extends ReplyEntry {
   readonly later: Later;
   readonly command: TimedCommand;
   /** The start time, on the clock of `CommandTimer`. */

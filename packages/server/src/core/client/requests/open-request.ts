@@ -6,9 +6,9 @@ import type { CommandOrigin } from "../../machine/index.ts";
 import { type CommandStatistics, recordReply, type Sender, type TimedRequest } from "../../statistics/index.ts";
 
 /** An entry in a connection's reply queue, which is a linked list. */
-export class ReplyPlace {
+export class ReplyEntry {
   reply: Reply | undefined;
-  next: ReplyPlace | undefined;
+  next: ReplyEntry | undefined;
 
   constructor(reply: Reply | undefined) {
     this.reply = reply;
@@ -25,15 +25,15 @@ export interface RequestOwner extends Sender {
   readonly redirect: boolean;
   /** Any replica may serve the client's reads. */
   readonly stale: boolean;
-  settled(request: OpenRequest): void;
+  onCompleted(request: InFlightRequest): void;
   /** The node is retrying this read. */
-  retried(request: OpenRequest): void;
+  onRetried(request: InFlightRequest): void;
   /** No buffer had room for this read's reply, which is `bytes` long. */
-  postponed(request: OpenRequest, bytes: number): void;
+  onPostponed(request: InFlightRequest, bytes: number): void;
 }
 
 /** A command in flight to a shard. The object is also its own entry in the reply queue, which saves an allocation. */
-export class OpenRequest extends ReplyPlace implements CostedRequest, TimedRequest {
+export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedRequest {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
   readonly slot: Slot;
@@ -114,7 +114,7 @@ export class OpenRequest extends ReplyPlace implements CostedRequest, TimedReque
   /**
    * Records that a read produced no reply because its `bytes` could not be buffered. The request stays in the queue.
    */
-  putOff(bytes: number): void {
+  markPostponed(bytes: number): void {
     assert(!this.write && this.reply === undefined, "a read is put off instead of completed");
     this.droppedBytes = bytes;
   }
@@ -131,16 +131,16 @@ export class OpenRequest extends ReplyPlace implements CostedRequest, TimedReque
   }
 
   retried(): void {
-    this.owner.retried(this);
+    this.owner.onRetried(this);
   }
 
   postpone(bytes: number): void {
-    this.owner.postponed(this, bytes);
+    this.owner.onPostponed(this, bytes);
   }
 
   complete(reply: Reply): void {
     assert(this.reply === undefined, "a request is completed once");
     this.reply = reply;
-    this.owner.settled(this);
+    this.owner.onCompleted(this);
   }
 }

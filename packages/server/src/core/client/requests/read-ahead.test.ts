@@ -4,37 +4,37 @@ import type { Reply } from "../../command/index.ts";
 import { CONNECTION_INFLIGHT_MAX } from "../command-intake.ts";
 import { FakeClient } from "../testing/fake-client.ts";
 import { world } from "../testing/world.ts";
-import { ReadAhead } from "./read-ahead.ts";
+import { ReadWindow } from "./read-ahead.ts";
 
 const bulk = (length: number): Reply => ({ type: "bulk", bytes: new Uint8Array(length) });
 
 /** Begins as many as it may. How many are open then. */
-function fill(ahead: ReadAhead, open = 0): number {
+function fill(ahead: ReadWindow, open = 0): number {
   let count = open;
-  for (; ahead.mayBegin && count < CONNECTION_INFLIGHT_MAX; count += 1) ahead.began();
+  for (; ahead.mayStart && count < CONNECTION_INFLIGHT_MAX; count += 1) ahead.started();
   return count;
 }
 
 test("a pipeline of small values is read at full width after four rounds", () => {
-  const ahead = new ReadAhead();
+  const ahead = new ReadWindow();
   const widths: number[] = [];
   while (widths.at(-1) !== CONNECTION_INFLIGHT_MAX) {
     const width = fill(ahead);
     widths.push(width);
-    for (let n = 0; n < width; n += 1) ahead.answered(bulk(100));
+    for (let n = 0; n < width; n += 1) ahead.completed(bulk(100));
   }
   expect(widths[0]).toBe(1);
   expect(widths.length).toBeLessThanOrEqual(5);
 });
 
 test("of large values no more are asked for than the connection may hold", () => {
-  const ahead = new ReadAhead();
+  const ahead = new ReadWindow();
   const large = bulk(VALUE_BYTES_MAX / 2);
   let open = 0;
   for (let round = 0; round < 10; round += 1) {
     open = fill(ahead, open);
     expect(open * (VALUE_BYTES_MAX / 2)).toBeLessThanOrEqual(CONNECTION_OUTPUT_BYTES_MAX);
-    ahead.answered(large);
+    ahead.completed(large);
     open -= 1;
   }
 });

@@ -8,21 +8,21 @@ import { type Reply, replyBytes } from "../../command/index.ts";
  * then have as many reads as could be buffered if every reply were as large as the largest recent one. With small
  * replies, the window reaches thousands after four round trips.
  */
-export class ReadAhead {
-  #open = 0;
+export class ReadWindow {
+  #inFlight = 0;
   #likelyBytes = CONNECTION_OUTPUT_BYTES_MAX;
 
-  get mayBegin(): boolean {
-    return this.#open === 0 || (this.#open + 1) * this.#likelyBytes <= CONNECTION_OUTPUT_BYTES_MAX;
+  get mayStart(): boolean {
+    return this.#inFlight === 0 || (this.#inFlight + 1) * this.#likelyBytes <= CONNECTION_OUTPUT_BYTES_MAX;
   }
 
   /** Records that a read starts, possibly as a repetition. */
-  began(): void {
-    this.#open += 1;
+  started(): void {
+    this.#inFlight += 1;
   }
 
-  answered(reply: Reply): void {
-    this.#open -= 1;
+  completed(reply: Reply): void {
+    this.#inFlight -= 1;
     this.#likelyBytes = Math.max(this.#likelyBytes / 2, replyBytes(reply));
   }
 }

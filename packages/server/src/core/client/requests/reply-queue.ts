@@ -3,8 +3,8 @@ import { type Reply, replyBytes } from "../../command/index.ts";
 import type { PushedMessage } from "../../pubsub/index.ts";
 import { ReplyWriter } from "../../resp/index.ts";
 import type { ClientSocket } from "./client-socket.ts";
-import { LateReply } from "./late-reply.ts";
-import { OpenRequest, ReplyPlace } from "./open-request.ts";
+import { DeferredReply } from "./late-reply.ts";
+import { InFlightRequest, ReplyEntry } from "./open-request.ts";
 import type { ShardOrder } from "./shard-order.ts";
 
 const MIB = 1024 * 1024;
@@ -25,12 +25,12 @@ export class ReplyQueue {
   /** The size of the replies that wait for earlier ones. */
   waitingBytes = 0;
   /** The number of reads to repeat, because they were overtaken or their replies were too large to buffer. */
-  repeats = 0;
+  readsToRepeat = 0;
   /** The client has too much unread output. No command starts until the client has read it. */
-  unread = false;
+  isBackedUp = false;
   /** The entries whose replies have not been written, oldest first. */
-  #first: ReplyPlace | undefined;
-  #last: ReplyPlace | undefined;
+  #first: ReplyEntry | undefined;
+  #last: ReplyEntry | undefined;
   /** The bytes that the kernel had not accepted at the last flush. */
   #pendingBytes = 0;
   /** The number of replies that CLIENT REPLY still suppresses. */
@@ -39,7 +39,7 @@ export class ReplyQueue {
    * Pub/sub messages wait until this entry is written. It is the latest command that may publish, or the latest waiting
    * message.
    */
-  #messagesBehind: ReplyPlace | undefined;
+  #messagesAfter: ReplyEntry | undefined;
   /** The messages that the running command has published to its own client. */
   readonly #ownMessages: Reply[] = [];
   readonly #socket: ClientSocket;
@@ -65,7 +65,7 @@ export class ReplyQueue {
     this.#silent = replies;
   }
 
-  place(place: ReplyPlace): void {
+  enqueue(place: ReplyEntry): void {
     if (this.#last === undefined) this.#first = place;
     else this.#last.next = place;
     this.#last = place;
@@ -79,8 +79,8 @@ export class ReplyQueue {
   }
 
   /** Marks a command that may publish. As in Valkey, its client gets the reply before the message. */
-  holdMessagesBehind(place: ReplyPlace): void {
-    this.#messagesBehind = place;
+  holdMessagesAfter(place: ReplyEntry): void {
+    this.#messagesAfter = place;
   }
 
   /**
@@ -90,7 +90,7 @@ export class ReplyQueue {
   push(message: PushedMessage): boolean {
     // In RESP2, an EXEC that contains SUBSCRIBE may be in flight, and the client would mistake the message for its
     // reply.
-    if (this.#messagesBehind !== undefined || (this.#first !== undefined && this.out.resp === 2)) {
+    if (this.#messagesAfter !== undefined || (this.#first !== undefined && this.out.resp === 2)) {
       this.#holdMessage(message.reply);
       return false;
     }
@@ -110,21 +110,21 @@ export class ReplyQueue {
     for (const reply of this.#ownMessages.splice(0)) {
       this.waitingBytes -= replyBytes(reply);
       // Nothing may be queued after a blocking command.
-      if (this.#first === undefined || this.#first instanceof LateReply) this.#write(reply);
+      if (this.#first === undefined || this.#first instanceof DeferredReply) this.#write(reply);
       else this.#holdMessage(reply);
     }
   }
 
   #holdMessage(reply: Reply): void {
     this.#wait(reply);
-    this.#messagesBehind = this.#last;
+    this.#messagesAfter = this.#last;
   }
 
   /**
    * Drops the reply of a completed read if it was overtaken or is too large to buffer. Returns true if the read must be
    * repeated.
    */
-  dropped(request: OpenRequest): boolean {
+  dropIfNeeded(request: InFlightRequest): boolean {
     if (request.overtaken) {
       if (request.reply?.type !== "error") {
         request.drop();
@@ -132,8 +132,8 @@ export class ReplyQueue {
       }
       // An error shows no data, so it cannot be older than what the earlier read will see.
       request.overtaken = false;
-      this.repeats -= 1;
-    } else if (this.#isTooMuch(request)) {
+      this.readsToRepeat -= 1;
+    } else if (this.#isTooLargeToBuffer(request)) {
       this.#repeat(request);
       request.drop();
       return true;
@@ -145,27 +145,27 @@ export class ReplyQueue {
    * No buffer had room for a read's reply of `bytes` bytes. The read is repeated when all earlier commands have their
    * replies.
    */
-  postponed(request: OpenRequest, bytes: number): void {
+  postpone(request: InFlightRequest, bytes: number): void {
     if (!request.overtaken) this.#repeat(request);
-    request.putOff(bytes);
+    request.markPostponed(bytes);
   }
 
   /**
    * Writes a request's reply, and the later replies that were waiting for it. Returns false if this reply has to wait
    * itself.
    */
-  settled(request: OpenRequest): boolean {
+  complete(request: InFlightRequest): boolean {
     if (request !== this.#first) {
       this.waitingBytes += replyBytes(request.reply as Reply);
       return false;
     }
-    let place: ReplyPlace | undefined = request;
+    let place: ReplyEntry | undefined = request;
     while (place?.reply !== undefined) {
       if (place !== request) this.waitingBytes -= replyBytes(place.reply);
       this.#write(place.reply);
       this.length -= 1;
-      if (place === this.#messagesBehind) this.#messagesBehind = undefined;
-      const written: ReplyPlace = place;
+      if (place === this.#messagesAfter) this.#messagesAfter = undefined;
+      const written: ReplyEntry = place;
       place = written.next;
       // Unlink the entry. If it is in the garbage collector's old generation, it would keep all later entries alive.
       written.next = undefined;
@@ -178,30 +178,30 @@ export class ReplyQueue {
   /**
    * Marks the later reads of the same shard to be repeated after `request`, including those that already have replies.
    */
-  overtake(request: OpenRequest): void {
+  overtake(request: InFlightRequest): void {
     for (let place = request.next; place !== undefined; place = place.next) {
-      if (!(place instanceof OpenRequest) || place.group !== request.group || place.overtaken) continue;
+      if (!(place instanceof InFlightRequest) || place.group !== request.group || place.overtaken) continue;
       if (place.reply?.type === "error") continue;
       assert(!place.write, "a write waits for the reads before it");
       place.overtaken = true;
       // A read whose reply was dropped for its size has been counted already.
-      if (place.droppedBytes === undefined) this.repeats += 1;
+      if (place.droppedBytes === undefined) this.readsToRepeat += 1;
       if (place.reply === undefined) continue;
       this.waitingBytes -= replyBytes(place.reply);
-      this.#order.began(place);
+      this.#order.started(place);
       place.drop();
     }
   }
 
   /** Repeats the dropped reads at the head of the queue, as many as the output buffer can hold. */
-  readAgain(execute: (request: OpenRequest) => void): void {
+  repeatReads(execute: (request: InFlightRequest) => void): void {
     let bytes = 0;
     let place = this.#first;
-    while (place instanceof OpenRequest && place.droppedBytes !== undefined) {
+    while (place instanceof InFlightRequest && place.droppedBytes !== undefined) {
       bytes += place.droppedBytes;
       if (bytes > CONNECTION_OUTPUT_BYTES_MAX && place !== this.#first) return;
       const { next } = place;
-      this.repeats -= 1;
+      this.readsToRepeat -= 1;
       place.resume();
       execute(place);
       place = next;
@@ -209,7 +209,7 @@ export class ReplyQueue {
   }
 
   /** Removes the only entry. The caller then passes its reply to `add`. */
-  removeOnly(place: ReplyPlace): void {
+  removeOnly(place: ReplyEntry): void {
     assert(place === this.#first && place === this.#last, "nothing was taken behind it");
     this.clear();
   }
@@ -217,7 +217,7 @@ export class ReplyQueue {
   clear(): void {
     this.#first = undefined;
     this.#last = undefined;
-    this.#messagesBehind = undefined;
+    this.#messagesAfter = undefined;
     this.length = 0;
   }
 
@@ -226,27 +226,27 @@ export class ReplyQueue {
     const bytes = this.out.length;
     if (bytes > 0) this.out.drain(this.#send);
     this.#pendingBytes = this.#socket.pendingBytes;
-    this.unread = this.#pendingBytes > CONNECTION_OUTPUT_BYTES_PAUSE;
+    this.isBackedUp = this.#pendingBytes > CONNECTION_OUTPUT_BYTES_PAUSE;
     return bytes;
   }
 
   /** The socket's output buffer has drained. */
   drained(): void {
     this.#pendingBytes = 0;
-    this.unread = false;
+    this.isBackedUp = false;
   }
 
   #wait(reply: Reply): void {
     this.waitingBytes += replyBytes(reply);
-    this.place(new ReplyPlace(reply));
+    this.enqueue(new ReplyEntry(reply));
   }
 
-  #repeat(request: OpenRequest): void {
-    this.repeats += 1;
+  #repeat(request: InFlightRequest): void {
+    this.readsToRepeat += 1;
     this.overtake(request);
   }
 
-  #isTooMuch(request: OpenRequest): boolean {
+  #isTooLargeToBuffer(request: InFlightRequest): boolean {
     if (request.write) return false;
     // Replies that wait for the oldest one do not count against it, because they are sent together with it. The oldest
     // reply is also kept, however large, unless the client is paused: the read would be repeated immediately.

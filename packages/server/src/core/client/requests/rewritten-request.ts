@@ -3,13 +3,13 @@ import type { GroupId, Slot } from "../../base/index.ts";
 import type { CommandSpec, Reply } from "../../command/index.ts";
 import type { ShardCommand } from "../../dispatch/index.ts";
 import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
-import { OpenRequest, type RequestOwner } from "./open-request.ts";
+import { InFlightRequest, type RequestOwner } from "./open-request.ts";
 
 /**
  * A request for which the shard executes a different command than the client sent: a script wrapped with ACL rules, or
  * SHERD.OPEN or SHERD.CLOSE. ACL checks and statistics use the command that the client sent.
  */
-export class RewrittenRequest extends OpenRequest {
+export class RewrittenRequest extends InFlightRequest {
   readonly #sent: CommandSpec;
   readonly #user: User | undefined;
 

@@ -1,7 +1,7 @@
 import type { GroupId } from "../../base/index.ts";
 import type { Reply } from "../../command/index.ts";
-import type { OpenRequest } from "./open-request.ts";
-import { ReadAhead } from "./read-ahead.ts";
+import type { InFlightRequest } from "./open-request.ts";
+import { ReadWindow } from "./read-ahead.ts";
 
 /**
  * Counts one client's requests in flight to each shard, so that they take effect in the order in which they were sent.
@@ -11,24 +11,24 @@ export class ShardOrder {
   /** The numbers of requests in flight, indexed by shard. */
   readonly #reads: number[] = [];
   readonly #writes: number[] = [];
-  readonly #readAhead: ReadAhead = new ReadAhead();
+  readonly #readWindow: ReadWindow = new ReadWindow();
 
-  mayBegin({ group, write }: OpenRequest): boolean {
+  mayStart({ group, write }: InFlightRequest): boolean {
     if (write) return (this.#reads[group] ?? 0) === 0;
-    return (this.#writes[group] ?? 0) === 0 && this.#readAhead.mayBegin;
+    return (this.#writes[group] ?? 0) === 0 && this.#readWindow.mayStart;
   }
 
   /** Records that a request is sent to its shard. For a read, this may be a repetition. */
-  began({ group, write }: OpenRequest): void {
+  started({ group, write }: InFlightRequest): void {
     const open = write ? this.#writes : this.#reads;
     open[group] = (open[group] ?? 0) + 1;
-    if (!write) this.#readAhead.began();
+    if (!write) this.#readWindow.started();
   }
 
-  answered({ group, write, reply }: OpenRequest): void {
+  completed({ group, write, reply }: InFlightRequest): void {
     const open = write ? this.#writes : this.#reads;
     open[group] = (open[group] as number) - 1;
-    if (!write) this.#readAhead.answered(reply as Reply);
+    if (!write) this.#readWindow.completed(reply as Reply);
   }
 
   /** Records a write that is part of a multi-shard command. No other command runs meanwhile, so it is not counted. */

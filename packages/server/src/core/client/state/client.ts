@@ -1,9 +1,9 @@
 import type { User } from "../../access/index.ts";
 import type { GroupId } from "../../base/index.ts";
 import type { CommandSpec, Later, Reply } from "../../command/index.ts";
-import type { Listener, PushedMessage, Subscriber } from "../../pubsub/index.ts";
-import { type Admission, type InputBudget, RequestParser, type RespVersion } from "../../resp/index.ts";
-import { type ClientSocket, type OpenRequest, ReplyQueue, type RequestOwner, ShardOrder } from "../requests/index.ts";
+import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
+import { type AuthState, type InputBudget, RequestParser, type RespVersion } from "../../resp/index.ts";
+import { type ClientSocket, type InFlightRequest, ReplyQueue, type RequestOwner, ShardOrder } from "../requests/index.ts";
 import { type Backlogs, InputBacklog } from "./input-backlog.ts";
 
 /** A client's queued transaction and watched keys. */
@@ -18,7 +18,7 @@ export interface HeldTransaction {
   /** Makes EXEC fail. Returns false outside a transaction. */
   abort(): boolean;
   /** Discards everything because the node needs the memory. EXEC then fails with an error that says so. */
-  giveUp(): void;
+  evict(): void;
 }
 
 /** A client's memory use and queue lengths. */
@@ -38,19 +38,19 @@ export interface ClientLoad {
   /** The replies that wait for earlier replies. */
   readonly waitingBytes: number;
   /** The number of commands whose replies have not been written. */
-  readonly open: number;
+  readonly pendingReplies: number;
 }
 
 /**
  * The state of one client: its identity, settings, input and replies. Handlers, limits and ACL checks see only this
  * class. The subclass `Connection` adds the behaviour.
  */
-export abstract class Client implements RequestOwner, Listener {
+export abstract class Client implements RequestOwner, PubSubClient {
   readonly id: number;
   /** The client gets MOVED instead of having its commands forwarded, as cluster clients expect. */
   redirect: boolean;
   /** The client connected to the cluster port, where `redirect` is the default. */
-  readonly toCluster: boolean;
+  readonly isOnClusterPort: boolean;
   readonly socket: ClientSocket;
   readonly openedMs: number;
   /** These three are set by CLIENT SETNAME and CLIENT SETINFO. */
@@ -62,7 +62,7 @@ export abstract class Client implements RequestOwner, Listener {
   /** The selected database. */
   database = 0;
   /** The client's last SELECT failed, so commands on keys are rejected (`refusals/database.ts`). */
-  elsewhere = false;
+  selectFailed = false;
   /** The number of failed authentication attempts. */
   authFailures = 0;
   /** The client sent MONITOR. */
@@ -77,7 +77,7 @@ export abstract class Client implements RequestOwner, Listener {
    * The deferred reply that the client waits for. It is cleared on completion, because a reply may be large and the
    * client may then stay idle for a long time.
    */
-  late: Later | undefined;
+  deferredReply: Later | undefined;
   /** Undefined until the first subscription. */
   subscriber: Subscriber | undefined;
   /** Undefined until the first MULTI or WATCH. */
@@ -96,14 +96,14 @@ export abstract class Client implements RequestOwner, Listener {
     socket: ClientSocket,
     redirect: boolean,
     { input, backlogs }: { readonly input: InputBudget; readonly backlogs: Backlogs<Client> },
-    access: Admission & { readonly initial: User | undefined },
+    access: AuthState & { readonly initial: User | undefined },
     openedMs: number,
     nowMs: number,
   ) {
     this.id = id;
     this.socket = socket;
     this.redirect = redirect;
-    this.toCluster = redirect;
+    this.isOnClusterPort = redirect;
     this.openedMs = openedMs;
     this.activeMs = nowMs;
     this.backlog = new InputBacklog(this, backlogs);
@@ -127,7 +127,7 @@ export abstract class Client implements RequestOwner, Listener {
 
   set user(user: User | undefined) {
     this.#user = user;
-    this.parser.stranger = user === undefined;
+    this.parser.unauthenticated = user === undefined;
   }
 
   get isAuthenticated(): boolean {
@@ -136,7 +136,7 @@ export abstract class Client implements RequestOwner, Listener {
 
   /** The deferred reply of the client's blocking command, if any. CLIENT UNBLOCK can end it. */
   get blockedBy(): Later | undefined {
-    return this.late?.unblock === undefined ? undefined : this.late;
+    return this.deferredReply?.unblock === undefined ? undefined : this.deferredReply;
   }
 
   wrote(group: GroupId): void {
@@ -149,12 +149,12 @@ export abstract class Client implements RequestOwner, Listener {
   }
 
   /** Whether the client is expected to be silent, because it uses MONITOR or has subscriptions. */
-  get listens(): boolean {
+  get isListening(): boolean {
     return this.monitors || (this.subscriber !== undefined && this.subscriber.total > 0);
   }
 
   /** Whether input has arrived that has not been parsed into a complete command. */
-  get unfinished(): boolean {
+  get hasPartialInput(): boolean {
     return !this.parser.empty || this.backlog.bytes > 0;
   }
 
@@ -169,7 +169,7 @@ export abstract class Client implements RequestOwner, Listener {
       outputBytes: replies.out.length,
       outputCapacityBytes: replies.out.capacityBytes,
       waitingBytes: replies.waitingBytes,
-      open: replies.length,
+      pendingReplies: replies.length,
     };
   }
 
@@ -178,11 +178,11 @@ export abstract class Client implements RequestOwner, Listener {
   /** Schedules the client to process its input at the end of this event-loop iteration. */
   abstract wake(): void;
   /** Called at the end of an event-loop iteration for which the client was scheduled. */
-  abstract onPassEnd(): void;
+  abstract onIterationEnd(): void;
   /** Sends a pub/sub message. */
   abstract push(message: PushedMessage): void;
   /** Sends output that is not the reply to a command, such as a MONITOR line. */
-  abstract tell(reply: Reply): void;
+  abstract sendUnsolicited(reply: Reply): void;
   /** Accepts no further commands, and closes the connection once all replies are sent. */
   abstract finish(): void;
   /** Closes the connection immediately. Commands in flight still execute, and their replies are discarded. */
@@ -191,8 +191,8 @@ export abstract class Client implements RequestOwner, Listener {
    * Revokes the client's access: no command starts and no read is repeated. The connection closes once the commands in
    * flight have their replies.
    */
-  abstract dismiss(): void;
-  abstract settled(request: OpenRequest): void;
-  abstract retried(request: OpenRequest): void;
-  abstract postponed(request: OpenRequest, bytes: number): void;
+  abstract revokeAccess(): void;
+  abstract onCompleted(request: InFlightRequest): void;
+  abstract onRetried(request: InFlightRequest): void;
+  abstract onPostponed(request: InFlightRequest, bytes: number): void;
 }

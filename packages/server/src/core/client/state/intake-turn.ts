@@ -1,14 +1,14 @@
 /** The number of commands that a connection starts between two checks of the clock. */
-export const COMMANDS_PER_CLOCK_LOOK = 64;
+export const COMMANDS_PER_CLOCK_CHECK = 64;
 /** The length of the time slice, which all clients share. */
-const TURN_MS = 10;
+const TIME_SLICE_MS = 10;
 
 /**
  * Limits how long the node processes client input at a time. One client can deliver a million PINGs in one event-loop
  * iteration, which would delay the replies of all other clients. Each client may start a few commands even after the
  * time slice has ended.
  */
-export class IntakeTurn {
+export class IntakeTimeSlice {
   readonly #nowMs: () => number;
   /** Undefined until a client has sent enough commands for the clock to be checked. */
   #endsMs: number | undefined;
@@ -23,7 +23,7 @@ export class IntakeTurn {
 
   get isOver(): boolean {
     const nowMs = this.#nowMs();
-    this.#endsMs ??= nowMs + TURN_MS;
+    this.#endsMs ??= nowMs + TIME_SLICE_MS;
     return nowMs >= this.#endsMs;
   }
 }

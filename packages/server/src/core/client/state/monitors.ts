@@ -44,7 +44,7 @@ export class Monitors {
     for (const monitor of this.#clients) {
       // A monitor that does not read must not make the node buffer without limit.
       if (monitor.unsentBytes + text.length > MONITOR_OUTPUT_BYTES_MAX) monitor.kill();
-      else monitor.tell({ type: "simple", text });
+      else monitor.sendUnsolicited({ type: "simple", text });
     }
   }
 }

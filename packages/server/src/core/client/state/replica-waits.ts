@@ -2,7 +2,7 @@ import { type GroupId, REQUEST_MS_MAX } from "../../base/index.ts";
 import type { NodeApi, ReplicationProgress } from "../../node/index.ts";
 
 /** The condition of a WAIT: a number of followers in every shard, and optionally the leaders' own disks. */
-export interface Wanted {
+export interface WaitCondition {
   readonly replicas: number;
   readonly leaders: boolean;
 }
@@ -11,7 +11,7 @@ export type WaitDone = (replicas: number, leadersHold: boolean) => void;
 
 /** WAIT or WAITAOF of one connection. */
 export class ReplicaWait {
-  readonly #wanted: Wanted;
+  readonly #condition: WaitCondition;
   readonly #untilMs: number;
   readonly #done: WaitDone;
   /**
@@ -21,15 +21,15 @@ export class ReplicaWait {
   readonly shards: Map<GroupId, { index: number | undefined; holding: number; leaderHolds: boolean }> = new Map();
   over = false;
 
-  constructor(groups: readonly GroupId[], wanted: Wanted, untilMs: number, done: WaitDone) {
+  constructor(groups: readonly GroupId[], wanted: WaitCondition, untilMs: number, done: WaitDone) {
     for (const group of groups) this.shards.set(group, { index: undefined, holding: 0, leaderHolds: false });
-    this.#wanted = wanted;
+    this.#condition = wanted;
     this.#untilMs = untilMs;
     this.#done = done;
   }
 
   /** Records the replication progress that a shard's leader reported. */
-  learn(group: GroupId, held: ReplicasHolding): void {
+  recordProgress(group: GroupId, held: ReplicasHolding): void {
     const shard = this.shards.get(group);
     if (shard === undefined) return;
     // The leader has applied every write that this connection was acknowledged. Later writes are not waited for.
@@ -40,13 +40,13 @@ export class ReplicaWait {
   }
 
   /** Completes the wait if its condition is met or its timeout has passed. */
-  settle(nowMs: number): void {
+  completeIfDue(nowMs: number): void {
     if (this.over) return;
     const shards = [...this.shards.values()];
     const known = shards.every(({ index }) => index !== undefined);
     const least = Math.min(...shards.map(({ holding }) => holding));
     const leadersHold = shards.every(({ leaderHolds }) => leaderHolds);
-    const enough = known && least >= this.#wanted.replicas && (leadersHold || !this.#wanted.leaders);
+    const enough = known && least >= this.#condition.replicas && (leadersHold || !this.#condition.leaders);
     if (nowMs < this.#untilMs && !enough) return;
     this.over = true;
     this.#done(least, leadersHold);
@@ -54,7 +54,7 @@ export class ReplicaWait {
 }
 
 /** A progress query in flight to a shard's leader. */
-interface Question {
+interface ProgressQuery {
   readonly askedMs: number;
   /** The WAITs that began after the query was sent. The response may not cover their writes. */
   readonly next: ReplicaWait[];
@@ -69,7 +69,7 @@ type ReplicaWaitsNode = Pick<NodeApi, "nowMs" | "queryProgress">;
 export class ReplicaWaits {
   readonly #node: ReplicaWaitsNode;
   readonly #waits: Set<ReplicaWait> = new Set();
-  readonly #questions: Map<GroupId, Question> = new Map();
+  readonly #queries: Map<GroupId, ProgressQuery> = new Map();
 
   constructor(node: ReplicaWaitsNode) {
     this.#node = node;
@@ -80,12 +80,12 @@ export class ReplicaWaits {
   }
 
   /** Starts a wait that times out after `forMs`. `done` may be called before this method returns. */
-  begin(groups: readonly GroupId[], wanted: Wanted, forMs: number, done: WaitDone): ReplicaWait {
+  begin(groups: readonly GroupId[], wanted: WaitCondition, forMs: number, done: WaitDone): ReplicaWait {
     const wait = new ReplicaWait(groups, wanted, this.#node.nowMs + forMs, done);
     this.#waits.add(wait);
     for (const group of groups) {
-      const question = this.#questions.get(group);
-      if (question === undefined) this.#ask(group, [wait]);
+      const question = this.#queries.get(group);
+      if (question === undefined) this.#query(group, [wait]);
       else question.next.push(wait);
     }
     return wait;
@@ -101,7 +101,7 @@ export class ReplicaWaits {
     if (this.#waits.size === 0) return;
     const groups = new Map<GroupId, ReplicaWait[]>();
     for (const wait of this.#waits) {
-      wait.settle(nowMs);
+      wait.completeIfDue(nowMs);
       if (wait.over) {
         this.#waits.delete(wait);
         continue;
@@ -113,30 +113,30 @@ export class ReplicaWaits {
       }
     }
     for (const [group, waits] of groups) {
-      const question = this.#questions.get(group);
-      if (question === undefined || nowMs - question.askedMs > REQUEST_MS_MAX) this.#ask(group, waits);
+      const question = this.#queries.get(group);
+      if (question === undefined || nowMs - question.askedMs > REQUEST_MS_MAX) this.#query(group, waits);
     }
   }
 
   /** The response applies only to `waits`, which began before the query. It may not cover the writes of later waits. */
-  #ask(group: GroupId, waits: readonly ReplicaWait[]): void {
-    const question: Question = { askedMs: this.#node.nowMs, next: [] };
-    this.#questions.set(group, question);
-    this.#node.queryProgress(group, (held) => {
-      if (held !== undefined) this.#answered(group, held, waits);
+  #query(group: GroupId, waits: readonly ReplicaWait[]): void {
+    const question: ProgressQuery = { askedMs: this.#node.nowMs, next: [] };
+    this.#queries.set(group, question);
+    this.#node.figures.replicasHolding(group, (held) => {
+      if (held !== undefined) this.#onProgress(group, held, waits);
       // This query timed out, and a newer one has been sent for all waits.
-      if (this.#questions.get(group) !== question) return;
-      this.#questions.delete(group);
+      if (this.#queries.get(group) !== question) return;
+      this.#queries.delete(group);
       const next = question.next.filter((wait) => !wait.over);
-      if (next.length > 0) this.#ask(group, next);
+      if (next.length > 0) this.#query(group, next);
     });
   }
 
-  #answered(group: GroupId, held: ReplicationProgress, waits: readonly ReplicaWait[]): void {
+  #onProgress(group: GroupId, held: ReplicasHolding, waits: readonly ReplicaWait[]): void {
     for (const wait of waits) {
       if (wait.over) continue;
-      wait.learn(group, held);
-      wait.settle(this.#node.nowMs);
+      wait.recordProgress(group, held);
+      wait.completeIfDue(this.#node.nowMs);
       if (wait.over) this.#waits.delete(wait);
     }
   }

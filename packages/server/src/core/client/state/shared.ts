@@ -10,31 +10,31 @@ import { CommandStatistics, CommandTimer, SinceReset, SlowCommands } from "../..
 import type { Client } from "./client.ts";
 import { ClientPause } from "./client-pause.ts";
 import { Backlogs } from "./input-backlog.ts";
-import { IntakeTurn } from "./intake-turn.ts";
+import { IntakeTimeSlice } from "./intake-turn.ts";
 import { Monitors } from "./monitors.ts";
 import { ReplicaWaits } from "./replica-waits.ts";
 
 /** Whether a local command may be expensive, as INFO, COMMAND and CLIENT LIST are. */
-export const isCostly = ({ name, flags }: CommandSpec, pubsub: PubSub): boolean =>
+export const isExpensive = ({ name, flags }: CommandSpec, pubsub: PubSub): boolean =>
   !flags.includes("fast") || (name === "publish" && pubsub.publishIsSlow);
 
 /** The memory budget for the partial commands of all clients. */
 class SharedInput implements InputBudget {
   takenBytes = 0;
 
-  take(bytes: number): boolean {
+  reserve(bytes: number): boolean {
     if (this.takenBytes + bytes > INPUT_BYTES_MAX) return false;
     this.takenBytes += bytes;
     return true;
   }
 
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.takenBytes -= bytes;
   }
 }
 
 /** The state that all clients of a node share: the node, the ACL users, memory budgets and statistics. */
-export class Shared {
+export class SharedState {
   readonly node: NodeApi;
   readonly dispatcher: Dispatcher;
   readonly facts: ServerFacts;
@@ -50,7 +50,7 @@ export class Shared {
   readonly monitors: Monitors = new Monitors();
   readonly pause: ClientPause = new ClientPause();
   readonly waits: ReplicaWaits;
-  readonly turn: IntakeTurn;
+  readonly timeSlice: IntakeTimeSlice;
   /** These counters count from the start of the process. */
   accepted = 0;
   rejected = 0;
@@ -58,12 +58,12 @@ export class Shared {
   inputBytes = 0;
   outputBytes = 0;
   /** The number of requests in flight, including those of clients that have disconnected. */
-  openRequests = 0;
+  requestsInFlight = 0;
   /** The node is shutting down, so connections close when they are idle. */
-  retiring = false;
+  draining = false;
   protected readonly clients: Map<number, Client> = new Map();
   /** The clients that have work to do at the end of this event-loop iteration. */
-  protected listed: Client[] = [];
+  protected scheduled: Client[] = [];
 
   constructor(node: NodeApi, facts: ServerFacts) {
     this.node = node;
@@ -75,7 +75,7 @@ export class Shared {
     this.slow = new SlowCommands(this.settings, () => facts.wallMs());
     this.timer = new CommandTimer(this.statistics, this.slow, () => facts.uptimeMs());
     this.waits = new ReplicaWaits(node);
-    this.turn = new IntakeTurn(() => facts.uptimeMs());
+    this.timeSlice = new IntakeTimeSlice(() => facts.uptimeMs());
     this.dispatcher = new Dispatcher(
       node,
       () => facts.uptimeMs(),
@@ -101,8 +101,8 @@ export class Shared {
   }
 
   /** Schedules the client to run once at the end of this event-loop iteration. */
-  list(client: Client): void {
-    this.listed.push(client);
+  schedule(client: Client): void {
+    this.scheduled.push(client);
   }
 
   /** Ends CLIENT PAUSE. Held commands continue at the end of this event-loop iteration. */
@@ -111,7 +111,7 @@ export class Shared {
   }
 
   /** Stops waiting for the ACL users to load. From now on, unauthenticated clients get replies either way. */
-  stopDeciding(): void {
+  stopAwaitingUsers(): void {
     if (this.access.giveUp()) this.wakeAll();
   }
 
@@ -121,7 +121,7 @@ export class Shared {
   }
 
   /** Counts a rejected command in the statistics, and returns `reply`. */
-  refused(spec: CommandSpec | undefined, reply: Reply): Reply {
+  countRejected(spec: CommandSpec | undefined, reply: Reply): Reply {
     if (spec === undefined) this.statistics.unknown += 1;
     else this.statistics.record(spec, "rejected", 0);
     return reply;

@@ -50,7 +50,7 @@ export function world(options: FakeNodeOptions = {}, facts: Partial<ServerFacts>
   };
 }
 
-/** Small values: from then on it may have as many reads open as commands (`ReadAhead`). */
+/** Small values: from then on it may have as many reads open as commands (`ReadWindow`). */
 export function readBefore(node: FakeNode, client: FakeClient): void {
   node.manual = false;
   for (let replies = 0; replies < 16; replies += 1) client.ask("GET", "none");

@@ -10,26 +10,26 @@ import {
 } from "../../command/index.ts";
 import type { Gate, Turn } from "../../gate/index.ts";
 import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
-import { OpenRequest, type RequestOwner } from "../requests/index.ts";
-import { isHere, type Queued } from "./queued.ts";
+import { InFlightRequest, type RequestOwner } from "../requests/index.ts";
+import { isLocal, type Queued } from "./queued.ts";
 
 /** The local commands have run, but the shard's replies were dropped and the repeated read failed. */
-const ONLY_HERE = errorReply(
+const ONLY_LOCAL_RAN = errorReply(
   "INDETERMINATE",
   "the transaction's server commands, such as PUBLISH, have run, but its reads had to be repeated and failed",
 );
 
 /** An EXEC in flight. It runs the transaction's local commands, and merges their replies with those of the shard. */
-export class ExecRequest extends OpenRequest implements Turn {
+export class ExecRequest extends InFlightRequest implements Turn {
   readonly #user: User;
   readonly #queue: readonly Queued[];
   /** Admission control. Undefined if the local commands are cheap. */
-  readonly #gate: Pick<Gate, "run"> | undefined;
+  readonly #admission: Pick<Gate, "run"> | undefined;
   /** The transaction contains SELECT, so the client's database changes when the request completes. */
   selects = false;
-  #here: readonly Reply[] | undefined;
+  #localReplies: readonly Reply[] | undefined;
   /** The shard's reply, while the local commands wait for admission control. */
-  #ofShard: Reply | undefined;
+  #shardReply: Reply | undefined;
 
   constructor(
     owner: RequestOwner,
@@ -45,7 +45,7 @@ export class ExecRequest extends OpenRequest implements Turn {
     super(owner, spec, [argument], slot, group, spec !== transactions.read, arrivedUs);
     this.#user = user;
     this.#queue = queue;
-    this.#gate = gate;
+    this.#admission = gate;
   }
 
   override get checkedFor(): User {
@@ -58,29 +58,29 @@ export class ExecRequest extends OpenRequest implements Turn {
    */
   override complete(reply: Reply): void {
     // Once the local commands have run, an error that clients retry would make them publish twice.
-    if (reply.type !== "array" || !this.#isItsOwn(reply.items))
-      return super.complete(this.#here?.length ? ONLY_HERE : reply);
+    if (reply.type !== "array" || !this.#matchesQueue(reply.items))
+      return super.complete(this.#localReplies?.length ? ONLY_LOCAL_RAN : reply);
     // A shard completes many transactions at once, so each one's local commands are admitted separately.
-    if (this.#gate === undefined) this.#here ??= answersHere(this.#queue);
-    else this.#here ??= this.#gate.run(this, () => answersHere(this.#queue));
-    if (this.#here === undefined) {
-      this.#ofShard = reply;
+    if (this.#admission === undefined) this.#localReplies ??= runLocalCommands(this.#queue);
+    else this.#localReplies ??= this.#admission.run(this, () => runLocalCommands(this.#queue));
+    if (this.#localReplies === undefined) {
+      this.#shardReply = reply;
       return;
     }
     const calls = this.traced ? scriptCallsOf(reply) : undefined;
-    super.complete(withScriptCalls(merged(this.#queue, reply.items, this.#here), calls));
+    super.complete(withScriptCalls(merged(this.#queue, reply.items, this.#localReplies), calls));
   }
 
   /**
    * With SHERD.ONCE, the client may have reused a sequence number. The shard then returns another transaction's
    * replies.
    */
-  #isItsOwn(ofShard: readonly Reply[]): boolean {
-    return ofShard.length === this.#queue.filter((queued) => !isHere(queued)).length;
+  #matchesQueue(ofShard: readonly Reply[]): boolean {
+    return ofShard.length === this.#queue.filter((queued) => !isLocal(queued)).length;
   }
 
   takeTurn(): boolean {
-    this.complete(this.#ofShard as Reply);
+    this.complete(this.#shardReply as Reply);
     return true;
   }
 
@@ -89,24 +89,24 @@ export class ExecRequest extends OpenRequest implements Turn {
     super.count(statistics, durationUs);
     if (this.reply?.type !== "array" || this.reply.items.length !== this.#queue.length) return;
     for (const [at, queued] of this.#queue.entries()) {
-      if (!isHere(queued)) recordReply(statistics, queued, this.reply.items[at] as Reply, durationUs);
+      if (!isLocal(queued)) recordReply(statistics, queued, this.reply.items[at] as Reply, durationUs);
     }
   }
 }
 
 /** Runs the local commands, and merges their replies with the shard's in the order of the transaction. */
 export const merge = (queue: readonly Queued[], ofShard: readonly Reply[]): Reply =>
-  merged(queue, ofShard, answersHere(queue));
+  merged(queue, ofShard, runLocalCommands(queue));
 
 function merged(queue: readonly Queued[], ofShard: readonly Reply[], here: readonly Reply[]): Reply {
   let [nextOfShard, nextHere] = [0, 0];
   const items = queue.map((queued) => {
-    if (isHere(queued)) nextHere += 1;
+    if (isLocal(queued)) nextHere += 1;
     else nextOfShard += 1;
-    return (isHere(queued) ? here[nextHere - 1] : ofShard[nextOfShard - 1]) as Reply;
+    return (isLocal(queued) ? here[nextHere - 1] : ofShard[nextOfShard - 1]) as Reply;
   });
   return { type: "array", items };
 }
 
 /** Runs the local commands. */
-const answersHere = (queue: readonly Queued[]): Reply[] => queue.filter(isHere).map(({ answer }) => answer());
+const runLocalCommands = (queue: readonly Queued[]): Reply[] => queue.filter(isLocal).map(({ run: answer }) => answer());

@@ -10,5 +10,5 @@
  */
 
 export { ExecRequest } from "./exec-request.ts";
-export { TRANSACTION_NODE_ANSWERS_MAX, Transactions } from "./transactions.ts";
+export { TRANSACTION_LOCAL_COMMANDS_MAX, Transactions } from "./transactions.ts";
 export { WatchRequest } from "./watches.ts";

@@ -21,12 +21,12 @@ import {
   transactions,
 } from "../../command/index.ts";
 import type { InputBudget } from "../../resp/index.ts";
-import { CostlyAnswers, type Queued } from "./queued.ts";
+import { LocalCommandBudget, type Queued } from "./queued.ts";
 
 /** The memory that a queued argument of a local command takes in addition to its bytes. */
 export const TRANSACTION_ARGUMENT_OVERHEAD_BYTES = 100;
 
-export const NO_ROOM: ErrorReply = err("the node's memory for client input is full; try again");
+export const INPUT_MEMORY_FULL: ErrorReply = err("the node's memory for client input is full; try again");
 export const TOO_LARGE: ErrorReply = err(
   `the transaction is too large: at most ${TRANSACTION_COMMANDS_MAX} commands and ${TRANSACTION_BYTES_MAX} bytes are allowed`,
 );
@@ -35,7 +35,7 @@ export const TOO_LARGE: ErrorReply = err(
  * The location of a command's first key. `key` is undefined for a script without keys, which runs where the other keys
  * are.
  */
-interface Place {
+interface KeyLocation {
   readonly key: Uint8Array | undefined;
   readonly slot: Slot;
   readonly group: GroupId;
@@ -51,20 +51,20 @@ export class Multi {
   /** The estimated cost of the queued commands. */
   costs: CostsTogether = new CostsTogether(true);
   queue: Queued[] = [];
-  readonly costly: CostlyAnswers;
+  readonly localBudget: LocalCommandBudget;
   /** SELECT is among the queued commands. */
   selects = false;
   /** The memory that the queued commands have reserved from the shared input budget. */
   takenBytes = 0;
   /** The number of queued local commands without the `fast` flag. Their replies may be large. */
-  limited = 0;
+  expensiveLocalCount = 0;
   /** A command could not be queued, so EXEC will fail. */
   aborted = false;
   /** The internal command as which the shard executes the transaction. */
   spec: CommandSpec = transactions.read;
-  at: Place | undefined;
+  location: KeyLocation | undefined;
   /** The error for EXEC if the keys span more slots or shards than the client may use. */
-  crossing: Reply | undefined;
+  crossSlotError: Reply | undefined;
   readonly #input: InputBudget;
   readonly #shardOf: ShardOf | undefined;
 
@@ -79,7 +79,7 @@ export class Multi {
     this.database = database;
     this.#shardOf = shardOf;
     this.#input = input;
-    this.costly = new CostlyAnswers(nowMs);
+    this.localBudget = new LocalCommandBudget(nowMs);
   }
 
   /** Discards the queued commands, and makes EXEC fail. */
@@ -89,43 +89,43 @@ export class Multi {
     this.encoder = new TransactionEncoder();
     this.costs = new CostsTogether(true);
     this.queue = [];
-    this.limited = 0;
+    this.expensiveLocalCount = 0;
   }
 
   /** Releases the reserved memory. */
   end(): void {
-    this.#input.give(this.takenBytes);
+    this.#input.release(this.takenBytes);
     this.takenBytes = 0;
   }
 
   /** Queues a command for the shard, or returns an error. */
-  add(spec: CommandSpec, args: readonly Uint8Array[], place: Place): ErrorReply | undefined {
+  add(spec: CommandSpec, args: readonly Uint8Array[], place: KeyLocation): ErrorReply | undefined {
     const refusal = this.#take(args, 0, spec);
     if (refusal !== undefined || this.aborted) return refusal;
     if (spec.flags.includes("denyoom")) this.spec = transactions.grow;
     else if (spec.flags.includes("write") && this.spec === transactions.read) this.spec = transactions.write;
     if (!this.encoder.add(spec.opcode, args, databaseOf(place.slot))) return TOO_LARGE;
     this.costs.add(spec, args);
-    this.place(place);
+    this.addLocation(place);
     return undefined;
   }
 
   /** Queues a local command, or returns an error. */
-  addHere(args: readonly Uint8Array[], answer: () => Reply): ErrorReply | undefined {
-    return this.#take(args, TRANSACTION_ARGUMENT_OVERHEAD_BYTES, { answer });
+  addLocal(args: readonly Uint8Array[], answer: () => Reply): ErrorReply | undefined {
+    return this.#take(args, TRANSACTION_ARGUMENT_OVERHEAD_BYTES, { run: answer });
   }
 
   /**
    * Records that the transaction has keys at this location. The request carries the database of the first key. Other
    * databases are encoded with their commands.
    */
-  place(place: Place): void {
-    const { at } = this;
-    if (at?.key === undefined) this.at = place;
+  addLocation(place: KeyLocation): void {
+    const { location: at } = this;
+    if (at?.key === undefined) this.location = place;
     if (at?.key === undefined || place.key === undefined) return;
     if (hashSlotOf(place.slot) === hashSlotOf(at.slot) && !saysAnySlots(place.slot)) return;
-    this.crossing ??= apart({ key: at.key, slot: at.slot }, { key: place.key, slot: place.slot }, this.#shardOf);
-    this.at = { ...at, slot: inAnySlots(at.slot) };
+    this.crossSlotError ??= apart({ key: at.key, slot: at.slot }, { key: place.key, slot: place.slot }, this.#shardOf);
+    this.location = { ...at, slot: inAnySlots(at.slot) };
   }
 
   #take(args: readonly Uint8Array[], overheadBytes: number, queued: Queued): ErrorReply | undefined {
@@ -136,7 +136,7 @@ export class Multi {
     if (this.takenBytes + bytes > TRANSACTION_BYTES_MAX || this.queue.length >= TRANSACTION_COMMANDS_MAX) {
       return TOO_LARGE;
     }
-    if (!this.#input.take(bytes)) return NO_ROOM;
+    if (!this.#input.reserve(bytes)) return INPUT_MEMORY_FULL;
     this.takenBytes += bytes;
     this.queue.push(queued);
     return undefined;

@@ -5,31 +5,31 @@ const MIB = 1024 * 1024;
  * The maximum total size of the replies to expensive local commands in one EXEC. A short command can produce a large
  * reply.
  */
-export const TRANSACTION_NODE_ANSWERS_BYTES_MAX: number = 8 * MIB;
+export const TRANSACTION_LOCAL_REPLY_BYTES_MAX: number = 8 * MIB;
 /**
  * The maximum total run time of the expensive local commands in one EXEC. It is shorter than an election timeout. An
  * application's commands take a few milliseconds.
  */
-export const TRANSACTION_NODE_ANSWERS_MS_MAX = 200;
+export const TRANSACTION_LOCAL_MS_MAX = 200;
 
 /** A queued local command. */
-export interface QueuedHere {
-  readonly answer: () => Reply;
+export interface QueuedLocal {
+  readonly run: () => Reply;
 }
 
 /** A queued command: either the spec of a command for the shard, or a local command. */
-export type Queued = CommandSpec | QueuedHere;
+export type Queued = CommandSpec | QueuedLocal;
 
-export const isHere = (queued: Queued): queued is QueuedHere => "answer" in queued;
+export const isLocal = (queued: Queued): queued is QueuedLocal => "answer" in queued;
 
 /** The shard has already executed its part by then, so only the individual command can fail. */
 const NOT_RUN = err(
-  `not run: the earlier server commands of this transaction, such as INFO, returned more than ${TRANSACTION_NODE_ANSWERS_BYTES_MAX} bytes ` +
-    `or took more than ${TRANSACTION_NODE_ANSWERS_MS_MAX} ms; send this command separately`,
+  `not run: the earlier server commands of this transaction, such as INFO, returned more than ${TRANSACTION_LOCAL_REPLY_BYTES_MAX} bytes ` +
+    `or took more than ${TRANSACTION_LOCAL_MS_MAX} ms; send this command separately`,
 );
 
 /** The size and time budget for the expensive local commands of one transaction, which block the event loop. */
-export class CostlyAnswers {
+export class LocalCommandBudget {
   #bytes = 0;
   #ms = 0;
   readonly #nowMs: () => number;
@@ -38,8 +38,8 @@ export class CostlyAnswers {
     this.#nowMs = nowMs;
   }
 
-  give(answer: () => Reply): Reply {
-    if (this.#bytes > TRANSACTION_NODE_ANSWERS_BYTES_MAX || this.#ms > TRANSACTION_NODE_ANSWERS_MS_MAX) return NOT_RUN;
+  run(answer: () => Reply): Reply {
+    if (this.#bytes > TRANSACTION_LOCAL_REPLY_BYTES_MAX || this.#ms > TRANSACTION_LOCAL_MS_MAX) return NOT_RUN;
     const beganMs = this.#nowMs();
     const reply = answer();
     this.#ms += this.#nowMs() - beganMs;

@@ -11,10 +11,10 @@ import {
 import { errorReply, OK } from "../../command/index.ts";
 import { FakeClient, type Shown } from "../testing/fake-client.ts";
 import { fieldsOf, world } from "../testing/world.ts";
-import { CLIENTS_CHECK_MS, CLIENTS_SHORT_PART } from "../upkeep.ts";
+import { CLIENTS_CHECK_MS, SCARCITY_THRESHOLD } from "../upkeep.ts";
 import { TRANSACTION_ARGUMENT_OVERHEAD_BYTES } from "./multi.ts";
-import { TRANSACTION_NODE_ANSWERS_BYTES_MAX } from "./queued.ts";
-import { TRANSACTION_NODE_ANSWERS_MAX } from "./transactions.ts";
+import { TRANSACTION_LOCAL_REPLY_BYTES_MAX } from "./queued.ts";
+import { TRANSACTION_LOCAL_COMMANDS_MAX } from "./transactions.ts";
 
 const ABORTED = "-EXECABORT Transaction discarded because of previous errors.";
 
@@ -264,7 +264,7 @@ test("commands behind MULTI that the node answers itself are limited when they a
   const { node, client } = world();
   client.ask("MULTI");
   client.ask("SET", "k", "v");
-  client.pipeline(...Array.from({ length: TRANSACTION_NODE_ANSWERS_MAX }, () => ["COMMAND", "COUNT"]));
+  client.pipeline(...Array.from({ length: TRANSACTION_LOCAL_COMMANDS_MAX }, () => ["COMMAND", "COUNT"]));
   expect(new Set(client.take())).toEqual(new Set(["QUEUED"]));
   expect(client.ask("PING")).toBe("QUEUED");
   expect(client.ask("INFO")).toMatch(/^-ERR the transaction is too large: at most 128 server commands/);
@@ -305,7 +305,7 @@ test("large answers of the node in one EXEC: those beyond the limit are not run 
   client.ask("PUBLISH", "none", "x");
   client.ask("GET", "k");
   const replies = client.ask("EXEC") as Shown[];
-  const answered = Math.ceil(TRANSACTION_NODE_ANSWERS_BYTES_MAX / 1_000 / (CHANNEL_BYTES_MAX + 32));
+  const answered = Math.ceil(TRANSACTION_LOCAL_REPLY_BYTES_MAX / 1_000 / (CHANNEL_BYTES_MAX + 32));
   expect(replies.slice(1, 21).map((reply) => Array.isArray(reply))).toEqual(
     Array.from({ length: 20 }, (_, at) => at < answered),
   );
@@ -388,14 +388,14 @@ test("watched keys count as input of the node until they are not watched any mor
   gone.ask("WATCH", key);
   gone.connection.onClose();
   expect(connections.input.takenBytes).toBe(0);
-  connections.input.take(INPUT_BYTES_MAX);
+  connections.input.reserve(INPUT_BYTES_MAX);
   expect(client.ask("WATCH", key)).toMatch(/^-ERR the node's memory for client input is full/);
 });
 
 test("transactions that idle with most of the node's memory for input are given up, the largest first", () => {
   const { connections, client, another, after } = world();
-  const others = INPUT_BYTES_MAX * CLIENTS_SHORT_PART - 30_000;
-  connections.input.take(others);
+  const others = INPUT_BYTES_MAX * SCARCITY_THRESHOLD - 30_000;
+  connections.input.reserve(others);
   client.ask("MULTI");
   client.ask("SET", "k", "x".repeat(10_000));
   const [large, watching] = [another(), another()];
@@ -409,7 +409,7 @@ test("transactions that idle with most of the node's memory for input are given 
   expect(client.ask("EXEC")).toEqual(["OK"]);
   expect(connections.input.takenBytes).toBe(others + 10 * (1_000 + TRANSACTION_ARGUMENT_OVERHEAD_BYTES));
   // Whoever watched must not write as if nothing had changed.
-  connections.input.take(30_000);
+  connections.input.reserve(30_000);
   after(CLIENTS_CHECK_MS);
   expect(connections.input.takenBytes).toBe(others + 30_000);
   watching.ask("MULTI");
@@ -423,7 +423,7 @@ test("transactions that idle with most of the node's memory for input are given 
 test("small transactions are not given up when others take the memory for input", () => {
   const { connections, client, after } = world();
   client.ask("WATCH", "k");
-  connections.input.take(INPUT_BYTES_MAX * CLIENTS_SHORT_PART);
+  connections.input.reserve(INPUT_BYTES_MAX * SCARCITY_THRESHOLD);
   after(CLIENTS_CHECK_MS);
   client.ask("MULTI");
   expect(client.ask("EXEC")).toEqual([]);

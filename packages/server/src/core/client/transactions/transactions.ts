@@ -17,27 +17,27 @@ import {
 } from "../../command/index.ts";
 import { withAclRules } from "../../dispatch/index.ts";
 import { movedTo } from "../../node/index.ts";
-import type { LocalAnswers } from "../answers/index.ts";
+import type { LocalCommands } from "../answers/index.ts";
 import {
-  databaseWanted,
+  parseDatabase,
   discardedBecauseOf,
-  LOADED_SINCE,
-  misnamed,
+  MULTI_WHILE_LOADING,
+  subcommandOrArityError,
   RULES_CHANGED,
-  unknownOrRefused,
+  unknownCommandError,
 } from "../refusals/index.ts";
-import { LateReply, type OpenRequest } from "../requests/index.ts";
-import { type Client, type HeldTransaction, isCostly, type Shared } from "../state/index.ts";
+import { DeferredReply, type InFlightRequest } from "../requests/index.ts";
+import { type Client, type HeldTransaction, isExpensive, type SharedState } from "../state/index.ts";
 import { ExecRequest, merge } from "./exec-request.ts";
 import { Multi, TOO_LARGE } from "./multi.ts";
-import { isHere } from "./queued.ts";
+import { isLocal } from "./queued.ts";
 import { Watches } from "./watches.ts";
 
 /**
  * The maximum number of local commands without the `fast` flag (INFO, COMMAND, CLUSTER SLOTS) in one transaction. EXEC
  * runs them without yielding. Applications send one or two.
  */
-export const TRANSACTION_NODE_ANSWERS_MAX = 128;
+export const TRANSACTION_LOCAL_COMMANDS_MAX = 128;
 
 const QUEUED: Reply = { type: "simple", text: "QUEUED" };
 const ABORTED = errorReply("EXECABORT", "Transaction discarded because of previous errors.");
@@ -45,15 +45,15 @@ const NOT_INSIDE = err("Command not allowed inside a transaction");
 /** This is Redis' error: SUBSCRIBE may be used in a transaction, but SSUBSCRIBE may not. */
 const SSUBSCRIBE_INSIDE = err("SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
 const TOO_MANY_FOR_NODE = err(
-  `the transaction is too large: at most ${TRANSACTION_NODE_ANSWERS_MAX} server commands such as INFO are allowed, ` +
+  `the transaction is too large: at most ${TRANSACTION_LOCAL_COMMANDS_MAX} server commands such as INFO are allowed, ` +
     "not counting fast ones such as PING",
 );
-const GIVEN_UP = errorReply(
+const EVICTED = errorReply(
   "EXECABORT",
   "Transaction discarded: the node needed the memory of its queued commands and watched keys for other clients. Try again",
 );
 /** Commands that close or reset the connection run immediately instead of being queued. */
-const AT_ONCE: ReadonlySet<string> = new Set(["quit", "reset"]);
+const NEVER_QUEUED: ReadonlySet<string> = new Set(["quit", "reset"]);
 
 /**
  * MULTI, EXEC, DISCARD, WATCH and UNWATCH of one connection. EXEC sends the queued commands to their shard as one
@@ -61,18 +61,18 @@ const AT_ONCE: ReadonlySet<string> = new Set(["quit", "reset"]);
  */
 export class Transactions implements HeldTransaction {
   readonly #client: Client;
-  readonly #shared: Shared;
-  readonly #answers: LocalAnswers;
+  readonly #shared: SharedState;
+  readonly #localCommands: LocalCommands;
   readonly #shardOf: ShardOf | undefined;
   readonly #watches: Watches;
   #multi: Multi | undefined;
   /** The node discarded the queued commands and watched keys, and the client has not been told yet. */
-  #givenUp = false;
+  #evicted = false;
 
-  constructor(client: Client, shared: Shared, answers: LocalAnswers) {
+  constructor(client: Client, shared: SharedState, answers: LocalCommands) {
     this.#client = client;
     this.#shared = shared;
-    this.#answers = answers;
+    this.#localCommands = answers;
     this.#shardOf = shared.dispatcher.shardLookupFor(client);
     this.#watches = new Watches(shared.input, this.#shardOf);
   }
@@ -82,14 +82,14 @@ export class Transactions implements HeldTransaction {
     this.#watches.end();
     this.#multi?.end();
     this.#multi = undefined;
-    this.#givenUp = false;
+    this.#evicted = false;
   }
 
   /** Discards everything because the node needs the memory. EXEC then fails with an error that says so. */
-  giveUp(): void {
+  evict(): void {
     this.abort();
     this.#watches.end();
-    this.#givenUp = true;
+    this.#evicted = true;
   }
 
   /** The number of commands queued since MULTI, or -1 outside a transaction. */
@@ -98,10 +98,10 @@ export class Transactions implements HeldTransaction {
   }
 
   /** Whether the transaction has local commands that may be expensive, so that EXEC needs admission control. */
-  get isCostlyHere(): boolean {
+  get hasExpensiveLocalCommands(): boolean {
     const multi = this.#multi;
     if (multi === undefined) return false;
-    return multi.limited > 0 || (this.#shared.pubsub.publishIsSlow && multi.queue.some(isHere));
+    return multi.expensiveLocalCount > 0 || (this.#shared.pubsub.publishIsSlow && multi.queue.some(isLocal));
   }
 
   /** The memory of the queued commands and the watched keys. */
@@ -110,8 +110,8 @@ export class Transactions implements HeldTransaction {
   }
 
   /** Whether EXEC will send a request to a shard. */
-  get asksShard(): boolean {
-    return this.#multi?.at !== undefined || this.#watches.first !== undefined;
+  get needsShard(): boolean {
+    return this.#multi?.location !== undefined || this.#watches.first !== undefined;
   }
 
   get watched(): number {
@@ -125,7 +125,7 @@ export class Transactions implements HeldTransaction {
   }
 
   /** Handles one of the five transaction commands. Returns undefined if the command must wait for an earlier WATCH. */
-  take(spec: CommandSpec, args: readonly Uint8Array[]): Reply | OpenRequest | undefined {
+  handle(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
     if (spec.name === "exec") return this.#exec(spec, args);
     if (!arityFits(spec, args.length)) return this.#refuse(wrongArity(spec.name));
     switch (spec.name) {
@@ -149,8 +149,8 @@ export class Transactions implements HeldTransaction {
   queue(spec: CommandSpec | undefined, name: Uint8Array, args: readonly Uint8Array[]): Reply | undefined {
     const multi = this.#multi;
     if (multi === undefined) return undefined;
-    if (spec === undefined) return this.#refuse(unknownOrRefused(name, args));
-    if (AT_ONCE.has(spec.name)) return undefined;
+    if (spec === undefined) return this.#refuse(unknownCommandError(name, args));
+    if (NEVER_QUEUED.has(spec.name)) return undefined;
     if (spec.family === "transactions" && spec.name !== "unwatch") return undefined;
     if (!arityFits(spec, args.length)) return this.#refuse(wrongArity(spec.name));
     const refusal = spec.opcode === 0 ? this.#queueLocal(multi, spec, args) : this.#queueForShard(multi, spec, args);
@@ -165,11 +165,11 @@ export class Transactions implements HeldTransaction {
   #queueLocal(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
     const own = args.map((arg) => arg.slice());
     // A queued UNWATCH has no effect, because EXEC checks the watched keys first.
-    if (spec.name === "unwatch") return multi.addHere(own, () => OK);
+    if (spec.name === "unwatch") return multi.addLocal(own, () => OK);
     // Reject an invalid SELECT now. If it failed during EXEC, the commands after it would run on the wrong database.
-    const wanted = spec.name === "select" ? databaseWanted(own[0] as Uint8Array) : undefined;
-    const refusal = misnamed(spec, own) ?? (typeof wanted === "number" ? undefined : wanted);
-    if (refusal !== undefined) return this.#shared.refused(spec, refusal);
+    const wanted = spec.name === "select" ? parseDatabase(own[0] as Uint8Array) : undefined;
+    const refusal = subcommandOrArityError(spec, own) ?? (typeof wanted === "number" ? undefined : wanted);
+    if (refusal !== undefined) return this.#shared.countRejected(spec, refusal);
     if (typeof wanted === "number") {
       multi.database = wanted;
       multi.selects = true;
@@ -177,27 +177,27 @@ export class Transactions implements HeldTransaction {
     // Some `noscript` commands change the protocol, which must not happen in the middle of an array reply.
     const named = own[0] === undefined ? undefined : findSubcommand(spec, own[0]);
     const { flags, waits } = named ?? spec;
-    if (spec.name === "ssubscribe") return multi.addHere(own, () => SSUBSCRIBE_INSIDE);
+    if (spec.name === "ssubscribe") return multi.addLocal(own, () => SSUBSCRIBE_INSIDE);
     if ((flags.includes("noscript") && spec.family !== "pubsub") || waits === true) return NOT_INSIDE;
     const limited = !flags.includes("fast");
-    if (limited && multi.limited >= TRANSACTION_NODE_ANSWERS_MAX) return TOO_MANY_FOR_NODE;
-    const { costly } = multi;
+    if (limited && multi.expensiveLocalCount >= TRANSACTION_LOCAL_COMMANDS_MAX) return TOO_MANY_FOR_NODE;
+    const { localBudget: costly } = multi;
     const answer = (): Reply => {
-      const reply = this.#answers.answer(spec, own, this.#client);
-      assert(!(reply instanceof LateReply), "only commands that `waits` are answered later");
+      const reply = this.#localCommands.execute(spec, own, this.#client);
+      assert(!(reply instanceof DeferredReply), "only commands that `waits` are answered later");
       return reply;
     };
     // The cost is decided at EXEC, because the cost of PUBLISH depends on the pattern subscriptions at that time.
-    const inTurn = (): Reply => (isCostly(named ?? spec, this.#shared.pubsub) ? costly.give(answer) : answer());
-    const notAdded = multi.addHere(own, inTurn);
-    if (limited && notAdded === undefined) multi.limited += 1;
+    const inTurn = (): Reply => (isExpensive(named ?? spec, this.#shared.pubsub) ? costly.run(answer) : answer());
+    const notAdded = multi.addLocal(own, inTurn);
+    if (limited && notAdded === undefined) multi.expensiveLocalCount += 1;
     return notAdded;
   }
 
   #queueForShard(multi: Multi, spec: CommandSpec, args: readonly Uint8Array[]): Reply | undefined {
     // As in Redis, invalid arguments fail only this command, at EXEC. The other commands still run.
     const refused = checkArguments(spec, args, LEVEL_NEWEST);
-    if (refused !== undefined) return multi.addHere(args, () => this.#shared.refused(spec, refused));
+    if (refused !== undefined) return multi.addLocal(args, () => this.#shared.countRejected(spec, refused));
     const { node, dispatcher } = this.#shared;
     const slot = dispatcher.routeToOneShard(spec, args, multi.database, this.#shardOf);
     if (typeof slot !== "number") return slot;
@@ -212,42 +212,42 @@ export class Transactions implements HeldTransaction {
     return multi.add(script?.spec ?? spec, script?.args ?? args, place);
   }
 
-  #watch(args: readonly Uint8Array[]): Reply | OpenRequest | undefined {
+  #watch(args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
     if (this.#multi !== undefined) return err("WATCH inside MULTI is not allowed");
     const { database } = this.#client;
     const slot = this.#shared.dispatcher.routeToOneShard(transactions.watch, args, database, this.#shardOf);
     if (typeof slot !== "number") return slot;
     const refusal = this.#watches.conflict(args, slot);
     // An earlier WATCH that is still in flight may fail, and then this WATCH no longer conflicts with it.
-    if (refusal !== undefined) return this.#watches.awaited ? undefined : refusal;
+    if (refusal !== undefined) return this.#watches.isInFlight ? undefined : refusal;
     const group = this.#shared.node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;
     return this.#watches.add(this.#client, args, slot, group, this.#shared.timer.arrivalUs());
   }
 
-  #exec(spec: CommandSpec, args: readonly Uint8Array[]): Reply | OpenRequest | undefined {
+  #exec(spec: CommandSpec, args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
     if (!arityFits(spec, args.length)) {
       this.end();
       return discardedBecauseOf(wrongArity(spec.name));
     }
     const multi = this.#multi;
     if (multi === undefined) return err("EXEC without MULTI");
-    if (this.#watches.awaited) return undefined;
-    const { versions, untilMs, places } = this.#watches;
-    const givenUp = this.#givenUp;
-    const gate = this.isCostlyHere ? this.#shared.node.gate : undefined;
+    if (this.#watches.isInFlight) return undefined;
+    const { versions, untilMs, locations: places } = this.#watches;
+    const givenUp = this.#evicted;
+    const gate = this.hasExpensiveLocalCommands ? this.#shared.node.gate : undefined;
     this.end();
-    if (givenUp) return GIVEN_UP;
+    if (givenUp) return EVICTED;
     if (multi.aborted) return ABORTED;
-    if (multi.user === undefined) return LOADED_SINCE;
+    if (multi.user === undefined) return MULTI_WHILE_LOADING;
     // The commands were checked when they were queued, against ACL rules that have changed since.
     if (multi.user !== this.#client.user) return RULES_CHANGED;
-    for (const place of places) multi.place(place);
-    if (multi.crossing !== undefined) return multi.crossing;
-    if (multi.at === undefined) return merge(multi.queue, []);
+    for (const place of places) multi.addLocation(place);
+    if (multi.crossSlotError !== undefined) return multi.crossSlotError;
+    if (multi.location === undefined) return merge(multi.queue, []);
     const argument = multi.encoder.finish(versions, untilMs);
     if (argument.length > TRANSACTION_BYTES_MAX) return TOO_LARGE;
-    const { user, spec: shardSpec, at, queue } = multi;
+    const { user, spec: shardSpec, location: at, queue } = multi;
     // Reuse the cost estimate, to avoid a second scan of possibly thousands of commands.
     const commands = shardSpec.commandsIn?.([argument]);
     if (commands !== undefined) commands.costs = multi.costs;

@@ -13,14 +13,14 @@ import {
   type Watched,
 } from "../../command/index.ts";
 import type { InputBudget } from "../../resp/index.ts";
-import { OpenRequest, type RequestOwner } from "../requests/index.ts";
-import { NO_ROOM, TRANSACTION_ARGUMENT_OVERHEAD_BYTES } from "./multi.ts";
+import { InFlightRequest, type RequestOwner } from "../requests/index.ts";
+import { INPUT_MEMORY_FULL, TRANSACTION_ARGUMENT_OVERHEAD_BYTES } from "./multi.ts";
 
 const TOO_MANY_WATCHED = err(`at most ${TRANSACTION_WATCHED_MAX} keys may be watched at a time`);
 const WATCH = commandByName(utf8Bytes("watch")) as CommandSpec;
 
 /** A WATCH in flight. The shard replies with the keys' versions, and the client gets OK. */
-export class WatchRequest extends OpenRequest {
+export class WatchRequest extends InFlightRequest {
   /** The keys with their versions. Undefined until the shard has replied. */
   watched: readonly Watched[] | undefined;
   /** When a field of one of the keys expires. It is infinite if none does. */
@@ -48,7 +48,7 @@ export class WatchRequest extends OpenRequest {
   }
 
   /** Cancels a WATCH that was rejected before it was sent to the shard. */
-  giveUp(): void {
+  cancel(): void {
     this.#watches.forget(this);
   }
 
@@ -99,7 +99,7 @@ export class Watches {
   }
 
   /** Whether a WATCH is still in flight. */
-  get awaited(): boolean {
+  get isInFlight(): boolean {
     return this.#requests.some(({ watched }) => watched === undefined);
   }
 
@@ -114,7 +114,7 @@ export class Watches {
   }
 
   /** The location of the first key of each WATCH. */
-  get places(): (KeyPlace & { readonly group: GroupId })[] {
+  get locations(): (KeyPlace & { readonly group: GroupId })[] {
     return this.#requests.map(({ args, slot, group }) => ({ key: args[0] as Uint8Array, slot, group }));
   }
 
@@ -136,7 +136,7 @@ export class Watches {
     arrivedUs: number,
   ): WatchRequest | ErrorReply {
     const bytes = args.reduce((sum, arg) => sum + arg.length + TRANSACTION_ARGUMENT_OVERHEAD_BYTES, 0);
-    if (!this.#input.take(bytes)) return NO_ROOM;
+    if (!this.#input.reserve(bytes)) return INPUT_MEMORY_FULL;
     const keys = args.map((arg) => arg.slice());
     const request = new WatchRequest(owner, keys, bytes, slot, group, arrivedUs, this);
     this.#requests.push(request);
@@ -149,11 +149,11 @@ export class Watches {
     // UNWATCH may have arrived before the shard's reply.
     if (at < 0) return;
     this.#requests.splice(at, 1);
-    this.#input.give(refused.bytes);
+    this.#input.release(refused.bytes);
   }
 
   end(): void {
-    this.#input.give(this.bytes);
+    this.#input.release(this.bytes);
     this.#requests = [];
   }
 }

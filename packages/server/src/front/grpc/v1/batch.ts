@@ -1,10 +1,10 @@
 import { status } from "@grpc/grpc-js";
 import { err } from "../../../core/command/index.ts";
 import type { AnyCall, Calls } from "../calls.ts";
-import { BATCH_AT_ONCE_MAX, BATCH_VALUES_BYTES_MAX } from "../limits.ts";
+import { BATCH_IN_FLIGHT_MAX, BATCH_VALUES_BYTES_MAX } from "../limits.ts";
 import { type Failure, failureOf } from "./failure.ts";
 import { OPERATIONS, type Operation } from "./operations.ts";
-import { operate, type Running, type Waiting, wordOf } from "./outcome.ts";
+import { operate, type RunningCall, type OutcomeReceiver, resultOfFailure } from "./outcome.ts";
 
 type Kind = keyof typeof OPERATIONS;
 /** The message `sherd.v1.Operation`. `kind` names the field that is set. */
@@ -27,7 +27,7 @@ const NO_TIME: Failure = {
   reason: "",
   details: "the call's deadline passed before this operation started; nothing was done",
 };
-const NO_ROOM: Failure = {
+const VALUES_TOO_LARGE: Failure = {
   code: status.RESOURCE_EXHAUSTED,
   reason: "",
   details: `a batch returns at most ${BATCH_VALUES_BYTES_MAX} bytes of values; get this value in another call`,
@@ -38,9 +38,9 @@ export class Batch {
   readonly #calls: Calls;
   readonly #call: AnyCall;
   readonly #operations: readonly OperationMessage[];
-  readonly #done: Waiting<BatchReply>["done"];
+  readonly #done: OutcomeReceiver<BatchReply>["done"];
   readonly #results: Result[] = [];
-  readonly #running = new Set<Running>();
+  readonly #running = new Set<RunningCall>();
   /** The one-word result of the first failure, or `ok`. */
   #result = "ok";
   #begun = 0;
@@ -48,12 +48,12 @@ export class Batch {
   #valuesBytes = 0;
   #beginning = false;
 
-  constructor(calls: Calls, call: AnyCall, operations: readonly OperationMessage[], done: Waiting<BatchReply>["done"]) {
+  constructor(calls: Calls, call: AnyCall, operations: readonly OperationMessage[], done: OutcomeReceiver<BatchReply>["done"]) {
     this.#calls = calls;
     this.#call = call;
     this.#operations = operations;
     this.#done = done;
-    this.#go();
+    this.#startMore();
   }
 
   /** Abandons the operations in flight because the client has cancelled. No further operation starts. */
@@ -64,10 +64,10 @@ export class Batch {
   /**
    * Starts further operations. One that completes synchronously re-enters this method, so a flag prevents recursion.
    */
-  #go(): void {
+  #startMore(): void {
     if (this.#beginning) return;
     this.#beginning = true;
-    while (this.#begun < this.#operations.length && this.#begun - this.#ended < BATCH_AT_ONCE_MAX) {
+    while (this.#begun < this.#operations.length && this.#begun - this.#ended < BATCH_IN_FLIGHT_MAX) {
       this.#begun += 1;
       this.#begin(this.#begun - 1);
     }
@@ -80,13 +80,13 @@ export class Batch {
     const { kind } = message;
     if (kind === undefined) return this.#end(at, failureOf(NOTHING, false));
     if (this.#calls.timeoutOf(this.#call) === 0) return this.#end(at, NO_TIME);
-    let running: Running | undefined;
+    let running: RunningCall | undefined;
     const end = (result: Failure | Result): void => {
       if (running !== undefined) this.#running.delete(running);
       this.#end(at, result);
     };
     running = operate(this.#calls, this.#call, OPERATIONS[kind] as Operation<unknown, object>, message[kind], {
-      done: (reply) => end(this.#hasRoomFor(reply) ? { [kind]: reply } : NO_ROOM),
+      done: (reply) => end(this.#hasRoomFor(reply) ? { [kind]: reply } : VALUES_TOO_LARGE),
       failed: end,
     });
     if (running !== undefined) this.#running.add(running);
@@ -103,11 +103,11 @@ export class Batch {
     if ("code" in result) {
       const { code, reason, details } = result;
       this.#results[at] = { error: { code, reason, message: details } };
-      if (this.#result === "ok") this.#result = wordOf(result);
+      if (this.#result === "ok") this.#result = resultOfFailure(result);
     } else {
       this.#results[at] = result;
     }
     this.#ended += 1;
-    this.#go();
+    this.#startMore();
   }
 }

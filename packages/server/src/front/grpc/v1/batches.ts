@@ -1,18 +1,18 @@
 import { status } from "@grpc/grpc-js";
 import { err } from "../../../core/command/index.ts";
 import type { AnyCall, Calls } from "../calls.ts";
-import { type Entrant, Inflight } from "../inflight.ts";
+import { type LimitedCall, InFlightLimit } from "../inflight.ts";
 import { BATCH_OPERATIONS_MAX, BATCHES_MAX } from "../limits.ts";
 import { Batch, type BatchReply, type OperationMessage } from "./batch.ts";
 import { type Failure, failureOf } from "./failure.ts";
-import type { Running, Waiting } from "./outcome.ts";
+import type { RunningCall, OutcomeReceiver } from "./outcome.ts";
 
 export interface BatchRequest {
   readonly operations: readonly OperationMessage[];
 }
 
 const TOO_LONG = failureOf(err(`a batch has at most ${BATCH_OPERATIONS_MAX} operations`), false);
-const NO_ROOM: Failure = {
+const TOO_MANY_BATCHES: Failure = {
   code: status.RESOURCE_EXHAUSTED,
   reason: "",
   details: "too many batches are in flight on this node; nothing was done, try again later",
@@ -21,14 +21,14 @@ const NO_ROOM: Failure = {
 /** Bounds the batches in memory. A batch's message is kept until its last operation has completed. */
 export class Batches {
   readonly #calls: Calls;
-  readonly #inflight: Inflight = new Inflight(BATCHES_MAX);
+  readonly #inflight: InFlightLimit = new InFlightLimit(BATCHES_MAX);
 
   constructor(calls: Calls) {
     this.#calls = calls;
   }
 
   /** Runs a batch. Returns undefined if the call has already ended. */
-  run(call: AnyCall, { operations }: BatchRequest, waiting: Waiting<BatchReply>): Running | undefined {
+  run(call: AnyCall, { operations }: BatchRequest, waiting: OutcomeReceiver<BatchReply>): RunningCall | undefined {
     if (operations.length > BATCH_OPERATIONS_MAX) {
       waiting.failed(TOO_LONG);
       return undefined;
@@ -40,7 +40,7 @@ export class Batches {
       clearTimeout(patience);
       this.#inflight.leave(entrant);
     };
-    const entrant: Entrant = {
+    const entrant: LimitedCall = {
       bytes: operations.reduce((sum, operation) => sum + bytesOf(operation), 0),
       begin: () => {
         clearTimeout(patience);
@@ -52,11 +52,11 @@ export class Batches {
     };
     const patience = setTimeout(() => {
       end();
-      waiting.failed(NO_ROOM);
+      waiting.failed(TOO_MANY_BATCHES);
     }, this.#calls.timeoutOf(call));
     if (!this.#inflight.enter(entrant)) {
       clearTimeout(patience);
-      waiting.failed(NO_ROOM);
+      waiting.failed(TOO_MANY_BATCHES);
       return undefined;
     }
     const abandon = (): boolean => {

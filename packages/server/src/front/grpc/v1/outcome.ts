@@ -1,18 +1,18 @@
 import { status } from "@grpc/grpc-js";
 import { type ErrorReply, err, type Reply } from "../../../core/command/index.ts";
-import { type AnyCall, type Asker, type Calls, resultOf } from "../calls.ts";
+import { type AnyCall, type ReplyReceiver, type Calls, resultOf } from "../calls.ts";
 import { type Failure, failureOf } from "./failure.ts";
 import type { Operation } from "./operations.ts";
 
 /** Receives the outcome of an operation. Exactly one method is called, or none after `abandon`. */
-export interface Waiting<Out> {
+export interface OutcomeReceiver<Out> {
   /** `result` is the one-word result for logs and metrics. */
   done(message: Out, result: string): void;
   failed(failure: Failure): void;
 }
 
 /** The work in flight for a call. */
-export interface Running {
+export interface RunningCall {
   /** Called when the client cancels. Returns false if the call had already ended. */
   abandon(): boolean;
 }
@@ -31,20 +31,20 @@ export function operate<In, Out>(
   call: AnyCall,
   { commandOf, messageOf }: Operation<In, Out>,
   message: In,
-  waiting: Waiting<Out>,
-): Running | undefined {
+  waiting: OutcomeReceiver<Out>,
+): RunningCall | undefined {
   const command = commandOf(message);
-  if (!("type" in command)) return calls.run(call, command, askerFor(messageOf, waiting));
+  if (!("type" in command)) return calls.run(call, command, receiverFor(messageOf, waiting));
   waiting.failed(failureOf(command, false));
   return undefined;
 }
 
-export function askerFor<Out>(
+export function receiverFor<Out>(
   messageOf: (reply: Exclude<Reply, ErrorReply>) => Out | undefined,
-  waiting: Waiting<Out>,
-): Asker {
+  waiting: OutcomeReceiver<Out>,
+): ReplyReceiver {
   return {
-    answer: (reply, isValid) => {
+    reply: (reply, isValid) => {
       if (reply.type === "error") return waiting.failed(failureOf(reply, isValid));
       const message = messageOf(reply);
       if (message === undefined) waiting.failed(OF_ANOTHER);
@@ -55,4 +55,4 @@ export function askerFor<Out>(
 }
 
 /** Returns the one-word result of a failed call. */
-export const wordOf = ({ reason, code }: Failure): string => (reason === "" ? (status[code] as string) : reason);
+export const resultOfFailure = ({ reason, code }: Failure): string => (reason === "" ? (status[code] as string) : reason);

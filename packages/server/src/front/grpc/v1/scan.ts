@@ -5,7 +5,7 @@ import { SCAN } from "../commands.ts";
 import { SCAN_KEYS } from "../limits.ts";
 import { errorOf } from "./failure.ts";
 import type { Operation } from "./operations.ts";
-import { operate, type Running, wordOf } from "./outcome.ts";
+import { operate, type RunningCall, resultOfFailure } from "./outcome.ts";
 
 interface ScanRequest {
   readonly prefix: Buffer;
@@ -45,7 +45,7 @@ export function scanIn(calls: Calls, method: string): handleServerStreamingCall<
   return (stream) => {
     const { prefix, from } = stream.request;
     const finished = calls.begin(method, prefix.length);
-    let running: Running | undefined;
+    let running: RunningCall | undefined;
     let isOver = false;
     const end = (result: string): void => {
       if (!isOver) finished(result);
@@ -69,7 +69,7 @@ export function scanIn(calls: Calls, method: string): handleServerStreamingCall<
           },
           failed: (failure) => {
             stream.emit("error", errorOf(failure));
-            end(wordOf(failure));
+            end(resultOfFailure(failure));
           },
         },
       );

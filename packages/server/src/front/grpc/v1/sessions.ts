@@ -85,7 +85,7 @@ export function closeSession(node: NodeApi, session: Buffer): Work | Reply {
 }
 
 /** Opening and closing a session are safe to repeat, so an unknown outcome need not be reported as for a write. */
-const work = (run: Work["run"]): Work => ({ bytes: 0, isWrite: false, isNumbered: false, run });
+const work = (run: Work["run"]): Work => ({ bytes: 0, isWrite: false, isInSession: false, run });
 
 type Replies = ReadonlyMap<GroupId, Reply>;
 

@@ -9,7 +9,7 @@ import { FakeNode } from "../../../core/client/testing/fake-node.ts";
 import { errorReply, restrictedScript } from "../../../core/command/index.ts";
 import type { Request } from "../../../core/node/index.ts";
 import { type CallOptions, type FinishedCall, startGrpc } from "../index.ts";
-import { BATCH_AT_ONCE_MAX, BATCH_OPERATIONS_MAX, BATCHES_MAX } from "../limits.ts";
+import { BATCH_IN_FLIGHT_MAX, BATCH_OPERATIONS_MAX, BATCHES_MAX } from "../limits.ts";
 import { SherdClient } from "../testing/sherd-client.ts";
 
 const HOST = "127.0.0.1";
@@ -150,13 +150,13 @@ test("a batch: so many operations at a time, and none after its client has gone"
   const node = new FakeNode({ manual: true });
   const finished: FinishedCall[] = [];
   const client = await serve(node, { onCall: (call) => finished.push(call) });
-  const operations = Array.from({ length: BATCH_AT_ONCE_MAX + 10 }, () => ({ delete: { key } }));
+  const operations = Array.from({ length: BATCH_IN_FLIGHT_MAX + 10 }, () => ({ delete: { key } }));
   const gone = client.call("Batch", { operations }, { deadline: Date.now() + 300 });
-  await eventually(() => expect(node.waiting).toHaveLength(BATCH_AT_ONCE_MAX));
+  await eventually(() => expect(node.waiting).toHaveLength(BATCH_IN_FLIGHT_MAX));
   await expect(gone).rejects.toMatchObject({ code: status.DEADLINE_EXCEEDED });
   await eventually(() => expect(finished).toHaveLength(1));
   node.answerAll();
-  expect(node.executed).toHaveLength(BATCH_AT_ONCE_MAX);
+  expect(node.executed).toHaveLength(BATCH_IN_FLIGHT_MAX);
 });
 
 test("so many batches at once; the others wait for their turn, within their deadlines", async () => {

@@ -7,7 +7,7 @@ import type { BatchReply } from "./batch.ts";
 import { Batches, type BatchRequest } from "./batches.ts";
 import { errorOf } from "./failure.ts";
 import { ANY_COMMAND, OPERATIONS, type Operation } from "./operations.ts";
-import { askerFor, operate, type Running, type Waiting, wordOf } from "./outcome.ts";
+import { receiverFor, operate, type RunningCall, type OutcomeReceiver, resultOfFailure } from "./outcome.ts";
 import { scanIn } from "./scan.ts";
 import { closeSession, openSession } from "./sessions.ts";
 
@@ -16,7 +16,7 @@ const NAME = "sherd.v1.Store";
 const sessionMessage = (reply: Reply): { session: Uint8Array } | undefined =>
   reply.type === "bulk" ? { session: reply.bytes } : undefined;
 
-type Handler<In, Out> = (call: ServerUnaryCall<In, Out>, waiting: Waiting<Out>) => Running | undefined;
+type Handler<In, Out> = (call: ServerUnaryCall<In, Out>, waiting: OutcomeReceiver<Out>) => RunningCall | undefined;
 
 /** Adds the service `sherd.v1.Store`. */
 export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Calls): void {
@@ -31,7 +31,7 @@ export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Cal
         },
         failed: (failure) => {
           callback(errorOf(failure));
-          finished(wordOf(failure));
+          finished(resultOfFailure(failure));
         },
       });
       call.on("cancelled", () => {
@@ -52,7 +52,7 @@ export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Cal
     Batch: unary<BatchRequest, BatchReply>("Batch", (call, waiting) => batches.run(call, call.request, waiting)),
     Scan: scanIn(calls, `${NAME}/Scan`),
     OpenSession: unary<object, { session: Uint8Array }>("OpenSession", (call, waiting) =>
-      calls.do(call, { spec: SESSION_OPEN, args: [] }, () => openSession(node), askerFor(sessionMessage, waiting)),
+      calls.do(call, { spec: SESSION_OPEN, args: [] }, () => openSession(node), receiverFor(sessionMessage, waiting)),
     ),
     CloseSession: unary<{ session: Buffer }, object>("CloseSession", (call, waiting) => {
       const work = () => closeSession(node, call.request.session);
@@ -60,7 +60,7 @@ export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Cal
         call,
         { spec: SESSION_CLOSE, args: [] },
         work,
-        askerFor(() => ({}), waiting),
+        receiverFor(() => ({}), waiting),
       );
     }),
   });
