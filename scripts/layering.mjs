@@ -67,7 +67,7 @@ const below = {
     "client/requests",
   ],
   "client/refusals": ["base", "command", "access", "pubsub", "client/requests", "client/state"],
-  "client/answers": [
+  "client/handlers": [
     "base",
     "command",
     "access",
@@ -92,7 +92,7 @@ const below = {
     "client/requests",
     "client/state",
     "client/refusals",
-    "client/answers",
+    "client/handlers",
   ],
   client: [
     "base",
@@ -109,7 +109,7 @@ const below = {
     "client/requests",
     "client/state",
     "client/refusals",
-    "client/answers",
+    "client/handlers",
     "client/transactions",
   ],
 };

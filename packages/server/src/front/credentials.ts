@@ -21,11 +21,11 @@ export type Refusal = "unauthenticated" | "loading" | "command" | "key" | "chann
 export function refusalOf(
   node: NodeApi,
   access: Access,
-  asker: Requester,
+  requester: Requester,
   spec: CommandSpec,
   args: readonly Uint8Array[],
 ): Refusal | undefined {
-  const user = userFor(node, access, asker, spec, args);
+  const user = userFor(node, access, requester, spec, args);
   return typeof user === "string" ? user : undefined;
 }
 
@@ -33,15 +33,15 @@ export function refusalOf(
 export function userFor(
   node: NodeApi,
   access: Access,
-  asker: Requester,
+  requester: Requester,
   spec: CommandSpec,
   args: readonly Uint8Array[],
 ): User | Refusal {
-  const user = knownUser(node, access, asker);
+  const user = knownUser(node, access, requester);
   if (typeof user === "string" || user.unrestricted) return user;
   const denial = denialOf(user, spec, args);
   if (denial === undefined) return user;
-  logDenial(access, asker, denial.reason, denial.object, user.name);
+  logDenial(access, requester, denial.reason, denial.object, user.name);
   return denial.reason;
 }
 
@@ -52,29 +52,35 @@ export function userFor(
 export function authRefusalOf(
   node: NodeApi,
   access: Access,
-  asker: Requester,
+  requester: Requester,
 ): "unauthenticated" | "loading" | undefined {
-  const user = knownUser(node, access, asker);
+  const user = knownUser(node, access, requester);
   return typeof user === "string" ? user : undefined;
 }
 
-function knownUser(node: NodeApi, access: Access, asker: Requester): User | "unauthenticated" | "loading" {
-  const { authorization, address, protocol } = asker;
-  const user = userOf(access, asker);
+function knownUser(node: NodeApi, access: Access, requester: Requester): User | "unauthenticated" | "loading" {
+  const { authorization, address, protocol } = requester;
+  const user = userOf(access, requester);
   if (user !== undefined) return user;
   if (authorization === undefined) return access.mayBeOpen ? "loading" : "unauthenticated";
   // The node's copy of the users may be outdated, so the password is not reported as wrong.
   if (!access.current) return "loading";
   const name = nameOf(authorization);
   const host = address.replace(/:\d+$/, "");
-  logDenial(access, asker, "auth", protocol, name);
+  logDenial(access, requester, "auth", protocol, name);
   node.complain(`auth ${host}`, "a client offered a wrong password", { address: host, user: name, protocol });
   return "unauthenticated";
 }
 
 type Reason = Parameters<Access["log"]["add"]>[0]["reason"];
 
-function logDenial(access: Access, { address, protocol }: Requester, reason: Reason, object: string, userName: string): void {
+function logDenial(
+  access: Access,
+  { address, protocol }: Requester,
+  reason: Reason,
+  object: string,
+  userName: string,
+): void {
   const client = `${protocol} addr=${address}`;
   access.log.add({ reason, context: "toplevel", object, userName, client }, Date.now());
 }

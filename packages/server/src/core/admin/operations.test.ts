@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { DurationHistogram } from "../base/index.ts";
-import { WAIT_MS_MAX } from "../client/answers/wait.ts";
+import { UNREAD_REPLIES_BYTES_MAX, UNREAD_REPLIES_CHECK_MS } from "../client/client-reaper.ts";
+import { WAIT_MS_MAX } from "../client/handlers/wait.ts";
 import { MONITOR_OUTPUT_BYTES_MAX } from "../client/state/monitors.ts";
 import type { FakeClient, Shown } from "../client/testing/fake-client.ts";
 import { infoOf, WALL_MS, world } from "../client/testing/world.ts";
-import { UNREAD_REPLIES_BYTES_MAX, UNREAD_REPLIES_CHECK_MS } from "../client/upkeep.ts";
 import { allCommands } from "../command/index.ts";
 import { SLOWLOG_ARG_BYTES_MAX, SLOWLOG_ARGS_MAX } from "../statistics/slow-log.ts";
 

@@ -18,18 +18,24 @@ import type { Turn } from "../gate/index.ts";
 import type { CommandOrigin } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { Parsed, type RequestParser } from "../resp/index.ts";
-import type { LocalCommands } from "./answers/index.ts";
+import type { LocalCommands } from "./handlers/index.ts";
 import {
   concernsKeys,
-  parseDatabase,
   discardedBecauseOf,
-  NO_DATABASE_SELECTED,
   LOADING,
+  NO_DATABASE_SELECTED,
+  parseDatabase,
   refusalOf,
   requestRefusalOf,
   unknownCommandError,
 } from "./refusals/index.ts";
-import { DeferredReply, InFlightRequest, type ReplyQueue, RewrittenRequest, type ShardOrder } from "./requests/index.ts";
+import {
+  DeferredReply,
+  InFlightRequest,
+  type ReplyQueue,
+  RewrittenRequest,
+  type ShardOrder,
+} from "./requests/index.ts";
 import { NOT_ONCE, originOf, shardSessionCommand } from "./sessions.ts";
 import { type Client, isExpensive, type SharedState } from "./state/index.ts";
 import { ExecRequest, Transactions, WatchRequest } from "./transactions/index.ts";
@@ -85,10 +91,10 @@ export class CommandIntake {
   /** Undefined until the first MULTI or WATCH. */
   #transactions: Transactions | undefined;
 
-  constructor(client: Client & Turn, shared: SharedState, answers: LocalCommands) {
+  constructor(client: Client & Turn, shared: SharedState, localCommands: LocalCommands) {
     this.#client = client;
     this.#shared = shared;
-    this.#localCommands = answers;
+    this.#localCommands = localCommands;
     this.#node = shared.node;
     this.#dispatcher = shared.dispatcher;
     this.#parser = client.parser;
@@ -234,8 +240,7 @@ export class CommandIntake {
     }
     if (this.#transactions !== undefined) {
       const queued = this.#transactions.queue(spec, parser.arg(at), args);
-      if (queued !== undefined)
-        return queued.type === "error" ? this.#reject(spec, args, queued) : this.#reply(queued);
+      if (queued !== undefined) return queued.type === "error" ? this.#reject(spec, args, queued) : this.#reply(queued);
     }
     if (spec === undefined) return this.#reject(spec, args, unknownCommandError(parser.arg(at), args));
     return spec.opcode === 0 ? this.#startLocal(spec, args, origin) : this.#route(spec, args, origin);
@@ -273,7 +278,9 @@ export class CommandIntake {
       if (held instanceof WatchRequest) held.cancel();
       return this.#reject(held.spec, held.args, refusal);
     }
-    return held instanceof InFlightRequest ? this.#startHeld(held) : this.#startLocal(held.spec, held.args, held.origin);
+    return held instanceof InFlightRequest
+      ? this.#startHeld(held)
+      : this.#startLocal(held.spec, held.args, held.origin);
   }
 
   /** Returns an error if a held command that was allowed when it arrived is no longer allowed. */
@@ -349,24 +356,24 @@ export class CommandIntake {
   }
 
   #runLocal(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
-    const answer = this.#localCommands.execute(spec, args, this.#client);
-    return answer instanceof DeferredReply ? this.#await(answer) : this.#reply(answer);
+    const result = this.#localCommands.execute(spec, args, this.#client);
+    return result instanceof DeferredReply ? this.#await(result) : this.#reply(result);
   }
 
-  #await(late: DeferredReply): boolean {
-    this.#deferred = late;
-    this.#client.deferredReply = late.later;
-    this.#replies.enqueue(late);
-    late.later.await((reply) => this.#onDeferredReply(late, reply));
+  #await(deferred: DeferredReply): boolean {
+    this.#deferred = deferred;
+    this.#client.deferredReply = deferred.later;
+    this.#replies.enqueue(deferred);
+    deferred.later.await((reply) => this.#onDeferredReply(deferred, reply));
     return true;
   }
 
-  #onDeferredReply(late: DeferredReply, reply: Reply): void {
+  #onDeferredReply(deferred: DeferredReply, reply: Reply): void {
     this.#deferred = undefined;
     this.#client.deferredReply = undefined;
-    this.#replies.removeOnly(late);
+    this.#replies.removeOnly(deferred);
     const { timer } = this.#shared;
-    timer.answeredLocally(late.command, reply, timer.sinceUs(late.fromUs));
+    timer.answeredLocally(deferred.command, reply, timer.sinceUs(deferred.fromUs));
     this.#reply(reply);
     this.#client.wake();
     this.#node.requestPass();
@@ -378,9 +385,10 @@ export class CommandIntake {
       this.#client.transaction = this.#transactions;
     }
     // An EXEC that involves a shard asks admission control later, when the shard has replied.
-    const costly = spec.name === "exec" && this.#transactions.hasExpensiveLocalCommands && !this.#transactions.needsShard;
+    const needsAdmission =
+      spec.name === "exec" && this.#transactions.hasExpensiveLocalCommands && !this.#transactions.needsShard;
     const held = { spec, args, origin };
-    return costly ? this.#runWhenAdmitted(held, () => this.#step(held)) : this.#step(held);
+    return needsAdmission ? this.#runWhenAdmitted(held, () => this.#step(held)) : this.#step(held);
   }
 
   #step(held: HeldLocal): boolean {
@@ -401,8 +409,9 @@ export class CommandIntake {
   /** Replies to a command that is rejected before it starts. */
   #reject(spec: CommandSpec | undefined, args: readonly Uint8Array[], reply: Reply): boolean {
     // A client that ignores a failed SELECT would send its next commands to the wrong database.
-    const [wanted] = args;
-    const isOther = spec?.name === "select" && wanted !== undefined && parseDatabase(wanted) !== this.#client.database;
+    const [database] = args;
+    const isOther =
+      spec?.name === "select" && database !== undefined && parseDatabase(database) !== this.#client.database;
     if (isOther) this.#client.selectFailed = true;
     return this.#reply(this.#shared.countRejected(spec, spec?.name === "exec" ? this.#discard(reply) : reply));
   }

@@ -1,8 +1,8 @@
 import { NIL, type Reply } from "../command/index.ts";
 import type { Turn } from "../gate/index.ts";
 import type { PushedMessage } from "../pubsub/index.ts";
-import type { LocalCommands } from "./answers/index.ts";
 import { CommandIntake } from "./command-intake.ts";
+import type { LocalCommands } from "./handlers/index.ts";
 import type { ClientSocket, InFlightRequest } from "./requests/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
 import { Client, COMMANDS_PER_CLOCK_CHECK, type SharedState } from "./state/index.ts";
@@ -33,10 +33,10 @@ export class Connection extends Client implements Turn {
   /** The node is shutting down. The socket closes as soon as the client is idle. */
   #draining = false;
 
-  constructor(id: number, socket: ClientSocket, redirect: boolean, shared: SharedState, answers: LocalCommands) {
+  constructor(id: number, socket: ClientSocket, redirect: boolean, shared: SharedState, localCommands: LocalCommands) {
     super(id, socket, redirect, shared, shared.access, shared.facts.wallMs(), shared.nowMs);
     this.#shared = shared;
-    this.#intake = new CommandIntake(this, shared, answers);
+    this.#intake = new CommandIntake(this, shared, localCommands);
   }
 
   /** Sends a pub/sub message, but never before the reply to the command that published it. */

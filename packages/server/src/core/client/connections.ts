@@ -1,13 +1,13 @@
 import type { ServerFacts } from "../admin/index.ts";
 import { LEADERLESS_HOLD_MS } from "../base/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import { LocalCommands } from "./answers/index.ts";
+import { ClientReaper } from "./client-reaper.ts";
+import { ClientStatisticsView } from "./client-statistics.ts";
 import { Connection } from "./connection.ts";
-import { ClientStatisticsView } from "./figures.ts";
+import { LocalCommands } from "./handlers/index.ts";
 import { allowsSubscriptions } from "./refusals/index.ts";
 import type { ClientSocket } from "./requests/index.ts";
 import { SharedState } from "./state/index.ts";
-import { ClientReaper } from "./upkeep.ts";
 
 /**
  * All connections of a node, on both RESP ports. This class opens them, and notifies them of event-loop iterations,
@@ -71,7 +71,8 @@ export class Connections extends SharedState {
       const { user, subscriber } = client;
       const now = user === undefined ? this.access.initial : this.access.renewed(user);
       if (now === undefined && user !== undefined) client.revokeAccess();
-      else if (now !== undefined && subscriber !== undefined && !allowsSubscriptions(now, subscriber)) client.revokeAccess();
+      else if (now !== undefined && subscriber !== undefined && !allowsSubscriptions(now, subscriber))
+        client.revokeAccess();
       else client.user = now;
     }
   }

@@ -3,7 +3,7 @@
  * handler, and sends the replies in order.
  *
  * The subfolders, from the bottom up: `requests` (commands in flight and the order of replies), `state` (per-client and
- * shared state), `refusals` (errors for commands that are not run), `answers` (handlers of local commands, which the
+ * shared state), `refusals` (errors for commands that are not run), `handlers` (for local commands, which the
  * node executes without a shard) and `transactions`. This folder holds the connection itself, which decides when each
  * command starts.
  *

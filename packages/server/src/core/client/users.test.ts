@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { testSecrets } from "../access/testing/rules.ts";
 import { AUTH_FAILURES_MAX, KEY_BYTES_MAX, USER_RULES_BYTES_MAX, utf8Bytes, VALUE_BYTES_MAX } from "../base/index.ts";
 import { UNAUTHENTICATED_ARG_BYTES_MAX } from "../resp/request-parser.ts";
+import { CLIENTS_CHECK_MS, UNAUTHENTICATED_MS_MAX } from "./client-reaper.ts";
 import { Connections } from "./connections.ts";
 import { FakeClient, testFacts } from "./testing/fake-client.ts";
 import { FakeNode } from "./testing/fake-node.ts";
 import { readBefore } from "./testing/world.ts";
-import { CLIENTS_CHECK_MS, UNAUTHENTICATED_MS_MAX } from "./upkeep.ts";
 
 const NOT_IN = "-NOAUTH Authentication required.";
 const WRONG = "-WRONGPASS invalid username-password pair or user is disabled.";

@@ -17,7 +17,7 @@ import {
   SLOT_NOT_SERVED,
   slotOfKey,
 } from "../command/index.ts";
-import { type KeyspaceClient, sendToShard, failureOf } from "../keyspace/index.ts";
+import { failureOf, type KeyspaceClient, sendToShard } from "../keyspace/index.ts";
 import type { NodeApi } from "../node/index.ts";
 
 /** The part of a command that one shard executes. */
@@ -83,7 +83,13 @@ function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi):
   return parts;
 }
 
-function scatterGather(spec: CommandSpec, join: Join, args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | Later {
+function scatterGather(
+  spec: CommandSpec,
+  join: Join,
+  args: readonly Uint8Array[],
+  client: KeyspaceClient,
+  node: NodeApi,
+): Reply | Later {
   const parts = partsOf(spec, args, node);
   if ("type" in parts) return parts;
   const later = new Later();

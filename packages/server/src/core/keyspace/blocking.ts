@@ -179,7 +179,7 @@ class BlockedClients {
     // Copy the arguments, which are views of the connection's input buffer.
     const kept = args.map((arg) => arg.slice());
     const blocking = spec.blocks?.(kept);
-    assert(blocking !== undefined, "only a command that waits comes here");
+    assert(blocking !== undefined, "the command is a blocking command");
     const wait = new BlockedClient(client, this, spec, kept, slot, blocking);
     this.#open.add(wait);
     wait.begin();
@@ -192,6 +192,9 @@ export function blockingHandlers(node: NodeApi): Answers<KeyspaceClient> {
   const waits = new BlockedClients(node);
   const those = allCommands.filter(({ blocks }) => blocks !== undefined);
   return Object.fromEntries(
-    those.map((spec) => [spec.name, (args: readonly Uint8Array[], client: KeyspaceClient) => waits.begin(spec, args, client)]),
+    those.map((spec) => [
+      spec.name,
+      (args: readonly Uint8Array[], client: KeyspaceClient) => waits.begin(spec, args, client),
+    ]),
   );
 }

@@ -12,6 +12,7 @@
  *
  * It does not: read rows or check expiry (the replica does).
  */
-export { keyspaceHandlers } from "./answers.ts";
+
 export { failureOf } from "./failure.ts";
+export { keyspaceHandlers } from "./handlers.ts";
 export { type KeyspaceClient, sendToShard } from "./shards.ts";

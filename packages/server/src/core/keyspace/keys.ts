@@ -1,7 +1,7 @@
 import { assert, type GroupId, KEY_PAGE_KEYS_MAX, PATTERN_BYTES_MAX, SLOT_COUNT, type Slot } from "../base/index.ts";
 import { array, bulk, err, Later, NOT_AN_INTEGER, parseInt64, type Reply } from "../command/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-walk.ts";
+import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-pages.ts";
 import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
 
 const MIB = 1024 * 1024;
@@ -84,33 +84,33 @@ export class KeysCommand {
     const pattern = given.slice();
     const until = this.#uptimeMs() + KEYS_MS_MAX;
     this.#inFlight += 1;
-    const gathering = new KeyCollector(() => {
+    const collector = new KeyCollector(() => {
       this.#inFlight -= 1;
     });
     let open = 0;
     const walk = (ranges: readonly ShardSlots[], from: KeyPosition): void => {
       readKeys(client, this.#node, ranges, { from, keysMax: KEY_PAGE_KEYS_MAX, pattern }, (page) => {
-        if (gathering.ended) return;
-        if ("type" in page) return gathering.finish(page);
-        gathering.add(page.keys);
+        if (collector.ended) return;
+        if ("type" in page) return collector.finish(page);
+        collector.add(page.keys);
         if (page.next !== undefined) {
-          if (this.#uptimeMs() >= until) return gathering.finish(TOO_LONG);
-          if (!gathering.ended) walk(ranges, page.next);
+          if (this.#uptimeMs() >= until) return collector.finish(TOO_LONG);
+          if (!collector.ended) walk(ranges, page.next);
           return;
         }
         open -= 1;
-        if (open === 0) gathering.finish();
+        if (open === 0) collector.finish();
       });
     };
     slotsToRead(client, this.#node, (all) => {
-      if (gathering.ended) return;
-      if ("type" in all) return gathering.finish(all);
+      if (collector.ended) return;
+      if ("type" in all) return collector.finish(all);
       const byShard = rangesByShard(all);
       open = byShard.length;
       for (const ranges of byShard) walk(ranges, { slot: (ranges[0] as ShardSlots).from, place: 0 });
-      if (open === 0) gathering.finish();
+      if (open === 0) collector.finish();
     });
-    return gathering;
+    return collector;
   }
 }
 
@@ -131,22 +131,22 @@ export function keysInSlot(args: readonly Uint8Array[], client: KeyspaceClient, 
   if (slot < 0n || slot >= SLOT_COUNT || count < 0n) return INVALID_SLOT;
   const at = Number(slot) as Slot;
   const group = node.shardOf(at);
-  const gathering = new KeyCollector(() => {});
+  const collector = new KeyCollector(() => {});
   if (group === undefined || count === 0n) {
-    gathering.finish();
-    return gathering;
+    collector.finish();
+    return collector;
   }
   const ranges = [{ group, from: at, to: at }];
   const walk = (from: KeyPosition): void => {
-    const left = Number(count) - gathering.keys.length;
+    const left = Number(count) - collector.keys.length;
     readKeys(client, node, ranges, { from, keysMax: Math.min(left, KEY_PAGE_KEYS_MAX), pattern: undefined }, (page) => {
-      if (gathering.ended) return;
-      if ("type" in page) return gathering.finish(page);
-      gathering.add(page.keys.slice(0, left));
-      if (page.next === undefined || page.keys.length >= left) gathering.finish();
-      else if (!gathering.ended) walk(page.next);
+      if (collector.ended) return;
+      if ("type" in page) return collector.finish(page);
+      collector.add(page.keys.slice(0, left));
+      if (page.next === undefined || page.keys.length >= left) collector.finish();
+      else if (!collector.ended) walk(page.next);
     });
   };
   walk({ slot: at, place: 0 });
-  return gathering;
+  return collector;
 }

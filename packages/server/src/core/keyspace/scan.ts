@@ -13,7 +13,7 @@ import {
 } from "../command/index.ts";
 import { PLACES_END } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-walk.ts";
+import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-pages.ts";
 import { keysOfType } from "./keys-of-type.ts";
 import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
 

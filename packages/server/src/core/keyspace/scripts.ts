@@ -14,7 +14,7 @@ import {
 } from "../command/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { failureOf } from "./failure.ts";
-import { sendToShards, sendToShard, errorAmong, shardsOf, slotsFor } from "./shards.ts";
+import { errorAmong, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";
 
 const BAD_FLUSH = err("SCRIPT FLUSH only support SYNC|ASYNC option");
 const NOT_BUSY = errorReply("NOTBUSY", "No scripts in execution right now.");

@@ -101,16 +101,16 @@ export function sendToShards(
   done: (replies: ReadonlyMap<GroupId, Reply>) => void,
 ): void {
   const replies = new Map<GroupId, Reply>();
-  const answered = (): void => {
+  const finishIfComplete = (): void => {
     if (replies.size === shards.size) done(replies);
   };
   for (const [group, slot] of shards) {
     sendToShard(client, node, spec, slot, args, (reply) => {
       replies.set(group, reply);
-      answered();
+      finishIfComplete();
     });
   }
-  if (shards.size === 0) answered();
+  if (shards.size === 0) finishIfComplete();
 }
 
 export function errorAmong(replies: ReadonlyMap<GroupId, Reply>): ErrorReply | undefined {

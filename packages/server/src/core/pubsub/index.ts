@@ -9,12 +9,12 @@
  * It does not: send messages to other nodes (`node/broadcast` does), own connections (it sees only `Receiver`), or
  * guarantee delivery.
  */
-export { type PubSubClient, pubsubHandlers } from "./answers.ts";
-export { PubSub } from "./pubsub.ts";
-export type { PushedMessage } from "./pushed-message.ts";
-export { type Receiver, Subscriber, type SubscriptionKind } from "./subscriber.ts";
+export { type PubSubClient, pubsubHandlers } from "./handlers.ts";
 export {
   SUBSCRIBER_UNREAD_BYTES_MAX,
   SUBSCRIBER_UNREAD_BYTES_SOFT,
   SUBSCRIBER_UNREAD_SOFT_MS,
-} from "./unread-output.ts";
+} from "./output-limits.ts";
+export { PubSub } from "./pubsub.ts";
+export type { PushedMessage } from "./pushed-message.ts";
+export { type Receiver, Subscriber, type SubscriptionKind } from "./subscriber.ts";

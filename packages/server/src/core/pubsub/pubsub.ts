@@ -1,9 +1,9 @@
 import { assert, CHANNEL_BYTES_MAX, Glob, latin1, latin1Bytes } from "../base/index.ts";
 import { type ErrorReply, err } from "../command/index.ts";
 import type { NodeApi } from "../node/index.ts";
+import { SubscriberOutputLimits } from "./output-limits.ts";
 import { PushedMessage } from "./pushed-message.ts";
 import type { Subscriber, SubscriptionKind } from "./subscriber.ts";
-import { SubscriberOutputLimits } from "./unread-output.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;

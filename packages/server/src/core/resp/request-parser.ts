@@ -106,9 +106,9 @@ export class RequestParser {
   #refusal: string | undefined;
   #problem = "";
 
-  constructor(budget: InputBudget, admission: AuthState = STRICT) {
+  constructor(budget: InputBudget, auth: AuthState = STRICT) {
     this.#budget = budget;
-    this.#auth = admission;
+    this.#auth = auth;
   }
 
   /** Whether no part of another command has arrived. */
@@ -171,16 +171,16 @@ export class RequestParser {
       return;
     }
     if (!this.#owned || this.#end + chunk.length > this.#bytes.length) {
-      let room = this.#capacityFor(chunk);
+      let capacity = this.#capacityFor(chunk);
       // Between commands there is nothing to reject. The connection keeps further input in its backlog.
-      if (!this.#charge(room) && this.#missing > 0) {
+      if (!this.#charge(capacity) && this.#missing > 0) {
         this.#refuse("the node's memory for client input is full; try again");
         this.#refusal = this.#problem;
         this.#skipArrived();
-        room = this.#capacityFor(chunk);
-        this.#charge(room);
+        capacity = this.#capacityFor(chunk);
+        this.#charge(capacity);
       }
-      this.#grow(room);
+      this.#grow(capacity);
     }
     this.#bytes.set(chunk, this.#end);
     this.#end += chunk.length;
@@ -225,7 +225,8 @@ export class RequestParser {
         }
         this.#missing = count;
         this.#argCount = 0;
-        if (this.unauthenticated && count > UNAUTHENTICATED_ARGS_MAX) return this.#refuseUnauthenticated("unauthenticated multibulk length");
+        if (this.unauthenticated && count > UNAUTHENTICATED_ARGS_MAX)
+          return this.#refuseUnauthenticated("unauthenticated multibulk length");
         if (count > COMMAND_ARGS_MAX) return this.#refuse(tooManyArguments(count));
       }
       const parsed = this.#skipping ? this.#skip() : this.#args();
@@ -277,11 +278,11 @@ export class RequestParser {
 
   /** Discards the part of the current argument that has arrived. Returns true if that completes the argument. */
   #skipArrived(): boolean {
-    const here = Math.min(this.#skipBytes, this.#end - this.#at);
-    this.#at += here;
+    const available = Math.min(this.#skipBytes, this.#end - this.#at);
+    this.#at += available;
     this.#start = this.#at;
-    this.#skipBytes -= here;
-    if (here === 0 || this.#skipBytes > 0) return false;
+    this.#skipBytes -= available;
+    if (available === 0 || this.#skipBytes > 0) return false;
     this.#missing -= 1;
     return true;
   }
@@ -298,7 +299,8 @@ export class RequestParser {
     if (length < 0 || length > SKIPPED_BYTES_MAX) return this.#broken("invalid bulk length");
     this.#bulkBytes = length;
     if (this.#skipping) return Parsed.command;
-    if (this.unauthenticated && length > UNAUTHENTICATED_ARG_BYTES_MAX) return this.#refuseUnauthenticated("unauthenticated bulk length");
+    if (this.unauthenticated && length > UNAUTHENTICATED_ARG_BYTES_MAX)
+      return this.#refuseUnauthenticated("unauthenticated bulk length");
     if (length > VALUE_BYTES_MAX) {
       return this.#refuse(`an argument is ${length} bytes long; at most ${VALUE_BYTES_MAX} are allowed`);
     }
@@ -398,8 +400,8 @@ export class RequestParser {
   }
 
   /** Reserves memory for a buffer of this size. Returns false if the shared budget is exhausted. */
-  #charge(room: number): boolean {
-    const charge = this.#skipping ? 0 : Math.max(0, room - INPUT_BYTES_FREE);
+  #charge(capacity: number): boolean {
+    const charge = this.#skipping ? 0 : Math.max(0, capacity - INPUT_BYTES_FREE);
     if (charge > this.#charged && !this.#budget.reserve(charge - this.#charged)) return false;
     if (charge < this.#charged) this.#budget.release(this.#charged - charge);
     this.#charged = charge;
@@ -418,8 +420,8 @@ export class RequestParser {
   }
 
   /** Moves the current command into a buffer that the parser owns. */
-  #grow(room: number): void {
-    const bytes = new Uint8Array(room);
+  #grow(capacity: number): void {
+    const bytes = new Uint8Array(capacity);
     bytes.set(this.#bytes.subarray(this.#start, this.#end));
     this.#bytes = bytes;
     this.#at -= this.#start;

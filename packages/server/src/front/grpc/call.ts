@@ -1,6 +1,6 @@
 import { errorReply, type Reply } from "../../core/command/index.ts";
 import { SESSION_ERROR } from "../../core/machine/index.ts";
-import type { LimitedCall, InFlightLimit } from "./inflight.ts";
+import type { InFlightLimit, LimitedCall } from "./inflight.ts";
 import { RETRY_MS } from "./limits.ts";
 
 /** Errors that mean that the command had no effect and may succeed later, for example after a leader election. */

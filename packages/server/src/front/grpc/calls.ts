@@ -3,11 +3,11 @@ import type { Access, User } from "../../core/access/index.ts";
 import type { CommandSpec, Reply } from "../../core/command/index.ts";
 import type { NodeApi } from "../../core/node/index.ts";
 import { userFor } from "../credentials.ts";
+import { authFailureStatus } from "./auth-failure-status.ts";
 import { DeadlineCall, type Work } from "./call.ts";
 import { type Command, CommandWork } from "./command-work.ts";
 import { InFlightLimit } from "./inflight.ts";
 import { DEADLINE_MS_DEFAULT, DEADLINE_MS_MAX, INFLIGHT_DEFAULT } from "./limits.ts";
-import { authFailureStatus } from "./stranger-status.ts";
 
 export interface CallOptions {
   /** The deadline for calls that have none. Until the deadline, a call waits for elections and unreachable nodes. */
@@ -61,8 +61,8 @@ export class Calls {
   }
 
   /** Runs a command. Returns undefined if the call has already ended. */
-  run(call: AnyCall, command: Command, asker: ReplyReceiver): DeadlineCall | undefined {
-    return this.do(call, command, (user) => this.#commandWork.of(command, call.getPeer(), user), asker);
+  run(call: AnyCall, command: Command, receiver: ReplyReceiver): DeadlineCall | undefined {
+    return this.do(call, command, (user) => this.#commandWork.of(command, call.getPeer(), user), receiver);
   }
 
   /**
@@ -73,12 +73,12 @@ export class Calls {
     call: AnyCall,
     { spec, args }: Pick<Command, "spec" | "args">,
     workOf: (user: () => User | undefined) => Work | Reply,
-    asker: ReplyReceiver,
+    receiver: ReplyReceiver,
   ): DeadlineCall | undefined {
     let user: User | undefined;
     const refusal = (): (() => void) | undefined => {
       const found = this.#userOf(call, spec, args);
-      if (found !== undefined && "code" in found) return () => asker.refuse(found);
+      if (found !== undefined && "code" in found) return () => receiver.refuse(found);
       user = found;
       return undefined;
     };
@@ -89,12 +89,12 @@ export class Calls {
     }
     const work = workOf(() => user);
     if ("type" in work) {
-      asker.reply(work, false);
+      receiver.reply(work, false);
       return undefined;
     }
     return new DeadlineCall(work, this.#inflight, this.timeoutOf(call), {
-      reply: (reply) => asker.reply(reply, true),
-      exhausted: (details) => asker.refuse({ code: status.RESOURCE_EXHAUSTED, details }),
+      reply: (reply) => receiver.reply(reply, true),
+      exhausted: (details) => receiver.refuse({ code: status.RESOURCE_EXHAUSTED, details }),
       refusal,
     });
   }
@@ -111,8 +111,8 @@ export class Calls {
     const { access } = this.#options;
     if (access === undefined) return undefined;
     const authorization = call.metadata.get("authorization")[0]?.toString();
-    const asker = { authorization, address: call.getPeer(), protocol: "gRPC" };
-    const refusal = userFor(this.#node, access, asker, spec, args);
+    const requester = { authorization, address: call.getPeer(), protocol: "gRPC" };
+    const refusal = userFor(this.#node, access, requester, spec, args);
     if (typeof refusal !== "string") return refusal;
     if (refusal === "unauthenticated" || refusal === "loading") return authFailureStatus(refusal, authorization);
     const what =

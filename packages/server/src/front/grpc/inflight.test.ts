@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type LimitedCall, InFlightLimit } from "./inflight.ts";
+import { InFlightLimit, type LimitedCall } from "./inflight.ts";
 import { INFLIGHT_BYTES_MAX, WAITING_BYTES_MAX, WAITING_MAX } from "./limits.ts";
 
 /** Names of calls in the order in which they began. */
@@ -14,7 +14,12 @@ class Calls {
 test("so many at once; the others begin in the order they came", () => {
   const inflight = new InFlightLimit(2);
   const calls = new Calls();
-  const [a, b, c, d] = ["a", "b", "c", "d"].map((name) => calls.make(name)) as [LimitedCall, LimitedCall, LimitedCall, LimitedCall];
+  const [a, b, c, d] = ["a", "b", "c", "d"].map((name) => calls.make(name)) as [
+    LimitedCall,
+    LimitedCall,
+    LimitedCall,
+    LimitedCall,
+  ];
   for (const call of [a, b, c, d]) expect(inflight.enter(call)).toBe(true);
   expect(calls.begun).toEqual(["a", "b"]);
   inflight.leave(b);

@@ -28,28 +28,28 @@ export class InFlightLimit {
   }
 
   /** Starts or queues the call. Returns false if the queue is full. */
-  enter(entrant: LimitedCall): boolean {
-    const { bytes } = entrant;
+  enter(call: LimitedCall): boolean {
+    const { bytes } = call;
     if (this.#waiting.size > 0 || !this.#hasCapacity(bytes)) {
       if (this.#waiting.size >= WAITING_MAX || this.#waitingBytes + bytes > WAITING_BYTES_MAX) return false;
-      this.#waiting.add(entrant);
+      this.#waiting.add(call);
       this.#waitingBytes += bytes;
       return true;
     }
-    this.#run(entrant);
+    this.#run(call);
     return true;
   }
 
   /** Removes a call that the node has finished, or that never started. */
-  leave(entrant: LimitedCall): void {
-    if (this.#running.delete(entrant)) {
-      this.#runningBytes -= entrant.bytes;
+  leave(call: LimitedCall): void {
+    if (this.#running.delete(call)) {
+      this.#runningBytes -= call.bytes;
       this.#drain();
       return;
     }
-    const waited = this.#waiting.delete(entrant);
+    const waited = this.#waiting.delete(call);
     assert(waited, "a call leaves once");
-    this.#waitingBytes -= entrant.bytes;
+    this.#waitingBytes -= call.bytes;
     // The call may have been at the head of the queue, where it blocked smaller calls.
     this.#drain();
   }
@@ -60,10 +60,10 @@ export class InFlightLimit {
     return this.#running.size === 0 || this.#runningBytes + bytes <= INFLIGHT_BYTES_MAX;
   }
 
-  #run(entrant: LimitedCall): void {
-    this.#running.add(entrant);
-    this.#runningBytes += entrant.bytes;
-    entrant.begin();
+  #run(call: LimitedCall): void {
+    this.#running.add(call);
+    this.#runningBytes += call.bytes;
+    call.begin();
   }
 
   /** Starts queued calls. One that completes synchronously re-enters this method, so a flag prevents recursion. */

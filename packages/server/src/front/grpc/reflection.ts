@@ -46,8 +46,12 @@ function renamed(service: ServiceDefinition): ServiceDefinition {
 
 function converse(stream: Stream, protos: readonly Proto[]): void {
   stream.on("data", (request: ReflectionRequest) => {
-    const room = stream.write({ valid_host: request.host, original_request: request, ...answer(request, protos) });
-    if (!room) stream.pause();
+    const isWritable = stream.write({
+      valid_host: request.host,
+      original_request: request,
+      ...answer(request, protos),
+    });
+    if (!isWritable) stream.pause();
   });
   stream.on("drain", () => stream.resume());
   stream.on("end", () => stream.end());

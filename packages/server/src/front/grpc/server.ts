@@ -1,11 +1,11 @@
 import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { UNFINISHED_CHECK_MS } from "../../core/base/index.ts";
 import type { NodeApi } from "../../core/node/index.ts";
-import { LingeringSockets } from "../leaving.ts";
+import { LingeringSockets } from "../lingering-close.ts";
 import { CLOSE_GRACE_MS, type Front, type Listen, listen, type SocketServer, socketServer } from "../listen.ts";
-import { PartialRequests } from "./arriving.ts";
+import { AuthFailureLimit } from "./auth-failure-limit.ts";
+import { authInterceptor, methodsOf } from "./auth-interceptor.ts";
 import { type CallOptions, Calls } from "./calls.ts";
-import { AuthFailureLimit } from "./guessing.ts";
 import { Health } from "./health.ts";
 import { addKvStore } from "./kvstore.ts";
 import {
@@ -15,9 +15,9 @@ import {
   RECEIVE_BYTES_MAX,
   STREAMS_PER_CONNECTION_MAX,
 } from "./limits.ts";
+import { PartialRequests } from "./partial-requests.ts";
 import { loadProto } from "./protos.ts";
 import { addReflection } from "./reflection.ts";
-import { methodsOf, authInterceptor } from "./strangers.ts";
 import { addCluster } from "./v1/cluster.ts";
 import { addStore } from "./v1/store.ts";
 
@@ -31,10 +31,10 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
     loadProto("health.proto"),
   ];
   const stores = new Map([...proto.services, ...kvStoreProto.services]);
-  const guessing = new AuthFailureLimit();
-  const arriving = { store: new PartialRequests(), open: new PartialRequests() };
+  const authFailures = new AuthFailureLimit();
+  const partials = { store: new PartialRequests(), open: new PartialRequests() };
   const server = new Server({
-    interceptors: [authInterceptor(node, options, methodsOf(stores.values()), guessing, arriving)],
+    interceptors: [authInterceptor(node, options, methodsOf(stores.values()), authFailures, partials)],
     "grpc.max_receive_message_length": RECEIVE_BYTES_MAX,
     "grpc.max_send_message_length": -1,
     "grpc.max_concurrent_streams": STREAMS_PER_CONNECTION_MAX,
@@ -47,12 +47,12 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
   const maps = addCluster(server, proto, node, calls);
   const health = new Health(server, healthProto, stores.keys(), () => node.status().ready);
   addReflection(server, loadProto("reflection.proto"), [proto, kvStoreProto, healthProto]);
-  const sockets = ownSockets(server, options, guessing);
+  const sockets = ownSockets(server, options, authFailures);
   sockets.server.maxConnections = GRPC_CONNECTIONS_MAX;
   const port = await listen(sockets.server, "gRPC", options);
-  const looks = setInterval(() => {
-    arriving.store.check();
-    arriving.open.check();
+  const checks = setInterval(() => {
+    partials.store.check();
+    partials.open.check();
   }, UNFINISHED_CHECK_MS);
   return {
     host: options.host,
@@ -61,7 +61,7 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
       health.close();
       maps.close();
       await Promise.all([close(server), closeSockets(sockets)]);
-      clearInterval(looks);
+      clearInterval(checks);
     },
   };
 }
@@ -69,14 +69,14 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
 /**
  * Accepts connections and does TLS handshakes as every other port does, and then injects the connections into grpc-js.
  */
-function ownSockets(server: Server, options: Listen, guessing: AuthFailureLimit): SocketServer {
+function ownSockets(server: Server, options: Listen, authFailures: AuthFailureLimit): SocketServer {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
-  const leaving = new LingeringSockets();
+  const lingering = new LingeringSockets();
   const socketOptions = { noDelay: true, ALPNProtocols: ["h2"] };
   return socketServer(options, "gRPC", socketOptions, (socket) => {
     // grpc-js has finished writing and waits for the client to close, which a hung or vanished client never does.
-    socket.once("finish", () => leaving.add(socket));
-    guessing.opened(socket);
+    socket.once("finish", () => lingering.add(socket));
+    authFailures.opened(socket);
     injector.injectConnection(socket);
   });
 }

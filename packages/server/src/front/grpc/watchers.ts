@@ -23,7 +23,7 @@ export class Watchers<Message> {
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
 
-  add(stream: WatchStream<Message>, look: Poll<Message>): void {
+  add(stream: WatchStream<Message>, poll: Poll<Message>): void {
     if (this.#closed || this.#watchers.size >= WATCHERS_MAX) {
       const why = this.#closed
         ? "this node is closing"
@@ -31,10 +31,10 @@ export class Watchers<Message> {
       stream.emit("error", Object.assign(new Error(why), { code: status.RESOURCE_EXHAUSTED, details: why }));
       return;
     }
-    const told = look();
-    if (told === undefined) return;
-    stream.write(told);
-    this.#watchers.set(stream, { poll: look, lastSent: told });
+    const lastSent = poll();
+    if (lastSent === undefined) return;
+    stream.write(lastSent);
+    this.#watchers.set(stream, { poll, lastSent });
     stream.on("cancelled", () => this.#leave(stream));
     this.#timer ??= setInterval(() => this.#sendChanges(), WATCH_MS);
   }
@@ -43,10 +43,10 @@ export class Watchers<Message> {
   close(): void {
     this.#closed = true;
     clearInterval(this.#timer);
-    for (const [stream, { poll: look, lastSent: told }] of this.#watchers) {
-      const last = look();
+    for (const [stream, { poll, lastSent }] of this.#watchers) {
+      const last = poll();
       if (last === undefined) continue;
-      if (last !== told) stream.write(last);
+      if (last !== lastSent) stream.write(last);
       stream.end();
     }
     this.#watchers.clear();

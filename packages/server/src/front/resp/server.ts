@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import type { Connection, Connections } from "../../core/client/index.ts";
 import { onChunk } from "../../platform/net/index.ts";
-import { LingeringSockets } from "../leaving.ts";
+import { LingeringSockets } from "../lingering-close.ts";
 import { CLOSE_GRACE_MS, CLOSE_SERVE_MS, type Front, type Listen, listen, socketServer } from "../listen.ts";
-import { InputThrottle } from "./inflow.ts";
+import { InputThrottle } from "./input-throttle.ts";
 import { TcpClientSocket } from "./socket.ts";
 
 export interface RespOptions extends Listen {
@@ -16,12 +16,12 @@ const TOO_MANY = "-ERR max number of clients reached\r\n";
 /** Listens for RESP clients. Both ports of a node share one `Connections`, and therefore its limits. */
 export async function startResp(connections: Connections, options: RespOptions): Promise<Front> {
   const open = new Map<Socket, Connection>();
-  const inflow = new InputThrottle();
-  const leaving = new LingeringSockets();
+  const throttle = new InputThrottle();
+  const lingering = new LingeringSockets();
   const what = options.redirect ? "cluster" : "RESP";
   const socketOptions = { allowHalfOpen: true, noDelay: true };
   const { server, endHandshakes } = socketServer(options, what, socketOptions, (socket) => {
-    accept(connections, options.redirect, open, inflow, leaving, socket);
+    accept(connections, options.redirect, open, throttle, lingering, socket);
   });
   const port = await listen(server, what, options);
   return {
@@ -50,8 +50,8 @@ function accept(
   connections: Connections,
   redirect: boolean,
   open: Map<Socket, Connection>,
-  inflow: InputThrottle,
-  leaving: LingeringSockets,
+  throttle: InputThrottle,
+  lingering: LingeringSockets,
   socket: Socket,
 ): void {
   // A client may disconnect at any time. The `close` event follows the error and does the cleanup.
@@ -60,14 +60,14 @@ function accept(
   const connection = connections.open(client, redirect);
   if (connection === undefined) {
     socket.end(TOO_MANY);
-    leaving.add(socket);
+    lingering.add(socket);
     return;
   }
   open.set(socket, connection);
   const { tcpKeepaliveSeconds } = connections.settings;
   socket.setKeepAlive(tcpKeepaliveSeconds > 0, tcpKeepaliveSeconds * 1_000);
   onChunk(socket, (chunk) => {
-    inflow.arrived(client, chunk.length);
+    throttle.arrived(client, chunk.length);
     connection.onData(chunk);
   });
   socket.on("drain", () => connection.onDrain());
@@ -75,7 +75,7 @@ function accept(
   // The last reply has been sent. Free the connection now, without waiting for the client to close its side.
   socket.on("finish", () => {
     connection.onClose();
-    leaving.add(socket);
+    lingering.add(socket);
   });
   socket.on("close", () => {
     open.delete(socket);

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import type { ClientSocket } from "../../core/client/index.ts";
 import { SocketWriter } from "../../platform/net/index.ts";
-import type { ThrottledSocket } from "./inflow.ts";
+import type { ThrottledSocket } from "./input-throttle.ts";
 
 const address = (host: string | undefined, port: number | undefined): string =>
   host === undefined ? "?" : host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;

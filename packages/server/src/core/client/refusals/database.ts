@@ -19,8 +19,8 @@ export const NO_DATABASE_SELECTED: ErrorReply = err(
 );
 
 /** Parses the argument of SELECT. */
-export function parseDatabase(wanted: Uint8Array): number | ErrorReply {
-  const text = latin1(wanted);
+export function parseDatabase(arg: Uint8Array): number | ErrorReply {
+  const text = latin1(arg);
   if (!/^-?\d{1,10}$/.test(text)) return NOT_AN_INTEGER;
   const number = Number(text);
   return number >= 0 && number < DATABASES ? Math.abs(number) : OUT_OF_RANGE;

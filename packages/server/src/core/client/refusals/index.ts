@@ -8,13 +8,13 @@
  *
  * It does not: validate the arguments of individual commands (`command` does).
  */
-export { concernsKeys, parseDatabase, NO_DATABASE_SELECTED } from "./database.ts";
+export { concernsKeys, NO_DATABASE_SELECTED, parseDatabase } from "./database.ts";
 export {
+  allowsSubscriptions,
   authenticate,
   discardedBecauseOf,
-  MULTI_WHILE_LOADING,
   LOADING,
-  allowsSubscriptions,
+  MULTI_WHILE_LOADING,
   RULES_CHANGED,
   refusalOf,
   requestRefusalOf,

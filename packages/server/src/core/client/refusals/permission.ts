@@ -52,7 +52,11 @@ export function refusalOf(
 }
 
 /** Returns an error if the client may no longer run a request that was built earlier. */
-export function requestRefusalOf(request: InFlightRequest, client: Client, shared: SharedState): ErrorReply | undefined {
+export function requestRefusalOf(
+  request: InFlightRequest,
+  client: Client,
+  shared: SharedState,
+): ErrorReply | undefined {
   // A transaction's commands were checked when they were queued, against rules that may have changed since.
   const { checkedFor } = request;
   if (checkedFor !== undefined) {

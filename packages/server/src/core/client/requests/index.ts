@@ -10,8 +10,8 @@
  * It does not: parse commands or send them to shards.
  */
 export type { ClientSocket } from "./client-socket.ts";
-export { DeferredReply } from "./late-reply.ts";
-export { InFlightRequest, type RequestOwner } from "./open-request.ts";
+export { DeferredReply } from "./deferred-reply.ts";
+export { InFlightRequest, type RequestOwner } from "./in-flight-request.ts";
 export { CONNECTION_OUTPUT_BYTES_PAUSE, ReplyQueue } from "./reply-queue.ts";
 export { RewrittenRequest } from "./rewritten-request.ts";
 export { ShardOrder } from "./shard-order.ts";

@@ -3,8 +3,8 @@ import { type Reply, replyBytes } from "../../command/index.ts";
 import type { PushedMessage } from "../../pubsub/index.ts";
 import { ReplyWriter } from "../../resp/index.ts";
 import type { ClientSocket } from "./client-socket.ts";
-import { DeferredReply } from "./late-reply.ts";
-import { InFlightRequest, ReplyEntry } from "./open-request.ts";
+import { DeferredReply } from "./deferred-reply.ts";
+import { InFlightRequest, ReplyEntry } from "./in-flight-request.ts";
 import type { ShardOrder } from "./shard-order.ts";
 
 const MIB = 1024 * 1024;
@@ -210,7 +210,7 @@ export class ReplyQueue {
 
   /** Removes the only entry. The caller then passes its reply to `add`. */
   removeOnly(place: ReplyEntry): void {
-    assert(place === this.#first && place === this.#last, "nothing was taken behind it");
+    assert(place === this.#first && place === this.#last, "no command starts after a deferred reply");
     this.clear();
   }
 

@@ -3,7 +3,7 @@ import type { GroupId, Slot } from "../../base/index.ts";
 import type { CommandSpec, Reply } from "../../command/index.ts";
 import type { ShardCommand } from "../../dispatch/index.ts";
 import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
-import { InFlightRequest, type RequestOwner } from "./open-request.ts";
+import { InFlightRequest, type RequestOwner } from "./in-flight-request.ts";
 
 /**
  * A request for which the shard executes a different command than the client sent: a script wrapped with ACL rules, or

@@ -1,7 +1,7 @@
 import type { GroupId } from "../../base/index.ts";
 import type { Reply } from "../../command/index.ts";
-import type { InFlightRequest } from "./open-request.ts";
-import { ReadWindow } from "./read-ahead.ts";
+import type { InFlightRequest } from "./in-flight-request.ts";
+import { ReadWindow } from "./read-window.ts";
 
 /**
  * Counts one client's requests in flight to each shard, so that they take effect in the order in which they were sent.

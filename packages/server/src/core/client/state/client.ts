@@ -3,7 +3,13 @@ import type { GroupId } from "../../base/index.ts";
 import type { CommandSpec, Later, Reply } from "../../command/index.ts";
 import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
 import { type AuthState, type InputBudget, RequestParser, type RespVersion } from "../../resp/index.ts";
-import { type ClientSocket, type InFlightRequest, ReplyQueue, type RequestOwner, ShardOrder } from "../requests/index.ts";
+import {
+  type ClientSocket,
+  type InFlightRequest,
+  ReplyQueue,
+  type RequestOwner,
+  ShardOrder,
+} from "../requests/index.ts";
 import { type Backlogs, InputBacklog } from "./input-backlog.ts";
 
 /** A client's queued transaction and watched keys. */

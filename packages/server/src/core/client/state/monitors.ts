@@ -27,8 +27,8 @@ export class Monitors {
     const [name] = args;
     const sub = spec.opcode > 0 || name === undefined ? undefined : findSubcommand(spec, name);
     if ((sub ?? spec).flags.includes("admin")) return;
-    const words = sub === undefined ? shownCommand(spec, args) : shownCommand(sub, args.slice(1));
-    this.#send(monitorLine(from.database, from.socket.remoteAddress, words), wallMs);
+    const shown = sub === undefined ? shownCommand(spec, args) : shownCommand(sub, args.slice(1));
+    this.#send(monitorLine(from.database, from.socket.remoteAddress, shown), wallMs);
   }
 
   /** Shows the commands that scripts called, which are attached to the reply of the script or EXEC. */

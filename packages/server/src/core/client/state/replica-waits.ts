@@ -21,9 +21,9 @@ export class ReplicaWait {
   readonly shards: Map<GroupId, { index: number | undefined; holding: number; leaderHolds: boolean }> = new Map();
   over = false;
 
-  constructor(groups: readonly GroupId[], wanted: WaitCondition, untilMs: number, done: WaitDone) {
+  constructor(groups: readonly GroupId[], condition: WaitCondition, untilMs: number, done: WaitDone) {
     for (const group of groups) this.shards.set(group, { index: undefined, holding: 0, leaderHolds: false });
-    this.#condition = wanted;
+    this.#condition = condition;
     this.#untilMs = untilMs;
     this.#done = done;
   }
@@ -80,13 +80,13 @@ export class ReplicaWaits {
   }
 
   /** Starts a wait that times out after `forMs`. `done` may be called before this method returns. */
-  begin(groups: readonly GroupId[], wanted: WaitCondition, forMs: number, done: WaitDone): ReplicaWait {
-    const wait = new ReplicaWait(groups, wanted, this.#node.nowMs + forMs, done);
+  begin(groups: readonly GroupId[], condition: WaitCondition, forMs: number, done: WaitDone): ReplicaWait {
+    const wait = new ReplicaWait(groups, condition, this.#node.nowMs + forMs, done);
     this.#waits.add(wait);
     for (const group of groups) {
-      const question = this.#queries.get(group);
-      if (question === undefined) this.#query(group, [wait]);
-      else question.next.push(wait);
+      const query = this.#queries.get(group);
+      if (query === undefined) this.#query(group, [wait]);
+      else query.next.push(wait);
     }
     return wait;
   }
@@ -113,21 +113,21 @@ export class ReplicaWaits {
       }
     }
     for (const [group, waits] of groups) {
-      const question = this.#queries.get(group);
-      if (question === undefined || nowMs - question.askedMs > REQUEST_MS_MAX) this.#query(group, waits);
+      const query = this.#queries.get(group);
+      if (query === undefined || nowMs - query.askedMs > REQUEST_MS_MAX) this.#query(group, waits);
     }
   }
 
   /** The response applies only to `waits`, which began before the query. It may not cover the writes of later waits. */
   #query(group: GroupId, waits: readonly ReplicaWait[]): void {
-    const question: ProgressQuery = { askedMs: this.#node.nowMs, next: [] };
-    this.#queries.set(group, question);
+    const query: ProgressQuery = { askedMs: this.#node.nowMs, next: [] };
+    this.#queries.set(group, query);
     this.#node.figures.replicasHolding(group, (held) => {
       if (held !== undefined) this.#onProgress(group, held, waits);
       // This query timed out, and a newer one has been sent for all waits.
-      if (this.#queries.get(group) !== question) return;
+      if (this.#queries.get(group) !== query) return;
       this.#queries.delete(group);
-      const next = question.next.filter((wait) => !wait.over);
+      const next = query.next.filter((wait) => !wait.over);
       if (next.length > 0) this.#query(group, next);
     });
   }

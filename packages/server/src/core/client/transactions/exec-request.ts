@@ -40,12 +40,12 @@ export class ExecRequest extends InFlightRequest implements Turn {
     group: GroupId,
     arrivedUs: number,
     queue: readonly Queued[],
-    gate: Pick<Gate, "run"> | undefined,
+    admission: Pick<Gate, "run"> | undefined,
   ) {
     super(owner, spec, [argument], slot, group, spec !== transactions.read, arrivedUs);
     this.#user = user;
     this.#queue = queue;
-    this.#admission = gate;
+    this.#admission = admission;
   }
 
   override get checkedFor(): User {
@@ -75,8 +75,8 @@ export class ExecRequest extends InFlightRequest implements Turn {
    * With SHERD.ONCE, the client may have reused a sequence number. The shard then returns another transaction's
    * replies.
    */
-  #matchesQueue(ofShard: readonly Reply[]): boolean {
-    return ofShard.length === this.#queue.filter((queued) => !isLocal(queued)).length;
+  #matchesQueue(shardReplies: readonly Reply[]): boolean {
+    return shardReplies.length === this.#queue.filter((queued) => !isLocal(queued)).length;
   }
 
   takeTurn(): boolean {
@@ -95,18 +95,18 @@ export class ExecRequest extends InFlightRequest implements Turn {
 }
 
 /** Runs the local commands, and merges their replies with the shard's in the order of the transaction. */
-export const merge = (queue: readonly Queued[], ofShard: readonly Reply[]): Reply =>
-  merged(queue, ofShard, runLocalCommands(queue));
+export const merge = (queue: readonly Queued[], shardReplies: readonly Reply[]): Reply =>
+  merged(queue, shardReplies, runLocalCommands(queue));
 
-function merged(queue: readonly Queued[], ofShard: readonly Reply[], here: readonly Reply[]): Reply {
-  let [nextOfShard, nextHere] = [0, 0];
+function merged(queue: readonly Queued[], shardReplies: readonly Reply[], localReplies: readonly Reply[]): Reply {
+  let [nextShard, nextLocal] = [0, 0];
   const items = queue.map((queued) => {
-    if (isLocal(queued)) nextHere += 1;
-    else nextOfShard += 1;
-    return (isLocal(queued) ? here[nextHere - 1] : ofShard[nextOfShard - 1]) as Reply;
+    if (isLocal(queued)) nextLocal += 1;
+    else nextShard += 1;
+    return (isLocal(queued) ? localReplies[nextLocal - 1] : shardReplies[nextShard - 1]) as Reply;
   });
   return { type: "array", items };
 }
 
 /** Runs the local commands. */
-const runLocalCommands = (queue: readonly Queued[]): Reply[] => queue.filter(isLocal).map(({ run: answer }) => answer());
+const runLocalCommands = (queue: readonly Queued[]): Reply[] => queue.filter(isLocal).map(({ runLocally }) => runLocally());

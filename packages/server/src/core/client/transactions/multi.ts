@@ -99,32 +99,36 @@ export class Multi {
   }
 
   /** Queues a command for the shard, or returns an error. */
-  add(spec: CommandSpec, args: readonly Uint8Array[], place: KeyLocation): ErrorReply | undefined {
+  add(spec: CommandSpec, args: readonly Uint8Array[], location: KeyLocation): ErrorReply | undefined {
     const refusal = this.#take(args, 0, spec);
     if (refusal !== undefined || this.aborted) return refusal;
     if (spec.flags.includes("denyoom")) this.spec = transactions.grow;
     else if (spec.flags.includes("write") && this.spec === transactions.read) this.spec = transactions.write;
-    if (!this.encoder.add(spec.opcode, args, databaseOf(place.slot))) return TOO_LARGE;
+    if (!this.encoder.add(spec.opcode, args, databaseOf(location.slot))) return TOO_LARGE;
     this.costs.add(spec, args);
-    this.addLocation(place);
+    this.addLocation(location);
     return undefined;
   }
 
   /** Queues a local command, or returns an error. */
-  addLocal(args: readonly Uint8Array[], answer: () => Reply): ErrorReply | undefined {
-    return this.#take(args, TRANSACTION_ARGUMENT_OVERHEAD_BYTES, { run: answer });
+  addLocal(args: readonly Uint8Array[], runLocally: () => Reply): ErrorReply | undefined {
+    return this.#take(args, TRANSACTION_ARGUMENT_OVERHEAD_BYTES, { runLocally });
   }
 
   /**
    * Records that the transaction has keys at this location. The request carries the database of the first key. Other
    * databases are encoded with their commands.
    */
-  addLocation(place: KeyLocation): void {
+  addLocation(location: KeyLocation): void {
     const { location: at } = this;
-    if (at?.key === undefined) this.location = place;
-    if (at?.key === undefined || place.key === undefined) return;
-    if (hashSlotOf(place.slot) === hashSlotOf(at.slot) && !saysAnySlots(place.slot)) return;
-    this.crossSlotError ??= apart({ key: at.key, slot: at.slot }, { key: place.key, slot: place.slot }, this.#shardOf);
+    if (at?.key === undefined) this.location = location;
+    if (at?.key === undefined || location.key === undefined) return;
+    if (hashSlotOf(location.slot) === hashSlotOf(at.slot) && !saysAnySlots(location.slot)) return;
+    this.crossSlotError ??= apart(
+      { key: at.key, slot: at.slot },
+      { key: location.key, slot: location.slot },
+      this.#shardOf,
+    );
     this.location = { ...at, slot: inAnySlots(at.slot) };
   }
 

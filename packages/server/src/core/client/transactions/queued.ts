@@ -14,13 +14,13 @@ export const TRANSACTION_LOCAL_MS_MAX = 200;
 
 /** A queued local command. */
 export interface QueuedLocal {
-  readonly run: () => Reply;
+  readonly runLocally: () => Reply;
 }
 
 /** A queued command: either the spec of a command for the shard, or a local command. */
 export type Queued = CommandSpec | QueuedLocal;
 
-export const isLocal = (queued: Queued): queued is QueuedLocal => "answer" in queued;
+export const isLocal = (queued: Queued): queued is QueuedLocal => "runLocally" in queued;
 
 /** The shard has already executed its part by then, so only the individual command can fail. */
 const NOT_RUN = err(
@@ -38,10 +38,10 @@ export class LocalCommandBudget {
     this.#nowMs = nowMs;
   }
 
-  run(answer: () => Reply): Reply {
+  run(command: () => Reply): Reply {
     if (this.#bytes > TRANSACTION_LOCAL_REPLY_BYTES_MAX || this.#ms > TRANSACTION_LOCAL_MS_MAX) return NOT_RUN;
     const beganMs = this.#nowMs();
-    const reply = answer();
+    const reply = command();
     this.#ms += this.#nowMs() - beganMs;
     this.#bytes += replyBytes(reply);
     return reply;

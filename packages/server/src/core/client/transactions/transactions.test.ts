@@ -9,9 +9,9 @@ import {
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
 import { errorReply, OK } from "../../command/index.ts";
+import { CLIENTS_CHECK_MS, SCARCITY_THRESHOLD } from "../client-reaper.ts";
 import { FakeClient, type Shown } from "../testing/fake-client.ts";
 import { fieldsOf, world } from "../testing/world.ts";
-import { CLIENTS_CHECK_MS, SCARCITY_THRESHOLD } from "../upkeep.ts";
 import { TRANSACTION_ARGUMENT_OVERHEAD_BYTES } from "./multi.ts";
 import { TRANSACTION_LOCAL_REPLY_BYTES_MAX } from "./queued.ts";
 import { TRANSACTION_LOCAL_COMMANDS_MAX } from "./transactions.ts";

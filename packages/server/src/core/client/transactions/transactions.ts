@@ -17,13 +17,13 @@ import {
 } from "../../command/index.ts";
 import { withAclRules } from "../../dispatch/index.ts";
 import { movedTo } from "../../node/index.ts";
-import type { LocalCommands } from "../answers/index.ts";
+import type { LocalCommands } from "../handlers/index.ts";
 import {
-  parseDatabase,
   discardedBecauseOf,
   MULTI_WHILE_LOADING,
-  subcommandOrArityError,
+  parseDatabase,
   RULES_CHANGED,
+  subcommandOrArityError,
   unknownCommandError,
 } from "../refusals/index.ts";
 import { DeferredReply, type InFlightRequest } from "../requests/index.ts";
@@ -69,10 +69,10 @@ export class Transactions implements HeldTransaction {
   /** The node discarded the queued commands and watched keys, and the client has not been told yet. */
   #evicted = false;
 
-  constructor(client: Client, shared: SharedState, answers: LocalCommands) {
+  constructor(client: Client, shared: SharedState, localCommands: LocalCommands) {
     this.#client = client;
     this.#shared = shared;
-    this.#localCommands = answers;
+    this.#localCommands = localCommands;
     this.#shardOf = shared.dispatcher.shardLookupFor(client);
     this.#watches = new Watches(shared.input, this.#shardOf);
   }
@@ -167,11 +167,11 @@ export class Transactions implements HeldTransaction {
     // A queued UNWATCH has no effect, because EXEC checks the watched keys first.
     if (spec.name === "unwatch") return multi.addLocal(own, () => OK);
     // Reject an invalid SELECT now. If it failed during EXEC, the commands after it would run on the wrong database.
-    const wanted = spec.name === "select" ? parseDatabase(own[0] as Uint8Array) : undefined;
-    const refusal = subcommandOrArityError(spec, own) ?? (typeof wanted === "number" ? undefined : wanted);
+    const selected = spec.name === "select" ? parseDatabase(own[0] as Uint8Array) : undefined;
+    const refusal = subcommandOrArityError(spec, own) ?? (typeof selected === "number" ? undefined : selected);
     if (refusal !== undefined) return this.#shared.countRejected(spec, refusal);
-    if (typeof wanted === "number") {
-      multi.database = wanted;
+    if (typeof selected === "number") {
+      multi.database = selected;
       multi.selects = true;
     }
     // Some `noscript` commands change the protocol, which must not happen in the middle of an array reply.
@@ -182,14 +182,14 @@ export class Transactions implements HeldTransaction {
     const limited = !flags.includes("fast");
     if (limited && multi.expensiveLocalCount >= TRANSACTION_LOCAL_COMMANDS_MAX) return TOO_MANY_FOR_NODE;
     const { localBudget: costly } = multi;
-    const answer = (): Reply => {
+    const run = (): Reply => {
       const reply = this.#localCommands.execute(spec, own, this.#client);
-      assert(!(reply instanceof DeferredReply), "only commands that `waits` are answered later");
+      assert(!(reply instanceof DeferredReply), "only commands that set `waits` defer their replies");
       return reply;
     };
     // The cost is decided at EXEC, because the cost of PUBLISH depends on the pattern subscriptions at that time.
-    const inTurn = (): Reply => (isExpensive(named ?? spec, this.#shared.pubsub) ? costly.run(answer) : answer());
-    const notAdded = multi.addLocal(own, inTurn);
+    const runInBudget = (): Reply => (isExpensive(named ?? spec, this.#shared.pubsub) ? costly.run(run) : run());
+    const notAdded = multi.addLocal(own, runInBudget);
     if (limited && notAdded === undefined) multi.expensiveLocalCount += 1;
     return notAdded;
   }
@@ -234,10 +234,10 @@ export class Transactions implements HeldTransaction {
     if (multi === undefined) return err("EXEC without MULTI");
     if (this.#watches.isInFlight) return undefined;
     const { versions, untilMs, locations: places } = this.#watches;
-    const givenUp = this.#evicted;
-    const gate = this.hasExpensiveLocalCommands ? this.#shared.node.gate : undefined;
+    const evicted = this.#evicted;
+    const admission = this.hasExpensiveLocalCommands ? this.#shared.node.gate : undefined;
     this.end();
-    if (givenUp) return EVICTED;
+    if (evicted) return EVICTED;
     if (multi.aborted) return ABORTED;
     if (multi.user === undefined) return MULTI_WHILE_LOADING;
     // The commands were checked when they were queued, against ACL rules that have changed since.
@@ -252,7 +252,17 @@ export class Transactions implements HeldTransaction {
     const commands = shardSpec.commandsIn?.([argument]);
     if (commands !== undefined) commands.costs = multi.costs;
     const arrivedUs = this.#shared.timer.arrivalUs();
-    const request = new ExecRequest(this.#client, user, shardSpec, argument, at.slot, at.group, arrivedUs, queue, gate);
+    const request = new ExecRequest(
+      this.#client,
+      user,
+      shardSpec,
+      argument,
+      at.slot,
+      at.group,
+      arrivedUs,
+      queue,
+      admission,
+    );
     request.selects = multi.selects;
     return request;
   }

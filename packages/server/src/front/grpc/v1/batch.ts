@@ -4,7 +4,7 @@ import type { AnyCall, Calls } from "../calls.ts";
 import { BATCH_IN_FLIGHT_MAX, BATCH_VALUES_BYTES_MAX } from "../limits.ts";
 import { type Failure, failureOf } from "./failure.ts";
 import { OPERATIONS, type Operation } from "./operations.ts";
-import { operate, type RunningCall, type OutcomeReceiver, resultOfFailure } from "./outcome.ts";
+import { type OutcomeReceiver, operate, type RunningCall, resultOfFailure } from "./outcome.ts";
 
 type Kind = keyof typeof OPERATIONS;
 /** The message `sherd.v1.Operation`. `kind` names the field that is set. */
@@ -48,7 +48,12 @@ export class Batch {
   #valuesBytes = 0;
   #beginning = false;
 
-  constructor(calls: Calls, call: AnyCall, operations: readonly OperationMessage[], done: OutcomeReceiver<BatchReply>["done"]) {
+  constructor(
+    calls: Calls,
+    call: AnyCall,
+    operations: readonly OperationMessage[],
+    done: OutcomeReceiver<BatchReply>["done"],
+  ) {
     this.#calls = calls;
     this.#call = call;
     this.#operations = operations;

@@ -1,11 +1,11 @@
 import { status } from "@grpc/grpc-js";
 import { err } from "../../../core/command/index.ts";
 import type { AnyCall, Calls } from "../calls.ts";
-import { type LimitedCall, InFlightLimit } from "../inflight.ts";
+import { InFlightLimit, type LimitedCall } from "../inflight.ts";
 import { BATCH_OPERATIONS_MAX, BATCHES_MAX } from "../limits.ts";
 import { Batch, type BatchReply, type OperationMessage } from "./batch.ts";
 import { type Failure, failureOf } from "./failure.ts";
-import type { RunningCall, OutcomeReceiver } from "./outcome.ts";
+import type { OutcomeReceiver, RunningCall } from "./outcome.ts";
 
 export interface BatchRequest {
   readonly operations: readonly OperationMessage[];
@@ -28,35 +28,35 @@ export class Batches {
   }
 
   /** Runs a batch. Returns undefined if the call has already ended. */
-  run(call: AnyCall, { operations }: BatchRequest, waiting: OutcomeReceiver<BatchReply>): RunningCall | undefined {
+  run(call: AnyCall, { operations }: BatchRequest, receiver: OutcomeReceiver<BatchReply>): RunningCall | undefined {
     if (operations.length > BATCH_OPERATIONS_MAX) {
-      waiting.failed(TOO_LONG);
+      receiver.failed(TOO_LONG);
       return undefined;
     }
     let batch: Batch | undefined;
     let isOver = false;
     const end = (): void => {
       isOver = true;
-      clearTimeout(patience);
-      this.#inflight.leave(entrant);
+      clearTimeout(queueTimeout);
+      this.#inflight.leave(limited);
     };
-    const entrant: LimitedCall = {
+    const limited: LimitedCall = {
       bytes: operations.reduce((sum, operation) => sum + bytesOf(operation), 0),
       begin: () => {
-        clearTimeout(patience);
+        clearTimeout(queueTimeout);
         batch = new Batch(this.#calls, call, operations, (reply, result) => {
           end();
-          waiting.done(reply, result);
+          receiver.done(reply, result);
         });
       },
     };
-    const patience = setTimeout(() => {
+    const queueTimeout = setTimeout(() => {
       end();
-      waiting.failed(TOO_MANY_BATCHES);
+      receiver.failed(TOO_MANY_BATCHES);
     }, this.#calls.timeoutOf(call));
-    if (!this.#inflight.enter(entrant)) {
-      clearTimeout(patience);
-      waiting.failed(TOO_MANY_BATCHES);
+    if (!this.#inflight.enter(limited)) {
+      clearTimeout(queueTimeout);
+      receiver.failed(TOO_MANY_BATCHES);
       return undefined;
     }
     const abandon = (): boolean => {

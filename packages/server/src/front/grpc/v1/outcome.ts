@@ -1,6 +1,6 @@
 import { status } from "@grpc/grpc-js";
 import { type ErrorReply, err, type Reply } from "../../../core/command/index.ts";
-import { type AnyCall, type ReplyReceiver, type Calls, resultOf } from "../calls.ts";
+import { type AnyCall, type Calls, type ReplyReceiver, resultOf } from "../calls.ts";
 import { type Failure, failureOf } from "./failure.ts";
 import type { Operation } from "./operations.ts";
 
@@ -31,28 +31,29 @@ export function operate<In, Out>(
   call: AnyCall,
   { commandOf, messageOf }: Operation<In, Out>,
   message: In,
-  waiting: OutcomeReceiver<Out>,
+  receiver: OutcomeReceiver<Out>,
 ): RunningCall | undefined {
   const command = commandOf(message);
-  if (!("type" in command)) return calls.run(call, command, receiverFor(messageOf, waiting));
-  waiting.failed(failureOf(command, false));
+  if (!("type" in command)) return calls.run(call, command, receiverFor(messageOf, receiver));
+  receiver.failed(failureOf(command, false));
   return undefined;
 }
 
 export function receiverFor<Out>(
   messageOf: (reply: Exclude<Reply, ErrorReply>) => Out | undefined,
-  waiting: OutcomeReceiver<Out>,
+  receiver: OutcomeReceiver<Out>,
 ): ReplyReceiver {
   return {
     reply: (reply, isValid) => {
-      if (reply.type === "error") return waiting.failed(failureOf(reply, isValid));
+      if (reply.type === "error") return receiver.failed(failureOf(reply, isValid));
       const message = messageOf(reply);
-      if (message === undefined) waiting.failed(OF_ANOTHER);
-      else waiting.done(message, resultOf(reply));
+      if (message === undefined) receiver.failed(OF_ANOTHER);
+      else receiver.done(message, resultOf(reply));
     },
-    refuse: (refusal) => waiting.failed({ ...refusal, reason: "" }),
+    refuse: (refusal) => receiver.failed({ ...refusal, reason: "" }),
   };
 }
 
 /** Returns the one-word result of a failed call. */
-export const resultOfFailure = ({ reason, code }: Failure): string => (reason === "" ? (status[code] as string) : reason);
+export const resultOfFailure = ({ reason, code }: Failure): string =>
+  reason === "" ? (status[code] as string) : reason;

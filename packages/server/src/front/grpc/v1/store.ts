@@ -7,7 +7,7 @@ import type { BatchReply } from "./batch.ts";
 import { Batches, type BatchRequest } from "./batches.ts";
 import { errorOf } from "./failure.ts";
 import { ANY_COMMAND, OPERATIONS, type Operation } from "./operations.ts";
-import { receiverFor, operate, type RunningCall, type OutcomeReceiver, resultOfFailure } from "./outcome.ts";
+import { type OutcomeReceiver, operate, type RunningCall, receiverFor, resultOfFailure } from "./outcome.ts";
 import { scanIn } from "./scan.ts";
 import { closeSession, openSession } from "./sessions.ts";
 
@@ -16,7 +16,7 @@ const NAME = "sherd.v1.Store";
 const sessionMessage = (reply: Reply): { session: Uint8Array } | undefined =>
   reply.type === "bulk" ? { session: reply.bytes } : undefined;
 
-type Handler<In, Out> = (call: ServerUnaryCall<In, Out>, waiting: OutcomeReceiver<Out>) => RunningCall | undefined;
+type Handler<In, Out> = (call: ServerUnaryCall<In, Out>, receiver: OutcomeReceiver<Out>) => RunningCall | undefined;
 
 /** Adds the service `sherd.v1.Store`. */
 export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Calls): void {
@@ -41,7 +41,7 @@ export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Cal
   }
   const batches = new Batches(calls);
   const operation = <In, Out>(method: string, of: Operation<In, Out>): handleUnaryCall<In, Out> =>
-    unary(method, (call, waiting) => operate(calls, call, of, call.request, waiting));
+    unary(method, (call, receiver) => operate(calls, call, of, call.request, receiver));
 
   server.addService(proto.services.get(NAME) as ServiceDefinition, {
     Get: operation("Get", OPERATIONS.get),
@@ -49,18 +49,18 @@ export function addStore(server: Server, proto: Proto, node: NodeApi, calls: Cal
     Delete: operation("Delete", OPERATIONS.delete),
     Increment: operation("Increment", OPERATIONS.increment),
     Command: operation("Command", ANY_COMMAND),
-    Batch: unary<BatchRequest, BatchReply>("Batch", (call, waiting) => batches.run(call, call.request, waiting)),
+    Batch: unary<BatchRequest, BatchReply>("Batch", (call, receiver) => batches.run(call, call.request, receiver)),
     Scan: scanIn(calls, `${NAME}/Scan`),
-    OpenSession: unary<object, { session: Uint8Array }>("OpenSession", (call, waiting) =>
-      calls.do(call, { spec: SESSION_OPEN, args: [] }, () => openSession(node), receiverFor(sessionMessage, waiting)),
+    OpenSession: unary<object, { session: Uint8Array }>("OpenSession", (call, receiver) =>
+      calls.do(call, { spec: SESSION_OPEN, args: [] }, () => openSession(node), receiverFor(sessionMessage, receiver)),
     ),
-    CloseSession: unary<{ session: Buffer }, object>("CloseSession", (call, waiting) => {
+    CloseSession: unary<{ session: Buffer }, object>("CloseSession", (call, receiver) => {
       const work = () => closeSession(node, call.request.session);
       return calls.do(
         call,
         { spec: SESSION_CLOSE, args: [] },
         work,
-        receiverFor(() => ({}), waiting),
+        receiverFor(() => ({}), receiver),
       );
     }),
   });

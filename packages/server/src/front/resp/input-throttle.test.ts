@@ -2,7 +2,7 @@ import { Socket } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { INPUT_TURN_BYTES_MAX, INPUT_TURN_SOCKETS_MAX } from "../../core/base/index.ts";
-import { type ThrottledSocket, InputThrottle } from "./inflow.ts";
+import { InputThrottle, type ThrottledSocket } from "./input-throttle.ts";
 import { TcpClientSocket } from "./socket.ts";
 
 class FakeSocket implements ThrottledSocket {

@@ -10,7 +10,7 @@ import { CommandStatistics, CommandTimer, SinceReset, SlowCommands } from "../..
 import type { Client } from "./client.ts";
 import { ClientPause } from "./client-pause.ts";
 import { Backlogs } from "./input-backlog.ts";
-import { IntakeTimeSlice } from "./intake-turn.ts";
+import { IntakeTimeSlice } from "./intake-time-slice.ts";
 import { Monitors } from "./monitors.ts";
 import { ReplicaWaits } from "./replica-waits.ts";
 

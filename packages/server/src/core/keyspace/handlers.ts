@@ -13,11 +13,11 @@ import {
 import { RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { blockingHandlers } from "./blocking.ts";
+import { flush, swap } from "./flush-and-swap.ts";
 import { KeysCommand, keysInSlot } from "./keys.ts";
 import { scan } from "./scan.ts";
 import { scriptHandlers } from "./scripts.ts";
-import { type KeyspaceClient, sendToShards, sendToShard, errorAmong, shardsOf, slotsToRead } from "./shards.ts";
-import { flush, swap } from "./whole-databases.ts";
+import { errorAmong, type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsToRead } from "./shards.ts";
 
 /** RANDOMKEY returns nil after this many shards have turned out to hold only expired keys. */
 const RANDOM_KEY_SHARDS_MAX = 16;
@@ -99,7 +99,11 @@ function countInSlot(args: readonly Uint8Array[], client: KeyspaceClient, node: 
 }
 
 /** Returns the handlers of this folder. `uptimeMs` is a monotonic clock. */
-export function keyspaceHandlers(node: NodeApi, uptimeMs: () => number, randomBytes: RandomBytes): Answers<KeyspaceClient> {
+export function keyspaceHandlers(
+  node: NodeApi,
+  uptimeMs: () => number,
+  randomBytes: RandomBytes,
+): Answers<KeyspaceClient> {
   const keys = new KeysCommand(node, uptimeMs);
   return {
     ...blockingHandlers(node),

@@ -8,7 +8,7 @@ import {
   SUBSCRIBER_UNREAD_BYTES_SOFT,
   SUBSCRIBER_UNREAD_SOFT_MS,
   SUBSCRIBERS_UNREAD_BYTES_MAX,
-} from "./unread-output.ts";
+} from "./output-limits.ts";
 
 let node: FakeNode;
 let connections: Connections;

@@ -20,8 +20,8 @@ import {
   ZERO,
 } from "../../command/index.ts";
 import { type Client, PauseMode, type SharedState } from "../state/index.ts";
-import { clientsMatching, clientTypeNamed, clientTypeOf } from "./client-choice.ts";
-import { NAME_CHARACTERS, nameFrom } from "./client-words.ts";
+import { clientsMatching, clientTypeNamed, clientTypeOf } from "./client-filter.ts";
+import { NAME_CHARACTERS, nameFrom } from "./client-name.ts";
 
 /** The longest CLIENT PAUSE. A pause that an operator forgets ends after a month at most. */
 export const CLIENT_PAUSE_MS_MAX: number = 31 * 24 * 60 * 60 * 1000;

@@ -22,12 +22,12 @@ import {
   WAITING_REQUESTS_MAX,
 } from "../base/index.ts";
 import { COMMAND_ARGS_MAX, INLINE_BYTES_MAX } from "../resp/index.ts";
-import { WAIT_MS_MAX } from "./answers/index.ts";
+import { UNREAD_REPLIES_BYTES_MAX } from "./client-reaper.ts";
 import { CONNECTION_INFLIGHT_MAX, CONNECTIONS_INFLIGHT_MAX } from "./command-intake.ts";
+import { WAIT_MS_MAX } from "./handlers/index.ts";
 import { CONNECTION_OUTPUT_BYTES_PAUSE } from "./requests/index.ts";
 import { BACKLOG_BYTES_MAX, MONITOR_OUTPUT_BYTES_MAX } from "./state/index.ts";
 import { TRANSACTION_LOCAL_COMMANDS_MAX } from "./transactions/index.ts";
-import { UNREAD_REPLIES_BYTES_MAX } from "./upkeep.ts";
 
 /** The limits that clients can reach, under their names in INFO. docs/use/limits.md explains them. */
 export const infoLimits: Readonly<Record<string, number>> = {

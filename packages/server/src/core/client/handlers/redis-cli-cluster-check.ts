@@ -33,13 +33,16 @@ class ClusterCheck {
  * the other nodes' keys would be counted twice. These wrappers detect the sequence, and make its DBSIZE count only this
  * node's keys.
  */
-export function clusterCheckHandlers(about: Answers<Client>, ofKeys: Answers<KeyspaceClient>): Answers<Client> {
-  const surveys = new WeakMap<Client, ClusterCheck>();
-  const take = (step: Step, client: Client): boolean => surveys.get(client)?.take(step, client.commands) === true;
-  const [info, nodes, size] = [about["info"], about["cluster|nodes"], ofKeys["dbsize"]];
-  assert(info !== undefined && nodes !== undefined && size !== undefined, "the commands of a survey have answers");
+export function clusterCheckHandlers(admin: Answers<Client>, keyspace: Answers<KeyspaceClient>): Answers<Client> {
+  const checks = new WeakMap<Client, ClusterCheck>();
+  const take = (step: Step, client: Client): boolean => checks.get(client)?.take(step, client.commands) === true;
+  const [info, nodes, size] = [admin["info"], admin["cluster|nodes"], keyspace["dbsize"]];
+  assert(
+    info !== undefined && nodes !== undefined && size !== undefined,
+    "INFO, CLUSTER NODES and DBSIZE have handlers",
+  );
   const first: Answer<Client> = (args, client) => {
-    if (!surveys.has(client)) surveys.set(client, new ClusterCheck());
+    if (!checks.has(client)) checks.set(client, new ClusterCheck());
     take("info", client);
     return info(args, client);
   };

@@ -4,7 +4,7 @@ import type { Reply } from "../../command/index.ts";
 import { CONNECTION_INFLIGHT_MAX } from "../command-intake.ts";
 import { FakeClient } from "../testing/fake-client.ts";
 import { world } from "../testing/world.ts";
-import { ReadWindow } from "./read-ahead.ts";
+import { ReadWindow } from "./read-window.ts";
 
 const bulk = (length: number): Reply => ({ type: "bulk", bytes: new Uint8Array(length) });
 

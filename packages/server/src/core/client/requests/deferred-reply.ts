@@ -1,6 +1,6 @@
 import type { Later } from "../../command/index.ts";
 import type { TimedCommand } from "../../statistics/index.ts";
-import { ReplyEntry } from "./open-request.ts";
+import { ReplyEntry } from "./in-flight-request.ts";
 
 /** The reply queue entry of a local command whose reply is deferred. */
 export class DeferredReply extends ReplyEntry {

@@ -106,7 +106,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
 
   /** Discards the reply of a read. The request stays in the queue, to be repeated. */
   drop(): void {
-    assert(!this.write && this.reply !== undefined, "only a read can be had again");
+    assert(!this.write && this.reply !== undefined, "only a read can be repeated");
     this.droppedBytes = replyBytes(this.reply);
     this.reply = undefined;
   }
@@ -115,7 +115,7 @@ export class InFlightRequest extends ReplyEntry implements CostedRequest, TimedR
    * Records that a read produced no reply because its `bytes` could not be buffered. The request stays in the queue.
    */
   markPostponed(bytes: number): void {
-    assert(!this.write && this.reply === undefined, "a read is put off instead of completed");
+    assert(!this.write && this.reply === undefined, "only a read without a reply can be postponed");
     this.droppedBytes = bytes;
   }
 

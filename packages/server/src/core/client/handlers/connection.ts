@@ -9,8 +9,8 @@ const PONG: Reply = { type: "simple", text: "PONG" };
 const PONG_LISTENING: Reply = { type: "bulk", bytes: utf8Bytes("pong") };
 const RESET: Reply = { type: "simple", text: "RESET" };
 
-function select([wanted]: readonly Uint8Array[], client: Client): Reply {
-  const database = parseDatabase(wanted as Uint8Array);
+function select([arg]: readonly Uint8Array[], client: Client): Reply {
+  const database = parseDatabase(arg as Uint8Array);
   client.selectFailed = typeof database !== "number";
   if (typeof database !== "number") return database;
   client.database = database;

@@ -1,8 +1,8 @@
 import type { ClientBuffers, ClientFigures } from "../admin/index.ts";
 import type { Counts } from "../statistics/index.ts";
-import { infoLimits } from "./shown-limits.ts";
+import type { ClientReaper } from "./client-reaper.ts";
+import { infoLimits } from "./info-limits.ts";
 import type { SharedState } from "./state/index.ts";
-import type { ClientReaper } from "./upkeep.ts";
 
 /** The client statistics that INFO and MEMORY report. They are computed on demand. */
 export class ClientStatisticsView implements ClientFigures {
@@ -10,9 +10,9 @@ export class ClientStatisticsView implements ClientFigures {
   readonly #shared: SharedState;
   readonly #reaper: ClientReaper;
 
-  constructor(shared: SharedState, upkeep: ClientReaper) {
+  constructor(shared: SharedState, reaper: ClientReaper) {
     this.#shared = shared;
-    this.#reaper = upkeep;
+    this.#reaper = reaper;
     this.limits = { ...infoLimits, limit_input_backlogs_bytes: shared.backlogs.bytesMax };
   }
 

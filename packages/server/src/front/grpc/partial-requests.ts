@@ -1,12 +1,7 @@
 import type { ServerHttp2Stream } from "node:http2";
 import { type ServerInterceptingCallInterface, status } from "@grpc/grpc-js";
 import { assert, UNFINISHED_BYTES_MIN } from "../../core/base/index.ts";
-import {
-  PARTIAL_BYTES_MAX,
-  FRAGMENT_OVERHEAD_BYTES,
-  PARTIAL_SMALL_BYTES,
-  PARTIAL_SMALL_BYTES_MAX,
-} from "./limits.ts";
+import { FRAGMENT_OVERHEAD_BYTES, PARTIAL_BYTES_MAX, PARTIAL_SMALL_BYTES, PARTIAL_SMALL_BYTES_MAX } from "./limits.ts";
 
 /**
  * Private fields of a grpc-js call. The library's API does not expose partially received messages. The library version
@@ -37,30 +32,30 @@ export class PartialRequests {
   watch(call: ServerInterceptingCallInterface): void {
     const { stream, decoder } = call as unknown as CallOfLibrary;
     assert(typeof stream.close === "function" && typeof decoder.write === "function", "grpc-js reads as it did");
-    const arrival: PartialRequest = { call, bytes: 0, bytesSeen: undefined };
-    this.#requests.add(arrival);
+    const request: PartialRequest = { call, bytes: 0, bytesSeen: undefined };
+    this.#requests.add(request);
     const write = decoder.write.bind(decoder);
     decoder.write = (part) => {
       // An exception thrown here ends the call with RESOURCE_EXHAUSTED.
-      if (this.#requests.has(arrival)) this.#grow(arrival, part.length + FRAGMENT_OVERHEAD_BYTES);
+      if (this.#requests.has(request)) this.#grow(request, part.length + FRAGMENT_OVERHEAD_BYTES);
       return write(ownMemory(part));
     };
     const over = (): void => {
-      if (this.#requests.delete(arrival)) this.#bytes -= arrival.bytes;
+      if (this.#requests.delete(request)) this.#bytes -= request.bytes;
     };
     stream.once("end", over);
     stream.once("close", over);
     // A call that was ended early keeps its fragments until its stream is closed, which the client may never do.
     // Closing the stream synchronously would lose the status.
     stream.once("finish", () => {
-      if (this.#requests.has(arrival)) setImmediate(() => stream.close());
+      if (this.#requests.has(request)) setImmediate(() => stream.close());
     });
   }
 
-  #grow(arrival: PartialRequest, bytes: number): void {
-    arrival.bytes += bytes;
+  #grow(request: PartialRequest, bytes: number): void {
+    request.bytes += bytes;
     this.#bytes += bytes;
-    const small = arrival.bytes <= PARTIAL_SMALL_BYTES;
+    const small = request.bytes <= PARTIAL_SMALL_BYTES;
     if (this.#bytes > PARTIAL_BYTES_MAX + (small ? PARTIAL_SMALL_BYTES_MAX : 0)) {
       throw new Error("the node's memory for incoming requests is full; nothing was done, try again");
     }
@@ -71,9 +66,9 @@ export class PartialRequests {
    * last check.
    */
   check(): void {
-    for (const arrival of this.#requests) {
-      const { call, bytes, bytesSeen } = arrival;
-      arrival.bytesSeen = bytes;
+    for (const request of this.#requests) {
+      const { call, bytes, bytesSeen } = request;
+      request.bytesSeen = bytes;
       if (bytesSeen === undefined || bytes - bytesSeen >= UNFINISHED_BYTES_MIN) continue;
       call.sendStatus({
         code: status.DEADLINE_EXCEEDED,

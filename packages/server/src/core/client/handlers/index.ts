@@ -1,5 +1,5 @@
 /**
- * Executes local commands, and implements those that concern connections: CLIENT, HELLO, AUTH, SELECT, RESET, MONITOR
+ * handlers: executes local commands, and implements those that concern connections: CLIENT, HELLO, AUTH, SELECT, RESET, MONITOR
  * and WAIT. The other handlers come from `admin`, `dispatch` and `pubsub`.
  *
  * Invariants
@@ -8,5 +8,5 @@
  *
  * It does not: know about transactions, or decide when a command may run.
  */
-export { LocalCommands } from "./local-answers.ts";
+export { LocalCommands } from "./local-commands.ts";
 export { WAIT_MS_MAX } from "./wait.ts";

@@ -18,7 +18,7 @@ import {
 } from "../../command/index.ts";
 import { authenticate } from "../refusals/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
-import { NAME_CHARACTERS, nameFrom } from "./client-words.ts";
+import { NAME_CHARACTERS, nameFrom } from "./client-name.ts";
 
 const NO_PASSWORD = err(
   "AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?",
@@ -35,9 +35,9 @@ function hello(args: readonly Uint8Array[], client: Client, shared: SharedState)
   let version = client.resp;
   let name: string | undefined;
   let { user } = client;
-  const wanted = args[0];
-  if (wanted !== undefined) {
-    const number = parseInt64(wanted);
+  const requested = args[0];
+  if (requested !== undefined) {
+    const number = parseInt64(requested);
     if (number === undefined) return err("Protocol version is not an integer or out of range");
     if (number !== 2n && number !== 3n) return errorReply("NOPROTO", "unsupported protocol version");
     version = number === 2n ? 2 : 3;

@@ -1,12 +1,12 @@
 import { ServerInterceptingCall, type ServerInterceptor, type ServiceDefinition, status } from "@grpc/grpc-js";
 import type { NodeApi } from "../../core/node/index.ts";
 import { authRefusalOf } from "../credentials.ts";
-import type { PartialRequests } from "./arriving.ts";
+import type { AuthFailureLimit } from "./auth-failure-limit.ts";
+import { authFailureStatus } from "./auth-failure-status.ts";
 import type { CallOptions } from "./calls.ts";
-import type { AuthFailureLimit } from "./guessing.ts";
 import { UNAUTHENTICATED_WAITING_MAX } from "./limits.ts";
 import { boundedOpenCall } from "./open-services.ts";
-import { authFailureStatus } from "./stranger-status.ts";
+import type { PartialRequests } from "./partial-requests.ts";
 
 /**
  * Separate budgets for the data services and for the services that need no password, so that unauthenticated clients
@@ -32,14 +32,14 @@ export function authInterceptor(
   node: NodeApi,
   { access, onCall }: CallOptions,
   methods: ReadonlyMap<string, string>,
-  guessing: AuthFailureLimit,
-  arriving: PartialRequestBudgets,
+  authFailures: AuthFailureLimit,
+  partials: PartialRequestBudgets,
 ): ServerInterceptor {
   let waiting = 0;
   return (called, call) => {
     const { path } = called;
     const method = methods.get(path);
-    (method === undefined ? arriving.open : arriving.store).watch(call);
+    (method === undefined ? partials.open : partials.store).watch(call);
     if (method === undefined) return boundedOpenCall(called, call);
     if (access === undefined) return new ServerInterceptingCall(call);
     return new ServerInterceptingCall(call, {
@@ -47,12 +47,12 @@ export function authInterceptor(
         begin({
           onReceiveMetadata(metadata, next) {
             const authorization = metadata.get("authorization")[0]?.toString();
-            const asker = { authorization, address: call.getPeer(), protocol: "gRPC" };
+            const requester = { authorization, address: call.getPeer(), protocol: "gRPC" };
             const decide = (): void => {
-              const refusal = authRefusalOf(node, access, asker);
+              const refusal = authRefusalOf(node, access, requester);
               if (authorization !== undefined) {
-                if (refusal === undefined) guessing.succeeded(asker.address);
-                else guessing.failed(asker.address);
+                if (refusal === undefined) authFailures.succeeded(requester.address);
+                else authFailures.failed(requester.address);
               }
               if (refusal === undefined) {
                 next(metadata);

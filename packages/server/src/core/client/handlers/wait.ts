@@ -10,7 +10,7 @@ import {
   type Reply,
 } from "../../command/index.ts";
 import type { NodeApi } from "../../node/index.ts";
-import type { Client, ReplicaWait, SharedState, WaitDone, WaitCondition } from "../state/index.ts";
+import type { Client, ReplicaWait, SharedState, WaitCondition, WaitDone } from "../state/index.ts";
 
 /** The longest time that WAIT blocks. */
 export const WAIT_MS_MAX = 60_000;
@@ -36,20 +36,20 @@ function waitFor(
   { node, waits }: SharedState,
   wanted: WaitCondition,
   forMs: number,
-  answer: (...known: Parameters<WaitDone>) => Reply,
+  replyOf: (...known: Parameters<WaitDone>) => Reply,
 ): Reply | Later {
   const { written } = order;
-  if (written.length === 0) return answer(reachableReplicas(node), true);
-  let begun: ReplicaWait | undefined;
+  if (written.length === 0) return replyOf(reachableReplicas(node), true);
+  let started: ReplicaWait | undefined;
   const end = (): void => {
-    if (begun !== undefined) waits.end(begun);
+    if (started !== undefined) waits.end(started);
   };
   const later = new Later(end, (reply) => {
-    if (reply === undefined) begun?.completeIfDue(Number.POSITIVE_INFINITY);
+    if (reply === undefined) started?.completeIfDue(Number.POSITIVE_INFINITY);
     else later.complete(reply);
     end();
   });
-  begun = waits.begin(written, wanted, forMs, (...known) => later.complete(answer(...known)));
+  started = waits.begin(written, wanted, forMs, (...known) => later.complete(replyOf(...known)));
   return later;
 }
 

@@ -13,10 +13,10 @@ import { pubsubHandlers } from "../../pubsub/index.ts";
 import { subcommandOrArityError } from "../refusals/index.ts";
 import { DeferredReply } from "../requests/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
+import { authHandlers } from "./auth.ts";
 import { clientHandlers } from "./client.ts";
 import { connectionHandlers } from "./connection.ts";
-import { authHandlers } from "./sign-in.ts";
-import { clusterCheckHandlers } from "./survey.ts";
+import { clusterCheckHandlers } from "./redis-cli-cluster-check.ts";
 
 /** Executes and times local commands: all commands without an opcode, multi-shard commands and blocking commands. */
 export class LocalCommands {
@@ -55,15 +55,15 @@ export class LocalCommands {
     // `CommandIntake` recorded the container command, but CLIENT LIST shows the subcommand.
     client.lastCommand = spec;
     const fromUs = spec.flags.includes("fast") ? undefined : timer.nowUs();
-    const answer = (this.#handlers.get(spec) as Answer<Client>)(args, client);
+    const result = (this.#handlers.get(spec) as Answer<Client>)(args, client);
     const command = { spec, args, owner: client };
-    if ("type" in answer) {
-      timer.answeredLocally(command, answer, fromUs === undefined ? 0 : timer.sinceUs(fromUs));
-      return answer;
+    if ("type" in result) {
+      timer.answeredLocally(command, result, fromUs === undefined ? 0 : timer.sinceUs(fromUs));
+      return result;
     }
-    if (answer.reply === undefined) return new DeferredReply(answer, command, fromUs ?? timer.nowUs());
-    timer.countLocal(spec, answer.reply);
-    return answer.reply;
+    if (result.reply === undefined) return new DeferredReply(result, command, fromUs ?? timer.nowUs());
+    timer.countLocal(spec, result.reply);
+    return result.reply;
   }
 }
 
@@ -74,9 +74,9 @@ function bySpec(byName: Answers<Client>): Map<CommandSpec, Answer<Client>> {
     for (const spec of [container, ...(container.subcommands ?? [])]) {
       if (spec.opcode !== 0 && !isDivisible(spec) && spec.blocks === undefined) continue;
       if (spec.family === "transactions" || spec.family === "sessions") continue;
-      const answer = byName[spec.name] ?? (spec.name.endsWith("|help") ? () => help(container) : undefined);
-      assert(answer !== undefined || spec.subcommands !== undefined, `${spec.name} has an answer`);
-      if (answer !== undefined) found.set(spec, answer);
+      const handler = byName[spec.name] ?? (spec.name.endsWith("|help") ? () => help(container) : undefined);
+      assert(handler !== undefined || spec.subcommands !== undefined, `${spec.name} has a handler`);
+      if (handler !== undefined) found.set(spec, handler);
     }
   }
   return found;

@@ -3,7 +3,7 @@ import { compareBytes, PATTERN_BYTES_MAX, type Slot } from "../base/index.ts";
 import { type ErrorReply, err } from "../command/index.ts";
 import { decodeKeyPageReply, encodeKeyPageRequest, KEY_PAGE } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import { type KeyspaceClient, sendToShard, type ShardSlots } from "./shards.ts";
+import { type KeyspaceClient, type ShardSlots, sendToShard } from "./shards.ts";
 
 /** The position of an iteration over the keys. `place` is defined by `KeyPageRequest`. */
 export interface KeyPosition {
@@ -45,9 +45,9 @@ export function readKeys(
   const at = ranges.findIndex(({ to }) => to >= from.slot);
   const range = ranges[at];
   if (range === undefined) return false;
-  const behindStart = from.slot >= range.from;
-  const slot = behindStart ? from.slot : range.from;
-  const args = encodeKeyPageRequest({ place: behindStart ? from.place : 0, toSlot: range.to, keysMax, pattern });
+  const isInRange = from.slot >= range.from;
+  const slot = isInRange ? from.slot : range.from;
+  const args = encodeKeyPageRequest({ place: isInRange ? from.place : 0, toSlot: range.to, keysMax, pattern });
   sendToShard(client, node, KEY_PAGE, slot, args, (reply) => {
     if (reply.type === "error") return done(reply);
     const page = decodeKeyPageReply(reply);

@@ -6,7 +6,8 @@ export function authFailureStatus(
   authorization: string | undefined,
 ): { readonly code: status.UNAUTHENTICATED | status.UNAVAILABLE; readonly details: string } {
   if (refusal === "loading") return { code: status.UNAVAILABLE, details: LOADING };
-  const details = authorization === undefined ? PASSWORD_REQUIRED : "invalid username-password pair or user is disabled";
+  const details =
+    authorization === undefined ? PASSWORD_REQUIRED : "invalid username-password pair or user is disabled";
   return { code: status.UNAUTHENTICATED, details };
 }
 
