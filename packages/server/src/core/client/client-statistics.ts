@@ -61,7 +61,7 @@ export class ClientStatisticsView implements ClientFigures {
   get counts(): Counts {
     const { accepted, rejected, commands, inputBytes, outputBytes, node } = this.#shared;
     const { closedIdle, closedSlow, closedUnread } = this.#reaper;
-    const { hits, misses, expired } = node.figures.keyspace;
+    const { hits, misses, expired } = node.inspect().keyspace;
     return {
       accepted,
       rejected,

@@ -29,7 +29,7 @@ export class ReplicaWait {
   }
 
   /** Records the replication progress that a shard's leader reported. */
-  recordProgress(group: GroupId, held: ReplicasHolding): void {
+  recordProgress(group: GroupId, held: ReplicationProgress): void {
     const shard = this.shards.get(group);
     if (shard === undefined) return;
     // The leader has applied every write that this connection was acknowledged. Later writes are not waited for.
@@ -122,7 +122,7 @@ export class ReplicaWaits {
   #query(group: GroupId, waits: readonly ReplicaWait[]): void {
     const query: ProgressQuery = { askedMs: this.#node.nowMs, next: [] };
     this.#queries.set(group, query);
-    this.#node.figures.replicasHolding(group, (held) => {
+    this.#node.queryProgress(group, (held) => {
       if (held !== undefined) this.#onProgress(group, held, waits);
       // This query timed out, and a newer one has been sent for all waits.
       if (this.#queries.get(group) !== query) return;
@@ -132,7 +132,7 @@ export class ReplicaWaits {
     });
   }
 
-  #onProgress(group: GroupId, held: ReplicasHolding, waits: readonly ReplicaWait[]): void {
+  #onProgress(group: GroupId, held: ReplicationProgress, waits: readonly ReplicaWait[]): void {
     for (const wait of waits) {
       if (wait.over) continue;
       wait.recordProgress(group, held);

@@ -109,4 +109,5 @@ function merged(queue: readonly Queued[], shardReplies: readonly Reply[], localR
 }
 
 /** Runs the local commands. */
-const runLocalCommands = (queue: readonly Queued[]): Reply[] => queue.filter(isLocal).map(({ runLocally }) => runLocally());
+const runLocalCommands = (queue: readonly Queued[]): Reply[] =>
+  queue.filter(isLocal).map(({ runLocally }) => runLocally());
