@@ -11,15 +11,17 @@ import {
 } from "../base/index.ts";
 import { BOOTSTRAP, type ConfState } from "../raft/index.ts";
 
-/** Name of the system row that says where a space stands. Written with the data it describes, in the same batch. */
+/** The system row with the applied position. It is written in the same atomic batch as the data that it describes. */
 const ROW = "applied";
 const FORMAT = 1;
-/** The same, and behind it how many commands of the next entry are done: some are. */
+/**
+ * Like format 1, followed by the number of commands of the next entry that have been applied. That number is not zero.
+ */
 const FORMAT_WITHIN = 2;
 
 /**
- * Places in an entry: a command's place is entry index × this + position. Ids of sessions are places and, from level 2 on, versions
- * of rows: unique in the group without any counter.
+ * A place is the position of a command in the log: entry index × PLACES + position in the entry. Session ids are
+ * places, and so are row versions from level 2 on. That makes them unique in the group without a counter.
  */
 export const PLACES = 8192;
 
@@ -58,15 +60,16 @@ export function decodeConfState(input: ByteReader): ConfState {
 }
 
 /**
- * Where the state stands: applied index and term, commands that are done of the entry behind it, membership as of there, log
- * time. Membership is part of it because entries replayed after a start must change it exactly once (etcd 11284).
+ * The applied position of a state machine: index, term, progress within the next entry, log time and Raft
+ * configuration. The configuration is stored here because entries that are replayed after a restart must change it
+ * exactly once (etcd issue 11284).
  */
 export class AppliedState {
   index: Index;
   term: Term;
-  /** Commands of the next entry whose effects are in the state. */
+  /** How many commands of the next entry have been applied. */
   done = 0;
-  /** max over all applied entries: never goes back, the same on every replica. */
+  /** The highest time in any applied entry. It never goes back and is the same on every replica. */
   logTimeMs: number;
   confState: ConfState;
 
@@ -87,18 +90,18 @@ export class AppliedState {
     return new AppliedState(row);
   }
 
-  /** The first one that is not in the state: it grows with each command. */
+  /** The place of the first command that has not been applied. */
   get place(): number {
     return (this.index + 1) * PLACES + this.done;
   }
 
-  /** One more command of the next entry is in the state. */
+  /** Records that one more command of the next entry has been applied. */
   commandDone(logTimeMs: number): void {
     this.done += 1;
     this.logTimeMs = logTimeMs;
   }
 
-  /** One more entry is in the state. */
+  /** Records that one more entry has been applied completely. */
   advance(to: Index, inTerm: Term): void {
     assert(to === this.index + 1, "entries are applied in order, once each");
     assert(inTerm >= this.term, "terms of applied entries do not go back");
@@ -123,13 +126,13 @@ export function encodeApplied(at: Index, inTerm: Term, logTimeMs: number, confSt
   return out.copy();
 }
 
-/** The rows of a replica that begins with the group: behind the entry that never was, with the first members. */
+/** The system rows of a replica that bootstraps its group: the bootstrap position, and the first voters. */
 export function initialSystemRows(voters: readonly ReplicaId[]): Map<string, Uint8Array> {
   const confState: ConfState = { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   return new Map([[ROW, encodeApplied(BOOTSTRAP.index, BOOTSTRAP.term, 0, confState)]]);
 }
 
-/** The rows of a replica that joins a group which is there: it knows nothing, and begins with a snapshot. */
+/** The system rows of a replica that joins an existing group. It has no state and starts from a snapshot. */
 export function waitingSystemRows(): Map<string, Uint8Array> {
   const confState: ConfState = { voters: [], learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
   return new Map([[ROW, encodeApplied(index(0), term(0), 0, confState)]]);

@@ -13,31 +13,31 @@ import { SESSION_ERROR } from "./sessions.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
-/** Sessions of clients' own, about 300 bytes each: one for each process that writes to the shard. */
+/** A client process has one session with each shard that it writes to. A session takes about 300 bytes. */
 const CLIENT_SESSIONS_PER_GROUP_MAX = 50_000;
-/** Replies that are kept for all of them together, ... */
+/** The bytes of replies that all sessions together may keep. */
 const CLIENT_SESSIONS_REPLY_BYTES_MAX: number = 64 * MIB;
-/** ... beyond which each may still keep so much before one more comes. */
+/** A session that keeps less than this may store another reply even when the total is reached. */
 const CLIENT_SESSION_REPLY_BYTES_FREE: number = 1 * KIB;
 
 const PREFIX = "client-session:";
-/** Numbers that lie further ahead belong to a session of another cluster, which has the same id. */
+/** A sequence number this far ahead belongs to a session of another cluster that happens to have the same id. */
 export const FAR_AHEAD: number = 2 ** 24;
-/** Name of the row that says where their clock stands. */
+/** The system row that holds the `SessionClock`. */
 const CLOCK = "client-sessions";
 const FORMAT = 1;
 
-/** Part of what the log means, as `SessionLimits`. */
+/** These limits decide how entries are applied, so they must be the same on all replicas for ever. */
 export interface ClientSessionLimits {
   readonly sessionsMax: number;
   readonly idleMs: number;
-  /** Numbers of a session that may be in use: from the first whose reply its client may not have. */
+  /** How many sequence numbers a session may have in flight, counted from the first unacknowledged one. */
   readonly window: number;
-  /** Of all sessions together. */
+  /** The limit for the replies of all sessions together. */
   readonly replyBytesMax: number;
 }
 
-/** A session's id or number, as an argument of the commands that open and end it. */
+/** Encodes a session's id or base as an argument of the operations that open and close sessions. */
 export function encodeSessionNumber(value: number): Uint8Array {
   const out = new ByteWriter(8);
   out.u64(value);
@@ -46,7 +46,7 @@ export function encodeSessionNumber(value: number): Uint8Array {
 
 export const decodeSessionNumber = (bytes: Uint8Array): number => new ByteReader(bytes).u64();
 
-/** Whether nodes may put them into an entry. */
+/** Whether the arguments are `count` session numbers that a node may put into an entry. */
 export function isSessionNumbers(args: readonly Uint8Array[], count: number): boolean {
   return (
     args.length === count &&
@@ -61,7 +61,7 @@ export const CLIENT_SESSION_LIMITS: ClientSessionLimits = {
   replyBytesMax: CLIENT_SESSIONS_REPLY_BYTES_MAX,
 };
 
-/** In place of a reply that all sessions together have no room for: what is asked for again has been done. */
+/** Stored instead of a reply for which there is no room. A retry learns at least that the command has run. */
 const NOT_KEPT: Reply = errorReply(
   SESSION_ERROR.acknowledged,
   "the command took effect; its reply was too large to be kept",
@@ -69,23 +69,30 @@ const NOT_KEPT: Reply = errorReply(
 
 interface ClientSession {
   readonly id: number;
-  /** The first number is the next one. A client draws it: a session of another cluster with the same id has other numbers. */
+  /**
+   * Sequence numbers start after this one. The client draws it at random, so a session of another cluster with the same
+   * id has other numbers.
+   */
   readonly base: number;
   ackedBelow: number;
   usedMs: number;
   replyBytes: number;
-  /** Of what its client may not have heard of. Undefined: of nothing, as most of the time. */
+  /**
+   * The replies that the client has not acknowledged. The map is undefined while there are none, which is the usual
+   * case.
+   */
   replies: Map<number, Uint8Array> | undefined;
 }
 
 /**
- * Sessions of clients' own, for libraries that send a write again by themselves (docs/formats/entry.md). Unlike the commands of a
- * node's session, which keep the order of many clients, these run in any order: each is sent again for itself.
+ * The sessions of client libraries that retry writes themselves (docs/formats/entry.md). A node's session keeps the
+ * order of many clients' commands. The commands of a client's session run in any order, because each is retried on its
+ * own.
  *
- * A session that is in use is never ended for a new one, which is refused instead.
+ * A session that is in use is never evicted. When the table is full, the new session is refused.
  */
 export class ClientSessions {
-  /** In order of last use, oldest first. */
+  /** The sessions in order of last use, oldest first. */
   readonly #sessions: Map<number, ClientSession> = new Map();
   readonly #changed: Set<number> = new Set();
   readonly #scratch: ByteWriter = new ByteWriter(256);
@@ -95,7 +102,7 @@ export class ClientSessions {
 
   static readonly rowPrefix: string = PREFIX;
 
-  /** `logTimeMs`: of the state that they are part of. */
+  /** `logTimeMs` is the log time of the stored state. */
   constructor(logTimeMs: number, limits: ClientSessionLimits = CLIENT_SESSION_LIMITS) {
     this.#clock = new SessionClock(logTimeMs);
     this.#limits = limits;
@@ -109,7 +116,7 @@ export class ClientSessions {
     return this.#sessions.has(id);
   }
 
-  /** An entry of this log time is about to be applied, or goes on: drops those that nobody used for long. */
+  /** Drops idle sessions. It is called before an entry with this log time is applied or continued. */
   begin(logTimeMs: number): void {
     this.#clock.follow(logTimeMs);
     for (const session of this.#sessions.values()) {
@@ -141,12 +148,15 @@ export class ClientSessions {
     return { type: "integer", value: id };
   }
 
-  /** Whose client will not use it any more. */
+  /** Closes a session at its client's request. */
   close(id: number, base: number): void {
     if (this.#sessions.get(id)?.base === base) this.#drop(id);
   }
 
-  /** The reply to give without running the command; undefined: run it, then `store` its reply. */
+  /**
+   * Returns a reply to give without running the command. If it returns undefined, the caller must run the command and
+   * `store` its reply.
+   */
   admit(id: number, sequence: number, ackedBelow: number): Reply | undefined {
     const session = this.#sessions.get(id);
     const isOthers = session === undefined || sequence <= session.base || sequence > session.ackedBelow + FAR_AHEAD;
@@ -154,7 +164,7 @@ export class ClientSessions {
       mark("client session: unknown");
       return errorReply(SESSION_ERROR.unknown, `session ${id} is not open here, or has other numbers`);
     }
-    // Among those of one millisecond the order decides nothing.
+    // The order among sessions that were used in the same millisecond has no effect.
     if (session.usedMs !== this.#clock.nowMs) {
       session.usedMs = this.#clock.nowMs;
       this.#sessions.delete(id);
@@ -207,7 +217,7 @@ export class ClientSessions {
     if (found.length > 0 && clock !== undefined) this.#clock = SessionClock.decode(clock);
   }
 
-  /** Rows of the sessions that changed since the last call. */
+  /** Writes the rows of the sessions that have changed since the last call. */
   writeChanges(put: (name: string, bytes: Uint8Array) => void, remove: (name: string) => void): void {
     for (const id of this.#changed) {
       const session = this.#sessions.get(id);
@@ -223,7 +233,10 @@ export class ClientSessions {
     if (this.#sessions.size === 0) remove(CLOCK);
   }
 
-  /** A few short replies are always kept: whoever lets many wait must not stop the others. */
+  /**
+   * Every session may keep a few short replies, so that one client with many unacknowledged replies cannot block the
+   * others.
+   */
   #isFull({ replyBytes }: ClientSession): boolean {
     if (replyBytes >= SESSION_REPLY_BYTES_MAX) return true;
     return this.#replyBytes >= this.#limits.replyBytesMax && replyBytes >= CLIENT_SESSION_REPLY_BYTES_FREE;

@@ -10,32 +10,41 @@ import {
   slot as toSlot,
 } from "../base/index.ts";
 
-/** Slots of one row: a flush of random writes then touches rows of half a KiB, not one of 64 KiB or thousands of 4 bytes. */
+/**
+ * The slots whose counts share a system row. A flush after random writes then writes rows of 512 bytes, not one of 64
+ * KiB or thousands of 4 bytes.
+ */
 const SLOTS_PER_ROW = 128;
 const ROWS_PER_DATABASE = SLOT_COUNT / SLOTS_PER_ROW;
 const PREFIX = "count:";
-/** Of database 0; the others' numbers stand behind it. */
+/**
+ * The row with the number of keys that have a TTL in database 0. The rows of other databases append the database's
+ * number.
+ */
 const EXPIRING = "expiring";
-/** The same of values with members that end. */
+/** The row with the number of hashes in which a field has a TTL, named in the same way. */
 const WITH_ENDS = "with-ends";
 
-/** Of one database, as the store numbers them. */
+/** The counters of one database, by the store's number for it. */
 class DatabaseCounts {
   readonly slots: Uint32Array = new Uint32Array(SLOT_COUNT);
   keys = 0;
-  /** Keys that have an end, those that have ended and are not removed yet included. */
+  /** The keys that have a TTL, including those that have expired and are not deleted yet. */
   expiring = 0;
   expiringDirty = false;
-  /** Keys whose values have members that end. */
+  /** The hashes in which a field has a TTL. */
   withEnds = 0;
   withEndsDirty = false;
 }
 
-/** Keys in each slot, kept as state: DBSIZE and CLUSTER COUNTKEYSINSLOT never scan. Slots say in which database. */
+/**
+ * The number of keys in each slot of each database. It is replicated state, so DBSIZE and CLUSTER COUNTKEYSINSLOT never
+ * scan.
+ */
 export class KeyCounts {
-  /** Those that have, or had, keys. */
+  /** A database gets its counters with its first key. */
   readonly #databases: (DatabaseCounts | undefined)[] = [new DatabaseCounts()];
-  /** Numbers of rows. */
+  /** The numbers of the rows that have changed since the last flush. */
   readonly #dirty: Set<number> = new Set();
 
   get total(): number {
@@ -82,7 +91,7 @@ export class KeyCounts {
     this.#dirty.add(database * ROWS_PER_DATABASE + Math.floor(at / SLOTS_PER_ROW));
   }
 
-  /** The slot of the key of this number, below `keysIn`, in the order of slots. */
+  /** The slot of the key with this rank in slot order. The rank must be below `keysIn`. */
   slotOf(database: number, number: number): Slot {
     const { slots } = this.#at(database);
     let left = number;
@@ -93,7 +102,7 @@ export class KeyCounts {
     }
   }
 
-  /** Undefined: of all. */
+  /** Resets the counters of one database, or of all if none is given. */
   clear(database?: number): void {
     for (const [number, counts] of this.#databases.entries()) {
       if (counts === undefined || (database !== undefined && number !== database)) continue;
@@ -104,7 +113,7 @@ export class KeyCounts {
       counts.keys = 0;
       counts.expiring = 0;
       counts.expiringDirty = true;
-      // At level 1 there is no such row.
+      // A shard at level 1 must not get this row.
       if (counts.withEnds > 0) counts.withEndsDirty = true;
       counts.withEnds = 0;
     }
@@ -124,7 +133,7 @@ export class KeyCounts {
     counts.withEndsDirty = true;
   }
 
-  /** `names`: of all system rows. */
+  /** `names` are the names of all system rows. */
   load(names: readonly string[], row: (name: string) => Uint8Array | undefined): void {
     for (const name of names) {
       const bytes = row(name) as Uint8Array;

@@ -12,16 +12,16 @@ import {
 const ROW = "databases";
 
 /**
- * Under which number of the store the keys of each database lie. Clients' numbers and the store's are the same until SWAPDB changes two:
- * then no row moves.
+ * Maps the database numbers that clients use to the numbers under which the store keeps the keys. The two are equal
+ * until SWAPDB exchanges two entries of this table, so no row has to move.
  */
 export class Databases {
-  /** By the number that clients know. */
+  /** The store's number for each of the clients' numbers. */
   readonly #numbers: Uint8Array = Uint8Array.from({ length: DATABASES }, (_, number) => number);
   #dirty = false;
-  /** Some were changed. */
+  /** False as long as the mapping is the identity. */
   #swapped = false;
-  /** What `AppliedState.place` was when that was last done. */
+  /** The place of the last SWAPDB that this process has applied. */
   swappedAt = 0;
   /** By the store's number: the place of the last SWAPDB that moved the database at level 3, or 0. WATCH depends on it, so it is stored. */
   readonly #lastSwaps: number[] = new Array<number>(DATABASES).fill(0);
@@ -34,17 +34,17 @@ export class Databases {
     this.#swapped = true;
   }
 
-  /** The store's number of a database. */
+  /** The store's number for a client's database number. */
   numberOf(database: number): number {
     return this.#numbers[database] as number;
   }
 
-  /** As the store numbers databases, from then on. */
+  /** The slot in the given client database, with the store's number of that database. */
   slotIn(database: number, slot: Slot): Slot {
     return inDatabase(this.numberOf(database), slot);
   }
 
-  /** The same for the slot that goes with a command. */
+  /** Translates a command's slot from the client's database number to the store's. */
   placeOf(slot: Slot): Slot {
     return this.#swapped ? this.slotIn(databaseOf(slot), slot) : slot;
   }

@@ -16,8 +16,8 @@ import {
 } from "../base/index.ts";
 
 /**
- * The bytes of an entry: one batch of commands of one shard (docs/formats/entry.md). They are replicated, logged and
- * applied as they are; golden files hold them still.
+ * An entry is one batch of commands for one shard (docs/formats/entry.md). The same bytes are replicated, logged and
+ * applied. Golden files guard the format.
  *
  *   u8 version · u64 log time (ms) · u16 count · count × command
  *   command: u16 opcode · u16 slot · u64 session · [if session: u64 sequence · u64 acknowledged below] · args · [u8 database]
@@ -27,23 +27,23 @@ const VERSION = 1;
 const HEADER_BYTES = 11;
 const TIME_AT = 1;
 const COUNT_AT = 9;
-/** Of one without session and arguments. */
+/** The size of a command without a session and without arguments. */
 const COMMAND_BYTES_MIN = 14;
 
 export const NO_SESSION = 0;
 
-/** A slot has 14 bits, and one more says that its command's keys may lie in others. */
+/** A hash slot has 14 bits. One more bit says that the command's keys may be in other slots of the shard. */
 const SLOT_BITS = 0x7fff;
 const HAS_DATABASE = 0x8000;
 
-/** Of a command that goes with this slot: the field for it. A database other than 0 has a byte of its own, behind the arguments. */
+/** The value of a command's slot field. A database other than 0 is stored in a separate byte after the arguments. */
 export const slotField = (slot: Slot): number => (slot <= SLOT_BITS ? slot : (slot & SLOT_BITS) | HAS_DATABASE);
 
 export function encodeDatabase(out: ByteWriter, slot: Slot): void {
   if (slot > SLOT_BITS) out.u8(databaseOf(slot));
 }
 
-/** `field`: what stood in the place of the slot. Throws a RangeError at a database that cannot be. */
+/** `field` is the command's slot field. Throws a RangeError for an invalid database number. */
 export function decodeDatabase(input: ByteReader, field: number): Slot {
   if (field <= SLOT_BITS) return toSlot(field);
   const database = input.u8();
@@ -51,11 +51,11 @@ export function decodeDatabase(input: ByteReader, field: number): Slot {
   return inDatabase(database, toSlot(field & SLOT_BITS));
 }
 
-/** Who sent a command, for exactly-once: `session` is NO_SESSION when it is never retried. */
+/** Identifies a command for deduplication. `session` is NO_SESSION for a command that is never retried. */
 export interface CommandOrigin {
   readonly session: number;
   readonly sequence: number;
-  /** The sender has all replies below this one: they need not be kept. */
+  /** The sender has received the replies of all lower sequence numbers, so the session may drop them. */
   readonly ackedBelow: number;
   /**
    * The session was named by a client. Clients can name any id, so such a command must never run in the session that a node
@@ -104,7 +104,7 @@ export function decodeCommandArgs(input: ByteReader): Uint8Array[] {
 const ENCODER_BYTES_FIRST = 4 * 1024;
 const ENCODER_BYTES_KEPT = 512 * 1024;
 
-/** Packs commands as they come; `finish` gives the entry. Reused from entry to entry. */
+/** Encodes commands as they arrive, until `finish` returns the entry. One encoder is reused for all entries. */
 export class EntryEncoder {
   #out: ByteWriter = new ByteWriter(ENCODER_BYTES_FIRST);
   #count = 0;
@@ -136,10 +136,10 @@ export class EntryEncoder {
     this.#count += 1;
   }
 
-  /** The entry's bytes, owned by the caller. The encoder is empty afterwards. */
+  /** Returns the entry's bytes, which then belong to the caller, and empties the encoder. */
   finish(logTimeMs: number): Uint8Array {
     const out = this.#out;
-    // A large entry leaves with the buffer that it made grow.
+    // A large entry takes the grown buffer with it, which saves a copy and keeps the encoder small.
     const isLarge = out.length > ENCODER_BYTES_KEPT;
     out.patchU32(TIME_AT, logTimeMs % 2 ** 32);
     out.patchU32(TIME_AT + 4, Math.floor(logTimeMs / 2 ** 32));
@@ -159,7 +159,7 @@ export class EntryEncoder {
   }
 }
 
-/** One command of an entry, decoded in place: views of the entry's bytes. */
+/** One decoded command. Its arguments are views of the entry's bytes. */
 export interface CommandView {
   opcode: number;
   slot: Slot;
@@ -174,7 +174,10 @@ export interface FirstArguments {
   first(opcode: number, slot: Slot, bytes: Uint8Array, from: number, to: number): void;
 }
 
-/** Walks over an entry. One object serves all entries: `open`, then `next` until false. */
+/**
+ * Iterates over the commands of an entry: call `open`, then `next` until it returns false. One decoder is reused for
+ * all entries.
+ */
 export class EntryDecoder {
   #input: ByteReader = new ByteReader(new Uint8Array(0));
   #left = 0;
@@ -190,7 +193,7 @@ export class EntryDecoder {
     args: [],
   };
 
-  /** `where` names group and index in the error of an entry that cannot be read. */
+  /** `where` names the group and the index in the error for an entry that cannot be decoded. */
   open(data: Uint8Array, where: string): void {
     this.#where = where;
     this.#input = new ByteReader(data);
@@ -201,7 +204,7 @@ export class EntryDecoder {
     this.#left = this.#input.u16();
   }
 
-  /** Goes on where another decoder stands, which stays there. */
+  /** Continues from the position of another decoder, which is not moved. */
   follow(other: EntryDecoder): void {
     this.#where = other.#where;
     this.#input = new ByteReader(other.#input.bytes, other.#input.at);
@@ -225,8 +228,8 @@ export class EntryDecoder {
   }
 
   /**
-   * Tells where the first arguments of up to so many next commands stand, and stays where it is. Returns how many it has come by. What cannot be read ends
-   * that: `next` says so when it is there.
+   * Reports the first argument of each of the next commands, up to `commandsMax`, without advancing the decoder.
+   * Returns how many commands it has seen. It stops silently at malformed bytes, because `next` reports them.
    */
   skim(commandsMax: number, to: FirstArguments): number {
     const { bytes } = this.#input;
@@ -250,7 +253,7 @@ export class EntryDecoder {
     return count;
   }
 
-  /** Commands behind the one that it stands at. */
+  /** The number of commands after the current one. */
   get left(): number {
     return this.#left;
   }

@@ -1,17 +1,18 @@
 /**
- * machine: the state machine of a shard. Entries in, rows and replies out.
+ * The state machine of a shard. It applies entries to the rows and produces the replies. `shard-machine.ts` is the apply loop, and
+ * `features/` holds the replicated features, each with its log operations, stored state and leader jobs (`feature.ts`).
  *
  * Invariants
- * - It sees its rows and the entry, nothing else: no clock, no randomness, no configuration. The same entries give the
- *   same rows and the same replies on every replica.
- * - A command is one atomic step: its rows, its session, its counts and the applied position change between two events of the
- *   node, so a flush holds all of it or nothing. At level 1 an entry is, whose nodes know no place within one.
- * - An entry is understood by one level, that of the state before it.
- * - What a command may take is counted where it touches rows, alike whether they were in memory or not.
- * - A retried command (same session, same sequence) has its effect once.
- * - A command that fails is a reply like any other. An entry that cannot be decoded stops the replica; it is never skipped.
+ * - The same entries give the same rows and replies on every replica. Applying uses no clock, no randomness and no setting. A
+ *   script also asks which shard a slot belongs to, which never changes.
+ * - A command is atomic. Its rows, its session, the key counts and the applied position change within one event of the node, so
+ *   a flush holds all of it or nothing. At level 1 the unit is the whole entry.
+ * - An entry is applied by the format level of the state before it.
+ * - A command's work is charged where it touches rows, whether they were in memory or not.
+ * - A retried command, with the same session and sequence number, takes effect once.
+ * - A failed command has an error reply like any other reply. An entry that cannot be decoded stops the replica and is never skipped.
  *
- * It does not: wait for rows (it says which a command misses, and is called again), know Raft's roles, or speak to clients.
+ * This folder does not fetch rows (it reports the missing ones and is called again), know Raft roles, or talk to clients.
  */
 export {
   type AppliedPosition,

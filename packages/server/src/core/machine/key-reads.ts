@@ -4,55 +4,61 @@ import { RowKind } from "../store/index.ts";
 import { Opcode } from "./opcodes.ts";
 
 /**
- * Reads of a shard that are about keys and not about a key: what SCAN, KEYS, DBSIZE, RANDOMKEY and CLUSTER GETKEYSINSLOT
- * ask of shards (docs/formats/messages.md). The replica answers them (`replica/key-reads`).
+ * Internal reads about a shard's keys as a whole (docs/formats/messages.md). SCAN, KEYS, DBSIZE, RANDOMKEY, CLUSTER
+ * GETKEYSINSLOT and the blocking commands send them, and `replica/key-reads.ts` answers them.
  */
 function read(name: string, opcode: number): CommandSpec {
   const keys = { first: 0, last: 0, step: 0 };
   return alike({ name, opcode, arity: -1, flags: ["readonly"], keys, since: "", family: "internal", summary: "" });
 }
 
-/** Keys of some slots of the shard; the request's slot is the first of them. */
+/** Returns a page of keys from a range of slots that begins at the request's slot. */
 export const KEY_PAGE: CommandSpec = read("keys.page", Opcode.keyPage);
-/** How many keys the shard has. */
+/** Returns the number of keys in the shard. */
 export const SHARD_KEYS: CommandSpec = read("keys.shard", Opcode.shardKeys);
-/** How many keys the request's slot has. */
+/** Returns the number of keys in the request's slot. */
 export const SLOT_KEYS: CommandSpec = read("keys.slot", Opcode.slotKeys);
-/** Some key of the shard, or nil. */
+/** Returns a random key of the shard, or nil. */
 export const RANDOM_KEY: CommandSpec = read("keys.random", Opcode.randomKey);
 
-/** `KeyTold` when one of these keys has something for who asks, 0 when that takes too long: then it is asked again. */
+/**
+ * A long poll for a blocked client. It returns a `KeyTold` when one of the keys is ready, or 0 after a while; the node
+ * then polls again.
+ */
 export const KEY_WAIT: CommandSpec = read("keys.wait", Opcode.keyWait);
 
 const KEY_READS = [KEY_PAGE, SHARD_KEYS, SLOT_KEYS, RANDOM_KEY, KEY_WAIT] as const;
 
-/** One of those above, by its number. */
+/** Finds one of the reads above by its opcode. */
 export const keyReadOf = (opcode: number): CommandSpec | undefined => KEY_READS.find((spec) => spec.opcode === opcode);
 
-/** Places that a replica remembers have numbers below this: with a slot they fit into a double. */
+/** The ids of scan cursors are below this number, so that an id and a slot together fit into a double. */
 export const PLACES_END: number = 2 ** 39;
 
 export interface KeyPageRequest {
-  /** Behind which key of the first slot: a number that the replica gave for it. 0: from the slot's first key on. */
+  /**
+   * The id of the cursor, given out by the replica, at which to continue within the first slot. 0 starts at the slot's
+   * first key.
+   */
   readonly place: number;
-  /** The last slot to look at. */
+  /** The last slot to scan. */
   readonly toSlot: Slot;
-  /** About so many keys are looked at; the keys of a small slot come together. */
+  /** About this many keys are examined. The keys of a small slot are always returned together. */
   readonly keysMax: number;
-  /** Glob of the keys to answer with. Undefined: all. */
+  /** A glob pattern that the returned keys must match, if any. */
   readonly pattern: Uint8Array | undefined;
 }
 
 export interface KeyPageReply {
   readonly keys: readonly Uint8Array[];
-  /** Keys that were looked at. */
+  /** How many keys were examined. */
   readonly examined: number;
-  /** Where to continue; undefined: all slots are done. */
+  /** Where to continue. It is undefined when all slots have been scanned. */
   readonly next: { readonly slot: Slot; readonly place: number } | undefined;
 }
 
 const TWO_32 = 2 ** 32;
-/** u48 place, u16 last slot, u32 count. */
+/** The request has a u48 cursor id, the u16 last slot and a u32 count. */
 const REQUEST_BYTES = 12;
 
 export function encodeKeyPageRequest({ place, toSlot, keysMax, pattern }: KeyPageRequest): Uint8Array[] {
@@ -64,7 +70,7 @@ export function encodeKeyPageRequest({ place, toSlot, keysMax, pattern }: KeyPag
   return pattern === undefined ? [out.copy()] : [out.copy(), pattern];
 }
 
-/** Undefined: no `encodeKeyPageRequest` wrote it. */
+/** Returns undefined for malformed arguments. */
 export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageRequest | undefined {
   const [fields, pattern] = args;
   if (fields?.length !== REQUEST_BYTES || args.length > 2) return undefined;
@@ -77,7 +83,7 @@ export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageReques
   return { place, toSlot, keysMax, pattern };
 }
 
-/** Whether the arguments are such as the read takes. */
+/** Whether the arguments are valid for the read. */
 export function keyReadFits(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   if (spec === KEY_WAIT) return keyWaitFits(args);
   return spec === KEY_PAGE ? decodeKeyPageRequest(args) !== undefined : args.length === 0;
@@ -90,13 +96,16 @@ function keyWaitFits([fields, ...keys]: readonly Uint8Array[]): boolean {
   );
 }
 
-/** u8 kind of the rows, u32 milliseconds for which the client has waited, u32 for which it still will, u32 how much it takes. */
+/**
+ * The request has the u8 row kind, the u32 milliseconds that the client has waited and will still wait, and the u32
+ * number of elements that it takes.
+ */
 const WAIT_BYTES = 13;
 const U32_MAX = 2 ** 32 - 1;
 
 /**
- * Behind each key stands its mark, if they have some. `leftMs` 0: the client waits no more, and takes nothing of what it was told of; not
- * given: it waits for ever.
+ * For streams, each key is followed by its condition. A `leftMs` of 0 says that the client has stopped waiting and
+ * takes nothing of what it was offered. Without `leftMs` the client waits for ever.
  */
 export function encodeKeyWait(
   { kind, keys, marks, most }: Pick<Blocking, "kind" | "keys" | "marks" | "most">,
@@ -111,11 +120,11 @@ export function encodeKeyWait(
   return [out.copy(), ...(marks === undefined ? keys : keys.flatMap((key, at) => [key, marks[at] as Uint8Array]))];
 }
 
-/** A key that is waited for. */
+/** A key that a client is blocked on. */
 export interface KeyWanted {
   readonly slot: Slot;
   readonly key: Uint8Array;
-  /** Of a stream: what it must have. */
+  /** For a stream: the condition that its entries must meet. */
   readonly mark: Uint8Array | undefined;
 }
 
@@ -127,17 +136,17 @@ export interface KeyWait {
   readonly keys: readonly KeyWanted[];
 }
 
-/** What somebody who waits is told. */
+/** Tells a blocked client that a key is ready. */
 export interface KeyTold {
-  /** Which of the keys that it named has something. */
+  /** The index of that key among the keys of the request. */
   readonly at: number;
-  /** How much of that is for it. */
+  /** How many of the key's elements this client may take. */
   readonly most: number;
 }
 
 export const encodeKeyTold = ({ at, most }: KeyTold): Reply => array([integer(at), integer(Math.min(U32_MAX, most))]);
 
-/** Undefined: there is nothing yet. */
+/** Returns undefined if no key is ready yet. */
 export function decodeKeyTold(reply: Reply): KeyTold | undefined {
   const [at, most] = reply.type === "array" ? reply.items : [];
   return at?.type === "integer" && most?.type === "integer"
@@ -145,7 +154,7 @@ export function decodeKeyTold(reply: Reply): KeyTold | undefined {
     : undefined;
 }
 
-/** Of arguments that fit. */
+/** The caller must have checked the arguments with `keyReadFits`. */
 export function decodeKeyWait(given: Slot, [fields, ...keys]: readonly Uint8Array[]): KeyWait {
   const input = new ByteReader(fields as Uint8Array);
   const [kind, waitedMs, leftMs, most] = [input.u8(), input.u32(), input.u32(), input.u32()];
@@ -161,7 +170,7 @@ export function decodeKeyWait(given: Slot, [fields, ...keys]: readonly Uint8Arra
 export const encodeKeyPageReply = ({ keys, examined, next }: KeyPageReply): Reply =>
   array([integer(next?.slot ?? SLOT_COUNT), integer(next?.place ?? 0), integer(examined), array(keys.map(bulk))]);
 
-/** Undefined: no `encodeKeyPageReply` made it. */
+/** Returns undefined for a malformed reply. */
 export function decodeKeyPageReply(reply: Reply): KeyPageReply | undefined {
   if (reply.type !== "array") return undefined;
   const [slot, place, examined, found] = reply.items;

@@ -1,13 +1,16 @@
 import type { Slot } from "../base/index.ts";
 
-/** Hears at a leader which keys commands write, while somebody waits for keys. */
+/** Observes the keys that commands write at a leader, for as long as clients are blocked on keys. */
 export interface KeyWatch {
-  /** A command has written or removed a key; the slot is one of the store. */
+  /** A command has written or deleted a key. The slot has the store's number of the database. */
   written(slot: Slot, key: Uint8Array): void;
-  /** Whole databases were emptied or swapped. */
+  /** Whole databases have been flushed or swapped. */
   allWritten(): void;
-  /** Somebody waits for a key that was written since the last look. */
+  /** A client is blocked on a key that has been written since the last `look`. */
   readonly isHit: boolean;
-  /** Behind the command that has written them, before the next one: it may read. `isTake`: the command is of those that wait. */
+  /**
+   * Called between the command that wrote the keys and the next one. It may run reads. `isTake` says that the command
+   * was a blocking one.
+   */
   look(isTake: boolean): void;
 }

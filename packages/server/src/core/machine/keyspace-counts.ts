@@ -1,12 +1,14 @@
 /**
- * What INFO says of a node's shards, together: numbers of this process, not state, and they only grow. Replicas come and
- * go under them.
+ * The keyspace statistics that INFO reports for all shards of a node. They belong to the process, are not replicated,
+ * and only grow.
  */
 export class KeyspaceCounts {
-  /** Keys that reads answered here looked for and found. */
+  /** Look-ups by reads on this node that found their key. */
   hits = 0;
-  /** And those that were not there, or had ended. */
+  /** Look-ups by reads on this node whose key was missing or had expired. */
   misses = 0;
-  /** Keys that had ended and were removed or replaced, by entries that this node proposed: each is counted once. */
+  /**
+   * Expired keys that were deleted or replaced by entries that this node proposed. Each is counted once in the cluster.
+   */
   expired = 0;
 }

@@ -2,14 +2,14 @@ import { ByteReader, ByteWriter, LEVEL_FIRST, LEVEL_NEWEST, type Level, SherdErr
 
 const ROW = "level";
 
-/** The argument of `Opcode.level`. */
+/** Encodes the argument of `Opcode.level`. */
 export function encodeLevel(level: Level): Uint8Array {
   const out = new ByteWriter(2);
   out.u16(level);
   return out.copy();
 }
 
-/** `where` names the entry in the error of a raise that this version cannot follow. */
+/** `where` names the entry in the error for a level that this version does not know. */
 export function decodeLevel(argument: Uint8Array | undefined, where: string): Level {
   const level = argument?.length === 2 ? new ByteReader(argument).u16() : undefined;
   if (level !== undefined && level <= LEVEL_NEWEST) return level;
@@ -18,15 +18,15 @@ export function decodeLevel(argument: Uint8Array | undefined, where: string): Le
 }
 
 /**
- * The level of a group's state. An entry is applied by the rules of one level from its first command to its last: a raise is
- * in force from the next entry on, so what stands behind it in its own entry still goes by the old level.
+ * The format level of a group's state. One level applies to an entry from its first command to its last. A raise takes
+ * effect with the next entry, so later commands of its own entry still follow the old level.
  */
 export class LevelState {
   #current: Level = LEVEL_FIRST;
   #next: Level = LEVEL_FIRST;
   #dirty = false;
 
-  /** `group` names the state in the error of one that this version does not read. */
+  /** `group` names the group in the error for a level that this version cannot read. */
   constructor(row: Uint8Array | undefined, group: string) {
     if (row === undefined) return;
     const input = new ByteReader(row);
@@ -44,12 +44,12 @@ export class LevelState {
     return new LevelState(system(ROW), group);
   }
 
-  /** By which the entry that is being applied, or the next one, is understood. */
+  /** The level of the entry that is being applied, or of the next one. */
   get current(): Level {
     return this.#current;
   }
 
-  /** Nothing is ever lowered, so a raise that is repeated changes nothing: false. */
+  /** A level is never lowered. Returns false if the raise changes nothing. */
   raise(level: Level): boolean {
     if (level <= this.#next) return false;
     this.#next = level;
@@ -68,7 +68,7 @@ export class LevelState {
     this.#dirty = false;
     const out = new ByteWriter(4);
     out.u16(this.#current);
-    // The state is that of a moment within the entry.
+    // The state is being saved in the middle of the entry that raises the level.
     if (this.#next !== this.#current) out.u16(this.#next);
     put(ROW, out.copy());
   }

@@ -1,11 +1,11 @@
-/** Limits of applying entries. */
+/** Limits for applying entries. */
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
 
-/** Within an entry the clock is looked at after so many bytes that its commands wrote or walked over, ... */
+/** Within an entry, the clock is read after this many bytes of charged work. */
 export const APPLY_LOOK_BYTES: number = 1 * MIB;
-/** ... a command counting as so many, whatever it does. */
+/** Every command counts as at least this much work. */
 export const APPLY_COMMAND_BYTES: number = 4 * KIB;
-/** The keys of a shard that has fewer are in the processor's cache anyway. */
+/** The keys of a smaller shard are in the CPU cache anyway, so they are not prefetched. */
 export const WARMED_FROM_KEYS = 1_024;

@@ -12,7 +12,7 @@ import type {
 import type { ScriptsDone, ShardScripts } from "../script/index.ts";
 import type { RowNeed } from "../store/index.ts";
 
-/** What a command has taken of its limits, and met. */
+/** What a command has used of its limits, and which rows it has missed. */
 export interface Taken {
   undecided: boolean;
   found: number;
@@ -25,28 +25,28 @@ export interface Taken {
   large: Set<string>;
 }
 
-/** What the command that is run has besides. */
+/** The context of a command that can be suspended between time slices. */
 export interface PartsContext extends Omit<CommandContext, "workLeft">, Taken {
   readonly values: ValueRows & { numbersTaken: readonly [number, number] };
   parts: Parts | undefined;
-  /** Whether all is in memory that it takes to change these rows. What is not is noted. */
+  /** Whether everything needed to write these rows is in memory. Missing rows are recorded for fetching. */
   holds(changes: Iterable<RowChange>): boolean;
 }
 
 /**
- * A transaction that is done in several turns, with others between them. Its replies, and what it does, are those of one moment, if nothing that
- * it reads has changed between them, which its owner has to make sure of; it changes nothing before the last one.
+ * A transaction that runs in several time slices, with other work in between. It writes nothing before its last slice.
+ * It is atomic only if nothing that it reads changes between the slices, and its owner must make sure of that.
  */
 export abstract class Parts implements TransactionParts {
   progress: TransactionProgress | undefined;
-  /** The last turn ended before the transaction did. */
+  /** The last time slice ended before the transaction did. */
   isStopped = false;
   protected context: PartsContext | undefined;
   #taken: Taken | undefined;
   #numbersTaken: readonly [number, number] = [0, 0];
   #scripts: ScriptsDone | undefined;
 
-  /** The next turn, with what those before it have taken. */
+  /** Begins the next time slice and restores what the earlier ones have used. */
   begin(context: PartsContext, scripts: ShardScripts): void {
     this.context = context;
     this.isStopped = false;
@@ -58,7 +58,7 @@ export abstract class Parts implements TransactionParts {
     this.turn(context.workLeft);
   }
 
-  /** It ended before the transaction did. What is kept of it is nobody else's: whoever has the next turn writes into lists of their own. */
+  /** Suspends the transaction. The context gets new lists, because other commands use it before the next slice. */
   end(scripts: ShardScripts): void {
     const context = this.context as PartsContext;
     const { undecided, found, missed, missing, keysWanted, rowsLeft, valuesLeft, workLeft, large } = context;
@@ -74,7 +74,7 @@ export abstract class Parts implements TransactionParts {
     return this.isStopped;
   }
 
-  /** What was in memory in earlier turns may not be there any more. */
+  /** Rows that were in memory in earlier slices may have been evicted since. */
   mayChange(changes: Iterable<RowChange>): boolean {
     return this.#taken === undefined || (this.context as PartsContext).holds(changes);
   }
@@ -83,7 +83,7 @@ export abstract class Parts implements TransactionParts {
   protected abstract isOver(workLeft: number): boolean;
 }
 
-/** Of a transaction that only reads: each turn is as long as its commands come to so many bytes of work. */
+/** A read-only transaction. Each of its time slices ends after a fixed amount of charged work. */
 export class ReadParts extends Parts {
   readonly #turnBytes: number;
   #workLeftMin = 0;
@@ -103,8 +103,8 @@ export class ReadParts extends Parts {
 }
 
 /**
- * Of one that writes: a turn is over when `pause` says so, which is asked after so many bytes of work. Where that is, differs between
- * replicas, and nothing may come of it.
+ * A transaction that writes. `pause` is called after every `lookBytes` of work and ends the time slice. Each replica
+ * pauses at other points, so the result must not depend on them.
  */
 class WriteParts extends Parts {
   readonly #lookBytes: number;
@@ -121,7 +121,7 @@ class WriteParts extends Parts {
     this.#lookBelow = workLeft - this.#lookBytes;
   }
 
-  /** Something was done in each turn, or it would never end. */
+  /** Every slice does some work before it can end. Otherwise the transaction might never finish. */
   protected isOver(workLeft: number): boolean {
     if (workLeft >= this.#lookBelow) return false;
     this.#lookBelow = workLeft - this.#lookBytes;
@@ -129,14 +129,14 @@ class WriteParts extends Parts {
   }
 }
 
-/** Runs the transactions of entries. */
+/** Runs the transactions of entries in time slices. */
 export class Transactions {
-  /** Answers whether others are to have their turn; undefined: they never have. */
+  /** Returns whether the time slice is over. Without this function a transaction runs in one piece. */
   pause: (() => boolean) | undefined;
   readonly #context: PartsContext;
   readonly #scripts: ShardScripts;
   readonly #lookBytes: number;
-  /** Of the one within which others have their turn. */
+  /** The suspended transaction, if there is one. */
   #parts: WriteParts | undefined;
 
   constructor(context: PartsContext, scripts: ShardScripts, lookBytes: number) {
@@ -145,7 +145,7 @@ export class Transactions {
     this.#lookBytes = lookBytes;
   }
 
-  /** The last one is not at its end: it goes on when it is run again. */
+  /** The last transaction is suspended. It continues when it is run again. */
   get isWithin(): boolean {
     return this.#parts !== undefined;
   }

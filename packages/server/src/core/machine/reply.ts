@@ -1,7 +1,10 @@
 import { type ByteReader, type ByteWriter, InvariantViolation, unreachable, utf8, utf8Bytes } from "../base/index.ts";
 import { NIL, NIL_ARRAY, OK, type Reply } from "../command/index.ts";
 
-/** Replies as bytes: between nodes, and in sessions on disk. Tags are part of the format: never change or reuse one. */
+/**
+ * The encoding of replies between nodes and in stored sessions. Tags are part of the format: never change one or use it
+ * again.
+ */
 const Tag = {
   ok: 1,
   simple: 2,
@@ -78,14 +81,14 @@ export function encodeReply(out: ByteWriter, reply: Reply): void {
       return out.block(utf8Bytes(reply.text));
     case "push":
     case "several":
-      // Only commands of a connection answer so, and those are never sent on or kept.
+      // Only commands that a connection handles itself have such replies, and those are never forwarded or stored.
       throw new InvariantViolation(`no shard answers ${reply.type}`);
     default:
       return unreachable(reply);
   }
 }
 
-/** Bulk bytes are views of the input. Throws `ShortInput` or `RangeError` on input that no `encodeReply` wrote. */
+/** Bulk strings are views of the input. Throws `ShortInput` or `RangeError` for malformed input. */
 export function decodeReply(input: ByteReader): Reply {
   const tag = input.u8();
   switch (tag) {
@@ -131,7 +134,7 @@ export function decodeReply(input: ByteReader): Reply {
   }
 }
 
-/** What `BigInt` accepts beyond digits (an empty text, a hexadecimal one) no `encodeReply` wrote. */
+/** `BigInt` also accepts empty and hexadecimal texts, which `encodeReply` never writes. */
 function decodeBigInteger(bytes: Uint8Array): bigint {
   const text = utf8(bytes);
   if (!/^-?\d{1,19}$/.test(text)) throw new RangeError("an integer reply that is none");

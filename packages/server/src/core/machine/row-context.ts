@@ -45,8 +45,8 @@ import type { Parts, PartsContext } from "./parts.ts";
 import { type PageBudget, ShardValues } from "./shard-values.ts";
 
 /**
- * Rows of which nothing is known that a command is given with their values at once. Of more of them only those that are short:
- * together they could be larger than a command may need, and only their lengths tell.
+ * How many rows of unknown size a command fetches with their values at once. Of further rows it fetches the heads
+ * first, because their values together could exceed the command's limit, and only the heads tell their lengths.
  */
 const COMMAND_WHOLE_ROWS: number = COMMAND_VALUES_BYTES_MAX / VALUE_BYTES_MAX;
 
@@ -54,13 +54,15 @@ const LOST_PAGE = err(
   "a key of this command has lost data, because release 0.2.0 let it share pages with another key; nothing was done. Delete the key or restore it from a backup. `sherd check --data` lists such keys.",
 );
 
-/** What one command may take: counted where it touches rows, alike whether they were in memory or not. */
+/** The limits of one command. They are charged where the command touches rows, whether those were in memory or not. */
 export interface CommandLimits {
-  /** Rows that it looks for, repeats counted. */
+  /** Row look-ups, including repeated ones. */
   readonly rowsMax: number;
-  /** Values that it looks at, each once: they are in memory together. */
+  /**
+   * The bytes of the values that the command reads. Each value counts once, because they are all in memory together.
+   */
   readonly valuesBytesMax: number;
-  /** Bytes that it walks over or writes, repeats counted. */
+  /** The bytes that the command scans or writes, including repeats. */
   readonly workBytesMax: number;
 }
 
@@ -70,7 +72,7 @@ export const COMMAND_LIMITS: CommandLimits = {
   workBytesMax: COMMAND_WORK_BYTES_MAX,
 };
 
-/** Of commands whose costs were judged beforehand. */
+/** For commands whose cost has been checked in advance. */
 export const NO_LIMITS: CommandLimits = {
   rowsMax: Number.POSITIVE_INFINITY,
   valuesBytesMax: Number.POSITIVE_INFINITY,
@@ -78,26 +80,26 @@ export const NO_LIMITS: CommandLimits = {
 };
 
 /**
- * A command's view of the rows: judges expiry by log time (a read also by its leader's clock), keeps the counts of keys, and
- * notes which rows are missing and what the command takes. Beyond its limits a command finds nothing "in memory" any more, and
- * so ends without effect.
+ * A command's view of the rows. It hides expired keys, maintains the key counts, records missing rows and charges the
+ * command's work. Expiry is judged by log time, and for a read also by the leader's clock. Once a command exceeds a
+ * limit, every row looks absent from memory, so the command ends without effect.
  */
 export class RowContext implements CommandContext, PageBudget, PartsContext {
   nowMs = 0;
   version = 0;
   level: Level = LEVEL_FIRST;
-  /** A row was met that has ended by `nowMs`, but not by log time. */
+  /** The command has met a row that has expired by `nowMs` but not by log time. */
   undecided = false;
-  /** Looked for since `judgeBy`. */
+  /** The command's look-ups that found a key, and those that did not. */
   found = 0;
   missed = 0;
-  /** Rows that had ended, and were removed or replaced since `judgeBy`. */
+  /** The expired rows that have been deleted or replaced since `judgeBy`. */
   endedRemoved = 0;
-  /** What the command looked for and is not in memory. */
+  /** The rows that the command needs and that are not in memory. */
   missing: RowNeed[] = [];
-  /** All keys of databases, as the store numbers them, that the command has asked for; they were read since. */
+  /** The key lists that the command has asked for and that have been read since, by the store's database number. */
   readonly keyLists: Map<number, readonly FoundKey[]> = new Map();
-  /** Of this one the command looked for all keys, and they are not in memory. */
+  /** The command needs all keys of the database with this store number, and they have not been read yet. */
   keysWanted: number | undefined;
   rowsLeft = 0;
   valuesLeft = 0;
@@ -105,19 +107,19 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   readonly latin1: (bytes: Uint8Array) => string;
   readonly scripts: Scripts;
   readonly values: ShardValues;
-  /** Where random numbers come from: of a write its place, of a read what its request was given. */
+  /** The seed of the command's random numbers: its place for a write, and a number from the request for a read. */
   seed = 0;
   readonly #space: Space;
   readonly #counts: KeyCounts;
   readonly #databases: Databases;
-  /** Databases and keys of large values that the command has looked at: they count once. */
+  /** The large values that the command has read, by database and key, so that each is charged once. */
   large: Set<string> = new Set();
   watch: KeyWatch | undefined;
   parts: Parts | undefined;
   #logTimeMs = 0;
   /** The command has met a value that names a page that does not exist. */
   #hasLostPage = false;
-  /** What `get` found last: who changes a row has nearly always just looked at it. */
+  /** The result of the last `get`. A command that changes a row has nearly always just read it. */
   #lastKey: Uint8Array | undefined = undefined;
   #lastSlot: Slot = 0 as Slot;
   #last: Row | null | undefined = undefined;
@@ -148,7 +150,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     this.endedRemoved = 0;
   }
 
-  /** A command begins, or begins again. */
+  /** Resets the context for the first or a repeated run of a command. */
   begin({ rowsMax, valuesBytesMax, workBytesMax }: CommandLimits): void {
     this.undecided = false;
     this.#hasLostPage = false;
@@ -175,7 +177,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     return TOO_MUCH_WORK;
   }
 
-  /** A read may do no more than this before its turn, as gate/limits.ts measures. */
+  /** Lowers the limits of a read that has not passed admission control (see gate/limits.ts). */
   shorten(workMax: number): void {
     this.rowsLeft = Math.min(this.rowsLeft, Math.floor(workMax / ROW_WORK_BYTES));
     this.workLeft = workMax;
@@ -200,14 +202,14 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     return row.expiresAtMs === NEVER_MS ? withEnd(row, 0) : row;
   }
 
-  /** The row that was looked for last, if nothing was changed since: undefined if that is not the one of this key. */
+  /** The row of the last look-up, if that was for this key and nothing has changed since. */
   #known(slot: Slot, key: Uint8Array): Row | null | undefined {
     return key === this.#lastKey && slot === this.#lastSlot ? this.#last : undefined;
   }
 
   takePage(name: Uint8Array, bytes: number): boolean {
     this.rowsLeft -= 1;
-    // Of a small page as much is looked at as of a row; only what is longer is somebody's value.
+    // A small page is charged as work. Only a long one is an overflow page, which counts as a value.
     if (bytes > 2 * HEAD_VALUE_BYTES_MAX) return this.#mayHold(name, bytes) && this.rowsLeft >= 0;
     this.workLeft -= bytes;
     return this.rowsLeft >= 0 && this.workLeft >= 0;
@@ -223,7 +225,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     this.valuesLeft = -1;
   }
 
-  /** Nobody looks at the value of what has ended. */
+  /** An expired row needs no fetch of its value. */
   #withoutValue(slot: Slot, key: Uint8Array): null | undefined {
     const head = this.#space.head(slot, key);
     if (head === null || (head !== undefined && !this.lives(head.expiresAtMs))) {
@@ -233,14 +235,14 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     if (head !== undefined) {
       if (this.#mayHold(key, head.payload.length, databaseOf(slot))) this.missing.push({ slot, key: this.latin1(key) });
     } else {
-      // Nothing tells how long it is. So only a few come as they are, and of the others the lengths first.
+      // The row's length is unknown. Only the first few such rows are fetched whole, and the others head first.
       const need = { slot, key: this.latin1(key) };
       this.missing.push(this.missing.length < COMMAND_WHOLE_ROWS ? need : { ...need, headOnly: true });
     }
     return undefined;
   }
 
-  /** `key`: or the name of a page, which no page of another database has. */
+  /** `key` may also be the name of a page. */
   #mayHold(key: Uint8Array, bytes: number, database = 0): boolean {
     if (bytes > HEAD_VALUE_BYTES_MAX) {
       const name = `${database} ${this.latin1(key)}`;
@@ -336,7 +338,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     const isPlain = row.kind === RowKind.string;
     const id = isPlain ? 0 : idOf(row.payload);
     const nextEndMs = isPlain ? 0 : nextEndOf(row.payload);
-    // Of a row without an end it is known that its value has neither pages nor members that end.
+    // A row without an expiry time has neither pages nor fields with a TTL, so its value need not be read.
     const beforeMs = endedMs > 0 ? this.#giveUpValue(slot, key, id === 0 ? undefined : row.payload, before) : 0;
     // The copy of a value that has no pages at present has an id, too. Level 2 gives that id out again.
     if (id !== 0 && this.level >= LEVEL_3) this.values.consumeId(id);
@@ -346,7 +348,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     this.watch?.written(slot, key);
   }
 
-  /** The row keeps its end, the pages of its value, and when the first of its members ends. */
+  /** Edits the row in place. Its TTL, its value id and its next field expiry stay the same. */
   editRow(given: Slot, key: Uint8Array, edit: RowEdit): void {
     const slot = slotFor(given, key);
     this.workLeft -= edit.bytes;
@@ -396,7 +398,10 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     else if (afterMs === 0) this.#counts.changeWithEnds(slot, -1);
   }
 
-  /** Of a row with an end, before it may be replaced or deleted: false if its value may have pages, and nobody could tell which. */
+  /**
+   * Call this before overwriting or deleting a row whose expiry field is set. If the row is a collection that is not in
+   * memory, it queues a fetch and returns false, because the head row is needed to free the pages.
+   */
   #knowsPages(slot: Slot, key: Uint8Array): boolean {
     const kind = this.#space.kindOf(slot, key);
     if (kind === undefined || kind === RowKind.string || this.#space.get(slot, key, false) !== undefined) return true;
@@ -409,7 +414,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     if (ended !== (afterMs !== 0)) this.#counts.changeExpiring(slot, ended ? -1 : 1);
   }
 
-  /** Nobody sees the difference; its space comes back. False: the row is not in memory. */
+  /** Deletes the key if it has expired, which no client can observe. Returns false if the row is not in memory. */
   removeEnded(slot: Slot, key: Uint8Array): boolean {
     const row = this.#space.head(slot, key);
     if (row === undefined) {
@@ -452,7 +457,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     this.#stays = undefined;
   }
 
-  /** Counts nothing: other replicas may have done the command in one go. */
+  /** This charges nothing, because other replicas may have run the command in one time slice and never call it. */
   holds(changes: Iterable<RowChange>): boolean {
     let holds = true;
     for (const { slot: given, key } of changes) {
@@ -473,5 +478,5 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
 const withEnd = <Bytes extends RowHead["payload"]>(row: RowHead & { readonly payload: Bytes }, expiresAtMs: number) =>
   newRow<Bytes>(row.kind, expiresAtMs, row.version, row.payload);
 
-/** 0: it has no pages. */
+/** Returns 0 for a value without an id. */
 const valueIdOf = ({ kind, payload }: Row): number => (kind === RowKind.string ? 0 : idOf(payload));

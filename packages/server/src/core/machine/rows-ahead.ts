@@ -8,14 +8,17 @@ import { operationTraits } from "./internal-commands.ts";
 import type { Read } from "./types.ts";
 
 /**
- * When a command has to wait for its rows, those that so many commands behind it name are read with them: enough for a few reads of the
- * engine, and so few that looking at them again for each command that waits takes no time.
+ * When a command has to wait for rows, the keys of this many later commands are fetched with them. That fills a few
+ * engine reads, and decoding these commands again for every wait is still cheap.
  */
 const APPLY_AHEAD_COMMANDS = 256;
-/** One key alone has nothing to wait together with. */
+/** Prefetching a single key into the CPU cache gains nothing. */
 const WARMED_KEYS_MIN = 2;
 
-/** Which rows commands will probably want, before they run: so most are in memory in time, and in the processor's cache. */
+/**
+ * Prefetches the rows that commands will probably need: from the engine into memory, and from memory into the CPU
+ * cache.
+ */
 export class RowsAhead implements FirstArguments {
   readonly #env: Pick<Env, "latin1">;
   readonly #space: Space;
@@ -39,7 +42,7 @@ export class RowsAhead implements FirstArguments {
     this.#databases = databases;
   }
 
-  /** Of an entry's commands. `where`: for the error when it cannot be read. */
+  /** The missing rows of an entry's commands. `where` names the entry in the error if it cannot be decoded. */
   rowsOf(data: Uint8Array, where: string): RowNeed[] {
     const rows: RowNeed[] = [];
     this.#scout.open(data, where);
@@ -47,7 +50,7 @@ export class RowsAhead implements FirstArguments {
     return rows;
   }
 
-  /** To the rows that a command waits for, those of some commands behind it. */
+  /** Adds the missing rows of the following commands to those that the current command waits for. */
   addBehind(decoder: EntryDecoder, rows: RowNeed[]): RowNeed[] {
     const scout = this.#scout;
     scout.follow(decoder);
@@ -56,7 +59,7 @@ export class RowsAhead implements FirstArguments {
     return rows;
   }
 
-  /** Warms the first keys of some commands behind the one that the decoder stands at. Returns of how many. */
+  /** Prefetches the first keys of the following commands into the CPU cache. Returns how many commands that covers. */
   warmBehind(decoder: EntryDecoder): number {
     if (decoder.left < WARMED_KEYS_MIN || !this.#isWorthWarming()) return decoder.left;
     const count = decoder.skim(WARMED_KEYS_MAX, this);
@@ -64,7 +67,7 @@ export class RowsAhead implements FirstArguments {
     return count;
   }
 
-  /** The same of reads, from one of them on. */
+  /** Prefetches the first keys of reads into the CPU cache, starting at index `from`. */
   warmReads(reads: readonly Read[], from: number): void {
     const end = Math.min(reads.length, from + WARMED_KEYS_MAX);
     if (end - from < WARMED_KEYS_MIN || !this.#isWorthWarming()) return;
@@ -84,15 +87,15 @@ export class RowsAhead implements FirstArguments {
     if (spec?.keys.first === 1) this.#space.expect(this.#databases.placeOf(slot), bytes, from, to);
   }
 
-  /** The heads of its keys, with values that are short: which others it will look at, only running it tells. */
+  /** Adds the head rows of the command's keys. Only running the command shows which long values and pages it needs. */
   #add({ opcode, slot: given, args }: CommandView, rows: RowNeed[]): void {
     const spec = this.#commands(opcode);
     const isOperation = operationTraits(opcode)?.hasKey === true;
     const keys = isOperation ? args.slice(0, 1) : spec === undefined ? [] : keysOf(spec, args);
-    // Who looks at no value only replaces or removes, which takes less.
+    // A command that reads no value only overwrites or deletes, and for that the key index is enough.
     const blind = spec !== undefined && spec.keysIn === undefined && valuePositions(spec, args).first === 0;
     for (const key of keys) {
-      // Whoever finds keys that have ended knows them as the store does.
+      // The slot of an expiry operation already has the store's number of the database.
       const slot = isOperation ? given : slotFor(this.#databases.placeOf(given), key);
       const known = blind ? this.#space.endOf(slot, key) : this.#space.head(slot, key);
       if (known === undefined) rows.push({ slot, key: this.#env.latin1(key), headOnly: true });

@@ -1,12 +1,12 @@
 import { ByteReader, ByteWriter, SESSION_STEP_MS_MAX } from "../base/index.ts";
 
 /**
- * The time by which clients' sessions grow old. It follows log time, but only a little way at once: a leader whose clock is an
- * hour ahead, for one entry, would end all sessions together.
+ * The clock by which clients' sessions age. It follows log time in limited steps. Otherwise a single entry from a
+ * leader whose clock is an hour ahead would expire all sessions at once.
  */
 export class SessionClock {
   nowMs: number;
-  /** Log time when the clock was last moved. */
+  /** The log time at which the clock was last advanced. */
   #seenMs: number;
 
   constructor(logTimeMs: number, nowMs: number = logTimeMs) {
@@ -14,13 +14,16 @@ export class SessionClock {
     this.nowMs = nowMs;
   }
 
-  /** Log time never goes back. */
+  /** The caller passes log times that never go back. */
   follow(logTimeMs: number): void {
     this.nowMs += Math.min(logTimeMs - this.#seenMs, SESSION_STEP_MS_MAX);
     this.#seenMs = logTimeMs;
   }
 
-  /** Nobody's age was counted until here, so it begins with log time: every replica has the same without having kept it. */
+  /**
+   * Restarts the clock at log time. This is safe while there are no sessions, and gives every replica the same time
+   * without a stored row.
+   */
   reset(): void {
     this.nowMs = this.#seenMs;
   }

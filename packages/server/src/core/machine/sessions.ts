@@ -13,34 +13,35 @@ import type { Reply } from "../command/index.ts";
 import { decodeReply, encodeReply } from "./reply.ts";
 
 /**
- * Exactly once (thesis 6.3). The sender numbers its commands 1, 2, 3, ... within a session; the state keeps the replies
- * that the sender may not have seen. A command is run only if it is the *next* of its session: so a retry finds its
- * stored reply, and commands that overtook a lost one are refused (`gap`) and sent again, in order.
+ * The sessions in which nodes forward writes exactly once (Raft thesis, section 6.3). The sender numbers its commands
+ * 1, 2, 3, ..., and the state keeps the replies that the sender may not have seen. A command runs only if it is the
+ * next one of its session. So a retry finds its stored reply, and commands that have overtaken a lost one are refused
+ * (`gap`) and sent again in order.
  */
 const PREFIX = "session:";
 const FORMAT = 1;
 
-/** The kinds of error replies by which a sender learns that a command was not run, and why. */
+/** The error kinds that tell a sender why a command was not run. */
 export const SESSION_ERROR = {
-  /** No such session: never opened here, or dropped after SESSION_IDLE_MS. */
+  /** The session was never opened here, or was dropped after SESSION_IDLE_MS. */
   unknown: "SESSIONUNKNOWN",
-  /** An earlier command of the session is missing: send again from there. */
+  /** An earlier command of the session is missing. The sender must resend from there. */
   gap: "SESSIONGAP",
-  /** The sender said that it has this reply. */
+  /** The sender has already acknowledged this command's reply. */
   acknowledged: "SESSIONACKED",
-  /** Too many replies are kept; acknowledge some first. */
+  /** The session keeps too many replies. The sender must acknowledge some first. */
   full: "SESSIONFULL",
 } as const;
 export type SessionErrorKind = (typeof SESSION_ERROR)[keyof typeof SESSION_ERROR];
 
 /**
- * What a group keeps of sessions. Part of what its log means: the same on all replicas, for ever. The simulator makes them so
- * small that runs of seconds meet them.
+ * These limits decide how entries are applied, so they must be the same on all replicas for ever. The simulator lowers
+ * them so that short runs reach them.
  */
 export interface SessionLimits {
   readonly sessionsMax: number;
   readonly idleMs: number;
-  /** Of one session, not acknowledged. */
+  /** The unacknowledged replies that one session may keep. */
   readonly repliesMax: number;
 }
 
@@ -61,7 +62,7 @@ interface Session {
   ackedBelow: number;
   usedMs: number;
   replyBytes: number;
-  /** Of its last commands, in their order: commands are taken, and acknowledged, without gaps. */
+  /** The replies of the latest commands, in order. Commands are run and acknowledged without gaps. */
   readonly replies: StoredReply[];
   dirty: boolean;
 }
@@ -71,7 +72,7 @@ const firstKept = ({ last, replies }: Session): number => last + 1 - replies.len
 const refusal = (kind: SessionErrorKind, text: string): Reply => ({ type: "error", kind, text });
 
 export class Sessions {
-  /** In order of last use, oldest first: a used session is moved to the end. */
+  /** The sessions in order of last use, oldest first. */
   readonly #sessions: Map<number, Session> = new Map();
   readonly #dropped: number[] = [];
   readonly #scratch: ByteWriter = new ByteWriter(256);
@@ -98,7 +99,10 @@ export class Sessions {
     });
   }
 
-  /** The reply to give without running the command; undefined: run it, then `store` its reply. */
+  /**
+   * Returns a reply to give without running the command. If it returns undefined, the caller must run the command and
+   * `store` its reply.
+   */
   admit(id: number, sequence: number, ackedBelow: number, nowMs: number): Reply | undefined {
     const session = this.#sessions.get(id);
     if (session === undefined) {
@@ -134,7 +138,7 @@ export class Sessions {
     session.dirty = true;
   }
 
-  /** By log time, so that every replica drops the same sessions at the same entry. */
+  /** Drops idle sessions by log time, so that every replica drops the same ones at the same entry. */
   expire(nowMs: number): void {
     for (const session of this.#sessions.values()) {
       if (nowMs - session.usedMs <= this.#limits.idleMs) return;
@@ -155,11 +159,11 @@ export class Sessions {
 
   static readonly rowPrefix: string = PREFIX;
 
-  /** Rows of the sessions that changed since the last call. */
+  /** Writes the rows of the sessions that have changed since the last call. */
   writeChanges(put: (name: string, bytes: Uint8Array) => void, remove: (name: string) => void): void {
     for (const id of this.#dropped) remove(PREFIX + id);
     this.#dropped.length = 0;
-    // Changed sessions are the most recently used ones, but a walk over all is bounded and simple.
+    // The changed sessions are the most recently used ones, but visiting all is simple and bounded.
     for (const session of this.#sessions.values()) {
       if (!session.dirty) continue;
       session.dirty = false;
@@ -169,7 +173,7 @@ export class Sessions {
 
   #touch(session: Session, nowMs: number): void {
     session.dirty = true;
-    // Among those of one millisecond the order decides nothing.
+    // The order among sessions that were used in the same millisecond has no effect.
     if (session.usedMs === nowMs) return;
     session.usedMs = nowMs;
     this.#sessions.delete(session.id);
@@ -182,7 +186,10 @@ export class Sessions {
     if (below > session.ackedBelow) session.ackedBelow = Math.min(below, session.last + 1);
   }
 
-  /** Among sessions last used in the same millisecond the lowest id: a restarted replica no longer knows their order. */
+  /**
+   * Among sessions that were last used in the same millisecond, the lowest id counts as oldest, because a restarted
+   * replica does not know their order.
+   */
   #oldest(): number {
     let oldest: Session | undefined;
     for (const session of this.#sessions.values()) {

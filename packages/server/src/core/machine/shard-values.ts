@@ -15,18 +15,18 @@ import type { RowNeed, Space } from "../store/index.ts";
 import { type CutPage, type PageEdit, pagesBelow } from "../tree/index.ts";
 import { RecentPages } from "./recent-pages.ts";
 
-/** System row with what stands here. */
+/** The system row with the id counter, the hash seeds and the bounds of the garbage collection queues. */
 const ROW = "values";
 /** The system row with the first value id that was given out at level 3. */
 const EXCLUSIVE_IDS_ROW = "exclusive-ids";
-/** Of an item of the queue of cut pages: its number. That of a page has 10 bytes. */
+/** An item of a garbage collection queue is named by its number. The name of a page has 10 bytes. */
 const ITEM_NAME_BYTES = 8;
-/** One command that clears reads so many pages, ... */
+/** One garbage collection step reads at most this many pages. */
 const CLEARING_READS_MAX = 512;
-/** ... and none any more when it deletes so many. Up to 454 hang on one. */
+/** A step reads no further page once it has found this many to delete. One page has up to 454 children. */
 const CLEARING_PAGES_MAX = 4_096;
 
-/** Numbers of the first item and of the next one to come. */
+/** The number of the queue's first item, and the number that the next item gets. */
 interface CutQueue {
   readonly first: number;
   readonly next: number;
@@ -34,34 +34,37 @@ interface CutQueue {
 
 const NO_SLOT = toSlot(0);
 
-/** Counts what a command takes, and what it misses. */
+/** Charges a command for the pages that it reads, and records those that are missing. */
 export interface PageBudget {
-  /** A page is looked at. False: it is too much. */
+  /** Charges for reading a page. Returns false if the command has exceeded its limits. */
   takePage(name: Uint8Array, bytes: number): boolean;
   missPage(need: RowNeed): void;
   /** A value names a page that does not exist. The command must end without effect. */
   failOnLostPage(): void;
   readonly level: Level;
   readonly latin1: (bytes: Uint8Array) => string;
-  /** Of the command. */
+  /** The seed of the command's random numbers. */
   readonly seed: number;
 }
 
 /**
- * Pages of values as rows of the store; the counter of values' ids; and the queue of pages that belong to no value any more. All of
- * it is state: a replica that gets a snapshot goes on clearing.
+ * Stores the B+tree pages of collections as rows. It also owns the counter of value ids and the queues of unlinked
+ * pages. All of this is replicated state, so a replica that installs a snapshot continues the garbage collection.
  */
 export class ShardValues implements ValueRows {
   readonly #space: Space;
   readonly #budget: PageBudget;
   readonly #name: Uint8Array = new Uint8Array(10);
   readonly #recent: RecentPages = new RecentPages();
-  /** The command that runs answers with no bytes of a value: pages that it reads may be changed where they stand. */
+  /**
+   * The running command's reply holds no references into pages, so the pages that it reads may later be changed in
+   * place.
+   */
   isReplyOwn = false;
   #nextValue = 1;
-  /** What a command has taken counts once it has an effect. */
+  /** The next id for the running command. Ids are consumed only when the command stores something under them. */
   #taken = 1;
-  /** Of each database: they go with it. */
+  /** Each database has its own queue, which FLUSHDB drops with the database. */
   readonly #queues: Map<number, CutQueue> = new Map();
   #seeds: readonly [number, number] = [0, 0];
   #draws = 0;
@@ -87,7 +90,7 @@ export class ShardValues implements ValueRows {
     return this.#seeds;
   }
 
-  /** Only while no value has been hashed by others. */
+  /** Call this only while the shard has no collection, because the seeds decide the order of their elements. */
   setSeeds(bytes: Uint8Array): void {
     const input = new ByteReader(bytes);
     this.#seeds = [input.u32(), input.u32()];
@@ -107,12 +110,12 @@ export class ShardValues implements ValueRows {
     this.#isDirty = true;
   }
 
-  /** There are pages to be cleared. */
+  /** Unlinked pages are waiting for garbage collection. */
   get hasCut(): boolean {
     return this.#queues.size > 0;
   }
 
-  /** A command begins, or begins again. */
+  /** Resets the per-command state for the first or a repeated run of a command. */
   begin(): void {
     this.isReplyOwn = false;
     this.#recent.forget();
@@ -120,7 +123,7 @@ export class ShardValues implements ValueRows {
     this.#taken = this.#nextValue;
   }
 
-  /** Of the command, random ones and ids: if others have their turn before it is done, it goes on with the next ones. */
+  /** How many random numbers and ids the command has drawn. A suspended transaction continues from there. */
   get numbersTaken(): readonly [number, number] {
     return [this.#draws, this.#taken];
   }
@@ -213,13 +216,16 @@ export class ShardValues implements ValueRows {
     this.#isDirty = true;
   }
 
-  /** Deletes some of what was cut. False: a page is not in memory, and nothing was done. */
+  /** Runs one garbage collection step. Returns false, without effect, if a page is not in memory. */
   clearSome(): boolean {
     for (const [database, queue] of this.#queues) return this.#clearItems(database, queue);
     return true;
   }
 
-  /** From the first one on, until it is enough: then the last one stays with what is left of it. */
+  /**
+   * Works through the queue until the step's limit is reached. The last item stays in the queue if pages of it are
+   * left.
+   */
   #clearItems(database: number, { first, next }: CutQueue): boolean {
     const at = inDatabase(database, NO_SLOT);
     const done: Cleared[] = [];
@@ -260,9 +266,9 @@ export class ShardValues implements ValueRows {
     return { cut: { slot, value, pages: left }, gone };
   }
 
-  /** All values are gone, with their pages; or those of one database. */
+  /** Drops the queue of a flushed database, or of all databases. */
   clear(database?: number): void {
-    // So a shard of level 1 has no row of this.
+    // A shard at level 1 must not get this system row.
     if (!this.hasCut) return;
     if (database === undefined) this.#queues.clear();
     else this.#queues.delete(database);
@@ -289,7 +295,7 @@ export class ShardValues implements ValueRows {
     put(ROW, out.copy());
   }
 
-  /** u48 id, u32 page, big-endian: the pages of a value lie together. */
+  /** The name is the u48 id and the u32 page number, big-endian, so that the pages of a value are stored together. */
   #pageName(value: number, page: number): Uint8Array {
     const name = this.#name;
     const high = Math.floor(value / 2 ** 32);
@@ -314,7 +320,7 @@ interface Cut {
   readonly pages: readonly CutPage[];
 }
 
-/** What is left of an item, and the pages to delete. */
+/** What remains of a queue item after a step, and the pages that the step deletes. */
 interface Cleared {
   readonly cut: Cut;
   readonly gone: readonly number[];
@@ -332,7 +338,7 @@ const isEnough = ({ reads, pages }: ClearingWork): boolean =>
 const HAS_MORE = 1;
 const HAS_RESTS = 2;
 
-/** u32 slot · u64 value · (u32 page · u8 flags) ... */
+/** The format is u32 slot · u64 value id · (u32 page · u8 flags) for each page. */
 function encodeCut({ slot, value, pages }: Cut): Uint8Array {
   const out = new ByteWriter(12 + pages.length * 5);
   out.u32(slot);

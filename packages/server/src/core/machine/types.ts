@@ -10,29 +10,29 @@ import type { ReadParts } from "./parts.ts";
 import type { CommandLimits } from "./row-context.ts";
 import type { SessionLimits } from "./sessions.ts";
 
-/** Those of production when not given. The simulator makes them so small that runs of seconds meet them. */
+/** Overrides of the production limits. The simulator lowers them so that short runs reach them. */
 export interface ShardLimits {
-  /** These three are part of what the log means: the same on all replicas, for ever. */
+  /** These three decide how entries are applied, so they must be the same on all replicas for ever. */
   readonly sessions?: SessionLimits | undefined;
   readonly clientSessions?: ClientSessionLimits | undefined;
   readonly command?: CommandLimits | undefined;
-  /** APPLY_LOOK_BYTES. */
+  /** Overrides APPLY_LOOK_BYTES. */
   readonly lookBytes?: number | undefined;
-  /** WARMED_FROM_KEYS. */
+  /** Overrides WARMED_FROM_KEYS. */
   readonly warmedFromKeys?: number | undefined;
 }
 
-/** Takes the replies of an entry, one for each command in the order of the entry. */
+/** Receives the replies of an entry, one for each command and in their order. */
 export interface ReplySink {
   reply(position: number, reply: Reply): void;
 }
 
-/** A database, by the number that clients know. */
+/** The key counts of one database. */
 export interface DatabaseKeys {
   readonly keys: number;
-  /** Of them, those that end. */
+  /** How many of the keys have a TTL. */
   readonly expiring: number;
-  /** Under which the store has them (`Space.database`). */
+  /** The store's number of the database (see `Space.database`). */
   readonly number: number;
 }
 

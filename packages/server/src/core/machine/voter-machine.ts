@@ -12,10 +12,13 @@ import type { Space } from "../store/index.ts";
 import { type AppliedPosition, AppliedState, encodeApplied } from "./applied.ts";
 import { KeylessMachine } from "./keyless-machine.ts";
 
-/** Behind which entry the log holds for the replica what its rows do not. */
+/**
+ * The system row with the index after which the WAL must keep this replica's entries, because its rows do not hold
+ * them.
+ */
 const KEPT_ROW = "kept";
 
-/** What `VoterMachine` begins with. `keptBehind`: entries up to here may go from the log. */
+/** Writes the system rows from which a `VoterMachine` starts. The WAL may drop the entries up to `keptBehind`. */
 export function putVoterRows(
   space: Space,
   position: AppliedPosition,
@@ -23,7 +26,7 @@ export function putVoterRows(
   logTimeMs: number,
   keptBehind: Index,
 ): void {
-  // What belonged to the rows is of no use without them.
+  // The other system rows describe the discarded data.
   for (const name of space.systemNames("")) if (name !== "damage") space.deleteSystem(name);
   const kept = new ByteWriter(8);
   kept.u64(keptBehind);
@@ -33,15 +36,15 @@ export function putVoterRows(
   );
 }
 
-/** Undefined: the space was given up, and nothing says yet from where on its replica votes. */
+/** Returns undefined if the rows have been discarded but the vote-only state has not been written yet. */
 export function keptBehind(space: Space): Index | undefined {
   const row = space.system(KEPT_ROW);
   return row === undefined ? undefined : index(new ByteReader(row).u64());
 }
 
 /**
- * The state of a replica whose rows were given up: where it stands, and nothing else. Entries pass by and stay in the log.
- * Membership is kept, because the Raft core starts with it.
+ * The state machine of a vote-only replica, whose rows were discarded as corrupt. It tracks only the applied position,
+ * and entries stay in the WAL. It also keeps the configuration, because the Raft core starts from that.
  */
 export class VoterMachine extends KeylessMachine {
   /** This state machine neither decodes nor proposes entries, so its level does not matter. */

@@ -2,12 +2,16 @@ import { assert, SLOT_COUNT, type Slot } from "../base/index.ts";
 import type { FoundKey, KeyPlace, Space, Store } from "../store/index.ts";
 
 const LAST_SLOT = (SLOT_COUNT - 1) as Slot;
-/** More than others read at once, because each page costs a walk over all rows that were not flushed, and the shard's writes wait. */
+/**
+ * These pages are larger than those of SCAN, because each page costs a visit to all unflushed rows while the shard's
+ * writes wait.
+ */
 const PAGE_KEYS = 10_000;
 
 /**
- * All keys of a database, page by page, while nothing is applied to the space: so they are of one moment, although the pages are not.
- * `endings`: some keys may end. `isOver`: nobody wants them any more, and the space may be gone.
+ * Reads all keys of a database page by page. The caller must apply nothing meanwhile, so that the pages are of one
+ * moment. `endings` says that some keys may have a TTL. `isOver` returns true when the keys are no longer needed and
+ * the keyspace may be gone.
  */
 export function readAllKeys(
   store: Pick<Store, "keys">,

@@ -4,40 +4,40 @@ import { type Entry, EntryKind } from "../raft/index.ts";
 import type { FetchUrgency, Pins, RowNeed, Space, Store } from "../store/index.ts";
 import { readAllKeys } from "./all-keys.ts";
 
-/** Rows on their way, then pinned for as long as somebody needs them. */
+/** Rows that are being fetched, and then stay pinned for as long as they are needed. */
 interface Held {
   readonly pins: Pins[];
-  /** Fetches that have not been answered. */
+  /** The fetches in flight. */
   waiting: number;
-  /** Nobody needs them any more. */
+  /** The rows are no longer needed. */
   over: boolean;
 }
 
 const nobodys = (): Held => ({ pins: [], waiting: 0, over: false });
 
 /**
- * Committed entries in order, and the rows that applying them has to wait for. What a command missed is pinned until it is done: some
- * of what was in memory when it was asked for may be gone by then and is asked for again, and the pins gather: if the first
- * ones were let go, two rows that do not fit into the cache together would evict each other for ever.
+ * The committed entries in order, and the rows that applying them waits for. The rows that a command missed stay pinned
+ * until the command is done. Other rows may be evicted meanwhile and are then fetched too, so the pins accumulate.
+ * Otherwise two rows that do not fit into the cache together would evict each other for ever.
  *
- * Once a command has missed a row, those of the next entries are asked for as soon as they are *appended*, so that reading them overlaps with
- * replicating. While all that is wanted is in memory nobody looks.
+ * After a command has missed a row, the rows of the next entries are fetched as soon as those entries are appended, so
+ * that reading overlaps with replication. As long as no row is missed, entries are not decoded in advance.
  */
 export class ApplyQueue {
   readonly #store: Pick<Store, "keys">;
   readonly #space: Space;
   readonly #machine: StateMachine;
   readonly #ready: () => void;
-  /** Asked for when their entries were appended, by index. */
+  /** The rows that were fetched when their entries were appended, by index. */
   readonly #ahead: Map<Index, Held> = new Map();
-  /** For the command whose turn it is. */
+  /** The rows of the current command. */
   #missed: Held = nobodys();
-  /** So many more entries are looked at when they are appended. */
+  /** How many more appended entries are decoded for prefetching. */
   #looks = 0;
   #entries: Entry[] = [];
   #head = 0;
 
-  /** `ready` is called when the rows arrived that `next` had been waiting for. */
+  /** `ready` is called when the rows have arrived that `next` was waiting for. */
   constructor(store: Pick<Store, "keys">, space: Space, machine: StateMachine, ready: () => void) {
     this.#store = store;
     this.#space = space;
@@ -45,17 +45,17 @@ export class ApplyQueue {
     this.#ready = ready;
   }
 
-  /** Entries that are not in the state, or not wholly. */
+  /** The entries that have not been applied completely. */
   get length(): number {
     return this.#entries.length - this.#head;
   }
 
-  /** Rows were missing of late: applying goes at the pace of the engine. */
+  /** Rows have been missed recently, so applying runs at the speed of the engine. */
   get misses(): boolean {
     return this.#looks > 0;
   }
 
-  /** An entry has been appended here; it may still be replaced by another at its index. */
+  /** The entry has been appended to the local log. Another entry may still replace it. */
   prefetch(entry: Entry): void {
     if (this.#looks === 0 || entry.kind !== EntryKind.normal || entry.data.length === 0) return;
     this.#looks -= 1;
@@ -67,7 +67,7 @@ export class ApplyQueue {
       this.#ahead.set(entry.index, held);
       this.#fetch(held, rows, "ahead");
     } catch (error) {
-      // Unreadable, but perhaps never committed. If it is, applying it says so and the replica stops.
+      // An entry that cannot be decoded may never be committed. If it is, applying it stops the replica.
       if (!(error instanceof SherdError)) throw error;
     }
   }
@@ -76,12 +76,12 @@ export class ApplyQueue {
     for (const entry of entries) this.#entries.push(entry);
   }
 
-  /** The entry to apply, or to go on with; undefined: there is none, or its next command waits for rows. */
+  /** The entry to apply or continue. Returns undefined if there is none, or if its next command waits for rows. */
   next(): Entry | undefined {
     return this.#missed.waiting > 0 ? undefined : this.#entries[this.#head];
   }
 
-  /** The next command needs these rows, too. */
+  /** Fetches and pins further rows for the current command. */
   wait(rows: readonly RowNeed[]): void {
     mark("replica: command waits for its rows");
     if (this.#missed.pins.length > 0) mark("replica: command waits for its rows again");
@@ -89,7 +89,7 @@ export class ApplyQueue {
     this.#fetch(this.#missed, rows, "now");
   }
 
-  /** The next command needs all keys of this database, as the store numbers it. Nothing is applied until it has them. */
+  /** Reads all keys of the database with this store number for the current command. Nothing is applied meanwhile. */
   waitForKeys(database: number): void {
     mark("replica: command waits for all keys");
     const held = this.#missed;
@@ -102,14 +102,14 @@ export class ApplyQueue {
     });
   }
 
-  /** The command that missed rows is done. */
+  /** The command that missed rows is done, so its pins are released. */
   progressed(): void {
     if (this.#missed.pins.length === 0) return;
     release(this.#missed);
     this.#missed = nobodys();
   }
 
-  /** All of the entry that `next` gave is in the state. */
+  /** The entry that `next` returned has been applied completely. */
   applied(index: Index): void {
     this.progressed();
     const ahead = this.#ahead.get(index);
@@ -127,7 +127,10 @@ export class ApplyQueue {
     }
   }
 
-  /** The queue's space is replaced or the replica stops: nothing more is applied from it. Returns what was not, or not wholly. */
+  /**
+   * Empties the queue because the state is replaced or the replica stops. Returns the entries that were not applied
+   * completely.
+   */
   close(): readonly Entry[] {
     const left = this.#entries.slice(this.#head);
     for (const held of this.#ahead.values()) release(held);

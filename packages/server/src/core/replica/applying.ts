@@ -7,7 +7,7 @@ import type { Batch } from "./batches.ts";
 import type { Proposals } from "./proposals.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
-/** Brings committed entries into one state of a replica, command by command. */
+/** Applies committed entries to one state machine, command by command. */
 export class Applying {
   readonly #node: NodeServices;
   readonly #replica: ReplicaView;
@@ -15,12 +15,15 @@ export class Applying {
   readonly #machine: StateMachine;
   readonly #proposals: Proposals;
   readonly #queue: ApplyQueue;
-  /** The entry that is being applied, or was last, and our batch if it is one. */
+  /** The index of the entry that is being applied or was applied last, and its batch if this replica proposed it. */
   #begun: Index = toIndex(0);
   #batch: Batch | undefined;
-  /** A membership change that the core is about to put in force; nothing behind it is applied before it has. */
+  /**
+   * A configuration change that the Raft core is about to apply. No later entry is applied before the core has
+   * answered.
+   */
   #confChange: Entry | undefined;
-  /** When this pass has applied for long enough. */
+  /** The end of the current time slice. */
   #untilMs = 0;
 
   constructor(node: NodeServices, replica: ReplicaView, space: Space, machine: StateMachine, proposals: Proposals) {
@@ -32,12 +35,12 @@ export class Applying {
     this.#queue = new ApplyQueue(node.store, space, machine, () => replica.wake());
   }
 
-  /** Entries that are not in the state, or not wholly. */
+  /** The entries that have not been applied completely. */
   get length(): number {
     return this.#queue.length;
   }
 
-  /** What is left to apply will have to read the engine. */
+  /** The remaining entries will probably have to read rows from the engine. */
   get needsEngine(): boolean {
     return this.#queue.length > 0 && this.#queue.misses;
   }
@@ -50,7 +53,7 @@ export class Applying {
     this.#queue.push(entries);
   }
 
-  /** Nothing more is applied to this state. */
+  /** Stops applying entries to this state machine. */
   close(): void {
     this.#queue.close();
   }
@@ -61,12 +64,13 @@ export class Applying {
    * configuration, so the queue is dropped now, including the rest of a partly applied entry.
    */
   supersede(): void {
-    // A pass runs the core before it applies entries, and the core answers commands before it reports a Ready.
+    // An iteration runs the Raft core before it applies entries, and the core answers commands before it reports a
+    // Ready.
     assert(this.#confChange === undefined, "the core answers a membership change before it accepts a snapshot");
     this.#queue.close();
   }
 
-  /** The rows of the space were given up: what is left is for another machine. */
+  /** Hands the remaining entries to the vote-only state machine that replaces this one. */
   goOnWith(machine: StateMachine): Applying {
     const next = new Applying(this.#node, this.#replica, this.#space, machine, this.#proposals);
     next.#begun = this.#begun;
@@ -75,7 +79,10 @@ export class Applying {
     return next;
   }
 
-  /** Applies what can be applied now. True: the time for it is over, and there is more. Throws SherdError at what cannot be read. */
+  /**
+   * Applies what can be applied now. Returns true if the time slice ended first. Throws a SherdError for an entry that
+   * cannot be decoded.
+   */
   run(): boolean {
     if (this.#queue.length === 0) return false;
     const { env, store } = this.#node;
@@ -88,15 +95,15 @@ export class Applying {
 
   #run(): boolean {
     while (this.#confChange === undefined) {
-      // What an entry writes can be much more than its bytes: a few of APPEND are a whole value. A flush, whose end wakes
-      // this replica, begins long before that.
+      // An entry can write far more than its own size: a few bytes of APPEND rewrite a whole value. A flush has begun
+      // long before the store is full, and its end wakes this replica.
       if (this.#node.store.full && this.#queue.length > 0) {
         mark("replica: applying waits for a flush");
         return false;
       }
       const entry = this.#queue.next();
       if (entry === undefined) return false;
-      // Entries can be a lot of work; heartbeats, and everybody else on the node, have their turn in between.
+      // Entries can be a lot of work, so heartbeats and the node's other replicas run between time slices.
       if (this.#apply(entry) && (this.#queue.length === 0 || !this.#isLate())) continue;
       if (this.#queue.next() === undefined) return false;
       this.#replica.wake();
@@ -107,14 +114,14 @@ export class Applying {
 
   readonly #isLate = (): boolean => this.#node.env.monotonicMs() >= this.#untilMs;
 
-  /** False: it is not wholly applied, because a command waits for rows or the time is over. */
+  /** Returns false if the entry is incomplete, because a command waits for rows or the time slice has ended. */
   #apply(entry: Entry): boolean {
     const { group } = this.#replica;
-    // What became of our batch at its index is asked once.
+    // The batch is looked up only once, when the entry begins.
     if (this.#begun !== entry.index) this.#batch = this.#batchAt(entry);
     this.#begun = entry.index;
     if (entry.kind !== EntryKind.normal) {
-      // Index and membership change in one step, or a crash between them would repeat or miss the change.
+      // The index and the configuration must change atomically. A crash in between would repeat or skip the change.
       this.#confChange = entry;
       this.#node.raft.applyConfChange(group, entry);
       this.#replica.wake();
@@ -139,7 +146,7 @@ export class Applying {
       else if (keysWanted === undefined) mark("replica: others have their turn within an entry");
       return false;
     } finally {
-      // Also when the next command cannot be read: those before it are in the state.
+      // This also runs if the next command cannot be decoded, because the earlier ones have been applied.
       if (applied.done > done) this.#space.applied(applied.index);
     }
   }
@@ -158,7 +165,7 @@ export class Applying {
     return own;
   }
 
-  /** The core has put the membership change in force. Undefined: none is being applied. */
+  /** The Raft core has applied the configuration change. Returns its index, or undefined if none was pending. */
   changed(confState: ConfState): Index | undefined {
     const entry = this.#confChange;
     if (entry === undefined) return undefined;

@@ -5,28 +5,28 @@ import { EntryDecoder, EntryEncoder, originAt, type ReplySink } from "../machine
 import type { Request, Rerouted } from "./types.ts";
 
 const KIB = 1024;
-/** One entry packs the commands of one pass up to this size; a single larger command gets an entry of its own. */
+/** An entry collects commands up to this size. A single larger command gets an entry of its own. */
 export const ENTRY_BYTES_TARGET: number = 256 * KIB;
-/** Commands in one entry. */
+/** The most commands in one entry. */
 const ENTRY_COMMANDS_MAX = 4_096;
 
-/** Writes that became, or will become, one entry. */
+/** The writes of one entry, before and after it is proposed. */
 export class Batch implements ReplySink {
   readonly data: Uint8Array;
   readonly requests: readonly Request[];
-  /** Of its data, and of what applying it may add beyond that. */
+  /** The size of the entry, plus the bytes that applying it may add to rows beyond that. */
   readonly bytes: number;
-  /** What applying it costs at most, beyond that: see `weightOf`. */
+  /** The estimated cost of applying the entry beyond its bytes (see `weightOf`). */
   readonly weight: number;
-  /** Of `BatchBuilder.gathered`, when its last request had come. */
+  /** The value of `BatchBuilder.gathered` after the batch's last request. */
   readonly gathered: number;
-  /** When the oldest of them came. */
+  /** The arrival time of the oldest request. */
   readonly bornMs: number;
-  /** Known once the Raft core took it; 0 before. */
+  /** The position in the log. It is 0 until the Raft core has accepted the proposal. */
   index: Index = 0 as Index;
   term: Term = 0 as Term;
   #answered = false;
-  /** Requests that have their replies, while it is applied. */
+  /** How many requests have received their replies while the entry is being applied. */
   #replied = 0;
 
   constructor(
@@ -53,19 +53,23 @@ export class Batch implements ReplySink {
     (this.requests[position] as Request).complete(reply);
   }
 
-  /** The outcome can not be known, or not in time. What still becomes known later is not told. */
+  /**
+   * Completes all remaining requests with this reply, because the outcome cannot be learned in time. Later replies are
+   * dropped.
+   */
   answerAll(reply: Reply): void {
     if (this.#answered) return;
     this.#answered = true;
     for (let at = this.#replied; at < this.requests.length; at += 1) (this.requests[at] as Request).complete(reply);
   }
 
-  /** The batch certainly has no effect, and is not tried again here. */
+  /** The batch certainly has no effect and is not tried again here. */
   refuseAll(reply: Reply): void {
     if (this.#answered) return;
     this.#answered = true;
     for (const request of this.requests) {
-      // What another node forwarded goes back to it: the answer would use up a number that the state machine never saw.
+      // A forwarded write goes back to its sender. A reply would consume a sequence number that the state machine has
+      // never seen.
       if (request.giveBack !== undefined) request.giveBack();
       else request.complete(reply);
     }
@@ -75,7 +79,7 @@ export class Batch implements ReplySink {
     return this.#answered;
   }
 
-  /** The batch certainly has no effect: its requests, with arguments taken back from the entry's bytes. */
+  /** The batch certainly has no effect. Returns its requests, with their arguments decoded from the entry. */
   takeBack(): Rerouted[] {
     if (this.#answered) return [];
     this.#answered = true;
@@ -88,25 +92,30 @@ export class Batch implements ReplySink {
   }
 }
 
-/** Read once for a batch: for each write they would cost as much as packing it. */
+/** The clocks are read once per batch. Reading them for each write would cost as much as encoding it. */
 export type Clocks = Pick<Env, "monotonicMs" | "wallMs">;
 
 export const logTimeOf = (clocks: Clocks): number => Math.max(0, Math.floor(clocks.wallMs()));
 
-/** What applying a command may cost: `weightOf`. Asked once for each, when it comes. */
+/** Estimates the cost of applying a command (see `weightOf`). It is called once, when the command arrives. */
 export type Weigh = (request: Request, args: readonly Uint8Array[]) => number;
 
-/** Gathers writes between passes: all that wait become one entry, up to its limits. */
+/**
+ * Group commit: all writes that arrive between two event-loop iterations become one entry, up to the entry's limits.
+ */
 export class BatchBuilder {
   readonly #weigh: Weigh;
   readonly #weightMax: number;
   readonly #encoder: EntryEncoder = new EntryEncoder();
   #requests: Request[] = [];
-  /** What these may add to rows beyond their own bytes: an entry is applied in one go, and then all of it is in memory. */
+  /**
+   * The bytes that the open batch may add to rows beyond its own size. They count because all of them are in memory
+   * after the entry.
+   */
   #growth = 0;
-  /** Of these together. */
+  /** The estimated cost of the open batch. */
   #weight = 0;
-  /** When the first of them came. */
+  /** The arrival time of the open batch's first request. */
   #bornMs = 0;
   #full: Batch[] = [];
   #fullBytes = 0;
@@ -130,7 +139,7 @@ export class BatchBuilder {
     return this.#fullBytes + this.#encoder.bytes + this.#growth;
   }
 
-  /** `Batch.bytes` of all that ever came, whatever became of it. */
+  /** The sum of `Batch.bytes` over all writes so far, whatever became of them. */
   get gathered(): number {
     return this.#gathered + this.#encoder.bytes + this.#growth;
   }
@@ -148,7 +157,7 @@ export class BatchBuilder {
     }
   }
 
-  /** Everything gathered, in order. */
+  /** Removes and returns all batches, in order. */
   take(logTimeMs: number): Batch[] {
     if (this.#requests.length > 0) this.#seal(logTimeMs);
     const batches = this.#full;
@@ -158,7 +167,7 @@ export class BatchBuilder {
     return batches;
   }
 
-  /** The oldest alone. Not empty. */
+  /** Removes and returns the oldest batch. The builder must not be empty. */
   takeFirst(logTimeMs: number): Batch {
     if (this.#full.length === 0) this.#seal(logTimeMs);
     const batch = this.#full.shift() as Batch;
@@ -167,7 +176,9 @@ export class BatchBuilder {
     return batch;
   }
 
-  /** Batches with a request that came before `bornBeforeMs`, in order; the younger ones in them go along. */
+  /**
+   * Removes and returns the batches that have a request from before `bornBeforeMs`, including their younger requests.
+   */
   takeOlder(bornBeforeMs: number): Batch[] {
     const older: Batch[] = [];
     while (!this.empty && (this.#full[0]?.bornMs ?? this.#bornMs) < bornBeforeMs) older.push(this.takeFirst(0));

@@ -1,19 +1,19 @@
 /**
- * replica: one group on one node. Turns requests into entries and read rounds, committed entries into replies.
+ * One member of one Raft group. It turns requests into proposals and ReadIndex rounds, and committed entries into replies.
  *
  * Invariants
- * - A write's reply is given only after its entry was applied here, so after a majority's disks held it.
- * - A request is given back (`reroute`) only if it certainly has and will have no effect; an unknown outcome is
- *   answered INDETERMINATE, never retried.
- * - A read is served at an applied index that a read round begun after its arrival has confirmed.
- * - Writes of one connection keep their order: nothing is proposed while a batch of an older term is unresolved.
- * - Reads that cost much wait for their turns where they stay: the state that they see then is newer, never older.
- * - Entries are applied in order, each when all its rows are resident.
+ * - A write is acknowledged only after its entry has been applied here, and so after a quorum has it on disk.
+ * - A request is rerouted only if it certainly has had no effect and will have none. An unknown outcome is reported as
+ *   INDETERMINATE and is never retried.
+ * - A read is served at an applied index that was confirmed by a ReadIndex round which began after the read arrived.
+ * - The writes of one connection keep their order: nothing is proposed while a batch of an older term is in doubt.
+ * - An expensive read waits for admission on this replica, so the state that it sees is newer and never older.
+ * - Entries are applied in order, command by command. A command runs when its rows are in memory.
  * - Once the Raft core has accepted a snapshot, no entry that the snapshot includes is applied.
- * - What applying an entry takes, in memory and in work, has a limit, which the leader keeps when it makes the entry.
+ * - The leader limits the memory and the work of applying an entry when it builds the entry.
  *
- * It does not: find leaders (`leadership/`, `routing/`), keep time (ticks come from the node), or write the log (the node does, for
- * all of its replicas in one frame).
+ * This folder does not find leaders (`leadership/` and `routing/` do), keep time, or write the WAL. The node does both for all
+ * of its replicas.
  */
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
 export { type NodeSite, Replica } from "./replica.ts";

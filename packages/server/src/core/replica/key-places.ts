@@ -2,23 +2,23 @@ import type { Env } from "../env/index.ts";
 import { PLACES_END } from "../machine/index.ts";
 import type { KeyPlace } from "../store/index.ts";
 
-/** Places within slots that a replica remembers for cursors, of a key each; the oldest give way. */
+/** How many scan cursors a replica remembers. Each holds one key, and the oldest is evicted first. */
 export const SCAN_PLACES_MAX = 4_096;
 
 interface Given {
   readonly place: KeyPlace;
-  /** The walk stood there before. 0: at a slot's beginning, or where nobody knows any more. */
+  /** The id of the scan's previous cursor. It is 0 at the start of a slot, or if that cursor is unknown. */
   readonly before: number;
 }
 
 /**
- * Places within slots at which walks over the keys will continue, by number; the oldest give way to new ones. A walk has
- * two: where it stands, and where its last read began, because the client may not have got that read's answer. Were all
- * kept, one that is slow would find its place gone whenever quick ones have made a few thousand reads, and never end.
+ * The positions within slots at which scans will continue, by id. A scan keeps two: its current position, and the
+ * previous one, because the client may not have received the last reply. If all were kept, fast scans would evict the
+ * cursor of a slow one every few thousand reads, and the slow one would never finish.
  *
- * A number means its place here and nowhere else: each replica begins at a number of its own, drawn from 2^39, and
- * counts on, so that one that came from another replica, or from before a restart, is not known here. If it were taken for
- * another place, a walk would leave keys out.
+ * An id is valid only on this replica. Each replica counts up from its own random number below 2^39, so an id from
+ * another replica or from before a restart is unknown here. Mistaking it for another position would make a scan skip
+ * keys.
  */
 export class KeyPlaces {
   readonly #env: Env;
@@ -33,7 +33,7 @@ export class KeyPlaces {
     return this.#given.get(number)?.place;
   }
 
-  /** `before`: the number at which the read began that ends here. */
+  /** Returns the id of a new cursor. `before` is the id of the cursor at which this read began. */
   add({ slot, key }: KeyPlace, before: number): number {
     const number = this.#next();
     const passed = this.#given.get(before)?.before;
@@ -51,7 +51,7 @@ export class KeyPlaces {
   #next(): number {
     this.#last ??= this.#env.random32() * 128 + (this.#env.random32() % 128);
     this.#last = (this.#last + 1) % PLACES_END;
-    // 0 is a slot's beginning.
+    // The id 0 stands for the start of a slot.
     if (this.#last === 0) this.#last = 1;
     return this.#last;
   }

@@ -27,9 +27,9 @@ import { KeyPlaces } from "./key-places.ts";
 import { KeyWaits } from "./key-waits.ts";
 import type { NodeServices, Request } from "./types.ts";
 
-/** Steps of comparing keys with a pattern in one read of a shard: hostile patterns end it early. */
+/** The pattern matching steps that one read may take. A pathological pattern ends the page early. */
 export const MATCH_STEPS_MAX = 500_000;
-/** RANDOMKEY steps over so many keys of a slot at most, so in a larger one it draws among the first. */
+/** RANDOMKEY skips at most this many keys of a slot, so in a larger slot it chooses among the first ones. */
 const RANDOM_KEY_STEPS_MAX = 10_000;
 
 interface ReadReplica {
@@ -37,27 +37,27 @@ interface ReadReplica {
   readonly space: Space;
 }
 
-/** By which moments a read judges whether a key has ended. */
+/** The times by which a read judges whether a key has expired. */
 interface Now {
   readonly logTimeMs: number;
   readonly clockMs: number;
 }
 
-/** What a read takes of a page. */
+/** The part of a page that a read returns. */
 interface Taken {
   readonly keys: readonly Uint8Array[];
   readonly examined: number;
-  /** Where to continue; undefined: the range is done. */
+  /** Where to continue. It is undefined when the range has been scanned. */
   readonly next: KeyPlace | undefined;
   readonly undecided: boolean;
 }
 
 const NO_KEYS = encodeKeyPageReply({ keys: [], examined: 0, next: undefined });
 
-/** `undecided`: as `StateMachine.undecided`. */
+/** `undecided` has the meaning of `StateReader.undecided`. */
 type Done = (reply: Reply, undecided: boolean) => void;
 
-/** Answers the reads of `machine/key-reads`. Their cost is bounded by a page of keys. */
+/** Answers the reads of `machine/key-reads.ts`. Each costs at most one page of keys. */
 export class KeyReads {
   readonly #node: NodeServices;
   readonly #replica: ReadReplica;
@@ -71,7 +71,7 @@ export class KeyReads {
     this.waits = new KeyWaits(node.env, () => replica.machine);
   }
 
-  /** `done` may be called at once; never, if damage is found. */
+  /** `done` may be called before this method returns. It is never called if the read finds corruption. */
   read({ spec, slot: at }: Request, args: readonly Uint8Array[], clockMs: number, done: Done): void {
     if (spec === KEY_WAIT) return this.waits.add(at, args, (reply) => done(reply, false));
     const { machine } = this.#replica;
@@ -87,7 +87,7 @@ export class KeyReads {
       );
   }
 
-  /** Undefined: the database has no keys. */
+  /** Returns undefined if the database has no keys. */
   #keysOf(database: number): Space | undefined {
     const { machine, space } = this.#replica;
     return space.database(machine.keyspace.database(database).number);
@@ -99,11 +99,11 @@ export class KeyReads {
     const behind = this.#placeOf(slot, request.place);
     const space = this.#keysOf(database);
     if (space === undefined) return done(NO_KEYS, false);
-    // A small slot is given as a whole, so all of its keys must fit.
+    // A small slot is returned whole, so the page must have room for all its keys.
     const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
     const range = { behind, toSlot: request.toSlot, keysMax, endings: this.#hasEndings(database) };
     this.#node.store.keys(space, range, (page) => {
-      // A snapshot was switched in before its turn came.
+      // A snapshot was installed before the page was read.
       if (page === undefined) return this.#page(database, slot, args, now, done);
       const { keys, examined, next, undecided } = this.#take(database, page, behind, request, now);
       const place = next?.key === undefined ? 0 : this.#places.add(next, request.place);
@@ -111,7 +111,7 @@ export class KeyReads {
     });
   }
 
-  /** A place that is not known (any more) is the slot's beginning: keys come twice, but none is left out. */
+  /** An unknown cursor restarts its slot. Keys may then be returned twice, but none is skipped. */
   #placeOf(slot: Slot, number: number): KeyPlace {
     const place = number === 0 ? undefined : this.#places.at(number);
     if (number !== 0 && place?.slot !== slot) mark("replica: walk over keys begins its slot again");
@@ -126,7 +126,7 @@ export class KeyReads {
     return this.#replica.machine.keyspace.database(database).expiring > 0;
   }
 
-  /** Ends between two slots if it can: then nothing has to be remembered. */
+  /** Ends the reply between two slots if possible, because then no cursor has to be remembered. */
   #take(
     database: number,
     page: KeyPage,
@@ -135,7 +135,7 @@ export class KeyReads {
     { logTimeMs, clockMs }: Now,
   ): Taken {
     const { upTo, complete } = page;
-    // The page ends within a slot that fits into one: that slot is left for the next.
+    // If the page ends within a small slot, that whole slot is left for the next read.
     const leaves = !complete && upTo.slot !== behind.slot && this.#isSmall(database, upTo.slot);
     const keys = leaves ? page.keys.filter(({ slot }) => slot !== upTo.slot) : page.keys;
     const end = leaves ? { slot: upTo.slot, key: undefined } : upTo;
@@ -153,7 +153,10 @@ export class KeyReads {
     return { keys: taken, examined: keys.length, next: complete ? undefined : end, undecided };
   }
 
-  /** Where the next read begins if this one ends before the key at this position. Undefined: it should go on. */
+  /**
+   * Where the next read begins if this one ends before the key at index `at`. Returns undefined if this read should
+   * continue.
+   */
   #endBefore(database: number, keys: readonly FoundKey[], at: number, tired: boolean): KeyPlace | undefined {
     const [last, next] = [keys[at - 1], keys[at]];
     if (last === undefined || next === undefined) return undefined;
@@ -162,8 +165,8 @@ export class KeyReads {
   }
 
   /**
-   * The keys are drawn by their numbers: first the slot, then the place in it. Within a slot that means to step over keys,
-   * so only so many are.
+   * Chooses a key by rank: first the slot, then the position in it. Reaching that position means skipping keys, so
+   * their number is limited.
    */
   #random(database: number, { clockMs }: Now, done: Done): void {
     const { machine } = this.#replica;

@@ -13,9 +13,12 @@ import { decodeKeyWait, encodeKeyTold, type KeyWanted, type KeyWatch, type State
 import { RowKind } from "../store/index.ts";
 import { isBefore, type Waiting, WaitQueue } from "./wait-queue.ts";
 
-/** A node that waits is answered after so long, whatever there is, and asks again: its client may have gone, and it is never taken for lost. */
+/**
+ * A long poll is answered after this time even if no key is ready, and the node polls again. That notices clients that
+ * have gone, and keeps the request from looking lost.
+ */
 export const KEY_WAIT_MS = 1_000;
-/** Whoever was told that a key has something takes it within this time, or others are told. */
+/** A client that was offered elements must take them within this time. Then they are offered to other clients. */
 const TAKE_MS = 2_000;
 
 const FOR_ALL = Number.POSITIVE_INFINITY;
@@ -27,11 +30,14 @@ interface Waiter extends Waiting {
   readonly untilMs: number;
   readonly keys: readonly WaitedKey[];
   readonly done: (reply: Reply) => void;
-  /** This key has something for it, once others have taken theirs: until then it is told of no other. */
+  /**
+   * The key that has elements for this client once earlier clients have taken theirs. Until then no other key is
+   * offered to it.
+   */
   from: WaitedKey | undefined;
 }
 
-/** What somebody was told of: nobody else is until it is taken. */
+/** Elements that have been offered to one client. They are offered to no other until they are taken. */
 interface Share {
   most: number;
   readonly toldMs: number;
@@ -40,36 +46,36 @@ interface Share {
 interface WaitedKey extends KeyWanted {
   readonly name: string;
   readonly kind: number;
-  /** For whom no key has anything yet. */
+  /** The clients for which none of their keys has an element yet. */
   readonly waiters: WaitQueue<Waiter>;
-  /** For whom it has something, once others have taken theirs. */
+  /** The clients for which this key has elements once earlier clients have taken theirs. */
   readonly next: WaitQueue<Waiter>;
-  /** In the order in which they are taken, and how much they are together. */
+  /** The open offers in the order in which they are taken, and their sum. */
   readonly shares: Share[];
   shared: number;
-  /** How much it had at the last look. */
+  /** The number of elements that the key had when it was last checked. */
   count: number;
 }
 
 /**
- * Clients that wait for members of keys, at the leader. After each command that has written such keys, what these have is shared out as
- * Redis would serve it then: in the order in which the keys were written and the clients began to wait, whatever nodes they are
- * connected to. They are reads that take their time: nothing of them is in the log, and another leader hears of them when their nodes
- * ask again.
+ * The clients that are blocked on keys, at the leader. After each command that writes such keys, their elements are
+ * offered as Redis would serve them: in the order in which the keys were written and the clients blocked, whichever
+ * nodes the clients use. A blocked client is only a long-running read. Nothing about it is logged, and a new leader
+ * learns of it when its node polls again.
  */
 export class KeyWaits implements KeyWatch {
   readonly #machine: () => StateMachine;
   readonly #keys: Map<string, WaitedKey> = new Map();
-  /** The same by their names alone, and how many there are in each hash slot. */
+  /** The same keys by name alone, and their number in each hash slot. */
   readonly #named: Map<string, Set<WaitedKey>> = new Map();
   readonly #slots: Map<Slot, number> = new Map();
   readonly #waiters: Set<Waiter> = new Set();
   #asked = 0;
-  /** By the last command, in order. */
+  /** The keys that the last command has written, in order. */
   readonly #written: Set<WaitedKey> = new Set();
-  /** No command has written these, but they may have something for others now. */
+  /** Keys that were not written but may now have elements for other clients. */
   readonly #freed: Set<WaitedKey> = new Set();
-  /** In the middle of an entry nobody is answered. */
+  /** Replies are held back while an entry is being applied. */
   #answers: { readonly waiter: Waiter; readonly reply: Reply }[] = [];
   readonly #env: Pick<Env, "monotonicMs">;
 
@@ -84,11 +90,11 @@ export class KeyWaits implements KeyWatch {
     const waited = keys.map((key) => this.#keyOf(key, kind));
     this.#machine().watchKeys(this);
     if (leftMs === 0) {
-      // Somebody who was told had gone, or could not take it: it is there for the next one.
+      // A client has gone or could not take its offer, so the offer goes to the next client.
       for (const key of waited) this.#dropFirst(key);
       done(NOT_YET);
     } else {
-      // Whose time is over would be told before all others, and take nothing.
+      // A client whose timeout has passed would be first in the queue and take nothing.
       const untilMs = nowMs + Math.min(KEY_WAIT_MS, leftMs);
       this.#asked += 1;
       const sinceMs = nowMs - waitedMs;
@@ -129,7 +135,7 @@ export class KeyWaits implements KeyWatch {
     else this.#slots.delete(hashSlot);
   }
 
-  /** Nothing is made for a key in whose slot nobody waits. */
+  /** Allocates nothing unless a client is blocked on a key of the same slot. */
   written(slot: Slot, key: Uint8Array): void {
     if (!this.#slots.has(hashSlotOf(slot))) return;
     for (const waited of this.#named.get(latin1(key)) ?? []) this.#written.add(waited);
@@ -150,7 +156,7 @@ export class KeyWaits implements KeyWatch {
     this.#shareFreed(nowMs);
   }
 
-  /** Who gets something of one key may leave another one's to others, so more keys may come meanwhile. */
+  /** A client that gets an offer from one key frees its other keys, so the set may grow during this loop. */
   #shareFreed(nowMs: number): void {
     for (const key of this.#freed) {
       this.#freed.delete(key);
@@ -159,17 +165,18 @@ export class KeyWaits implements KeyWatch {
   }
 
   /**
-   * `isTake`: the command that has written the key is of those that wait, so it took the first share if the key has less. Of those who
-   * wait only they are touched for whom something has changed: thousands may wait for one key, and each element taken is a look.
+   * `isTake` says that a blocking command wrote the key, so it has taken the first offer if the key has shrunk. Only
+   * clients whose situation has changed are touched, because thousands may be blocked on one key and this runs for
+   * every element taken.
    */
   #shareOut(key: WaitedKey, isTake: boolean, nowMs: number): void {
     const { waiters, next, shares } = key;
     const count = this.#countOf(key);
-    // BLMOVE may put back what it takes.
+    // BLMOVE may push the element back onto the same list.
     if (isTake && (count < key.count || (count === key.count && key.kind === RowKind.list))) this.#dropFirst(key);
     key.count = count;
     if (count === FOR_ALL || (key.mark !== undefined && isForAll(key.mark))) {
-      // Of those who read a stream each gets all that is new.
+      // Every XREAD client gets all new entries.
       for (let { first } = waiters; first !== undefined && count > 0; { first } = waiters)
         this.#tell(first, key, count);
       return;
@@ -177,7 +184,7 @@ export class KeyWaits implements KeyWatch {
     this.#cut(key);
     const left = count - key.shared;
     for (let { first } = waiters; first !== undefined; { first } = waiters) {
-      // Somebody may have come who waits longer than those who are next.
+      // A client may have arrived that has waited longer than those that are next.
       if (next.most >= left && (next.last === undefined || isBefore(next.last, first))) break;
       for (const { waiters: others } of first.keys) others.delete(first);
       first.from = key;
@@ -192,7 +199,8 @@ export class KeyWaits implements KeyWatch {
       }
     }
     for (let { first } = next; first !== undefined; { first } = next) {
-      // The elements of a list have an order, so one is told after the other. Consumers of a group may take theirs together.
+      // A list's elements are ordered, so they are offered to one client at a time. Consumers of a group may take
+      // theirs concurrently.
       if (shares.length > 0 && key.kind !== RowKind.stream) return;
       const most = Math.min(first.most, count - key.shared);
       shares.push({ most, toldMs: nowMs });
@@ -201,7 +209,7 @@ export class KeyWaits implements KeyWatch {
     }
   }
 
-  /** Others may have taken of what somebody was told of: the last ones find less, or nothing. */
+  /** Other commands may have removed elements that were on offer. The latest offers shrink or disappear. */
   #cut(key: WaitedKey): void {
     for (let last = key.shares.at(-1); last !== undefined && key.shared > key.count; last = key.shares.at(-1)) {
       const less = Math.min(last.most, key.shared - key.count);
@@ -215,16 +223,20 @@ export class KeyWaits implements KeyWatch {
     key.shared -= key.shares.shift()?.most ?? 0;
   }
 
-  /** How many members the key has for those who wait for it. FOR_ALL: something for each of them, be it an error. */
+  /**
+   * How many elements the key has for its blocked clients. FOR_ALL means that each of them gets a reply, if only an
+   * error.
+   */
   #countOf({ kind, slot, key, mark }: WaitedKey): number {
     const spec = mark !== undefined ? entriesReady : kind === RowKind.list ? LLEN : ZCARD;
     const args = mark === undefined ? [key] : [key, mark];
     const reply = this.#machine().reads.run(spec, slot, args, 0, COMMAND_WORK_BYTES_MAX, 0);
     const isShared = mark === undefined || !isForAll(mark);
-    // What is not in memory may have something: whoever looks will see.
+    // A value that is not in memory may have elements. The woken client finds out.
     if (reply === NOT_RESIDENT) return isShared ? 1 : FOR_ALL;
     if (reply.type === "integer") return Number(reply.value);
-    // The group is gone, or the stream: its consumers are told. Others go on waiting while the value is of another kind.
+    // If the group or the stream is gone, its consumers are woken. Other clients stay blocked while the key has another
+    // type.
     return mark !== undefined && isShared ? FOR_ALL : 0;
   }
 
@@ -246,7 +258,7 @@ export class KeyWaits implements KeyWatch {
     for (const { waiter, reply } of answers) waiter.done(reply);
   }
 
-  /** After entries were applied. */
+  /** Sends the replies that were held back while entries were applied. */
   applied(): void {
     this.#answer();
   }
@@ -272,7 +284,7 @@ export class KeyWaits implements KeyWatch {
     this.#answer();
   }
 
-  /** This replica leads no more: their nodes ask whoever does. */
+  /** The replica no longer leads. All polls end, and the nodes poll the new leader. */
   giveUp(): void {
     this.#machine().watchKeys(undefined);
     for (const waiter of this.#waiters) this.#end(waiter, NOT_YET);

@@ -2,24 +2,24 @@ import { type Slot, VALUE_BYTES_MAX } from "../base/index.ts";
 import { type LengthsAhead, NUMBER_BYTES_MAX } from "../command/index.ts";
 
 /**
- * The length of a key's value in the state as it is; undefined: nothing is known of it. `mayMove`: a write that is not applied yet may
- * give the key what another one has.
+ * Returns the length of a key's value in the present state, or undefined if it is unknown. `mayMove` says that an
+ * unapplied write may give the key another key's value.
  */
 export type LengthNow = (slot: Slot, key: Uint8Array, mayMove: boolean) => number | undefined;
 
 /**
- * How long values can be when a write that a leader gathers now is applied: between its state and that write lie all
- * writes that it has gathered before and not applied yet. Each makes a value longer by at most its own bytes and its
- * `growth`, so all of them together bound how much any value grows.
+ * Bounds the length that a value can have when a write that the leader batches now is applied. All writes that were
+ * batched earlier and are not applied yet come in between. Each of them lengthens a value by at most its own bytes and
+ * its `growth`, so their sum bounds the growth of any value.
  */
 export class LengthsInFlight implements LengthsAhead {
   readonly #now: LengthNow;
   readonly #gathered: () => number;
   #settled = 0;
-  /** When the last write came that may move values. */
+  /** The value of `gathered` when the last write arrived that may move values between keys. */
   #movedAt = -1;
 
-  /** `gathered`: bytes and `growth` of all writes that ever came, which only grows. */
+  /** `gathered` returns the bytes and the `growth` of all writes so far. It never decreases. */
   constructor(now: LengthNow, gathered: () => number) {
     this.#now = now;
     this.#gathered = gathered;
@@ -28,7 +28,7 @@ export class LengthsInFlight implements LengthsAhead {
   longest(slot: Slot, key: Uint8Array): number {
     const now = this.#now(slot, key, this.#movedAt >= this.#settled);
     if (now === undefined) return VALUE_BYTES_MAX;
-    // Ten bytes of a sum of fractions may be three hundred digits, and a sum of two has no more.
+    // An INCRBYFLOAT of ten bytes can produce three hundred digits, but a further one cannot produce more.
     return Math.min(VALUE_BYTES_MAX, Math.max(now, NUMBER_BYTES_MAX) + this.#gathered() - this.#settled);
   }
 
@@ -37,8 +37,8 @@ export class LengthsInFlight implements LengthsAhead {
   }
 
   /**
-   * All that was gathered up to here is in the state, or will never be. What is given up without a word counts until
-   * something later is settled.
+   * All writes up to this value of `gathered` have been applied or never will be. Writes that were dropped without a
+   * call of this method count until a later call.
    */
   settled(gathered: number): void {
     this.#settled = gathered;

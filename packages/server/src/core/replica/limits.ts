@@ -1,8 +1,11 @@
-/** Limits of snapshots on their way. */
+/** Limits of snapshot transfers. */
 
-/** Ticks without a sign of the other side after which a transfer is given up and begun again. */
+/** A transfer is abandoned and restarted after this many ticks without a message from the other side. */
 export const SNAPSHOT_STALL_TICKS = 200;
-/** While one side waits for its own disk (a flush, rows to be written), it tells the other so often that it is there, ... */
+/** A side that waits for its own disk sends a keepalive at this interval. */
 export const SNAPSHOT_SIGN_TICKS = 40;
-/** ... for so long (10 minutes): an engine that never answers must not keep the node's only transfer for ever. */
+/**
+ * A side waits at most this long (10 minutes) for its disk. A hung engine must not hold the node's only transfer slot
+ * for ever.
+ */
 export const SNAPSHOT_WORK_TICKS_MAX = 12_000;

@@ -8,20 +8,26 @@ export interface SnapshotPosition {
   readonly confState: ConfState;
 }
 
-/** What a peer is sent, by several transfers if they break off. While it is open any chunk can be made again. */
+/**
+ * A snapshot that is open for one peer, through several transfers if they are interrupted. Any of its chunks can be
+ * read again.
+ */
 export class OpenSnapshot {
   readonly peer: ReplicaId;
-  /** By which the receiver knows it again: no other of this replica has the same. */
+  /** An id that is unique for this replica. The receiver recognizes the snapshot by it. */
   readonly name: number;
   readonly position: SnapshotPosition;
   readonly #reader: SnapshotReader;
-  /** Let go then, if no transfer runs. The time begins anew with each chunk that the peer did not have before. */
+  /**
+   * The snapshot is closed at this time unless a transfer is running. Every new chunk that the peer acknowledges
+   * extends the time.
+   */
   untilMs: number;
   #reached = 0;
-  /** Chunks that were made. */
+  /** The number of chunks that have been read. */
   #made = 0;
   #next = 0;
-  /** A chunk is being made, perhaps for a transfer that is over. */
+  /** A chunk is being read, perhaps for a transfer that has ended. */
   #busy = false;
   #whenIdle: (() => void) | undefined;
 
@@ -33,25 +39,28 @@ export class OpenSnapshot {
     this.untilMs = nowMs + SNAPSHOT_KEPT_MS;
   }
 
-  /** Nothing more comes of it: another one has to be opened. */
+  /** The snapshot can no longer be read, so a new one has to be opened. */
   get isLost(): boolean {
     return this.#reader.isLost;
   }
 
-  /** The peer has so many chunks. */
+  /** The peer has this many chunks. */
   acknowledged(chunks: number, nowMs: number): void {
     if (chunks <= this.#reached) return;
     this.#reached = chunks;
     this.untilMs = nowMs + SNAPSHOT_KEPT_MS;
   }
 
-  /** Another transfer begins behind the chunks that the peer has; returns their number. It is 0 if they are not of this snapshot. */
+  /**
+   * Resumes after the chunks that the peer has, and returns their number. Returns 0 if they cannot be from this
+   * snapshot.
+   */
   goOn(chunks: number): number {
     this.#next = chunks <= this.#made ? chunks : 0;
     return this.#next;
   }
 
-  /** `ready`: `next` may be called. */
+  /** Calls `ready` as soon as `next` may be called. */
   whenIdle(ready: () => void): void {
     const begin = (): void => {
       this.#reader.seek(this.#next);

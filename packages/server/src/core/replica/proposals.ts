@@ -12,26 +12,27 @@ const NOT_BEGUN: Reply = {
 };
 
 /**
- * The writes of one replica, from their coming until it is known what became of them: first they gather in batches, one
- * batch at a time is with the core, then it has a place in the log and waits there until its index is applied.
+ * The writes of one replica, from their arrival until their outcome is known. Writes are collected in batches, and one
+ * batch at a time is handed to the Raft core. The batch then has a position in the log and waits until that index is
+ * applied.
  */
 export class Proposals {
   readonly #builder: BatchBuilder;
   /**
-   * Handed to the core, which has not said yet where it stands. One at a time: of two, the core may refuse the first for
-   * want of room and take the second, which would overtake it.
+   * The batch that the Raft core has not answered for yet. There is only one at a time: given two, the core might drop
+   * the first because it is full and accept the second, which would overtake it.
    */
   #proposing: { readonly ticket: number; readonly batch: Batch } | undefined;
-  /** In the log, by index; not yet applied. */
+  /** The batches that are in the log and not applied yet, in index order. */
   #outstanding: Batch[] = [];
-  /** Of these together. */
+  /** The estimated cost of the outstanding batches. */
   #weight = 0;
-  /** Being applied: some of its commands may be answered. */
+  /** The batch that is being applied. Some of its commands may have their replies. */
   #applying: Batch | undefined;
   readonly #lengths: LengthsInFlight;
   readonly #weightMax: number;
 
-  /** `lengthNow`: asked only while all entries that are not applied are among these writes. Tests pass other limits. */
+  /** `lengthNow` is called only while every unapplied entry is one of these batches. Tests pass other limits. */
   constructor(lengthNow: LengthNow, entryWeightMax?: number, inFlightWeightMax: number = INFLIGHT_WEIGHT_MAX) {
     this.#weightMax = inFlightWeightMax;
     const lengths = new LengthsInFlight(lengthNow, () => this.#builder.gathered);
@@ -44,7 +45,7 @@ export class Proposals {
     this.#builder.add(request, args, clocks, level);
   }
 
-  // --- what waits to be proposed
+  // --- Writes that have not been proposed
 
   get empty(): boolean {
     return this.#builder.empty;
@@ -58,32 +59,35 @@ export class Proposals {
     return this.#builder.bytes;
   }
 
-  /** Whether a batch waits that may be proposed in this term now; else when some that were proposed are applied. */
+  /**
+   * Whether a batch may be proposed now in this term. If one waits and may not, it has to wait until earlier batches
+   * are applied.
+   */
   isNextDue(term: Term): boolean {
     if (this.#builder.empty || this.awaitsCore) return false;
-    // A batch of an older term may yet turn out lost and be proposed again: nothing may overtake it.
+    // A batch of an older term may still turn out to be lost and be proposed again, so nothing may overtake it.
     const oldest = this.#outstanding[0];
     return oldest === undefined || (oldest.term === term && this.#weight < this.#weightMax);
   }
 
-  /** The bytes to propose under this ticket. One must be due. */
+  /** Returns the entry to propose under this ticket. `isNextDue` must be true. */
   next(ticket: number, logTimeMs: number): Uint8Array {
     const batch = this.#builder.takeFirst(logTimeMs);
     this.#proposing = { ticket, batch };
     return batch.data;
   }
 
-  /** The core has yet to answer for a batch. */
+  /** The Raft core has not answered for a batch yet. */
   get awaitsCore(): boolean {
     return this.#proposing !== undefined;
   }
 
-  /** All that waits, in order: it had no effect. */
+  /** Removes and returns all writes that have not been proposed, in order. */
   takeUnproposed(): Rerouted[] {
     return this.#builder.take(0).flatMap((batch) => batch.takeBack());
   }
 
-  // --- what the core says
+  // --- Answers of the Raft core
 
   placed(ticket: number, term: Term, index: Index): void {
     const batch = this.#answered(ticket);
@@ -93,7 +97,7 @@ export class Proposals {
     this.#weight += batch.weight;
   }
 
-  /** It had no effect; it and all that waited behind it, in order. */
+  /** The Raft core has dropped the batch. Returns its writes and all later ones, in order. */
   dropped(ticket: number): Rerouted[] {
     return this.#answered(ticket).takeBack().concat(this.takeUnproposed());
   }
@@ -105,11 +109,11 @@ export class Proposals {
     return proposing.batch;
   }
 
-  // --- what became of them
+  // --- Outcomes
 
   /**
-   * Writes that were proposed and whose outcome is not known: none that came later may overtake them. The core may tell of
-   * a new leader before it says that it refused the batch it has.
+   * Some proposed writes are in doubt, and no later write may overtake them. This includes the batch that is with the
+   * Raft core, which may report a new leader before it reports that it has dropped the batch.
    */
   get unsettled(): boolean {
     if (this.#proposing?.batch.answered === false || this.#applying?.answered === false) return true;
@@ -117,9 +121,10 @@ export class Proposals {
   }
 
   /**
-   * Our batch at this index, if the entry is really it. One of another term in its place means that it is lost; so does
-   * an entry of a later term before it, because terms do not go back within the log. (Waiting for its own index could
-   * last for ever: a new leader proposes nothing before all batches of older terms are settled.)
+   * Returns the own batch that this committed entry is, if any, and the writes that it proves lost. A batch is lost if
+   * an entry of another term has its index. It is also lost if an entry of a later term comes before it, because terms
+   * never decrease along the log. Waiting for the batch's own index could take for ever: a new leader proposes nothing
+   * until its batches of older terms are resolved.
    */
   at(entry: Entry): { readonly own: Batch | undefined; readonly lost: readonly Rerouted[] } {
     const lost: Rerouted[] = [];
@@ -141,8 +146,8 @@ export class Proposals {
   }
 
   /**
-   * The entry that `at` was asked about is in the state, and not before: what is gathered while it is applied, because of
-   * its replies, may find a part of it there.
+   * Call this only when the entry passed to `at` has been applied completely. Writes that arrive during the entry, in
+   * reaction to its replies, may see only a part of it.
    */
   applied(): void {
     if (this.#applying === undefined) return;
@@ -150,9 +155,9 @@ export class Proposals {
     this.#applying = undefined;
   }
 
-  /** Answers what came before `bornBeforeMs` with what is known about it. */
+  /** Fails the writes that arrived before `bornBeforeMs`, with a reply that says whether they may still take effect. */
   expire(bornBeforeMs: number): void {
-    // The store takes nothing more, or what became of earlier writes is not known: nothing of these was proposed.
+    // These were never proposed, because the store is full or earlier writes are in doubt.
     for (const batch of this.#builder.takeOlder(bornBeforeMs)) batch.refuseAll(NOT_BEGUN);
     if (this.#applying !== undefined && this.#applying.bornMs < bornBeforeMs) this.#applying.answerAll(INDETERMINATE);
     for (const batch of this.#outstanding) {
@@ -162,7 +167,7 @@ export class Proposals {
     }
   }
 
-  /** What was proposed may or may not be committed, and this replica will not learn which. */
+  /** Fails all proposed writes as INDETERMINATE, because this replica will not learn whether they are committed. */
   fail(): void {
     this.#proposing?.batch.answerAll(INDETERMINATE);
     this.#applying?.answerAll(INDETERMINATE);

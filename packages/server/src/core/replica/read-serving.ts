@@ -6,7 +6,7 @@ import { type Pins, type Space, WARMED_KEYS_MAX } from "../store/index.ts";
 import { KeyReads } from "./key-reads.ts";
 import type { NodeServices, Request, Rerouted } from "./types.ts";
 
-/** What serving needs of its replica. */
+/** What serving reads needs of the replica. */
 export interface ServingReplica {
   readonly group: GroupId;
   readonly machine: StateMachine;
@@ -18,32 +18,38 @@ interface Writer {
   submitWrite(request: Request, args: readonly Uint8Array[]): void;
 }
 
-/** The clock is looked at after so many reads that cost little. */
+/** The clock is read after this many cheap reads. */
 export const READS_PER_CLOCK_LOOK = 512;
-/** So often a transaction begins to be done in parts. */
+/** A read-only transaction starts at most this often in time slices. After that it runs in one piece. */
 const PARTS_BEGUN_MAX = 3;
 const NO_ARGS: readonly Uint8Array[] = [];
 const NO_SLOT: Slot = slot(0);
-/** So long after it came a read that another node forwarded is given back: later, that node would take it for lost. */
+/** A forwarded read that has waited this long is postponed. Any later, its sender would take it for lost. */
 const FORWARDED_WAIT_MS = 1_500;
-/** What a reply is taken to have that was not made: connections judge by it how many reads they may ask for at a time. */
+/** The assumed size of a reply that was not built. Connections use it to decide how many reads to keep in flight. */
 const POSTPONED_READ_BYTES: number = CONNECTION_OUTPUT_BYTES_MAX / 128;
 
-/** A read that may be answered from the state as it is here, until its reply. */
+/** A read that may be served from the local state and has not been answered yet. */
 class Serving implements Turn {
   readonly read: Rerouted;
   readonly stale: boolean;
-  /** How far the state was (`AppliedState.place`) when it was first tried and others could pass it. */
+  /**
+   * The applied place (`AppliedState.place`) at which the read first had to wait, so that later requests could overtake
+   * it.
+   */
   since: number | undefined = undefined;
-  /** It has met something that has ended by the clock alone: by which moment it judges from then on, at most. */
+  /** Once the read has met a key that expired only by the clock, it judges expiry by this time at most. */
   clockMs: number | undefined = undefined;
   pinned: Pins[] | undefined = undefined;
-  /** Of a transaction that is done in parts, and how far the state was when all of them were right. */
+  /**
+   * The progress of a transaction that runs in time slices, and the applied place at which all its replies so far were
+   * right.
+   */
   parts: ReadParts | undefined = undefined;
   partsPlace = 0;
   partsBegun = 0;
   readonly owner: ReadServing;
-  /** Of the random members that it answers with. */
+  /** The seed for random elements in the reply. */
   readonly seed: number;
 
   constructor(owner: ReadServing, read: Rerouted, stale: boolean, seed: number) {
@@ -63,28 +69,30 @@ class Serving implements Turn {
 }
 
 /**
- * Reads that may be answered from the state as it is here, from their turn to their reply. Three things can keep one from
- * being answered at once. It may cost much: it stops when that shows, and it and what its client sent behind it have their turns at
- * the gate. Its rows may not be in memory: they are fetched, and it runs again. Or a row that it met ends between log
- * time and this leader's clock: had it been answered as gone, another leader whose clock is behind could show it again. So
- * an entry that carries the time goes through the log first.
+ * Serves reads from the local state. Three things can delay a read:
+ * - It is expensive. It stops as soon as that shows, and waits for admission together with its client's later reads.
+ * - Its rows are not in memory. They are fetched, and it runs again.
+ * - It has met a key that expires between log time and the leader's clock. If it reported the key as gone, a later
+ *   leader with a slower clock could show the key again. So an entry that advances log time is committed first.
  */
 export class ReadServing {
   readonly #node: NodeServices;
   readonly #replica: ServingReplica;
   readonly #writer: Writer;
   readonly #keyReads: KeyReads;
-  /** A fetch that meets a damaged row never ends: `takeAll` takes these elsewhere. */
+  /**
+   * The reads that wait for rows. A fetch that meets a corrupt row never completes, and `takeAll` then reroutes them.
+   */
   #fetching: Set<Serving> = new Set();
-  /** Wait for an entry that moves log time on. Not empty: one is on its way. */
+  /** The reads that wait for an entry that advances log time. If there are any, such an entry is in flight. */
   #undecided: Serving[] = [];
-  /** That entry is applied: to be tried again between entries. */
+  /** The reads whose entry has been applied. They run again between entries. */
   #decided: Serving[] = [];
-  /** Wait for their turns. */
+  /** The number of reads that wait for admission. */
   #waiting = 0;
-  /** Of the last read, together with its time. */
+  /** Together with the time, this gives each read its seed. */
   #seed = 0;
-  /** The `AppliedState.place` of the last snapshot that was installed. */
+  /** The applied place of the last snapshot that was installed. */
   #replacedAt = 0;
 
   constructor(node: NodeServices, replica: ServingReplica, writer: Writer) {
@@ -94,14 +102,14 @@ export class ReadServing {
     this.#keyReads = new KeyReads(node, replica);
   }
 
-  /** Waiting for something. */
+  /** The number of reads that wait for anything. */
   get open(): number {
     return this.#fetching.size + this.#undecided.length + this.#decided.length + this.#waiting;
   }
 
-  /** `stale`: the state as it is here will do, however old, and this replica's own clock. */
+  /** `stale` reads accept the local state however old it is, and judge expiry by the local clock. */
   serve(reads: readonly Rerouted[], stale: boolean): void {
-    // Read once for all: for each it would cost as much as finding the row.
+    // The clock is read once for all reads. Reading it for each would cost as much as finding the row.
     const nowMs = this.#nowMs();
     const { env, gate } = this.#node;
     let count = 0;
@@ -113,7 +121,7 @@ export class ReadServing {
       const seed = (this.#seed + nowMs) | 0;
       if (isLate || !this.#answer(read, stale, nowMs, seed)) {
         const serving = new Serving(this, read, stale, seed);
-        // The pass has no more time for it, whatever it costs.
+        // The time slice is over, so the read waits however cheap it is.
         if (isLate) this.#wait(serving, false);
         else this.#begin(serving, nowMs);
       }
@@ -125,7 +133,7 @@ export class ReadServing {
     }
   }
 
-  /** At the gate. False: it would do more, and waits on. */
+  /** Admission control lets the read do `workMax` of work. Returns false if the read needs more and keeps waiting. */
   takeTurn(serving: Serving, workMax: number): boolean {
     const { request } = serving.read;
     if (request.unwanted === true) {
@@ -138,21 +146,21 @@ export class ReadServing {
     return true;
   }
 
-  /** What another node forwarded, and waits for long, is asked for again: its client may have gone. */
+  /** Postpones forwarded reads that have waited long, because their clients may have gone. The sender asks again. */
   tick(nowMs: number): void {
     this.#keyReads.waits.tick(nowMs);
-    // A table in which all comes and goes is made anew now and then (docs/inside/speed.md).
+    // A Set with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
     if (this.#fetching.size > 0) this.#fetching = new Set(this.#fetching);
     if (this.#waiting === 0) return;
     const late = this.#takeWaiting(({ read: { bornMs, request }, parts }) => {
-      // One that is being done will be answered soon.
+      // A transaction that has begun will be answered soon.
       if (parts !== undefined) return false;
       return request.giveBack !== undefined && request.postpone !== undefined && nowMs - bornMs >= FORWARDED_WAIT_MS;
     });
     for (const { request } of late) request.postpone?.(POSTPONED_READ_BYTES);
   }
 
-  /** After entries were applied. */
+  /** Call this after entries have been applied. */
   resume(): void {
     this.#keyReads.waits.applied();
     if (this.#decided.length === 0) return;
@@ -167,7 +175,7 @@ export class ReadServing {
     this.#replacedAt = this.#replica.machine.applied.place;
   }
 
-  /** This replica leads no more: what waits for the log, or for its turn, has to wait elsewhere. */
+  /** Takes back the reads that need a leader, because this replica no longer leads. */
   takeLinearizable(): Rerouted[] {
     this.#keyReads.waits.giveUp();
     return this.#takeUndecided().concat(this.#takeWaiting(({ stale }) => !stale));
@@ -204,7 +212,10 @@ export class ReadServing {
     return Math.floor(this.#node.env.wallMs());
   }
 
-  /** Most reads cost little, and find their rows or fetch them. False: it had no effect, and is for `#begin`. */
+  /**
+   * The fast path for cheap reads, which are answered or start a fetch. Returns false, without effect, if the read
+   * needs `#begin`.
+   */
   #answer(read: Rerouted, stale: boolean, nowMs: number, seed: number): boolean {
     const { request, args } = read;
     const { gate } = this.#node;
@@ -233,7 +244,7 @@ export class ReadServing {
     this.#node.gate.wait(serving, isCostly);
   }
 
-  /** False: it would do more than that, and had no effect. */
+  /** Returns false, without effect, if the read needs more work than `workMax`. */
   #try(serving: Serving, nowMs: number, workMax: number): boolean {
     const { machine } = this.#replica;
     const { request, args } = serving.read;
@@ -241,8 +252,8 @@ export class ReadServing {
       this.#readKeys(serving, nowMs);
       return true;
     }
-    // Once log time has passed the moment of the first try, that decides: of a thousand keys, or fields of a hash, one may end in any
-    // moment, and if each try went by its own, there would be no last one.
+    // Every attempt judges expiry by the time of the first. Among a thousand keys or hash fields one may expire at any
+    // moment, so a read that took a new time for each attempt might never finish.
     const clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
     const parts = workMax === Number.POSITIVE_INFINITY ? this.#partsOf(serving, clockMs) : undefined;
     const reply = machine.reads.run(request.spec, request.slot, args, clockMs, workMax, serving.seed, parts);
@@ -264,7 +275,7 @@ export class ReadServing {
     return true;
   }
 
-  /** Whether the read may see something else now than it did when the state was at `since`. */
+  /** Whether the read may see something else now than it did at the applied place `since`. */
   #changedSince({ read: { request, args } }: Serving, since: number): boolean {
     const { machine } = this.#replica;
     if (machine.applied.place === since) return false;
@@ -272,7 +283,7 @@ export class ReadServing {
     return since < this.#replacedAt || machine.reads.changedSince(request.spec, request.slot, args, since);
   }
 
-  /** What a transaction that costs much has so far. If something that it reads has changed since, it begins again. */
+  /** The progress of an expensive read-only transaction. It starts again if something that it reads has changed. */
   #partsOf(serving: Serving, clockMs: number): ReadParts | undefined {
     const { machine } = this.#replica;
     if (serving.read.request.spec.commandsIn === undefined) return undefined;
@@ -284,16 +295,16 @@ export class ReadServing {
       mark("replica: read in parts begins again");
     }
     serving.partsBegun += 1;
-    // What changes all the time is read in one go.
+    // A transaction whose keys keep changing runs in one piece.
     serving.parts = serving.partsBegun > PARTS_BEGUN_MAX ? undefined : new ReadParts(this.#node.gate.limits.partBytes);
-    // Nothing may end between its parts.
+    // No key may expire between the time slices.
     serving.clockMs = clockMs;
     return serving.parts;
   }
 
   /**
-   * It had no effect: fetch what it needs, pin it, run it again - on the state as it is then, which is newer. What was
-   * resident the first time may be gone by then; the pins gather until all is there.
+   * Fetches and pins the missing rows, and runs the read again on the state of that later moment. Rows that were in
+   * memory the first time may have been evicted by then, so the pins accumulate until all rows are there.
    */
   #fetch(serving: Serving): void {
     mark("replica: read fetches its rows");
@@ -301,7 +312,7 @@ export class ReadServing {
     serving.since ??= machine.applied.place;
     this.#fetching.add(serving);
     space.fetch(machine.reads.missing, (pins) => {
-      // Not there any more: it was taken elsewhere.
+      // The read has been rerouted meanwhile.
       if (!this.#fetching.delete(serving)) return pins.release();
       serving.pinned ??= [];
       serving.pinned.push(pins);
@@ -309,14 +320,17 @@ export class ReadServing {
     });
   }
 
-  /** It reads pages of keys, of one moment behind its turn: nothing has to be resident. */
+  /**
+   * Runs a read about keys. It reads a page of keys from the store at some moment after now, and needs no rows in
+   * memory.
+   */
   #readKeys(serving: Serving, nowMs: number): void {
     const { request, args } = serving.read;
-    // As of other reads (`#try`).
+    // The time is fixed for the same reason as in `#try`.
     serving.clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
     this.#fetching.add(serving);
     this.#keyReads.read(request, args, serving.clockMs, (reply, undecided) => {
-      // Not there any more: it was taken elsewhere.
+      // The read has been rerouted meanwhile.
       if (!this.#fetching.delete(serving)) return;
       if (undecided && !serving.stale) return this.#decide(serving);
       request.complete(reply);
@@ -332,7 +346,7 @@ export class ReadServing {
     const reroute = (): void => this.#reroute(this.#takeUndecided());
     const complete = (reply: Reply): void => {
       if (reply.type === "error") return reroute();
-      // In the middle of an entry: the state is whole again when `resume` is called.
+      // This runs in the middle of an entry. The reads continue when `resume` is called after it.
       this.#decided = this.#decided.concat(this.#undecided);
       this.#undecided = [];
     };
@@ -354,7 +368,7 @@ export class ReadServing {
 }
 
 function release(serving: Serving): Rerouted {
-  // Most reads have none.
+  // Most reads have no pins.
   if (serving.pinned !== undefined) for (const pins of serving.pinned) pins.release();
   serving.pinned = undefined;
   return serving.read;

@@ -1,17 +1,17 @@
 import type { ReplicaId } from "../base/index.ts";
 
-/** A replica that did not take a snapshot is asked again after so many ticks, twice as many each time, ... */
+/** A peer that has refused a snapshot is asked again after this many ticks. The delay doubles with every refusal. */
 export const SNAPSHOT_BACK_OFF_TICKS_MIN = 4;
-/** ... up to these: what keeps it busy (another snapshot) may take minutes. */
+/** The longest delay. The peer may be busy with another snapshot for minutes. */
 export const SNAPSHOT_BACK_OFF_TICKS_MAX = 64;
 
 interface Wait {
   readonly ticks: number;
-  /** Negative: over for so long. */
+  /** A negative number says how long ago the delay ended. */
   ticksLeft: number;
 }
 
-/** Peers that did not take a snapshot: each is left alone for a while, which grows with every time. */
+/** Exponential backoff for peers that did not take a snapshot. */
 export class SnapshotBackOff {
   readonly #waits: Map<ReplicaId, Wait> = new Map();
 
@@ -36,7 +36,7 @@ export class SnapshotBackOff {
   tick(): void {
     for (const [peer, wait] of this.#waits) {
       wait.ticksLeft -= 1;
-      // It has been left alone for so long that what kept it busy then says nothing any more.
+      // The last failure is so old that it says nothing about the peer any more.
       if (wait.ticksLeft < -SNAPSHOT_BACK_OFF_TICKS_MAX) this.#waits.delete(peer);
     }
   }

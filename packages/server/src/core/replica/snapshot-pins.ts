@@ -4,15 +4,18 @@ import type { NodeServices, ReplicaView } from "./types.ts";
 
 interface Pin {
   from: Index;
-  /** The peer has installed its snapshot and is being sent the entries up to here; undefined: it is still on its way. */
+  /**
+   * The peer has installed its snapshot and is catching up to this index. It is undefined while the snapshot is in
+   * transfer.
+   */
   readonly until: Index | undefined;
   idleTicks: number;
 }
 
 /**
- * Entries that peers need behind the snapshots they are sent. Pinned in the log from before the snapshot is opened until
- * the peer has caught up with what was there when it installed it: were they dropped in between, the snapshot would have
- * been sent in vain and the next one would be late, too. A peer that makes no progress holds nothing for long.
+ * Pins in the WAL the entries that peers need after their snapshots. A pin lasts from before the snapshot is opened
+ * until the peer has caught up with the log as it was at the installation. If the entries were dropped earlier, the
+ * snapshot would be useless, and so might the next one. A peer that makes no progress loses its pin.
  */
 export class SnapshotPins {
   readonly #node: NodeServices;
@@ -24,13 +27,13 @@ export class SnapshotPins {
     this.#replica = replica;
   }
 
-  /** A snapshot for this peer will not stand before `from` - 1. */
+  /** Pins the entries from this index on. The peer's snapshot will include at least all earlier ones. */
   hold(peer: ReplicaId, from: Index): void {
     this.#pins.set(peer, { from, until: undefined, idleTicks: 0 });
     this.#tell();
   }
 
-  /** The snapshot is installed: what has been proposed meanwhile follows. */
+  /** The peer has installed its snapshot, and now needs the entries that were proposed meanwhile. */
   installed(peer: ReplicaId): void {
     const pin = this.#pins.get(peer);
     if (pin === undefined) return;

@@ -6,7 +6,9 @@ import type { NodeServices, ReplicaView } from "./types.ts";
 
 type Phase = "staging" | "staged" | "stepped" | "installing" | "closed";
 
-/** Stages the rows of one snapshot beside those that serve, until MsgSnapshot decides. */
+/**
+ * Stages the rows of an incoming snapshot beside the serving ones, until the Raft core accepts or ignores MsgSnapshot.
+ */
 export class SnapshotReceiver {
   readonly from: ReplicaId;
   readonly id: number;
@@ -16,7 +18,7 @@ export class SnapshotReceiver {
   readonly #abort: () => void;
   readonly #early: Uint8Array[] = [];
   #stage: Stage | undefined;
-  /** With those that are here from an earlier transfer of the same snapshot. */
+  /** The chunks received, including those from an earlier transfer of the same snapshot. */
   #received: number;
   #added: number;
   #end: number | undefined;
@@ -24,7 +26,7 @@ export class SnapshotReceiver {
   #idleTicks = 0;
   #workTicks = 0;
 
-  /** `snapshot`: the sender's name for what it sends. */
+  /** `snapshot` is the sender's id of the snapshot. */
   constructor(
     node: NodeServices,
     replica: ReplicaView,
@@ -45,7 +47,7 @@ export class SnapshotReceiver {
     node.store.stage(replica.space, name, (stage) => {
       if (this.#phase === "closed") return stage.keep();
       this.#stage = stage;
-      // They were damaged meanwhile.
+      // The kept chunks have become corrupt meanwhile.
       if (stage.chunks < kept) return abort();
       for (const chunk of this.#early.splice(0)) this.#add(stage, chunk);
       this.#endMaybe();
@@ -53,14 +55,14 @@ export class SnapshotReceiver {
     this.send({ type: "granted", id, chunks: kept });
   }
 
-  /** False: the transfer is over (damaged, or the sender does not keep to the protocol). */
+  /** Returns false if the transfer has failed, because data is corrupt or the sender violates the protocol. */
   receive(message: TransferMessage): boolean {
-    // The sender has said all there is: what comes now must not take the rows from under the core.
+    // The Raft core may be about to install the rows, so no later message may discard them.
     if (this.decided) return true;
     this.#idleTicks = 0;
     switch (message.type) {
       case "chunk":
-        // A repeated or skipped chunk means that messages were lost: begin again rather than guess.
+        // A repeated or skipped chunk means that messages were lost. The transfer then starts again.
         if (message.sequence !== this.#received || this.#received - this.#added >= SNAPSHOT_WINDOW_CHUNKS) return false;
         this.#received += 1;
         if (this.#stage === undefined) this.#early.push(message.bytes);
@@ -87,7 +89,9 @@ export class SnapshotReceiver {
     }
   }
 
-  /** The core accepted the snapshot: switch the rows in. `done` when they are durable and serve. */
+  /**
+   * The Raft core has accepted the snapshot. `done` is called when its rows are durable and have replaced the old ones.
+   */
   install(index: Index, done: (stage: Stage) => void): void {
     const stage = this.#stage;
     if (this.#phase !== "stepped" || stage === undefined || index !== stage.space.appliedIndex) {
@@ -97,7 +101,9 @@ export class SnapshotReceiver {
     stage.commit(() => done(stage));
   }
 
-  /** MsgSnapshot is with the core, whose Ready may carry it: the rows must stay until that is known. */
+  /**
+   * The Raft core has MsgSnapshot, and its next Ready may carry the snapshot. The rows must stay until that is known.
+   */
   get decided(): boolean {
     return this.#phase === "stepped" || this.#phase === "installing";
   }
@@ -106,13 +112,16 @@ export class SnapshotReceiver {
     return this.#phase === "installing";
   }
 
-  /** It waits for its own store: for the stage, for a chunk to be durable in it, or for the rows to be switched in. */
+  /** The receiver waits for its own store: to open the stage, to write a chunk, or to install the rows. */
   get #worksHere(): boolean {
     if (this.#phase === "installing") return true;
     return this.#phase === "staging" && (this.#stage === undefined || this.#added < this.#received);
   }
 
-  /** False: given up. After MsgSnapshot was stepped without a Ready that carries it, the core had no use for it. */
+  /**
+   * Returns false if the transfer has timed out. If no Ready follows MsgSnapshot, the Raft core did not need the
+   * snapshot.
+   */
   tick(): boolean {
     if (this.#worksHere) {
       this.#workTicks += 1;
@@ -127,7 +136,9 @@ export class SnapshotReceiver {
     return false;
   }
 
-  /** The rest of the snapshot may come with another transfer, unless the core had no use for it. */
+  /**
+   * Ends the transfer. The staged chunks are kept for another attempt, unless the Raft core did not need the snapshot.
+   */
   end(): void {
     if (this.#phase === "closed" || this.#phase === "installing") return;
     if (this.#phase === "stepped") this.#stage?.drop();

@@ -5,16 +5,19 @@ import type { SnapshotPins } from "./snapshot-pins.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
-/** Ticks within which a replica says whether it takes a snapshot: the question is one small message. */
+/** The peer must answer within this many ticks whether it takes a snapshot. The question is one small message. */
 export const SNAPSHOT_ASK_TICKS = 20;
 
-/** `asking`: the peer has not said that it takes a snapshot. `provided`: it has all rows, and the core has the snapshot. */
+/**
+ * In `asking` the peer has not granted the transfer yet. In `provided` it has all rows, and the Raft core has the
+ * snapshot.
+ */
 type Phase = "asking" | "opening" | "reading" | "ended" | "provided" | "installed" | "failed";
 
 /**
- * Sends one snapshot to one peer. The peer is asked first: opening a snapshot costs a flush of the whole node. Then the
- * rows go, as chunks; only when the peer has staged them all does the core get the snapshot and emit MsgSnapshot: a
- * follower that steps it resets its log at once, so its rows must be there.
+ * Sends one snapshot to one peer. The peer is asked first, because opening a snapshot costs a flush of the whole node.
+ * The rows then go in chunks. The Raft core gets the snapshot, and sends MsgSnapshot, only when the peer has staged all
+ * of them: a follower resets its log as soon as it processes that message, so the rows must already be there.
  */
 export class SnapshotSender {
   readonly peer: ReplicaId;
@@ -22,10 +25,10 @@ export class SnapshotSender {
   readonly #node: NodeServices;
   readonly #replica: ReplicaView;
   readonly #pins: SnapshotPins;
-  /** The position at which the store was flushed with this applied index. */
+  /** Returns the position of the flush that had this applied index. */
   readonly #positionAt: (applied: Index) => SnapshotPosition | undefined;
   #phase: Phase = "asking";
-  /** After a failure: another transfer may go on with it. */
+  /** After a failure, another transfer may resume this snapshot. */
   snapshot: OpenSnapshot | undefined;
   #sent = 0;
   #acknowledged = 0;
@@ -87,13 +90,16 @@ export class SnapshotSender {
     }
   }
 
-  /** The core emitted MsgSnapshot for this peer. */
+  /** The Raft core has produced MsgSnapshot for this peer. */
   install(message: Uint8Array): void {
     assert(this.#phase === "provided", "a snapshot is offered only when its rows have arrived");
     this.#send({ type: "install", id: this.#id, message });
   }
 
-  /** A peer that has been silent for too long is given up; while its turn has not come, it is told that this side is there. */
+  /**
+   * Abandons the transfer if the peer is silent for too long. While this side waits for its own store, it sends
+   * keepalives.
+   */
   tick(): void {
     if (this.#worksHere) {
       this.#workTicks += 1;
@@ -109,7 +115,7 @@ export class SnapshotSender {
     this.giveUp();
   }
 
-  /** It waits for its own store: for the flush, or for rows. */
+  /** The sender waits for its own store: for the flush, or for rows. */
   get #worksHere(): boolean {
     return this.#phase === "opening" || (this.#phase === "reading" && this.#busy);
   }
@@ -119,7 +125,7 @@ export class SnapshotSender {
     this.#idleTicks = 0;
   }
 
-  /** The peer is told, so that it can take another snapshot. */
+  /** Abandons the transfer and tells the peer, so that it can take another snapshot. */
   giveUp(): void {
     if (this.closed) return;
     this.#send({ type: "cancelled", id: this.#id });
@@ -127,7 +133,7 @@ export class SnapshotSender {
     this.#close(false);
   }
 
-  /** `chunks`: so many of this snapshot are there. */
+  /** `chunks` is the number of this snapshot's chunks that the peer already has. */
   #begin(chunks: number): void {
     if (this.snapshot === undefined) return this.#open();
     const { position } = this.snapshot;
@@ -150,7 +156,7 @@ export class SnapshotSender {
 
   #open(): void {
     this.#phase = "opening";
-    // Before the flush: the log may drop what it makes durable.
+    // The entries are pinned before the flush, because the WAL may drop whatever the flush makes durable.
     this.#pins.hold(this.peer, toIndex(this.#replica.durable + 1));
     this.#node.store.openSnapshot(this.#replica.space, (reader) => {
       if (this.closed) return reader.close();
@@ -184,7 +190,7 @@ export class SnapshotSender {
   #close(arrived: boolean): void {
     this.#phase = arrived ? "installed" : "failed";
     if (arrived) this.#letGo();
-    // Always: without it the core waits for this peer's answer for ever.
+    // The Raft core must always get this report. Without it, it would wait for this peer for ever.
     if (this.#replica.stopped === undefined) {
       this.#node.raft.reportSnapshot(this.#replica.group, this.peer, arrived);
       this.#replica.wake();

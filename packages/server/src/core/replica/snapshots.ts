@@ -9,23 +9,26 @@ import { SnapshotSender } from "./snapshot-sender.ts";
 import { decodeTransfer, encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
-/** Flushes whose positions are remembered until a snapshot that was taken behind one of them is opened. */
+/** The positions of this many flushes are remembered, because an engine snapshot opens some time after its flush. */
 const FREEZES_KEPT = 8;
 
 interface InstallingReplica extends ReplicaView {
   replaceSpace(space: Space): void;
 }
 
-/** Snapshots of one replica, going out and coming in: at most one each way, and one each way per node. */
+/**
+ * The snapshot transfers of one replica. A replica, and also a node, sends at most one and receives at most one at a
+ * time.
+ */
 export class SnapshotTransfers {
-  /** Since the start of the process; `failed` and `sent` are those that went out. */
+  /** Counters since the start of the process. `sent` and `failed` count outgoing transfers. */
   readonly counts: { sent: number; failed: number; installed: number } = { sent: 0, failed: 0, installed: 0 };
   readonly #node: NodeServices;
   readonly #replica: InstallingReplica;
   readonly #pins: SnapshotPins;
   readonly #backOff: SnapshotBackOff = new SnapshotBackOff();
   #sender: SnapshotSender | undefined;
-  /** Of a transfer that broke off. */
+  /** The snapshot of an interrupted transfer, kept open for another attempt. */
   #held: OpenSnapshot | undefined;
   #receiver: SnapshotReceiver | undefined;
   #freezes: SnapshotPosition[] = [];
@@ -36,18 +39,19 @@ export class SnapshotTransfers {
     this.#pins = new SnapshotPins(node, replica);
   }
 
-  /** A flush took the state at this position; a snapshot of the engine may stand exactly here. */
+  /** A flush has taken the state at this position, so an engine snapshot may be opened exactly there. */
   frozen(applied: AppliedState): void {
     this.#freezes.push({ index: applied.index, term: applied.term, confState: applied.confState });
     if (this.#freezes.length > FREEZES_KEPT) this.#freezes.shift();
   }
 
-  // --- going out
+  // --- Sending
 
-  /** The core asks for it again, about each heartbeat, for as long as the peer needs one. */
+  /** The Raft core calls this at about every heartbeat for as long as the peer needs a snapshot. */
   send(peer: ReplicaId): void {
     if (this.#sender !== undefined || this.#backOff.waits(peer)) return;
-    // The core may speak once more before it is closed, but nobody would tick the sender, or let go of its pins.
+    // The Raft core may call once more before its group is closed. A sender started then would never be ticked or
+    // release its pins.
     if (!this.#replica.serves) return;
     if (!this.#node.transferTurns.claim("send", this)) return;
     const positionAt = (applied: Index): SnapshotPosition | undefined =>
@@ -55,7 +59,7 @@ export class SnapshotTransfers {
     this.#sender = new SnapshotSender(this.#node, this.#replica, peer, this.#pins, positionAt, this.#takeHeld(peer));
   }
 
-  /** What broke off on its way to the peer, if the log still has all that follows it. */
+  /** Returns the snapshot of an interrupted transfer to the peer, if the WAL still has all entries after it. */
   #takeHeld(peer: ReplicaId): OpenSnapshot | undefined {
     const held = this.#held;
     if (held?.peer !== peer) return undefined;
@@ -67,30 +71,30 @@ export class SnapshotTransfers {
     return held;
   }
 
-  /** The snapshot that is held open for another try is closed. */
+  /** Closes the snapshot that is kept open for another attempt. */
   letGo(): void {
     this.#held?.close();
     this.#held = undefined;
   }
 
-  /** MsgSnapshot of the core. The core is told if there is no transfer that it belongs to. */
+  /** Sends the Raft core's MsgSnapshot. If it belongs to no transfer, the core is told that it has failed. */
   sendInstall(peer: ReplicaId, message: Uint8Array): void {
     if (this.#sender?.peer === peer) return this.#sender.install(message);
     mark("snapshot: install without its transfer");
     this.#node.raft.reportSnapshot(this.#replica.group, peer, false);
   }
 
-  /** What was on its way to the peer is lost: once it can be reached again, the rest follows. */
+  /** The messages in flight to the peer are lost. The transfer resumes when the peer is reachable again. */
   unreachable(peer: ReplicaId): void {
     if (this.#sender?.peer === peer) this.#sender.giveUp();
     this.#endSendingMaybe();
   }
 
-  /** It does not lead any more: others bring the peers forward. */
+  /** The replica no longer leads, so the next leader takes care of the peers. */
   stopSending(): void {
     this.#sender?.giveUp();
     this.#endSendingMaybe();
-    // It may lead again soon. One that is damaged or gone does not.
+    // A healthy replica may lead again soon and keeps the snapshot open. A corrupt or stopped one will not.
     if (!this.#replica.serves) this.letGo();
     this.#pins.clear();
     this.#backOff.clear();
@@ -118,7 +122,7 @@ export class SnapshotTransfers {
     this.#node.transferTurns.holdsSnapshot(this);
   }
 
-  // --- coming in
+  // --- Receiving
 
   receive(from: ReplicaId, bytes: Uint8Array): void {
     const message = this.#decode(bytes);
@@ -137,7 +141,7 @@ export class SnapshotTransfers {
   #ask(from: ReplicaId, id: number, snapshot: number): void {
     const node = this.#node;
     if (this.#receiver?.from === from && this.#receiver.id === id) return;
-    // Another question says that the sender of an earlier snapshot, or its leadership, is gone.
+    // A new request shows that the sender of the earlier snapshot has gone or no longer leads.
     if (this.#receiver?.decided === false) this.stopReceiving();
     const refuses = this.#receiver !== undefined || this.#replica.stopped !== undefined;
     if (refuses || !node.transferTurns.claim("receive", this)) {
@@ -148,7 +152,7 @@ export class SnapshotTransfers {
     this.#receiver = new SnapshotReceiver(node, this.#replica, from, id, snapshot, () => this.stopReceiving());
   }
 
-  /** Rows are on their way, to or from here. */
+  /** A snapshot is being sent or received. */
   get running(): boolean {
     return this.#sender !== undefined || this.#receiver !== undefined;
   }
@@ -157,7 +161,7 @@ export class SnapshotTransfers {
     return this.#receiver?.installing === true;
   }
 
-  /** Ready carries a snapshot: `done` when its rows are durable and serve here. */
+  /** A Ready carries the snapshot. `done` is called when its rows are durable and serve. */
   install(index: Index, done: () => void): void {
     const receiver = this.#receiver;
     if (receiver === undefined) {

@@ -1,25 +1,25 @@
 import { ByteReader, ByteWriter } from "../base/index.ts";
 
-/** Parts of a snapshot transfer between two replicas of a group (docs/formats/messages.md). */
+/** The messages of a snapshot transfer between two replicas of a group (docs/formats/messages.md). */
 export type TransferMessage =
   /**
-   * Whether the receiver takes a snapshot now: it answers `granted` or `refused`. `snapshot`: the id of the sender's first
-   * transfer of this one; undefined from a version that begins each anew.
+   * Asks whether the receiver takes a snapshot now. The answer is `granted` or `refused`. `snapshot` is the id of the
+   * first transfer of this snapshot. It is missing if the sender's version cannot resume transfers.
    */
   | { readonly type: "ask"; readonly id: number; readonly snapshot?: number }
   | { readonly type: "chunk"; readonly id: number; readonly sequence: number; readonly bytes: Uint8Array }
   | { readonly type: "end"; readonly id: number; readonly chunks: number }
-  /** MsgSnapshot itself: stepped by the receiver only if its rows are all staged. */
+  /** Carries MsgSnapshot. The receiver passes it to its Raft core only if all rows are staged. */
   | { readonly type: "install"; readonly id: number; readonly message: Uint8Array }
   | { readonly type: "ack"; readonly id: number; readonly chunks: number }
   | { readonly type: "staged"; readonly id: number }
   | { readonly type: "installed"; readonly id: number }
   | { readonly type: "refused"; readonly id: number }
-  /** `chunks`: so many of this snapshot are here. */
+  /** `chunks` is the number of this snapshot's chunks that the receiver already has. */
   | { readonly type: "granted"; readonly id: number; readonly chunks: number }
-  /** The sender has given up. */
+  /** The sender has abandoned the transfer. */
   | { readonly type: "cancelled"; readonly id: number }
-  /** From either side, while it waits for its own disk. */
+  /** A keepalive from a side that waits for its own disk. */
   | { readonly type: "alive"; readonly id: number };
 
 const TYPES = [
@@ -62,7 +62,10 @@ export function encodeTransfer(message: TransferMessage): Uint8Array {
   return out.copy();
 }
 
-/** Chunk and message bytes are copies: the frame they came in is reused. Throws `ShortInput` or `RangeError`. */
+/**
+ * Chunks and messages are copied, because the frame's buffer is reused. Throws `ShortInput` or `RangeError` for
+ * malformed input.
+ */
 export function decodeTransfer(bytes: Uint8Array): TransferMessage {
   const input = new ByteReader(bytes);
   const type = TYPES[input.u8()];

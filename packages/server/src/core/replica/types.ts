@@ -15,45 +15,50 @@ import type { CommandOrigin, StateMachine } from "../machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { Space, Store } from "../store/index.ts";
 
-/** One command of a client, on its way through the node. */
+/** One command of a client while the node handles it. */
 export interface Request {
   readonly spec: CommandSpec;
-  /** Without the name. Whoever gives the request to a node leaves the bytes as they are, until it is completed. */
+  /**
+   * The arguments without the command's name. The caller must not change their bytes until the request is completed.
+   */
   readonly args: readonly Uint8Array[];
   readonly slot: Slot;
-  /** The connection wants MOVED instead of forwarding. */
+  /** The connection wants a MOVED reply instead of forwarding. */
   readonly redirect: boolean;
-  /** The connection accepts reads from any replica that is here. */
+  /** The connection accepts reads from any local replica. */
   readonly stale: boolean;
-  /** Who sees the order of what it sent: the same for all requests of one client. Undefined: it stands alone. */
+  /** Identifies the client, whose requests must keep their order. It is undefined for a request that has no order. */
   readonly client?: number | string | undefined;
-  /** Of what another node forwarded, or its client numbered: the session that makes its retries harmless. */
+  /** The session that deduplicates retries of a forwarded write, or of a write that its client has numbered. */
   readonly origin?: CommandOrigin | undefined;
   /** A MONITOR on the client's node wants the commands that its scripts call: see `withScriptCalls`. */
   readonly traced?: boolean;
-  /** Exactly once; may happen inside the call that hands the request over. */
+  /** Called exactly once, possibly inside the call that submits the request. */
   complete(reply: Reply): void;
   /**
-   * Set where order matters: this read did not happen when it was given here, but is tried again, so what came after it
-   * may have happened before it. Before `complete`, any number of times.
+   * Implemented where order matters. The read is being tried again, so later requests may have taken effect before it.
+   * This is called any number of times before `complete`.
    */
   retried?(): void;
-  /** Nobody waits for its reply any more: a read need not run, and is postponed instead. */
+  /** The client no longer waits for the reply, so a read is postponed instead of run. */
   readonly unwanted?: boolean;
   /**
-   * Set where a read can be executed again later: called instead of `complete` when nobody has room for its reply, or for
-   * the read; `bytes` is how much it is.
+   * Implemented by reads that can be run again later. It is called instead of `complete` when there is no memory for
+   * the read or its reply. `bytes` is the size that is needed.
    */
   postpone?(bytes: number): void;
-  /** Set on forwarded requests, instead of rerouting: it had no effect here, the sender finds another way. */
+  /**
+   * Implemented by forwarded requests, which are not rerouted. The request had no effect here, and its sender finds the
+   * leader again.
+   */
   giveBack?(): void;
 }
 
-/** A request that certainly had no effect yet. */
+/** A request that has certainly had no effect yet. */
 export interface Rerouted {
   readonly request: Request;
   readonly args: readonly Uint8Array[];
-  /** Monotonic time of its arrival: what finds no leader for too long is answered. */
+  /** The monotonic time of its arrival. A request that finds no leader for too long fails. */
   readonly bornMs: number;
 }
 

@@ -1,14 +1,14 @@
-/** Somebody who waits, as far as the order goes. */
+/** What the queue needs to know of a blocked client. */
 export interface Waiting {
-  /** Since when its client waits: who asks again keeps its place. */
+  /** When the client blocked. A client whose node polls again keeps its position. */
   readonly sinceMs: number;
-  /** Of those that wait as long, who asked first. */
+  /** The order of arrival, which breaks ties. */
   readonly number: number;
-  /** It takes no more at a time. */
+  /** The most elements that the client takes at a time. */
   readonly most: number;
 }
 
-/** A block that has more is halved. */
+/** A block with more clients is split in half. */
 const BLOCK_MAX = 256;
 
 export const isBefore = (one: Waiting, other: Waiting): boolean =>
@@ -17,7 +17,7 @@ export const isBefore = (one: Waiting, other: Waiting): boolean =>
 const itself = (one: Waiting): Waiting => one;
 const lastOf = (block: readonly Waiting[]): Waiting => block.at(-1) as Waiting;
 
-/** Of a list in order. */
+/** Binary search in a sorted list. */
 function countBefore<E>(all: readonly E[], one: Waiting, waitingOf: (element: E) => Waiting): number {
   let at = 0;
   for (let end = all.length; at < end; ) {
@@ -29,11 +29,12 @@ function countBefore<E>(all: readonly E[], one: Waiting, waitingOf: (element: E)
 }
 
 /**
- * In the order in which their clients began to wait, each once. All of them leave each second, and come back to their places. So they
- * stand in blocks: in one array thousands would be moved each time.
+ * Blocked clients in the order in which they blocked, each at most once. Every client leaves and returns once a second,
+ * when its node polls again. The queue is a list of blocks, because a single array would move thousands of clients each
+ * time.
  */
 export class WaitQueue<T extends Waiting> {
-  /** None is empty. */
+  /** No block is empty. */
   readonly #blocks: T[][] = [];
   #most = 0;
 
@@ -45,7 +46,7 @@ export class WaitQueue<T extends Waiting> {
     return this.#blocks.at(-1)?.at(-1);
   }
 
-  /** How much they take together. */
+  /** The most elements that all clients take together. */
   get most(): number {
     return this.#most;
   }
@@ -73,7 +74,7 @@ export class WaitQueue<T extends Waiting> {
     this.#most -= one.most;
   }
 
-  /** Where it stands, or belongs. */
+  /** The block that holds the client or would hold it. */
   #blockOf(one: T): number {
     return Math.max(0, Math.min(countBefore(this.#blocks, one, lastOf), this.#blocks.length - 1));
   }

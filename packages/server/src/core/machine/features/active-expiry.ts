@@ -6,20 +6,24 @@ import type { KeyCounts } from "../counts.ts";
 import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
 import { EXPIRE_FIELDS, EXPIRE_KEY, encodeFieldsMax } from "../internal-commands.ts";
 
-/** A shard's leader looks this often for keys that have ended and still take space. */
+/** A shard's leader looks this often for expired keys that still take space. */
 export const EXPIRY_SWEEP_MS = 1_000;
-/** ... and this often from the first moment on, whatever it thinks to know. */
+/** At this interval a sweep starts at the beginning of the expiry index, whatever earlier sweeps have covered. */
 export const EXPIRY_FULL_SWEEP_MS = 60_000;
-/** Keys that a leader removes at a time, at most once a tick: 10,000 a second for each shard. */
+/** The keys in one batch. There is at most one batch per tick, so a shard deletes up to 10,000 keys a second. */
 export const EXPIRY_BATCH_KEYS = 512;
-/** ... and members of values, of all keys of a batch together. */
+/** The hash fields in one batch, for all its keys together. */
 export const EXPIRY_BATCH_MEMBERS = 1_000;
 /**
- * What the gate takes a batch for: one is under way on a node, and with the rests behind them its shards remove 20,000 keys a second together.
- * Faster, the disk is so busy with what was removed that now and then a client's write waits for more than 0.1 s.
+ * The cost that admission control charges for a batch. One batch is in flight per node, and with the pauses between
+ * batches its shards delete 20,000 keys a second together. At a higher rate the disk is so busy that a client's write
+ * sometimes waits more than 0.1 s.
  */
 const BATCH_WORK_BYTES: number = 16 * 1024 * 1024;
-/** Keys that ended so long ago are removed without asking the gate: more end than are removed otherwise. */
+/**
+ * Keys that expired this long ago bypass admission control, because keys are then expiring faster than they are
+ * deleted.
+ */
 export const EXPIRY_LATE_MS: number = 15 * 60_000;
 
 /** What active expiry reads of the shard's state. */
@@ -31,37 +35,37 @@ export interface ExpiryState {
 }
 
 /**
- * Gives back the space of keys that have ended and that nobody asks for, or of members of values. Whether one is seen never depends on it:
- * log time decides that. The leader finds them by the store's index, a batch at a time and at most one each tick, and removes
- * them through the log; the entry looks again whether they have ended.
+ * Deletes expired keys, or expired hash fields, that no command accesses. This only reclaims space: log time alone
+ * decides what commands see. The leader finds them in the store's expiry index, at most one batch per tick, and deletes
+ * them through the log. The operation checks again that they have expired.
  *
- * What clients write meanwhile is applied behind the entry. So its rows are fetched before it is proposed, and the gate admits it like
- * any write that costs much.
+ * Clients' writes are applied after that entry. So its rows are fetched before it is proposed, and it passes admission
+ * control like any expensive write.
  *
- * A sweep begins where the one before may have missed something. LevelDB keeps what was deleted as markers until it
- * compacts, and beginning at the first moment each time would step over all of them. What is in the index lately was
- * written after the last flush that the former sweep saw, so at a later log time, and ends after that.
+ * A sweep starts where the previous one may have missed something. LevelDB keeps tombstones until it compacts them, and
+ * starting at the beginning of the index would step over all of them every time. Anything new in the index was written
+ * after the last flush that the previous sweep saw, so it expires after that flush's log time.
  */
 export class ActiveExpiry implements LeaderJob, Turn {
   readonly #node: JobServices;
   readonly #replica: JobReplica;
   readonly #state: ExpiryState;
   readonly #what: Ends;
-  /** Where the sweep under way continues; undefined: none is. */
+  /** Where the running sweep continues. It is undefined between sweeps. */
   #next: number | Ending | undefined;
   #beginMs = 0;
-  /** Log time of what the store has durably flushed, now and when the sweep under way began. */
+  /** The log time of the durably flushed state, now and at the start of the running sweep. */
   #flushedMs = 0;
   #flushedAtBeginMs = 0;
   #sweptMs = Number.NEGATIVE_INFINITY;
   #fullSweepMs = Number.NEGATIVE_INFINITY;
-  /** A batch is looked for, waits at the gate, or is under way. */
+  /** A batch is being looked up, waits for admission, or is in flight. */
   #busy = false;
-  /** What waits at the gate. */
+  /** The batch that waits for admission. */
   #batch: Batch | undefined;
-  /** Keys whose values have more members that have ended. */
+  /** The hashes that have more expired fields than the last batch deleted. */
   #unfinished: Ending[] = [];
-  /** Numbers the leaderships: what an earlier one asked for is nothing to the next. */
+  /** Counts the losses of leadership, so that callbacks from an earlier one are ignored. */
   #reign = 0;
 
   constructor(node: JobServices, replica: JobReplica, state: ExpiryState, what: Ends) {
@@ -155,7 +159,7 @@ export class ActiveExpiry implements LeaderJob, Turn {
     );
   }
 
-  /** Which pages members are in, only their keys' rows tell, and pages above them. */
+  /** Fetches level by level, because only the head rows and the inner pages tell which leaves hold the fields. */
   #prepare(batch: Batch): void {
     const { endings } = batch;
     const clockMs = Math.floor(this.#node.env.wallMs());
@@ -174,10 +178,10 @@ export class ActiveExpiry implements LeaderJob, Turn {
     return this;
   }
 
-  /** The batch begins, or waits at the gate. */
+  /** Proposes the batch if admission control lets it through now. */
   takeTurn(): boolean {
     const batch = this.#batch;
-    // Its leadership is over since it asked.
+    // The replica has lost its leadership since the batch was queued.
     if (batch === undefined) return true;
     const { env, gate } = this.#node;
     const isLate = env.wallMs() - (batch.endings[0] as Ending).endsAtMs > EXPIRY_LATE_MS;
@@ -201,7 +205,7 @@ export class ActiveExpiry implements LeaderJob, Turn {
       release(batch);
       if (workBytes > 0) this.#node.gate.end(workBytes);
       if (this.#reign !== reign) return;
-      // Some may be there still: the next sweep begins at the first moment again.
+      // Some keys may not have been deleted, so the next sweep starts at the beginning.
       if (!all) this.#fullSweepMs = Number.NEGATIVE_INFINITY;
       this.#busy = false;
     };
@@ -220,7 +224,7 @@ export class ActiveExpiry implements LeaderJob, Turn {
   }
 }
 
-/** Keys that have ended, or whose members have, with their rows in memory. */
+/** Expired keys, or hashes with expired fields, whose rows are pinned in memory. */
 interface Batch {
   readonly endings: readonly Ending[];
   readonly pins: Pins[];
@@ -230,5 +234,5 @@ function release({ pins }: Batch): void {
   for (const one of pins.splice(0)) one.release();
 }
 
-/** So many members are removed of each of these at a time. */
+/** The number of fields that one batch deletes from each of these hashes. */
 const membersOfEach = ({ length }: readonly Ending[]): number => Math.floor(EXPIRY_BATCH_MEMBERS / length);

@@ -14,11 +14,11 @@ import { decodeLevel } from "../level-state.ts";
 import { Opcode } from "../opcodes.ts";
 import { NO_LIMITS, type RowContext } from "../row-context.ts";
 
-/** Looks at an entry of level 1 before its first command runs. */
+/** Checks an entry of level 1 before its first command runs. */
 export class FirstLevelJudge {
   readonly #context: RowContext;
   readonly #scout: EntryDecoder = new EntryDecoder();
-  /** Positions of commands that are not run, because they need too many values. */
+  /** The positions of the commands that are refused because their values are too large together. */
   readonly #refused: number[] = [];
 
   constructor(context: RowContext) {
@@ -26,8 +26,8 @@ export class FirstLevelJudge {
   }
 
   /**
-   * `context.missing` then names the rows of the entry that are not in memory. What cannot be followed is found here, too: nodes of that
-   * level know no place within an entry, so they begin none that they cannot end. `where`: for the error then.
+   * Afterwards `context.missing` lists the entry's rows that are not in memory. Throws if the entry cannot be decoded,
+   * before any of it has an effect.
    */
   look(data: Uint8Array, where: string, specOf: (opcode: number) => CommandSpec): void {
     const scout = this.#scout;
@@ -44,16 +44,16 @@ export class FirstLevelJudge {
     }
   }
 
-  /** Of the entry that it looked at last. */
+  /** Whether the command at this position of the last checked entry is refused. */
   refuses(position: number): boolean {
     return this.#refused.length > 0 && this.#refused.includes(position);
   }
 }
 
 /**
- * Looks for the rows that a command of level 1 needs; `context.missing` names those that are not in memory. At that level all rows
- * of an entry are in memory before its first command runs, and by that state it is decided which commands need too many
- * values. False: this one does, and is not run.
+ * Looks up the rows that a command of level 1 needs, so that `context.missing` lists those that are not in memory. At
+ * level 1 all rows of an entry are in memory before its first command runs, and that state decides which commands need
+ * too many values. Returns false if this command does.
  */
 function lookForRows(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
   if (needsSeveralValues(spec)) return lookForSeveral(context, spec, slot, args);
