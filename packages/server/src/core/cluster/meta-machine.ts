@@ -20,17 +20,22 @@ import { decodeUsersChange, type UsersChange } from "./users.ts";
 
 const MAP_ROW = "map";
 
-/** Kind of the reply to a change of users or members that was made from others; its text is the version of those that there are. */
+/**
+ * The error kind for a change of users or membership that was based on an outdated version. The error text is the
+ * current version.
+ */
 export const MAP_CONFLICT = "CONFLICT";
 
-/** Rows of a meta replica that begins with the cluster: the plan is its first map. */
+/** Initial rows of a meta replica that is created at bootstrap. The bootstrap plan is its first map. */
 export function metaSystemRows(plan: ClusterMap): Map<string, Uint8Array> {
   const rows = initialSystemRows(plan.metaReplicas.map((member) => member.replica));
   rows.set(MAP_ROW, encodeMap(plan));
   return rows;
 }
 
-/** Rows of a meta replica that joins later: the map that its node has, until the snapshot brings the group's. */
+/**
+ * Initial rows of a meta replica that is added later. It uses its node's map until a snapshot brings the group's map.
+ */
 export function waitingMetaRows(map: ClusterMap): Map<string, Uint8Array> {
   return waitingSystemRows().set(MAP_ROW, encodeMap(map));
 }
@@ -118,7 +123,7 @@ function parseMembers(bytes: Uint8Array | undefined): MembersChange {
   return change;
 }
 
-/** As of users. */
+/** Replies with the new membership version, or with a conflict error that holds the current version. */
 function membersReply(before: ClusterMap, after: ClusterMap): Reply {
   const { version } = membershipOf(after);
   return after === before
@@ -126,7 +131,7 @@ function membersReply(before: ClusterMap, after: ClusterMap): Reply {
     : { type: "integer", value: version };
 }
 
-/** The version that the users have now, or that of those that were there instead. */
+/** Replies with the new version of the user list, or with a conflict error that holds the current version. */
 function usersReply(before: ClusterMap, after: ClusterMap): Reply {
   if (after === before) return { type: "error", kind: MAP_CONFLICT, text: String(usersVersion(before)) };
   return { type: "integer", value: usersVersion(after) };

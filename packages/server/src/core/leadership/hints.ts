@@ -20,16 +20,19 @@ import { CatchUp } from "./catch-up.ts";
 import { ClockWatch } from "./clock-watch.ts";
 import { Fitness } from "./fitness.ts";
 
-/** A node must have been connected for so long before it is given leaderships. */
+/** A node must have been connected for this long before leadership is transferred to it. */
 const STEADY_MS = 2_000;
 
-/** Who leads a group, as far as it is known. */
+/** The last known leader of a group. */
 export interface LeaderHint {
   readonly node: NodeId;
   readonly term: Term;
-  /** Keys of the group, when the hint was given. */
+  /** The number of keys in the group when the hint was sent. */
   readonly keys: number;
-  /** The same by database. Only set for a group without a serving replica here, and only if its leader tells. */
+  /**
+   * The key counts by database. Set only for a group without a serving replica on this node, and only if its leader
+   * reports them.
+   */
   readonly databases?: readonly DatabaseHint[] | undefined;
 }
 
@@ -44,7 +47,7 @@ export function databasesOf({ machine }: Pick<Replica, "machine">): DatabaseHint
   return databases;
 }
 
-/** What this node knows by itself, and what it reaches others by. */
+/** The parts of the node that `LeaderHints` depends on. */
 export interface Surroundings {
   readonly self: NodeId;
   readonly env: Pick<Env, "monotonicMs" | "wallMs">;
@@ -57,14 +60,17 @@ export interface Surroundings {
 }
 
 /**
- * What nodes tell each other beside Raft: who leads which group (for those that do not host it), how far its slowest
- * member is (so that the others keep its entries too), where its log ends, which map they have, what their clocks
- * say, which levels they speak, and that they should not lead.
- * Hints: every one may be lost or late, and none decides anything that must be right.
+ * The hints that nodes exchange outside Raft:
+ * - each group's leader, for nodes that do not host the group
+ * - the match index of the group's slowest member, so that followers also keep the entries that it lacks
+ * - the leader's last log index
+ * - the node's map version, clock and format levels, and whether it is eligible to lead
+ *
+ * Any hint may be lost or delayed, so correctness never depends on one.
  */
 export class LeaderHints {
   readonly #at: Surroundings;
-  /** The leader of a group that has no replica here, or none that serves, became known. */
+  /** Called when a hint names the leader of a group that has no serving replica on this node. */
   readonly #leaderFound: (group: GroupId) => void;
   readonly #leaders: Map<GroupId, LeaderHint> = new Map();
   readonly #draining: Set<NodeId> = new Set();
@@ -74,7 +80,7 @@ export class LeaderHints {
   readonly catchUp: CatchUp = new CatchUp();
   readonly calm: Calm = new Calm();
   readonly #upSinceMs: Map<NodeId, number> = new Map();
-  /** Of the map below. */
+  /** The nodes that host replicas, cached for the map in `#hostsOf`. */
   #hosts: ReadonlySet<NodeId> = new Set();
   #hostsOf: ClusterMap | undefined;
 
@@ -83,12 +89,12 @@ export class LeaderHints {
     this.#leaderFound = leaderFound;
   }
 
-  /** This node, or one that it is connected with. */
+  /** True for this node and for every connected node. */
   isUp(node: NodeId): boolean {
     return node === this.#at.self || this.#at.links.isUp(node);
   }
 
-  /** By the replica here, if one runs; else by what was heard. */
+  /** Returns the leader according to the local replica if it serves, and otherwise according to the hints. */
   leaderOf(group: GroupId): LeaderHint | undefined {
     const replica = this.#at.replicas.get(group);
     if (replica === undefined || !replica.serves) return this.#leaders.get(group);
@@ -96,24 +102,27 @@ export class LeaderHints {
     return node === undefined ? undefined : { node, term: replica.term, keys: replica.machine.keyspace.keys };
   }
 
-  /** The node that leads the group, if it is known and can be reached. */
+  /** Returns the node that leads the group, if it is known and reachable. */
   reachableLeader(group: GroupId): NodeId | undefined {
     const leader = this.leaderOf(group);
     return leader !== undefined && this.isUp(leader.node) ? leader.node : undefined;
   }
 
-  /** Connected for a while and not about to stop: leaderships may be given to it. */
+  /**
+   * True if the node has been connected for a while and is eligible to lead, so that leadership may be transferred to
+   * it.
+   */
   isSteady(node: NodeId): boolean {
     const since = this.#upSinceMs.get(node);
     return since !== undefined && !this.#draining.has(node) && this.#at.env.monotonicMs() - since >= STEADY_MS;
   }
 
-  /** It said that it should not lead. */
+  /** True if the node has reported that it should not lead. */
   isYielding(node: NodeId): boolean {
     return this.#draining.has(node);
   }
 
-  /** It said that its replica of the group does not serve: it would not take over either. */
+  /** True if the node's replica of the group only votes, and so cannot take over leadership. */
   abstains(node: NodeId, group: GroupId): boolean {
     if (node === this.#at.self) return this.#at.replicas.get(group)?.serves === false;
     return this.#abstains.get(node)?.includes(group) === true;
@@ -146,7 +155,7 @@ export class LeaderHints {
     this.calm.tick(this.#hosts, self, upgrade.levels.inForce > LEVEL_FIRST, nowMs);
   }
 
-  /** Tells all nodes that are connected. */
+  /** Sends this node's hints to all connected nodes. */
   send(): void {
     const { self, env, links, log } = this.#at;
     const groups: GroupHint[] = [];
@@ -166,12 +175,12 @@ export class LeaderHints {
     const wallMs = env.wallMs();
     const message = encodeHints({ mapVersion: map.version, draining, groups, wallMs, abstains, levels });
     for (const node of map.nodes.keys()) {
-      // A copy for each: a link takes over what it is given.
+      // Each link gets its own copy of the message.
       if (node !== self && links.isUp(node)) links.send(node, message.slice());
     }
   }
 
-  /** The highest index that every member holds: entries above it are kept for those that are behind. */
+  /** Returns the highest index that every member has. Later entries are kept for lagging members. */
   #heldByAll(replica: Replica): Index {
     let held = replica.applied as number;
     for (const peer of this.#at.raft.progress(replica.group)) {
@@ -193,9 +202,9 @@ export class LeaderHints {
 
   #receive(from: NodeId, hint: GroupHint, nowMs: number): void {
     const replica = this.#at.replicas.get(hint.group);
-    // One that does not serve has no word on where its group is led: requests must find the way there.
+    // A replica that does not serve cannot report its group's leader, so routing needs the hint stored below.
     if (replica !== undefined && replica.stopped === undefined) {
-      // The first one may be here before the replica knows whom it follows.
+      // The first hint may arrive before the replica knows its leader.
       if (hint.term >= replica.term) this.catchUp.heard(hint.group, hint.last);
       if (replica.leader === hint.leader && replica.term === hint.term) {
         replica.heldByAll = hint.heldByAll;

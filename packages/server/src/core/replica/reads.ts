@@ -1,21 +1,21 @@
 import type { Index } from "../base/index.ts";
 import type { Request, Rerouted } from "./types.ts";
 
-/** ReadIndex rounds of one group under way at once. */
+/** The ReadIndex rounds that one group may have in flight. */
 const READ_ROUNDS_MAX = 2;
 
 interface Round {
   readonly context: number;
   readonly bornMs: number;
   readonly reads: readonly Rerouted[];
-  /** Known once a majority has confirmed the leader since the round began. */
+  /** The read index. It is known once a quorum has confirmed the leader after the round began. */
   index: Index | undefined;
 }
 
 /**
- * Reads waiting for their turn. All that wait when a pass comes share one ReadIndex round (thesis 6.4); at most
- * READ_ROUNDS_MAX are under way, later reads gather for the next. A round begins beside another only with as many reads as that
- * has: under load a few that came in between would cost as many messages as all of them.
+ * Batches reads into ReadIndex rounds (Raft thesis, section 6.4). All reads that wait at the start of an event-loop
+ * iteration share one round. A second round starts beside the first only if it has at least as many reads. Otherwise,
+ * under load, a few late reads would cost as many messages as a full batch.
  */
 export class ReadQueue {
   #waiting: Rerouted[] = [];
@@ -29,7 +29,7 @@ export class ReadQueue {
     return underWay < READ_ROUNDS_MAX && this.#waiting.length >= last.reads.length;
   }
 
-  /** Taken and not given out again. */
+  /** The number of reads in the queue. */
   get open(): number {
     let open = this.#waiting.length;
     for (const round of this.#rounds) open += round.reads.length;
@@ -44,7 +44,7 @@ export class ReadQueue {
     this.#waiting.push({ request, args, bornMs });
   }
 
-  /** Begins a round for all waiting reads, if one may begin. */
+  /** Starts a round for all waiting reads if one may start, and returns its context. */
   begin(context: () => number, nowMs: number): number | undefined {
     if (!this.mayBegin) return undefined;
     const round: Round = { context: context(), bornMs: nowMs, reads: this.#waiting, index: undefined };
@@ -57,7 +57,7 @@ export class ReadQueue {
     for (const round of this.#rounds) if (round.context === context) round.index = index;
   }
 
-  /** Reads of all rounds that are confirmed and whose index is applied. */
+  /** Removes and returns the reads of all confirmed rounds whose index has been applied. */
   takeServable(applied: Index): Rerouted[] | undefined {
     let taken: Rerouted[] | undefined;
     while (this.#rounds.length > 0) {
@@ -70,7 +70,7 @@ export class ReadQueue {
     return taken;
   }
 
-  /** The round will not be confirmed. */
+  /** Removes and returns the reads of a round that will not be confirmed. */
   drop(context: number): readonly Rerouted[] {
     const at = this.#rounds.findIndex((round) => round.context === context);
     if (at < 0) return [];
@@ -83,14 +83,14 @@ export class ReadQueue {
     return waiting;
   }
 
-  /** Everything, oldest first. */
+  /** Removes and returns all reads, oldest first. */
   takeAll(): Rerouted[] {
     const all = this.#rounds.flatMap((round) => [...round.reads]);
     this.#rounds = [];
     return all.concat(this.takeWaiting());
   }
 
-  /** Reads of rounds begun before `bornBeforeMs`: they waited too long. */
+  /** Removes and returns the reads of rounds that began before `bornBeforeMs`. */
   takeOlder(bornBeforeMs: number): Rerouted[] {
     const old = this.#rounds.filter((round) => round.bornMs < bornBeforeMs);
     if (old.length > 0) this.#rounds = this.#rounds.filter((round) => round.bornMs >= bornBeforeMs);

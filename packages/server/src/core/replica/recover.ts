@@ -3,23 +3,27 @@ import type { RecoveredGroup } from "../log/index.ts";
 import type { AppliedPosition } from "../machine/index.ts";
 import { BOOTSTRAP, type HardState } from "../raft/index.ts";
 
-/** How a group starts, from what log and store hold. */
+/** How a group starts, given what the WAL and the store hold. */
 export interface RecoveryPlan {
   readonly hardState: HardState;
   readonly truncated: AppliedPosition;
   readonly termRuns: readonly { readonly first: Index; readonly term: Term }[];
   readonly last: Index;
-  /** The log does not know the group yet, contradicts the store or ends before it: write a reset record at `truncated`. */
+  /**
+   * The WAL does not know the group yet, contradicts the store, or ends before it. The caller must write a reset record
+   * at `truncated`.
+   */
   readonly reset: boolean;
 }
 
 /**
- * Store and log are written by different files at different moments; a crash may leave either ahead. raft-rs panics
- * on a commit below applied and on an applied index outside its log, so the two are brought together here.
+ * Reconciles the store and the WAL after a restart. They are written at different moments, so a crash can leave either
+ * one ahead. raft-rs panics if the commit index is below the applied index, or if the applied index is outside its log.
  *
- * The store is never wrong: its rows were durable, and what was applied was committed. So where the log ends before the
- * applied index or has another term there, its entries of the group are of no use (a snapshot was switched in and the
- * crash came before the reset record). Where the log *begins* behind it, entries are missing: refuse.
+ * The store is always right, because its rows were durable and whatever was applied was committed. If the WAL ends
+ * before the applied index or has another term there, its entries for the group are obsolete: a snapshot was installed,
+ * and the crash came before the reset record. If the WAL begins after the applied index, entries are missing, and this
+ * function throws.
  */
 export function recoverGroup(group: GroupId, log: RecoveredGroup | undefined, applied: AppliedPosition): RecoveryPlan {
   if (log === undefined) {
@@ -52,8 +56,8 @@ export function recoverGroup(group: GroupId, log: RecoveredGroup | undefined, ap
 }
 
 /**
- * Where a replica goes on that has no rows to speak of, only its log: what was committed passed it by. It must not serve,
- * nor lead: it votes by what the log says, which it has not forgotten.
+ * The position from which a vote-only replica continues: everything that was committed counts as applied. Such a
+ * replica must neither serve nor lead. It can vote, because it still has its log.
  */
 export function positionWithoutRows({ hardState, truncated, last, ...log }: RecoveredGroup): AppliedPosition {
   const at = index(Math.max(truncated.index, Math.min(hardState.commit, last)));
@@ -62,11 +66,14 @@ export function positionWithoutRows({ hardState, truncated, last, ...log }: Reco
 
 function fresh(applied: AppliedPosition): RecoveryPlan {
   const hardState: HardState = { term: applied.term, vote: NO_REPLICA, commit: applied.index };
-  // The log has to know where the first entry belongs.
+  // The WAL has to know the index of the first entry.
   return { hardState, truncated: applied, termRuns: [], last: applied.index, reset: applied.index > 0 };
 }
 
-/** The group restarts at what the store holds, with its own term and vote: forgetting a vote could elect two leaders. */
+/**
+ * Restarts the group at the store's position. The term and the vote are kept, because a forgotten vote could elect two
+ * leaders.
+ */
 function discard(log: RecoveredGroup, applied: AppliedPosition): RecoveryPlan {
   mark("recovery: log discarded for the store");
   const newer = applied.term > log.hardState.term;

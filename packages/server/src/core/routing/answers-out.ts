@@ -6,43 +6,46 @@ import { type Answer, encodeAnswer } from "../messages/index.ts";
 const KIB = 1024;
 const MIB = 1024 * 1024;
 
-/** Bytes queued for a peer beyond which answers to it wait: Raft's messages use the same link. One value fits. */
+/**
+ * Replies to a peer wait while more than this is queued on its link, because Raft messages share the link. One value of
+ * the largest size fits.
+ */
 export const ANSWERS_QUEUE_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * KIB;
 
-/** Answers from this size on wait for each other; smaller ones go before them, ... */
+/** Replies of at least this size queue behind each other. Smaller ones may overtake them. */
 export const ANSWER_LARGE_BYTES_MIN: number = 64 * KIB;
-/** ... as long as no more than this is queued: there is room for them behind a large one. */
+/** Small replies are sent while at most this much is queued, which leaves room for them after a large one. */
 export const ANSWERS_SMALL_QUEUE_BYTES_MAX: number = ANSWERS_QUEUE_BYTES_MAX + 4 * MIB;
-/** After so many bytes of small ones a large one has its turn. */
+/** After this many bytes of small replies, a large one is sent. */
 export const ANSWERS_PASSED_BYTES_MAX: number = 16 * MIB;
-/** Of answers that wait, to all peers together; what is beyond it is asked for again. */
+/** The limit for the waiting replies to all peers together. Replies beyond it have to be requested again. */
 export const ANSWERS_HELD_BYTES_MAX: number = 128 * MIB;
 
 interface Held {
   readonly answer: Answer;
-  /** About what it takes here, and on the link. */
+  /** The approximate size in memory and on the link. */
   readonly bytes: number;
 }
 
-/** Answers to one node that wait, oldest first. */
+/** The replies that wait for one node, oldest first. */
 interface Waiting {
   readonly small: Held[];
   readonly large: Held[];
-  /** Bytes of small ones that left since the first of the large ones waits for its turn. */
+  /** The bytes of small replies that have overtaken the first large one. */
   passedBytes: number;
 }
 
 /**
- * Answers to commands that other nodes forwarded here. They may be megabytes of values, and Raft's messages use the same
- * links: so answers beyond a few megabytes wait here until those before them have left. Small ones pass large ones, or one
- * client that asks for much would delay everybody behind the same node; so many bytes of them, then a large one has its turn.
+ * Flow control for the replies to forwarded commands. Replies can be megabytes long and share their links with Raft
+ * messages, so beyond a few megabytes they wait here. Small replies overtake large ones, or one client with large reads
+ * would delay all clients of the same node. They do so only up to a limit, so that large ones are not starved.
  *
- * What would be too much to hold is told to be so in its turn, if it is a read: who wants it asks again, and does so when
- * its client can take it. Other answers are lost, as a link loses messages: a write that is asked for again in its
- * session is answered from there. Values are held as the replies they are part of, and copied when they leave.
+ * If too much is waiting, a read is told to try again, and its sender does so when its client can take the reply. Any
+ * other reply is dropped like a lost message: the write is sent again and answered from its session. Waiting replies
+ * refer to their values, which are copied only when they are sent.
  */
 export class AnswersOut {
-  /** Since the start. */
+  /** Counters since the start of the process. */
   dropped = 0;
   postponed = 0;
   readonly #links: PeerLinks;
@@ -57,7 +60,7 @@ export class AnswersOut {
     return this.#heldBytes;
   }
 
-  /** `repeatable`: the command can be executed again. */
+  /** `repeatable` says that the command may be run again. */
   send(to: NodeId, answer: Answer, repeatable: boolean): void {
     const bytes = answer.reply === undefined ? 0 : replyBytes(answer.reply);
     const held: Held = { answer, bytes };
@@ -70,7 +73,10 @@ export class AnswersOut {
     }
   }
 
-  /** At the end of each pass, after the links were flushed: sends what they have room for now. */
+  /**
+   * Sends the replies that the links have room for now. It is called at the end of each iteration, after the links were
+   * flushed.
+   */
   pump(): void {
     if (this.#waiting.size === 0) return;
     for (const [to, waiting] of this.#waiting) {
@@ -80,7 +86,7 @@ export class AnswersOut {
     this.#links.flush();
   }
 
-  /** What was asked over it is asked again elsewhere. */
+  /** Drops the waiting replies. The other node sends its requests again. */
   onLinkDown(node: NodeId): void {
     const waiting = this.#waiting.get(node);
     if (waiting === undefined) return;
@@ -107,7 +113,7 @@ export class AnswersOut {
       this.#heldBytes += bytes;
       lane.push(held);
     } else if (repeatable) {
-      // Behind those that are held: told at once, it would be asked for again at once.
+      // This notice queues behind the waiting replies. If it were sent at once, the read would come back at once.
       this.postponed += 1;
       waiting.large.push({ answer: { id: held.answer.id, reply: undefined, tooLargeBytes: bytes }, bytes: 0 });
     } else {
@@ -135,7 +141,7 @@ export class AnswersOut {
   }
 }
 
-/** Whether an answer of so many bytes may leave before all that wait. */
+/** Whether a reply of this size may be sent before all that are waiting. */
 function mayPass({ small, large, passedBytes }: Waiting, bytes: number): boolean {
   if (small.length > 0 || bytes >= ANSWER_LARGE_BYTES_MIN) return false;
   return large.length === 0 || passedBytes < ANSWERS_PASSED_BYTES_MAX;

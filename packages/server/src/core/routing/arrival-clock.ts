@@ -1,6 +1,7 @@
 /**
- * When requests arrive. The clock is read once for all that come before a pass, or within one: reading it for each costs
- * more than finding the request's way. So a time may be too early, by what one turn of the event loop takes.
+ * The arrival time of requests. The clock is read once for all requests between two event-loop iterations, or within
+ * one, because reading it for each costs more than routing the request. A time can therefore be too early by the length
+ * of one iteration.
  */
 export class ArrivalClock {
   readonly #monotonicMs: () => number;
@@ -10,13 +11,13 @@ export class ArrivalClock {
     this.#monotonicMs = monotonicMs;
   }
 
-  /** Monotonic. */
+  /** A monotonic time. */
   nowMs(): number {
     this.#nowMs ??= this.#monotonicMs();
     return this.#nowMs;
   }
 
-  /** At the beginning and at the end of each pass: what comes from now on arrives later. */
+  /** The node calls this at the start and at the end of each iteration, so that later requests get a new time. */
   moveOn(): void {
     this.#nowMs = undefined;
   }

@@ -44,8 +44,8 @@ const NO_MEMBERS: ErrorReply = err("the change of members cannot be read; the no
 const NO_NODE: ErrorReply = err("the announcement names no node; the nodes' versions do not fit");
 
 /**
- * What a forwarded command runs as, or why it is not run. Checked again here although the sender did: an entry that
- * cannot be applied would stop every replica of the shard.
+ * Validates a forwarded command and returns its specification, or the error. The sender has validated it too, but an
+ * entry that cannot be applied would stop every replica of the shard.
  */
 export function admitForward(
   forward: Forward,
@@ -75,24 +75,30 @@ export function admitForward(
     return err(`the command is ${bytes} bytes long; at most ${COMMAND_BYTES_MAX} are allowed`);
   }
   const slot = admit(spec, args, shardOf);
-  // What has no keys runs in any slot of the shard.
+  // A command without keys may run in any slot of the shard.
   if (typeof slot === "number") {
     return covers(forward.slot, slot, shardOf) || keysOf(spec, args).length === 0 ? spec : WRONG_SLOT;
   }
   return slot.type === "error" ? slot : WRONG_SLOT;
 }
 
-/** What is said to have keys anywhere in the shard may have them in one slot, and begin with another of them: EXEC with those watched. */
+/**
+ * A command that is marked as having keys anywhere in the shard may have them all in one slot, and may list another key
+ * first. An EXEC with watched keys does that.
+ */
 const covers = (said: Slot, found: Slot, shardOf: ShardOf): boolean =>
   saysAnySlots(said) ? shardOf(hashSlotOf(said)) === shardOf(hashSlotOf(found)) : hashSlotOf(said) === found;
 
 const unknown = (opcode: number): ErrorReply =>
   err(`the shard's leader does not know command ${opcode}: it runs another version of sherd than this node`);
 
-/** `repeatable`: see `AnswersOut.send`. */
+/** For `repeatable`, see `AnswersOut.send`. */
 export type AnswerTo = (to: NodeId, answer: Answer, repeatable: boolean) => void;
 
-/** A command that another node forwarded here. Its answer goes back to that node; so does the command, if not led here. */
+/**
+ * A command that another node has forwarded. Its reply goes back to that node, and so does the command if this node
+ * does not lead.
+ */
 export class ForwardedRequest implements Request {
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
@@ -101,10 +107,12 @@ export class ForwardedRequest implements Request {
   readonly stale = false;
   readonly origin?: CommandOrigin;
   readonly group: GroupId;
-  /** Why the leader will not run it, if so. Only a leader says that: any other gives it back. */
+  /**
+   * The error with which a leader rejects the command, if any. A node that does not lead returns the command instead.
+   */
   readonly refusal: ErrorReply | undefined;
   readonly #id: number;
-  /** As the sender numbers them. */
+  /** The sender's number for the client. */
   readonly #client: number | undefined;
   readonly #from: NodeId;
   readonly #answer: AnswerTo;
@@ -130,7 +138,8 @@ export class ForwardedRequest implements Request {
   complete(reply: Reply): void {
     const answer = { id: this.#id, reply, late: this.#late };
     const scriptCalls = this.#traced ? scriptCallsOf(reply) : undefined;
-    // What runs in a session does so once: told that there is no room, its sender would take it for not having run.
+    // A command of a session is not repeatable: its sender would take a notice to try again as proof that it has not
+    // run.
     this.#answer(
       this.#from,
       scriptCalls === undefined ? answer : { ...answer, scriptCalls },
@@ -156,9 +165,9 @@ export class ForwardedRequest implements Request {
 }
 
 /**
- * Takes the place of a command of a session that the leader will not run. The session's numbering has no gaps, so
- * the error takes the command's sequence through the log: from then on no attempt at the command can take effect, which
- * is what a definite error promises. Should an earlier attempt have taken effect, the reply is the one it got.
+ * Replaces a command of a session that the leader rejects. A session's sequence numbers have no gaps, so the error goes
+ * through the log under the command's number. After that no attempt of the command can take effect, as a definite error
+ * promises. If an earlier attempt has taken effect, the reply is that attempt's.
  */
 export class Refusal implements Request {
   readonly spec: CommandSpec = REFUSE;
@@ -185,7 +194,7 @@ export class Refusal implements Request {
   }
 }
 
-/** Takes commands that other nodes forwarded here, and this node to itself. */
+/** Receives the commands that other nodes, or this node itself, have forwarded. */
 export class ForwardIn {
   readonly #clock: Pick<Env, "monotonicMs">;
   readonly #commandOf: (opcode: number) => CommandSpec | undefined;
@@ -206,7 +215,7 @@ export class ForwardIn {
     this.#shardOf = (slot) => map.shardOf(slot);
   }
 
-  /** The command as a request, which answers to the node that sent it. */
+  /** Turns the command into a request whose reply goes to the sender. */
   receive(from: NodeId, forward: Forward): ForwardedRequest {
     const admitted = admitForward(forward, this.#commandOf, this.#shardOf);
     const request = new ForwardedRequest(admitted, forward, from, this.#answer);

@@ -23,7 +23,7 @@ const NOT_TAKEN: Reply = {
   text: "The shard's leader could not take the write in time: it had no effect",
 };
 
-/** Error replies after which a write is sent again in its session, which knows what became of it. */
+/** After these errors a write is sent again in its session, which knows whether it has run. */
 const UNDECIDED: ReadonlySet<string | undefined> = new Set([
   SESSION_ERROR.unknown,
   SESSION_ERROR.gap,
@@ -32,38 +32,38 @@ const UNDECIDED: ReadonlySet<string | undefined> = new Set([
 ]);
 
 interface Write extends Rerouted {
-  /** 0: not yet numbered. */
+  /** It is 0 until the write is first sent. */
   sequence: number;
   /**
-   * Ids of the attempts that have no answer, youngest last. A slow leader answers an early one: it is as good as any,
-   * because the session makes them equal.
+   * The ids of the unanswered attempts, latest last. A slow leader may answer an early attempt, and the session makes
+   * that reply as good as any other.
    */
   attempts: readonly number[];
-  /** A leader had an attempt and does not know what became of it. */
+  /** A leader has received an attempt and does not know its outcome. */
   uncertain: boolean;
-  /** When it was last sent. */
+  /** When the write was last sent. */
   sentMs: number;
   answered: boolean;
 }
 
 const mayTakeEffect = (write: Write): boolean => write.uncertain || write.attempts.length > 0;
 
-/** One shard's writes: unanswered ones in order. */
+/** The unanswered writes to one shard, in order. */
 interface Stream {
   readonly group: GroupId;
   session: number;
-  /** Id of the request that opens the session, the same however often it is sent; 0: none. */
+  /** The id of the request that opens the session, or 0. All attempts use the same id. */
   openingId: number;
-  /** It was sent to `target`. */
+  /** That request has been sent to `target`. */
   opening: boolean;
   nextSequence: number;
   writes: Write[];
-  /** How many of `writes`, from the front, were sent to `target`. */
+  /** How many of the first `writes` have been sent to `target`. */
   sent: number;
   target: NodeId | undefined;
-  /** When something was last sent or answered, ... */
+  /** When a message was last sent or a reply received. */
   activeMs: number;
-  /** ... and when the youngest write that has its answer was sent. */
+  /** When the latest write that has been answered was sent. */
   answeredSentMs: number;
 }
 
@@ -71,18 +71,21 @@ type Waiting =
   | { readonly kind: "write"; readonly stream: Stream; readonly write: Write }
   | { readonly kind: "open"; readonly stream: Stream };
 
-/** Of arguments. A link drops what is beyond its queue; all of this fits, with its headers. */
+/**
+ * The limit for the arguments of all commands in flight. A link drops messages beyond its queue, and this much fits
+ * with all headers.
+ */
 const HELD_BYTES_MAX: number = PEER_QUEUE_BYTES_MAX / 2;
 const NO_SLOT = 0 as Slot;
 
 /**
- * Commands of this node's clients for shards that another node leads.
+ * Forwards the commands of this node's clients to the leaders on other nodes.
  *
- * Writes run in a session of this node with the shard (thesis 6.3): numbered, in order, each applied once however often
- * it is sent. So when the leader is lost with writes under way, all unanswered ones are simply sent again, in order, to
- * the next leader; the state machine answers those that had already taken effect from the session, and refuses those
- * that overtook a lost one (`gap`), so that order holds as well. Should this node itself become the leader, its own
- * replica takes them in the same way. Reads need none of this: `ForwardReads`.
+ * Writes run in this node's session with the shard (Raft thesis, section 6.3). They are numbered, and each is applied
+ * once and in order, however often it is sent. So when the leader is lost, all unanswered writes are simply sent again
+ * to the next leader. The state machine answers those that have already run from the session, and refuses those that
+ * have overtaken a lost one (`gap`). If this node becomes the leader itself, its own replica takes them in the same
+ * way. Reads need no session: see `ForwardReads`.
  */
 export class ForwardOut {
   readonly #site: ForwardSite;
@@ -92,27 +95,29 @@ export class ForwardOut {
   readonly #reads: ForwardReads;
   #held = 0;
   #heldBytes = 0;
-  /** Requests that were given here since the start of the process. */
+  /** The number of requests that have been forwarded since the start of the process. */
   taken = 0;
 
-  /** `requeue`: takes reads that have to be tried again, in their order. */
+  /** `requeue` receives the reads that have to be routed again, in their order. */
   constructor(site: ForwardSite, deliver: Deliver, requeue: Requeue) {
     this.#site = site;
     this.#deliver = deliver;
     this.#reads = new ForwardReads(site, deliver, requeue, (item, sign) => this.#hold(item, sign));
   }
 
-  /** No more should be given here before something is answered. */
+  /** The caller must forward nothing more until a reply has arrived. */
   get full(): boolean {
     return this.#held >= FORWARDS_INFLIGHT_MAX || this.#heldBytes >= HELD_BYTES_MAX;
   }
 
-  /** Requests that have no answer yet. */
+  /** The requests that have no reply yet. */
   get open(): number {
     return this.#held;
   }
 
-  /** While writes of the group run in this node's session, none may take another way and overtake them. */
+  /**
+   * While writes to the group are in flight in this node's session, no write may take another route and overtake them.
+   */
   busy(group: GroupId): boolean {
     return (this.#streams.get(group)?.writes.length ?? 0) > 0;
   }
@@ -149,12 +154,12 @@ export class ForwardOut {
     this.#onWritten(waiting.stream, waiting.write, answer);
   }
 
-  /** Once a pass. */
+  /** The node calls this once per event-loop iteration. */
   returnGivenBack(): void {
     this.#reads.returnGivenBack();
   }
 
-  /** The group's leader changed, or a link came or went. */
+  /** The group's leader has changed, or a link has gone up or down. */
   retarget(group: GroupId): void {
     this.#reads.retarget(group);
     const stream = this.#streams.get(group);
@@ -163,7 +168,7 @@ export class ForwardOut {
     this.#pump(stream);
   }
 
-  /** The link to a node is gone: its answers may never come. */
+  /** The link to a node is down, so its replies may never arrive. */
   onLinkDown(node: NodeId): void {
     for (const stream of this.#streams.values()) if (stream.target === node) this.#rewind(stream);
     this.#reads.onLinkDown(node);
@@ -173,12 +178,12 @@ export class ForwardOut {
     const now = this.#site.env.monotonicMs();
     for (const stream of this.#streams.values()) {
       this.#expire(stream, now);
-      // Sent again, they do no harm.
+      // Sending writes again is harmless, because the session deduplicates them.
       if (isLost(stream, now)) this.#rewind(stream);
       this.retarget(stream.group);
     }
     this.#reads.tick();
-    // A table in which all comes and goes is made anew now and then (docs/inside/speed.md).
+    // A Map with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
     this.#waiting = new Map(this.#waiting);
   }
 
@@ -187,7 +192,7 @@ export class ForwardOut {
     for (const arg of item.args) this.#heldBytes += sign * arg.length;
   }
 
-  // --- streams of writes
+  // --- Streams of writes
 
   #stream(group: GroupId): Stream {
     let stream = this.#streams.get(group);
@@ -209,7 +214,7 @@ export class ForwardOut {
     return stream;
   }
 
-  /** Sends what may be sent: a session first, then writes in order within the session's window. */
+  /** Opens the session if necessary, and sends the writes in order as far as the session's window allows. */
   #pump(stream: Stream): void {
     if (stream.sent >= stream.writes.length || stream.opening) return;
     if (stream.target === undefined) stream.target = this.#site.hints.reachableLeader(stream.group);
@@ -265,7 +270,7 @@ export class ForwardOut {
       stream.nextSequence = 1;
       this.#pump(stream);
     } else {
-      // Perhaps of a former leader that woke up: the one that was asked since may still open it.
+      // The refusal may come from a former leader. The node that has been asked since may still open the session.
       stream.target = undefined;
     }
   }
@@ -285,7 +290,7 @@ export class ForwardOut {
       mark("forward: outcome asked for again");
       write.uncertain = true;
     }
-    // Of an earlier attempt it is not the last word: a later one is under way.
+    // The failure of an earlier attempt decides nothing while a later one is in flight.
     if (!youngest) return;
     if (error !== SESSION_ERROR.unknown) return this.#rewind(stream);
     if (!mayTakeEffect(write)) this.#forgetFrom(stream, write);
@@ -303,7 +308,7 @@ export class ForwardOut {
     write.request.complete(reply);
   }
 
-  /** Unanswered writes are sent again, from the first, to whoever leads then. */
+  /** Makes all unanswered writes go out again, from the first, to the node that leads by then. */
   #rewind(stream: Stream): void {
     if (stream.sent > 0) mark("forward: unanswered writes sent again");
     stream.opening = false;
@@ -311,7 +316,9 @@ export class ForwardOut {
     stream.target = undefined;
   }
 
-  /** A session takes its writes in order: one that it is gone without having taken, and those behind it, never run in it. */
+  /**
+   * The session has gone without running this write. It runs writes in order, so the later ones have not run either.
+   */
   #forgetFrom(stream: Stream, first: Write): void {
     for (const write of stream.writes.slice(stream.writes.indexOf(first))) {
       for (const id of write.attempts) this.#waiting.delete(id);
@@ -320,7 +327,10 @@ export class ForwardOut {
     }
   }
 
-  /** The session is lost. Writes that may have run in it have an unknown outcome; the others begin in a new one. */
+  /**
+   * The session is lost. Writes that may have run in it fail as INDETERMINATE, and the others start again in a new
+   * session.
+   */
   #abandon(stream: Stream): void {
     mark("forward: session abandoned");
     const uncertain = stream.writes.filter((write) => !write.answered && mayTakeEffect(write));
@@ -332,7 +342,9 @@ export class ForwardOut {
     this.#pump(stream);
   }
 
-  /** The oldest write decides: those behind it can not be answered before it. */
+  /**
+   * Fails writes that have waited too long. The oldest write decides, because later ones cannot be answered before it.
+   */
   #expire(stream: Stream, now: number): void {
     const first = stream.writes.find((write) => !write.answered);
     if (first === undefined) return;
@@ -351,13 +363,13 @@ export class ForwardOut {
       write.answered = true;
       this.#hold(write, -1);
     }
-    // They leave the numbering, so the session can not go on.
+    // The failed writes leave gaps in the sequence numbers, so the session cannot continue.
     this.#abandon(stream);
     for (const write of expired) write.request.complete(leaderless ? NO_LEADER : NOT_TAKEN);
   }
 }
 
-/** Links lose messages: nothing is heard, or writes that were sent much later have their answers. */
+/** Whether a message seems lost: no reply has come at all, or writes that were sent much later have been answered. */
 function isLost({ sent, opening, writes, activeMs, answeredSentMs }: Stream, nowMs: number): boolean {
   const oldest = sent > 0 ? writes[0] : undefined;
   if (oldest === undefined && !opening) return false;

@@ -7,9 +7,9 @@ import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 import type { RoutingSite } from "./site.ts";
 
 export type ForwardSite = Pick<RoutingSite, "env" | "numbers" | "hints" | "upgrade">;
-/** Gives a command to a node, which may be this one. */
+/** Sends a command to a node, which may be this one. */
 export type Deliver = (to: NodeId, forward: Forward) => void;
-/** Takes requests that certainly had no effect, to find another way for them. */
+/** Returns requests that certainly had no effect to the router. */
 export type Requeue = (group: GroupId, items: readonly Rerouted[]) => void;
 
 const TIMED_OUT: Reply = errorReply("CLUSTERDOWN", "The read could not be confirmed in time");
@@ -17,29 +17,29 @@ const TIMED_OUT: Reply = errorReply("CLUSTERDOWN", "The read could not be confir
 interface Read extends Rerouted {
   readonly group: GroupId;
   readonly target: NodeId;
-  /** Ids of its attempts, in order. */
+  /** The ids of the read's attempts, in order. */
   attempts: readonly number[];
-  /** When it was last sent. */
+  /** When the read was last sent. */
   sentMs: number;
 }
 
-/** Reads of one group that are under way. */
+/** The reads of one group that are in flight. */
 interface GroupReads {
-  /** In the order in which they came. */
+  /** The reads in the order of their arrival. */
   open: Set<Read>;
-  /** When an answer last came, ... */
+  /** When the last reply arrived. */
   heardMs: number;
-  /** ... and when the youngest read that has one was sent. */
+  /** When the latest read that has been answered was sent. */
   answeredSentMs: number;
 }
 
 /**
- * Reads of this node's clients for shards that another node leads. A read has no effect, so when the leader changed or the
- * link broke its attempts are forgotten and it goes back to the router, in the order in which the reads came. When only its
- * answer does not come, the same leader is asked again, and either answer will do: both are of after the client asked.
+ * Forwards the reads of this node's clients to the leaders on other nodes. A read has no effect, so when the leader
+ * changes or the link breaks, the reads go back to the router in their original order. If only the reply is missing,
+ * the same leader is asked again. Either reply will do, because both were read after the client asked.
  *
- * So are writes that their clients number themselves: it does no harm to send them twice. But they may have had an effect, so they do not
- * go back: the client is told that the outcome is not known, and sends them again.
+ * Writes that their clients have numbered take the same path, because sending them twice does no harm. But they may
+ * have had an effect, so they never go back to the router: the client is told that the outcome is unknown, and retries.
  */
 export class ForwardReads {
   readonly #site: ForwardSite;
@@ -47,12 +47,12 @@ export class ForwardReads {
   readonly #returned: Requeue;
   readonly #hold: (item: Rerouted, sign: 1 | -1) => void;
   #byId: Map<number, Read> = new Map();
-  /** A leader that changes must not cost a walk over all reads. */
+  /** The reads by group, so that a change of one leader does not have to visit all reads. */
   #groups: Map<GroupId, GroupReads> = new Map();
-  /** In the order in which they came back. */
+  /** The reads that other nodes have returned, in that order. */
   #givenBack: Map<GroupId, Read[]> = new Map();
 
-  /** `hold`: counts what is under way. */
+  /** `hold` counts the requests in flight. */
   constructor(site: ForwardSite, deliver: Deliver, requeue: Requeue, hold: (item: Rerouted, sign: 1 | -1) => void) {
     this.#site = site;
     this.#deliver = deliver;
@@ -85,7 +85,7 @@ export class ForwardReads {
     this.#deliver(target, { id, group, opcode: spec.opcode, slot, origin, client: of, args, traced });
   }
 
-  /** False: no answer to a read that is waited for. */
+  /** Returns false if the reply is not for a read in flight. */
   onAnswer(answer: Answer): boolean {
     const read = this.#byId.get(answer.id);
     if (read === undefined) return false;
@@ -97,7 +97,7 @@ export class ForwardReads {
     }
     const { request } = read;
     if (answer.reply !== undefined) {
-      // Later reads of the client may have overtaken a later attempt, not the first.
+      // The client's later reads may have overtaken a repeated attempt, but not the first.
       if (answer.late === true || answer.id !== read.attempts[0]) request.retried?.();
       request.complete(answer.reply);
     } else if (answer.tooLargeBytes !== undefined && request.postpone !== undefined) {
@@ -108,7 +108,10 @@ export class ForwardReads {
     return true;
   }
 
-  /** Once a pass: those that came back since go to the router together, which may have thousands before them. */
+  /**
+   * Hands the returned reads to the router once per iteration. Doing it for each would be slow, because the router may
+   * hold thousands.
+   */
   returnGivenBack(): void {
     if (this.#givenBack.size === 0) return;
     const givenBack = this.#givenBack;
@@ -117,14 +120,17 @@ export class ForwardReads {
   }
 
   #giveBack(read: Read): void {
-    // An earlier attempt may have arrived elsewhere.
+    // An earlier attempt of this write may have taken effect.
     if (read.request.origin !== undefined && read.attempts.length > 1) return read.request.complete(INDETERMINATE);
     const reads = this.#givenBack.get(read.group);
     if (reads === undefined) this.#givenBack.set(read.group, [read]);
     else reads.push(read);
   }
 
-  /** What was sent to another node than the one that leads now: it might answer later than what is sent to the new one. */
+  /**
+   * Takes back the reads that were sent to a node that no longer leads. Its replies might be later than those of the
+   * new leader.
+   */
   retarget(group: GroupId): void {
     const reads = this.#groups.get(group);
     if (reads === undefined) return;
@@ -138,7 +144,7 @@ export class ForwardReads {
 
   tick(): void {
     const now = this.#site.env.monotonicMs();
-    // Tables in which all comes and goes are made anew now and then (docs/inside/speed.md).
+    // Maps with constant insertions and deletions are rebuilt now and then (docs/inside/speed.md).
     this.#byId = new Map(this.#byId);
     this.#groups = new Map(this.#groups);
     for (const [group, reads] of this.#groups) {
@@ -165,7 +171,8 @@ export class ForwardReads {
     for (const read of open) {
       if (!which(read)) continue;
       this.#take(read);
-      // A write may have taken effect, and only its client sends it again: from the router it could be refused as not done.
+      // A write may have taken effect, so only its client may retry it. The router might reject it with an error that
+      // says it had none.
       if (read.request.origin === undefined) taken.push(read);
       else read.request.complete(INDETERMINATE);
     }
@@ -182,8 +189,8 @@ export class ForwardReads {
 }
 
 /**
- * Links lose messages: nothing is heard, or reads that were sent much later have their answers. It may as well be that its
- * turn has not come; then the answer to the first attempt is the one that counts.
+ * Whether the read's message seems lost: no reply has come at all, or reads that were sent much later have been
+ * answered. The read may also just be waiting at the leader. Then the reply to the first attempt counts.
  */
 function isLost(read: Read, { heardMs, answeredSentMs }: GroupReads, nowMs: number): boolean {
   const silentMs = nowMs - Math.max(read.sentMs, heardMs);

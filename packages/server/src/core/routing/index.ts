@@ -1,11 +1,12 @@
 /**
- * routing: the way of each request to the replica that runs it, here or at another node, and of its answer back.
+ * Routes each request to the replica that runs it, on this node or another, and brings the reply back.
  *
  * Invariants
- * - Writes that came in order to a shard take effect in order, whichever ways they take.
- * - A forwarded write takes effect once (`forward-out.ts`); an error that invites a retry means that nothing happened.
- * - What waits for a way is bounded, and told so when it has waited too long.
+ * - Writes that arrive in order for a shard take effect in that order, whichever routes they take.
+ * - A forwarded write takes effect once (`forward-out.ts`). An error that invites a retry means that the write had no
+ *   effect.
+ * - The requests that wait for a route are limited in number and size, and they fail when they have waited too long.
  *
- * It does not: know who leads (`leadership/`), or run anything (`replica/`).
+ * This folder does not track leaders (`leadership/` does) or run commands (`replica/` does).
  */
 export { type RequestCounts, Requests } from "./requests.ts";

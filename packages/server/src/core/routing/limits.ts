@@ -1,12 +1,12 @@
-/** Limits that several files here share. Sizes in bytes, times in milliseconds unless the name says otherwise. */
+/** Limits that several files of this folder share. Times are in milliseconds. */
 
 /**
- * Forwarded commands of a shard of which none was answered for so long are sent again, writes in their session. A message
- * may be lost.
+ * If no forwarded command of a shard has been answered for this long, all are sent again, because a message may have
+ * been lost.
  */
 export const FORWARD_RETRY_MS = 2_000;
 /**
- * So is a single one, when another that was sent so much later has its answer. Longer, because large answers wait for each other and
- * are passed by small ones.
+ * A single command is sent again when one that was sent this much later has been answered. This time is longer because
+ * large replies queue behind each other and are overtaken by small ones.
  */
 export const FORWARD_OVERTAKEN_MS = 5_000;

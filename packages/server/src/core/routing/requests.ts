@@ -23,8 +23,8 @@ export interface RequestCounts {
 }
 
 /**
- * The ways of requests through the node: from clients and other nodes to the replicas here, to other nodes, and back.
- * Ties together the router, what this node forwards, and what is forwarded to it (perhaps by itself).
+ * The entry point of routing. It connects the router, the commands that this node forwards, and the commands that are
+ * forwarded to it. A node may also forward to itself.
  */
 export class Requests {
   readonly #site: RoutingSite;
@@ -33,7 +33,10 @@ export class Requests {
   readonly #out: ForwardOut;
   readonly #in: ForwardIn;
   readonly #answers: AnswersOut;
-  /** Answers of this node to itself: given in the next pass, never inside the call that asked. */
+  /**
+   * This node's replies to itself. They are delivered in the next iteration, never inside the call that sent the
+   * request.
+   */
   #selfAnswers: Answer[] = [];
   /** When the latest traced request will have been answered. Undefined once that time has passed. */
   #tracingUntilMs: number | undefined;
@@ -57,12 +60,12 @@ export class Requests {
     );
   }
 
-  /** Requests that wait for a way. */
+  /** The requests that wait for a route. */
   get waiting(): number {
     return this.#router.waiting;
   }
 
-  /** Requests that were forwarded and have no answer yet. */
+  /** The requests that have been forwarded and have no reply yet. */
   get forwarded(): number {
     return this.#out.open;
   }
@@ -97,13 +100,13 @@ export class Requests {
     if (items.length > 0) this.#router.requeue(group, items);
   }
 
-  /** The group's leader changed, or a link came or went. */
+  /** Routes the group's waiting requests again, because its leader has changed or a link has gone up or down. */
   retry(group: GroupId): void {
     this.#out.retarget(group);
     this.#router.drain(group);
   }
 
-  /** What waited for writes of the group to be settled need not wait any more. */
+  /** The group's writes that were in doubt have been resolved, so later ones may proceed. */
   settled(group: GroupId): void {
     this.#router.drain(group);
   }
@@ -124,7 +127,10 @@ export class Requests {
     this.#out.onLinkDown(node);
   }
 
-  /** Once a pass, before the replicas have their turn: what came back from other nodes, and answers to itself. */
+  /**
+   * Handles the requests that other nodes have returned, and this node's replies to itself. The node calls it once per
+   * iteration, before the replicas run.
+   */
   takeBack(): void {
     this.#arrivals.moveOn();
     const answers = this.#selfAnswers;
@@ -133,7 +139,7 @@ export class Requests {
     this.#out.returnGivenBack();
   }
 
-  /** At the end of each pass, after the links were flushed. */
+  /** The node calls this at the end of each iteration, after it has flushed the links. */
   pumpAnswers(): void {
     this.#arrivals.moveOn();
     this.#answers.pump();

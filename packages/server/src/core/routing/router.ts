@@ -21,36 +21,45 @@ const NO_LEADER: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard 
 const NO_ROOM: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
 const TOO_MANY: Reply = { type: "error", kind: "CLUSTERDOWN", text: "Too many requests wait for the shard" };
 
-/** As long as nothing is known to stand in the way of the newest level. */
+/** The reason that is given if nothing is known to prevent the upgrade. */
 const NOT_YET = "the newest level is not in force yet";
 
-/** What this node is to a shard. `lost`: its only replica is here and does not serve. */
+/**
+ * This node's relation to a shard. `unsettled`: it has led, and some of its proposals are in doubt. `lost`: the shard's
+ * only replica is here and does not serve.
+ */
 type Standing = "leads" | "unsettled" | "follows" | "lost" | "absent";
 
 /**
- * What matters of a request for its way. `given`: another node forwarded it, or this one to itself. `stale`: a read of the
- * state as it is anywhere. `behind`: a write whose client has others in this node's session with the shard. `free`: its order
- * is not the node's concern.
+ * The kinds of requests that are routed differently:
+ * - `given`: forwarded by another node, or by this node to itself.
+ * - `stale`: a read that any replica may serve.
+ * - `write`: a write whose order the node has to keep.
+ * - `behind`: such a write while earlier ones are in flight in this node's session with the shard.
+ * - `free`: a request whose order the node does not have to keep.
  */
 type Kind = "given" | "stale" | "write" | "behind" | "free";
 
-/** `away`: to the leader's node, by MOVED or forwarded. `join`: into the session, whoever leads. */
+/**
+ * `away` goes to the leader's node, by MOVED or by forwarding. `join` goes into this node's session, whichever node
+ * leads. `back` returns the request to the node that forwarded it.
+ */
 type Way = "here" | "stale" | "away" | "join" | "back" | "lost" | "wait";
 
 const WAYS: Readonly<Record<Kind, Readonly<Record<Standing, Way>>>> = {
   given: { leads: "here", unsettled: "back", follows: "back", lost: "back", absent: "back" },
   stale: { leads: "here", unsettled: "stale", follows: "stale", lost: "lost", absent: "away" },
-  // What was proposed here may have to be sent again, and goes first.
+  // Writes that were proposed here may have to be sent again, and must go first.
   write: { leads: "here", unsettled: "wait", follows: "away", lost: "lost", absent: "away" },
-  // What was forwarded is answered first; then writes take the direct way again.
+  // The forwarded writes must be answered before later ones go directly to the local leader.
   behind: { leads: "wait", unsettled: "join", follows: "join", lost: "join", absent: "join" },
   free: { leads: "here", unsettled: "away", follows: "away", lost: "lost", absent: "away" },
 };
 
 /**
- * Finds the way of each request: to the replica here if it leads, to the leader's node, or back to a client that wants
- * redirections. What has no way yet waits in order; what waits is answered CLUSTERDOWN after LEADERLESS_HOLD_MS, which is
- * true: it certainly had no effect.
+ * Routes each request: to the local replica if it leads, to the leader's node, or back to a client that wants
+ * redirections. Requests without a route wait in order. After LEADERLESS_HOLD_MS they fail with CLUSTERDOWN, which
+ * promises that they had no effect.
  */
 export class Router {
   readonly #site: RoutingSite;
@@ -85,14 +94,14 @@ export class Router {
   }
 
   /**
-   * What this node forwarded to itself, because by now it leads. It keeps its order by its session, and must not queue
-   * behind requests that may be waiting for its answer.
+   * Routes a write that this node has forwarded to itself because it has become the leader. Its session keeps its
+   * order. It must not queue behind other requests, because those may be waiting for its reply.
    */
   routeOwn(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     if (!this.#dispatch(group, request, args, this.#arrivals.nowMs())) request.giveBack?.();
   }
 
-  /** Requests that had no effect where they were, before all that wait. */
+  /** Queues requests that have had no effect ahead of all waiting ones. */
   requeue(group: GroupId, items: readonly Rerouted[]): void {
     const again: Rerouted[] = [];
     for (const item of items) {
@@ -109,7 +118,7 @@ export class Router {
     this.#push(group, again.concat(queue));
   }
 
-  /** Something changed for the group (leader, link, room): tries again, in order. */
+  /** Tries the group's waiting requests again in order, because its leader, a link or its capacity has changed. */
   drain(group: GroupId): void {
     const queue = this.#queues.get(group);
     if (queue === undefined) return;
@@ -159,7 +168,7 @@ export class Router {
     for (const arg of item.args) this.#waitingBytes += sign * arg.length;
   }
 
-  /** False: no way now. */
+  /** Returns false if the request has no route at present. */
   #dispatch(group: GroupId, request: Request, args: readonly Uint8Array[], bornMs: number): boolean {
     const replica = this.#site.replicas.get(group);
     const standing = this.#standing(replica);
@@ -200,7 +209,7 @@ export class Router {
   #kind(group: GroupId, request: Request): Kind {
     if (request.giveBack !== undefined) return "given";
     if (!request.spec.flags.includes("write")) return request.stale ? "stale" : "free";
-    // Who is redirected, or has a session of its own, sends one command after the other where order matters.
+    // A client that follows redirections, or has its own session, keeps the order itself where it matters.
     if (request.redirect || request.origin !== undefined) return "free";
     if (!this.#out.busy(group)) return "write";
     mark("router: write stays in the session");
@@ -221,7 +230,7 @@ export class Router {
     return true;
   }
 
-  /** To the leader's node, if it is known and can be reached. */
+  /** Sends the request to the leader's node. Returns false if that node is unknown or unreachable. */
   #leave(group: GroupId, request: Request, args: readonly Uint8Array[], bornMs: number): boolean {
     const { hints, map, self } = this.#site;
     const node = hints.reachableLeader(group);
@@ -233,8 +242,8 @@ export class Router {
     if (this.#out.full) return false;
     // How a client's session is encoded depends on the leader's version.
     if (request.origin !== undefined && this.#site.upgrade.levelOf(node) === undefined) return false;
-    // The group of the cluster map has no sessions: what it takes is harmless when it is repeated.
-    // Nor does it matter how often a client's write is sent that has a session of its own.
+    // Two kinds of writes need no session of this node, because repeating them is harmless: those of the meta group,
+    // and those with a client's own session.
     const once = group === META_GROUP || request.origin !== undefined;
     if (!once && request.spec.flags.includes("write")) this.#out.write(group, request, args, bornMs);
     else this.#out.read(group, node, request, args, bornMs);
@@ -245,7 +254,9 @@ export class Router {
 const lostReply = ({ stopped, damage }: Replica): ErrorReply =>
   errorReply("CLUSTERDOWN", `The shard's only replica does not serve. ${(stopped ?? damage)?.message ?? ""}`);
 
-/** The entry could not be read by all that may have a replica of the shard. What is only read stands in no entry. */
+/**
+ * Some replica of the shard might be unable to decode the write. Reads are never too new, because they are not logged.
+ */
 const isTooNew = ({ machine }: Replica, { spec, slot }: Request, args: readonly Uint8Array[]): boolean =>
   machine.level < LEVEL_NEWEST && spec.flags.includes("write") && levelOf(spec, slot, args) > machine.level;
 
@@ -255,7 +266,7 @@ const mayNotKnowLevel = ({ machine, term }: Replica, { origin }: Request): boole
 
 const tooNew = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
 
-/** Why this node, leading the shard, will not run the command; undefined: it will. */
+/** Why this node, as the shard's leader, rejects the command. Returns undefined if it does not. */
 function refusalOf(replica: Replica, request: Request, { hints, name }: RoutingSite): ErrorReply | undefined {
   if (request instanceof ForwardedRequest && request.refusal !== undefined) return request.refusal;
   if (!hints.fitness.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
@@ -270,7 +281,7 @@ function refuse(request: Request, reply: Reply): void {
   else request.complete(reply);
 }
 
-/** Nothing is numbered without a session: the error may be told at once. */
+/** A request without a session has no sequence number to consume, so its error is sent at once. */
 function refuseAsLeader(replica: Replica, request: Request, error: ErrorReply): void {
   if (request.origin === undefined) return request.complete(error);
   const refusal = new Refusal(request, request.origin, error);

@@ -4,10 +4,10 @@ import type { Env, PeerLinks } from "../env/index.ts";
 import type { LeaderHints } from "../leadership/index.ts";
 import type { Replica } from "../replica/index.ts";
 
-/** The node that requests find their way from: what it has, and what it knows of the others. */
+/** What routing needs of its node. */
 export interface RoutingSite {
   readonly self: NodeId;
-  /** As people know the node. */
+  /** The node's name, for error messages. */
   readonly name: string;
   readonly env: Pick<Env, "monotonicMs" | "requestPass">;
   readonly links: PeerLinks;
@@ -20,6 +20,6 @@ export interface RoutingSite {
     /** A level that the node is known to understand. Returns undefined until the node has said which version it runs. */
     levelOf(node: NodeId): Level | undefined;
   };
-  /** Each is given once. */
+  /** Request ids. None is given out twice. */
   readonly numbers: { next(): number };
 }

@@ -4,7 +4,7 @@ import type { Env, PeerLinks } from "../env/index.ts";
 import { encodeLevel, InternalRequest, RAISE_LEVEL } from "../machine/index.ts";
 import type { Replica } from "../replica/index.ts";
 
-/** What this node knows by itself, and what it reaches others by. */
+/** The parts of the node that `Upgrade` depends on. */
 export interface Surroundings {
   readonly self: NodeId;
   readonly links: Pick<PeerLinks, "isUp">;
@@ -13,30 +13,32 @@ export interface Surroundings {
   readonly env: Pick<Env, "random32" | "monotonicMs">;
 }
 
-/** A node that has been missed for so long is away; before, it may only be starting. */
+/** A node that has been unreachable for this long counts as down. Before that, it may only be starting. */
 const AWAY_MS = 3_000;
 
 /**
- * Raises the levels of the groups, when no version is left in the cluster that would not understand.
+ * Raises the format levels of the groups once every node in the cluster supports the new level.
  *
- * 1. Every node marks its directory, so that an older version refuses it. A new directory is marked from the start; an older
- *    one when the operator finishes the upgrade: the node that is told so marks its own, and every node that hears of it does
- *    the same. So the operator's word outlives any node, and any start.
- * 2. Who leads a group, and knows that all directories are marked, raises its level by an entry. Where a level is in force in
- *    one group all directories were marked, so the others follow without asking again.
+ * 1. Every node marks its data directory, so that older versions refuse to open it. A new directory is marked when it
+ *    is created. An existing one is marked when the operator finishes the upgrade: the node that receives the command
+ *    marks its directory, and so does every node that learns of that mark. The decision therefore survives any node
+ *    failure or restart.
  *
- * Nodes that were declared dead do not count while they are away. One that comes back with an older version is refused by
- * every other (`peer/levels.ts`); with this one, it marks its directory before anything else reaches it.
+ * 2. A leader that knows that all directories are marked raises its group's level with a log entry. A level in effect
+ *    in one group proves that all directories were marked, so the other groups follow without another check.
+ *
+ * Nodes that were declared dead are ignored while they are down. If one returns with an older version, all peers refuse
+ * it (`peer/levels.ts`). If it returns with this version, it marks its directory before it receives any message.
  */
 export class Upgrade {
   readonly #at: Surroundings;
   readonly #directory: DirectoryLevels;
-  /** What each node said last. Undefined: it runs, and knows of no levels. */
+  /** The levels that each node last reported. The value is undefined for a running node that predates format levels. */
   readonly #said: Map<NodeId, NodeLevels | undefined> = new Map();
-  /** Replicas that have proposed a raise and do not know yet what became of it. */
+  /** Replicas that have proposed a higher level and do not know the outcome yet. */
   readonly #proposed: Set<Replica> = new Set();
   readonly #startedMs: number;
-  /** Since when each node has been missed that was there before. */
+  /** When the link to each previously connected node last went down. */
   readonly #missedMs: Map<NodeId, number> = new Map();
 
   constructor(at: Surroundings, directory: DirectoryLevels) {
@@ -45,7 +47,7 @@ export class Upgrade {
     this.#startedMs = at.env.monotonicMs();
   }
 
-  /** What this node tells the others. */
+  /** The levels that this node reports to its peers. */
   get levels(): NodeLevels {
     const { newest, marks } = this.#directory;
     return { newest, ...marks, inForce: this.#inForce() };
@@ -57,7 +59,7 @@ export class Upgrade {
     return level;
   }
 
-  /** A level that the node is known to understand. Returns undefined until the node has said which version it runs. */
+  /** Returns a level that the node is known to support, or undefined until the node has reported its version. */
   levelOf(node: NodeId): Level | undefined {
     if (this.#said.has(node)) return this.#said.get(node)?.newest ?? LEVEL_FIRST;
     const { newest, marks } = this.#directory;
@@ -70,7 +72,10 @@ export class Upgrade {
     if (levels !== undefined) this.#directory.raise(levels.least, levels.without);
   }
 
-  /** It may come back with another version. What its directory is marked with stays. */
+  /**
+   * Forgets the node's report, because it may return with another version, unless its directory is marked with the
+   * newest level.
+   */
   linkDown(node: NodeId): void {
     this.#missedMs.set(node, this.#at.env.monotonicMs());
     const said = this.#said.get(node);
@@ -78,8 +83,8 @@ export class Upgrade {
   }
 
   /**
-   * The operator's word that no node goes back to an older version. `without`: names of nodes that will never come back.
-   * Returns why it cannot be, or undefined: it goes on by itself from here.
+   * Finishes the upgrade, after which no node can be downgraded. `without` names nodes that will never return. Returns
+   * the reason if the upgrade cannot be finished, or undefined if it now completes on its own.
    */
   finish(without: readonly string[], leaders: { leaderOf(group: GroupId): unknown }): string | undefined {
     const { self } = this.#at;
@@ -87,7 +92,7 @@ export class Upgrade {
     const dead = [...nodes.values()].filter(({ name }) => without.includes(name));
     const stranger = without.find((name) => !dead.some((node) => node.name === name));
     if (stranger !== undefined) return `no node of the cluster is called ${stranger}`;
-    // From there it goes on by itself, whoever is away.
+    // Once the level is in effect in one group, the upgrade completes on its own, even if nodes are down.
     if (this.#inForce() >= this.#directory.newest) return undefined;
     const alive = dead.find(({ id }) => id === self || this.#at.links.isUp(id));
     if (alive !== undefined) return `${alive.name} runs, so it is not dead: leave out --without ${alive.name}`;
@@ -105,7 +110,7 @@ export class Upgrade {
     return undefined;
   }
 
-  /** Why the upgrade cannot be finished yet, as far as this node is the reason. */
+  /** Returns the reason why the given node prevents finishing the upgrade, if it does. */
   #problemOf({ id, name }: NodeInfo): string | undefined {
     if (!this.#at.links.isUp(id)) {
       if (this.#isDeclaredDead(id, this.#directory.newest)) return undefined;
@@ -118,8 +123,8 @@ export class Upgrade {
   }
 
   /**
-   * Why `level` will not come into force without the operator, and what the operator has to do. Returns undefined if the level
-   * is about to be raised, as in a new cluster.
+   * Returns why `level` cannot take effect without the operator, and what the operator must do. Returns undefined if
+   * the level is about to be raised, as in a new cluster.
    */
   obstacleTo(level: Level): string | undefined {
     const others = [...this.#at.map.current.nodes.values()].filter(({ id }) => id !== this.#at.self);
@@ -138,7 +143,7 @@ export class Upgrade {
     return "the cluster's upgrade is not finished: run `sherd cluster upgrade --finish`";
   }
 
-  /** The node is down, and the version that it will come back with is unknown. */
+  /** True if the node is down and the version that it will return with is unknown. */
   #isAway(node: NodeId): boolean {
     if (this.#at.links.isUp(node) || this.#said.has(node)) return false;
     return this.#at.env.monotonicMs() - (this.#missedMs.get(node) ?? this.#startedMs) >= AWAY_MS;
@@ -150,11 +155,11 @@ export class Upgrade {
     return least >= level && without.includes(node);
   }
 
-  /** Raises what is led here, when it is time. */
+  /** Raises the level of the groups that this node leads, once all nodes are ready. */
   tick(): void {
     const directory = this.#directory;
     const inForce = this.#inForce();
-    // A directory that began with the level is told so by its groups.
+    // A directory that was created at this level learns from its groups that the level is in effect.
     if (inForce > directory.marks.least) directory.raise(inForce, []);
     let agreed: Level | undefined;
     for (const replica of this.#at.replicas.values()) {
@@ -164,7 +169,7 @@ export class Upgrade {
     }
   }
 
-  /** The level that all directories are marked with, or that was once in force somewhere. */
+  /** Returns the highest level that all directories are marked with, or that has taken effect in some group. */
   #agreed(): Level {
     const { self } = this.#at;
     const { newest, marks } = this.#directory;
@@ -179,7 +184,9 @@ export class Upgrade {
     return Math.min(newest, Math.max(marked, inForce));
   }
 
-  /** By which the shard will hash members of hashes and sets, from this level on. */
+  /**
+   * Generates the seeds with which the shard hashes the fields of hashes and the members of sets from this level on.
+   */
   #hashSeeds(): Uint8Array {
     const out = new ByteWriter(8);
     out.u32(this.#at.env.random32());

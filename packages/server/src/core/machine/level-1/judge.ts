@@ -26,8 +26,9 @@ export class FirstLevelJudge {
   }
 
   /**
-   * Afterwards `context.missing` lists the entry's rows that are not in memory. Throws if the entry cannot be decoded,
-   * before any of it has an effect.
+   * Afterwards `context.missing` lists the entry's rows that are not in memory. This also throws for anything in the
+   * entry that cannot be decoded: level 1 stores no position within an entry, so an entry must not begin unless it can
+   * be completed. `where` names the entry in that error.
    */
   look(data: Uint8Array, where: string, specOf: (opcode: number) => CommandSpec): void {
     const scout = this.#scout;
