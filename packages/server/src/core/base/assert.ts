@@ -1,14 +1,17 @@
-/** A promise of the code to itself was broken. The process must end: running on could lose or invent data. */
+/**
+ * Thrown when an internal invariant does not hold. The process must exit, because continuing could lose or corrupt
+ * data.
+ */
 export class InvariantViolation extends Error {
   override readonly name = "InvariantViolation";
 }
 
-/** Assertions stay on in production. `message` says what must hold, not what went wrong. */
+/** Assertions stay enabled in production. `message` states the condition that must hold, not the failure. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new InvariantViolation(`invariant violated: ${message}`);
 }
 
-/** Marks a branch that the types exclude. */
+/** Marks a branch that the type system rules out. */
 export function unreachable(value: never): never {
   throw new InvariantViolation(`unreachable: ${JSON.stringify(value)}`);
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { BatchSize } from "./batch-size.ts";
 
-test("a batch's size follows the time that the last one took, within its limits", () => {
+test("the batch size adapts to the duration of the previous batch, within its limits", () => {
   const batch = new BatchSize(10, 35, 5, 20);
   const after = (ms: number, filled = true): number => {
     batch.took(ms, filled);

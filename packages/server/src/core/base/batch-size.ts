@@ -1,7 +1,6 @@
 /**
- * How much a task in the background does at a time: the size follows the time that the last batch took, because that is
- * how long others wait behind it. So a busy or slow machine is given small batches, and one with nothing else to do large
- * ones.
+ * An adaptive batch size for background tasks. Foreground work has to wait for a running batch, so the size follows the
+ * duration of the previous batch: a busy or slow host gets small batches, and an idle host gets large ones.
  */
 export class BatchSize {
   readonly #min: number;
@@ -10,7 +9,9 @@ export class BatchSize {
   readonly #longMs: number;
   #size: number;
 
-  /** Twice as much after a batch that took less than `shortMs`, half after one of more than `longMs`. */
+  /**
+   * The size doubles after a batch that took less than `shortMs`, and halves after one that took more than `longMs`.
+   */
   constructor(min: number, max: number, shortMs: number, longMs: number) {
     this.#min = min;
     this.#max = max;
@@ -23,7 +24,10 @@ export class BatchSize {
     return this.#size;
   }
 
-  /** A batch is over; one that was not filled says nothing about larger ones. */
+  /**
+   * Records the duration of a batch. A batch that was not `filled` says nothing about larger ones, so it cannot raise
+   * the size.
+   */
   took(ms: number, filled: boolean): void {
     if (ms > this.#longMs) this.#size = Math.max(this.#min, this.#size >> 1);
     else if (ms < this.#shortMs && filled) this.#size = Math.min(this.#max, this.#size << 1);

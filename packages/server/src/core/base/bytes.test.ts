@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteReader, ByteWriter, ShortInput } from "./index.ts";
 
-test("safe integers come back from eight bytes", () => {
+test("safe integers round-trip as u64", () => {
   fc.assert(
     fc.property(fc.nat({ max: Number.MAX_SAFE_INTEGER }), (value) => {
       const out = new ByteWriter(8);
@@ -12,7 +12,7 @@ test("safe integers come back from eight bytes", () => {
   );
 });
 
-test("a number that no writer writes is outside input like one that ends early, not a broken invariant", () => {
+test("a u64 that is not a safe integer throws ShortInput, not InvariantViolation", () => {
   expect(() => new ByteReader(new Uint8Array(8).fill(0xff)).u64()).toThrow(ShortInput);
   expect(() => new ByteReader(new Uint8Array(7)).u64()).toThrow(ShortInput);
 });

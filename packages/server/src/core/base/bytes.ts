@@ -6,7 +6,7 @@ export function bytesEqual(left: Uint8Array, right: Uint8Array): boolean {
   return left.length === right.length && compareBytes(left, right) === 0;
 }
 
-/** Order of unsigned bytes, a prefix before what it begins: the order of every engine. */
+/** Compares lexicographically by unsigned bytes, with a prefix sorting first. Every storage engine uses this order. */
 export function compareBytes(left: Uint8Array, right: Uint8Array): number {
   const shared = Math.min(left.length, right.length);
   for (let i = 0; i < shared; i += 1) {
@@ -28,10 +28,10 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return out;
 }
 
-/** From so many bytes on a view and a call copy faster than a loop. */
+/** From this length on, `subarray` and `set` copy faster than a loop. */
 const CALL_BYTES_MIN = 32;
 
-/** Copies a part of `source`. For all of it `set` is the fastest, however few bytes it has. */
+/** Copies a range of `source`. To copy all of `source`, call `set` instead, which is faster at any length. */
 export function copyPart(target: Uint8Array, at: number, source: Uint8Array, from: number, to: number): void {
   if (to - from >= CALL_BYTES_MIN) target.set(source.subarray(from, to), at);
   else for (let i = from, next = at; i < to; i += 1, next += 1) target[next] = source[i] as number;
@@ -39,7 +39,7 @@ export function copyPart(target: Uint8Array, at: number, source: Uint8Array, fro
 
 const TWO_32 = 0x1_0000_0000;
 
-/** Little-endian integers where they stand. */
+/** Reads a little-endian integer at an offset, as do `u32At` and `u64At`. */
 export const u16At = (bytes: Uint8Array, at: number): number =>
   (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
 
@@ -50,7 +50,7 @@ export const u32At = (bytes: Uint8Array, at: number): number =>
     ((bytes[at + 3] as number) << 24)) >>>
   0;
 
-/** Big-endian, so that words sort as their bytes do. */
+/** Writes a 32-bit integer in big-endian order, so that numeric order and byte order agree. */
 export function putWord(bytes: Uint8Array, at: number, word: number): void {
   bytes[at] = word >>> 24;
   bytes[at + 1] = word >>> 16;
@@ -60,17 +60,17 @@ export function putWord(bytes: Uint8Array, at: number, word: number): void {
 
 export function u64At(bytes: Uint8Array, at: number): number {
   const high = u32At(bytes, at + 4);
-  // Without the product V8 keeps a small number as an integer.
+  // Skipping the multiplication lets V8 keep a small number as an integer instead of a double.
   return high === 0 ? u32At(bytes, at) : high * TWO_32 + u32At(bytes, at);
 }
 
 /**
- * Appends little-endian fields to one growing buffer. Reused from pass to pass: `view()` is valid until the next
- * write or `reset()`; whoever keeps bytes beyond that takes `copy()`.
+ * Appends little-endian fields to a growable buffer. Writers are usually reused, so the result of `view()` is valid
+ * only until the next write or `reset()`. A caller that needs the bytes for longer must use `copy()`.
  */
 export class ByteWriter {
   #bytes: Uint8Array<ArrayBuffer>;
-  /** Of `#bytes`. An array looks for its own outside of JavaScript each time. */
+  /** Caches `#bytes.buffer`, because that getter calls into native code each time. */
   #buffer: ArrayBuffer;
   #view: DataView;
   #length = 0;
@@ -89,13 +89,13 @@ export class ByteWriter {
     this.#length = 0;
   }
 
-  /** Takes back what was written behind this length. */
+  /** Discards everything that was written after the first `length` bytes. */
   rewind(length: number): void {
-    assert(length <= this.#length, "only what was written can be taken back");
+    assert(length <= this.#length, "a writer is not rewound past its end");
     this.#length = length;
   }
 
-  /** Makes room for `count` more bytes and returns where they begin; the caller fills them through `raw`. */
+  /** Reserves `count` more bytes and returns their offset. The caller fills them through `raw`. */
   skip(count: number): number {
     const at = this.#length;
     const needed = at + count;
@@ -104,7 +104,7 @@ export class ByteWriter {
     return at;
   }
 
-  /** The backing bytes. Detached from this writer by its next growth. */
+  /** The backing array. The writer replaces it when the buffer grows, so the caller must not keep it across writes. */
   get raw(): Uint8Array<ArrayBuffer> {
     return this.#bytes;
   }
@@ -124,7 +124,7 @@ export class ByteWriter {
     this.#view.setUint32(at, value, true);
   }
 
-  /** A safe integer as u64. */
+  /** Writes a non-negative safe integer as a u64. */
   u64(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, "a u64 field holds a safe, non-negative integer");
     const at = this.skip(8);
@@ -142,20 +142,20 @@ export class ByteWriter {
     this.#bytes.set(value, at);
   }
 
-  /** u32 length, then the bytes. */
+  /** Writes a u32 length followed by the bytes. */
   block(value: Uint8Array): void {
     this.u32(value.length);
     this.bytes(value);
   }
 
   patchU16(at: number, value: number): void {
-    assert(at + 2 <= this.#length, "a patch lies within what was written");
+    assert(at + 2 <= this.#length, "a patch lies within the written bytes");
     this.#view.setUint16(at, value, true);
   }
 
-  /** Overwrites a u32 written or skipped before: lengths and checksums that are known only afterwards. */
+  /** Overwrites a u32 that was written or reserved earlier, for lengths and checksums that are only known later. */
   patchU32(at: number, value: number): void {
-    assert(at + 4 <= this.#length, "a patch lies within what was written");
+    assert(at + 4 <= this.#length, "a patch lies within the written bytes");
     this.#view.setUint32(at, value, true);
   }
 
@@ -168,7 +168,7 @@ export class ByteWriter {
   }
 
   #grow(needed: number): void {
-    // For a large value no more than it and what goes with it takes: buffers count as memory that the collector has to look after.
+    // A large value gets only a little spare capacity, because large buffers make the garbage collector run more often.
     const capacity = Math.max(this.#bytes.length * 2, needed + Math.floor(needed / 16));
     const bytes = new Uint8Array(capacity);
     bytes.set(this.#bytes.subarray(0, this.#length));
@@ -178,19 +178,22 @@ export class ByteWriter {
   }
 }
 
-/** A view of the input for each reader would cost more than most of them read. */
+/** Scratch space for decoding doubles. Creating a DataView for each reader would cost more than most readers' work. */
 const doubleBytes = new Uint8Array(8);
 const double = new DataView(doubleBytes.buffer);
 
-/** The end of the input came before the end of a field. Callers turn it into the coded error of their format. */
+/** Thrown when the input ends in the middle of a field. Callers convert it to the coded error of their format. */
 export class ShortInput extends Error {
   override readonly name = "ShortInput";
 }
 
-/** Reads what a `ByteWriter` wrote. Throws `ShortInput` instead of ever reading past the end, and for what none writes. */
+/**
+ * Reads the fields that a `ByteWriter` wrote. Throws `ShortInput` if the input is truncated or contains a value that no
+ * writer produces.
+ */
 export class ByteReader {
   readonly bytes: Uint8Array;
-  /** Of `bytes`, once a view was made. */
+  /** Caches `bytes.buffer` once the first view has been created. */
   #buffer: ArrayBufferLike | undefined;
   at: number;
 
@@ -205,7 +208,7 @@ export class ByteReader {
 
   #take(count: number): number {
     const at = this.at;
-    if (at + count > this.bytes.length) throw new ShortInput(`${count} bytes wanted, ${this.remaining} left`);
+    if (at + count > this.bytes.length) throw new ShortInput(`expected ${count} bytes, found ${this.remaining}`);
     this.at = at + count;
     return at;
   }
@@ -225,8 +228,8 @@ export class ByteReader {
   u64(): number {
     const at = this.#take(8);
     const value = u64At(this.bytes, at);
-    // Outside input may say anything; nothing that a ByteWriter wrote does.
-    if (!Number.isSafeInteger(value)) throw new ShortInput(`The u64 at byte ${at} is larger than any that is written.`);
+    // External input can contain any value, but a ByteWriter only writes safe integers.
+    if (!Number.isSafeInteger(value)) throw new ShortInput(`The u64 at byte ${at} is not a safe integer.`);
     return value;
   }
 
@@ -235,7 +238,7 @@ export class ByteReader {
     return double.getFloat64(0, true);
   }
 
-  /** A view, not a copy: valid as long as the input is. */
+  /** Returns the next `count` bytes as a view, which is valid as long as the input is. */
   take(count: number): Uint8Array {
     const at = this.#take(count);
     this.#buffer ??= this.bytes.buffer;
@@ -246,7 +249,7 @@ export class ByteReader {
     this.#take(count);
   }
 
-  /** u32 length, then a view of so many bytes. */
+  /** Reads a u32 length and returns a view of that many bytes. */
   block(): Uint8Array {
     return this.take(this.u32());
   }

@@ -7,7 +7,7 @@ interface Logger {
   log(level: Level, message: string, fields: Fields): void;
 }
 
-/** Log lines about what others do: one that does it again and again must not fill the log. */
+/** A rate-limited log for problems that peers or clients cause, so that a repeated problem cannot flood the log. */
 export class Complaints {
   readonly #logger: Logger;
   readonly #lastMs = new Map<string, number>();
@@ -16,7 +16,7 @@ export class Complaints {
     this.#logger = logger;
   }
 
-  /** Logs what has not been logged under `key` for `COMPLAINT_REPEAT_MS`. */
+  /** Logs the message unless one with the same `key` was logged within the last `LOG_REPEAT_MS`. */
   log(nowMs: number, level: Level, key: string, message: string, fields: Fields): void {
     const last = this.#lastMs.get(key);
     if (last !== undefined && nowMs - last < COMPLAINT_REPEAT_MS) return;

@@ -1,4 +1,4 @@
-/** Tables for eight bytes a step (slicing-by-8): 1 KiB each, built once. */
+/** Lookup tables for the slicing-by-8 algorithm, which processes eight bytes per step. Each table takes 1 KiB. */
 const TABLES: readonly Uint32Array[] = buildTables();
 
 function buildTables(): Uint32Array[] {
@@ -31,8 +31,9 @@ const [T0, T1, T2, T3, T4, T5, T6, T7] = TABLES as [
 ];
 
 /**
- * CRC-32 (ISO 3309, as zlib computes it), in plain code so that core and the simulator need nothing of Node.
- * `seed` is the result for the bytes before. Real nodes inject zlib's through `Env.checksum`; both agree bit for bit.
+ * Computes the CRC-32 of ISO 3309 in plain JavaScript, so that core and the simulator do not depend on Node. `seed` is
+ * the checksum of the preceding bytes. Production nodes inject zlib's implementation through `Env.checksum`, which
+ * gives identical results.
  */
 export function crc32(bytes: Uint8Array, seed = 0): number {
   let crc = ~seed >>> 0;

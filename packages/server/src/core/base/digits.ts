@@ -1,17 +1,19 @@
 const DIGIT_ZERO = 0x30;
-/** A division of what has 32 bits costs a fraction of another one. */
+/**
+ * Numbers are split into groups of nine digits, because a 32-bit division is much cheaper than a floating-point one.
+ */
 const SHORT = 1e9;
 const SHORT_DIGITS = 9;
 
-/** How many decimal digits a whole number has that a double holds exactly. */
+/** Returns the number of decimal digits of a non-negative safe integer. */
 export function digitsOf(value: number): number {
-  // Milliseconds of today have 13.
+  // Current Unix timestamps in milliseconds have 13 digits, so the count starts there for large values.
   let digits = value < 1e12 ? 1 : 13;
   for (let bound = value < 1e12 ? 10 : 1e13; value >= bound; bound *= 10) digits += 1;
   return digits;
 }
 
-/** Writes so many digits; returns where they end. */
+/** Writes `value` as exactly `digits` decimal digits, and returns the offset after the last one. */
 export function putDigits(to: Uint8Array, at: number, digits: number, value: number): number {
   let rest = value;
   let end = at + digits;

@@ -27,13 +27,13 @@ test("a quantile is never below the true one, and at most a quarter above", () =
   );
 });
 
-test("sums and the longest", () => {
+test("tracks the sum and the maximum", () => {
   const histogram = new DurationHistogram();
   for (const us of [0, 3, 1_000, 2 ** 40]) histogram.record(us);
   expect([histogram.count, histogram.sumUs, histogram.maxUs]).toEqual([4, 1_003 + 0xffff_ffff, 0xffff_ffff]);
 });
 
-test("what was recorded since: the difference, whatever was recorded before", () => {
+test("since() returns only the durations recorded after the earlier copy", () => {
   const durations = fc.array(fc.integer({ min: 0, max: 1_000_000 }));
   fc.assert(
     fc.property(durations, durations, (before, after) => {
@@ -53,7 +53,7 @@ test("what was recorded since: the difference, whatever was recorded before", ()
   );
 });
 
-test("the longest since it was last asked", () => {
+test("takeRecentMaxUs() returns the maximum since the previous call", () => {
   const histogram = new DurationHistogram();
   histogram.record(30);
   histogram.record(20);

@@ -1,20 +1,22 @@
 import { assert } from "./assert.ts";
 
-/** Each power of two is cut into so many buckets: a quantile is at most a quarter too high. */
+/** Each power of two is divided into `PARTS` buckets, so a quantile is overestimated by at most 25%. */
 const PARTS_LOG2 = 2;
 const PARTS: number = 1 << PARTS_LOG2;
-/** Microseconds of 32 bits: 71 minutes. What took longer counts as that. */
+/** The largest 32-bit number of microseconds, about 71 minutes. Longer durations are clamped to it. */
 const DURATION_US_MAX = 0xffff_ffff;
 const BUCKETS: number = (32 - PARTS_LOG2 + 1) * PARTS;
 
-/** The bucket of a duration: exact below PARTS, then PARTS buckets for each power of two. */
+/**
+ * Returns the bucket of a duration. Buckets are exact below `PARTS`; above it, each power of two has `PARTS` buckets.
+ */
 function bucketOf(us: number): number {
   if (us < PARTS) return us;
   const exponent = 31 - Math.clz32(us);
   return ((exponent - PARTS_LOG2 + 1) << PARTS_LOG2) + ((us >>> (exponent - PARTS_LOG2)) & (PARTS - 1));
 }
 
-/** The longest duration of a bucket. */
+/** Returns the largest duration that falls into a bucket. */
 function upperUs(bucket: number): number {
   if (bucket < PARTS) return bucket;
   const exponent = (bucket >> PARTS_LOG2) + PARTS_LOG2 - 1;
@@ -22,8 +24,7 @@ function upperUs(bucket: number): number {
 }
 
 /**
- * How long something took, how often: counts in buckets that are fixed, so that recording is one increment and never
- * allocates. Microseconds.
+ * A latency histogram in microseconds. The buckets are fixed and log-linear, so recording a duration never allocates.
  */
 export class DurationHistogram {
   readonly #counts: Float64Array = new Float64Array(BUCKETS);
@@ -32,9 +33,9 @@ export class DurationHistogram {
   maxUs = 0;
   #recentMaxUs = 0;
 
-  /** A whole number of microseconds, from 0 on. */
+  /** Records a duration, which must be a non-negative integer number of microseconds. */
   record(durationUs: number): void {
-    assert(durationUs >= 0, "time does not go back");
+    assert(durationUs >= 0, "a duration is not negative");
     const us = Math.min(durationUs, DURATION_US_MAX) >>> 0;
     this.count += 1;
     this.sumUs += us;
@@ -44,19 +45,19 @@ export class DurationHistogram {
     this.#counts[bucket] = (this.#counts[bucket] as number) + 1;
   }
 
-  /** The same, of a clock's milliseconds. */
+  /** Records a duration that is given in milliseconds and may have a fraction. */
   recordMs(durationMs: number): void {
     this.record(Math.floor(durationMs * 1_000));
   }
 
-  /** The longest since this was last asked. */
+  /** Returns the maximum duration since the previous call, and resets that maximum. */
   takeRecentMaxUs(): number {
     const us = this.#recentMaxUs;
     this.#recentMaxUs = 0;
     return us;
   }
 
-  /** How many took less than 2 ** `exponent` microseconds; exact, because a bucket begins there. */
+  /** Counts the durations below 2 ** `exponent` microseconds. The count is exact, because that is a bucket boundary. */
   below(exponent: number): number {
     const end = exponent < PARTS_LOG2 ? 1 << exponent : (exponent - PARTS_LOG2 + 1) << PARTS_LOG2;
     let count = 0;
@@ -64,7 +65,7 @@ export class DurationHistogram {
     return count;
   }
 
-  /** What the given part (0 to 1) of all durations did not exceed: the upper end of its bucket. 0 when there are none. */
+  /** Returns the quantile `part` (0 to 1) as the upper bound of its bucket, or 0 if the histogram is empty. */
   quantileUs(part: number): number {
     let left = Math.max(1, Math.ceil(part * this.count));
     for (let bucket = 0; bucket < BUCKETS; bucket += 1) {
@@ -74,7 +75,10 @@ export class DurationHistogram {
     return this.maxUs;
   }
 
-  /** What was recorded after `earlier`, which is this histogram at an earlier time. `maxUs` is the longest of all. */
+  /**
+   * Returns the durations recorded since `earlier`, an earlier copy of this histogram. `maxUs` of the result remains
+   * the overall maximum.
+   */
   since(earlier: DurationHistogram): DurationHistogram {
     const difference = new DurationHistogram();
     difference.count = this.count - earlier.count;

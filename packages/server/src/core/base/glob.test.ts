@@ -34,7 +34,7 @@ test.each([
   expect(new Glob(pattern).matches(text)).toBe(expected);
 });
 
-test("a pattern made to be tried again and again is not: the steps are bounded by its parts between stars", () => {
+test("a pathological pattern causes no backtracking: the parts between its stars bound the steps", () => {
   const text = "a".repeat(100_000);
   const glob = new Glob(`${"a*".repeat(50)}b*c`);
   expect(glob.searchBytes).toBe(50);

@@ -1,4 +1,4 @@
-/** One position of a pattern: a byte, any byte, or one of a class. */
+/** One position of a pattern: a literal byte, `ANY`, or a character class. */
 type Token = number | ReadonlySet<number>;
 
 const ANY = -1;
@@ -11,24 +11,26 @@ const DASH = 0x2d;
 const BACKSLASH = 0x5c;
 
 /**
- * A pattern as Redis has them (KEYS, SCAN MATCH, PSUBSCRIBE, ACL rules): `*`, `?`, `[a-z]`, `[^a]`, and `\` before what
- * is meant literally. It is taken apart once, at its stars. What lies before the first and behind the last star can
- * match at one place only, and for each part between them the leftmost place is as good as any, so nothing is ever
- * tried twice: a match costs at most `searchBytes` times the length of the text, whatever the pattern.
+ * A Redis glob pattern, as used by KEYS, SCAN MATCH, PSUBSCRIBE and ACL rules. It supports `*`, `?`, `[a-z]`, `[^a]`,
+ * and `\` as the escape character.
+ *
+ * The pattern is split once at its stars. The parts before the first star and after the last star can match at only one
+ * position. For each part in between, the leftmost match is as good as any other. Matching therefore never backtracks,
+ * and the search costs at most `searchBytes` times the length of the text.
  */
 export class Glob {
-  /** Comparisons of bytes so far, by all calls. */
+  /** The number of byte comparisons made by all calls so far. */
   steps = 0;
-  /** How many bytes the parts between two stars have together: the pattern's share in the worst cost of a match. */
+  /** The total length of the parts between stars, which determines the worst-case cost of a match. */
   readonly searchBytes: number;
   readonly #head: readonly Token[];
-  /** Undefined: there is no star. */
+  /** The part after the last star, or undefined if the pattern has no star. */
   readonly #tail: readonly Token[] | undefined;
   readonly #parts: readonly (readonly Token[])[];
   readonly #lengthMin: number;
   readonly #matchesEmpty: boolean;
 
-  /** `pattern`, and all texts, are latin1 of their bytes. */
+  /** The pattern and all texts to match must be latin1 strings, with one character per byte. */
   constructor(pattern: string) {
     const parts = partsOf(pattern);
     this.#lengthMin = parts.reduce((sum, part) => sum + part.length, 0);
@@ -36,7 +38,7 @@ export class Glob {
     this.#tail = parts.pop();
     this.#parts = parts.filter((part) => part.length > 0);
     this.searchBytes = this.#parts.reduce((sum, part) => sum + part.length, 0);
-    // As in Redis, where not even two stars match what is empty.
+    // This follows Redis, where even `**` does not match the empty string.
     this.#matchesEmpty = pattern === "" || pattern === "*";
   }
 
@@ -70,7 +72,7 @@ export class Glob {
   }
 }
 
-/** What lies between the stars: one part more than there are stars. */
+/** Splits a pattern at its stars. The result has one more part than the pattern has stars. */
 function partsOf(pattern: string): Token[][] {
   let part: Token[] = [];
   const parts = [part];
@@ -95,7 +97,9 @@ function partsOf(pattern: string): Token[][] {
   return parts;
 }
 
-/** A class whose first byte behind the bracket is at `from`; one that is not closed reaches to the pattern's end. */
+/**
+ * Parses a character class. `from` is the position after the `[`. An unclosed class extends to the end of the pattern.
+ */
 function classAt(pattern: string, from: number): { token: Token; end: number } {
   const listed = new Set<number>();
   const negated = pattern.charCodeAt(from) === CARET;

@@ -3,12 +3,12 @@ import { expect, test } from "vitest";
 import { concatBytes } from "./bytes.ts";
 import { appended, hasOwnBuffer, neverChanges } from "./growing.ts";
 
-test("a large value grows where it is, and whoever has a shorter one keeps that", () => {
+test("a large value grows in place without changing views of the shorter value", () => {
   const first = appended(new Uint8Array(100_000).fill(1), Uint8Array.of(2));
   const second = appended(first, Uint8Array.of(3, 4));
   expect(second.buffer).toBe(first.buffer);
   expect([first.length, second.length, ...second.subarray(-4)]).toEqual([100_001, 100_003, 1, 2, 3, 4]);
-  // The room behind the first one is taken.
+  // The spare capacity after the first value is already in use.
   const other = appended(first, Uint8Array.of(5));
   expect(other.buffer).not.toBe(first.buffer);
   expect([second[100_001], other[100_001]]).toEqual([3, 5]);
@@ -16,17 +16,17 @@ test("a large value grows where it is, and whoever has a shorter one keeps that"
   expect(hasOwnBuffer(second.subarray(1))).toBe(false);
 });
 
-test("a value that came in an entry is kept with it if it is nearly all of it", () => {
+test("a value that fills most of its entry is retained without a copy", () => {
   const entry = new Uint8Array(100_000);
   const [large, small] = [entry.subarray(60, 99_000), entry.subarray(60, 50_000)];
   expect(hasOwnBuffer(large)).toBe(false);
   neverChanges(entry);
   expect([large, small].map(hasOwnBuffer)).toEqual([true, false]);
-  // Behind it is no room.
+  // The entry's buffer has no spare capacity.
   expect(appended(large, Uint8Array.of(1)).buffer).not.toBe(entry.buffer);
 });
 
-test("property: values that are appended to in any order are what they would be as copies", () => {
+test("property: appending in place, in any order, gives the same values as copying", () => {
   const step = fc.record({ of: fc.nat(), part: fc.uint8Array({ maxLength: 8 }), large: fc.boolean() });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {

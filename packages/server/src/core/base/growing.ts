@@ -1,23 +1,23 @@
 /**
- * Values that grow at their end: a large one gets a buffer with room behind it, so the next append writes there and copies nothing.
- * Whoever has the shorter value keeps it as it is.
+ * Append buffers for string values. A large value is allocated with spare capacity, so that the next append can write
+ * in place instead of copying the value. Existing views of the shorter value are unaffected.
  */
 const KIB = 1024;
-/** Smaller values are copied in no time. */
+/** Values below this size get no spare capacity, because copying them is cheap. */
 const ROOMY_BYTES_MIN = 64 * KIB;
-/** The room is a quarter of the value, ... */
+/** The spare capacity is the value's length divided by this number. */
 const ROOM_SHARE = 4;
-/** ... and at most this: what is in memory counts by the lengths of values. */
+/** The maximum spare capacity. It must stay small, because memory accounting only counts the lengths of values. */
 const ROOM_BYTES_MAX = 256 * KIB;
 
-/** How much of each such buffer belongs to values. */
+/** The number of bytes in use in each append buffer. */
 const used: WeakMap<ArrayBufferLike, number> = new WeakMap();
 
-/** A value of both. `before` does not change, but may lie in the same buffer. */
+/** Returns the concatenation of both arguments. `before` is not modified, but the result may share its buffer. */
 export function appended(before: Uint8Array, part: Uint8Array): Uint8Array {
   const { buffer } = before;
   const length = before.length + part.length;
-  // Behind another value that begins alike the room is taken.
+  // Append in place only if no other value with the same prefix has already used the spare capacity.
   if (used.get(buffer) === before.length && length <= buffer.byteLength) {
     const value = new Uint8Array(buffer, 0, length);
     value.set(part, before.length);
@@ -33,17 +33,19 @@ export function appended(before: Uint8Array, part: Uint8Array): Uint8Array {
   return value;
 }
 
-/** Buffers of entries and messages that came as a whole. */
+/** The immutable buffers of log entries and messages that arrived in one piece. */
 const unchanging: WeakSet<ArrayBufferLike> = new WeakSet();
-/** A value that takes so much of such a buffer is kept together with the rest. */
+/** A value that fills at least this fraction of an immutable buffer is not copied, and keeps the whole buffer alive. */
 const KEPT_SHARE = 7 / 8;
 
-/** Nobody ever writes to the buffer of these bytes again. */
+/** Declares that the buffer underlying `bytes` will never be written again. */
 export function neverChanges(bytes: Uint8Array): void {
   unchanging.add(bytes.buffer);
 }
 
-/** The value fills its buffer, but for little, and nobody changes it: whoever keeps it needs no copy. */
+/**
+ * Returns true if the value is immutable and fills most of its buffer, so that the caller can retain it without a copy.
+ */
 export function hasOwnBuffer(value: Uint8Array): boolean {
   const { buffer, byteOffset, length } = value;
   if (length === buffer.byteLength) return true;

@@ -1,26 +1,38 @@
-/** Branded ids: a number that names a shard can not be passed where one names a replica. */
+/** Branded id types, which keep a shard id from being passed where a replica id is expected, for example. */
 declare const brand: unique symbol;
 type Brand<T, Name extends string> = T & { readonly [brand]: Name };
 
-/** 40 lower-case hex digits, as Redis Cluster prints node ids. Permanent: survives restarts and new addresses. */
+/**
+ * 40 lower-case hex digits, like a node id in Redis Cluster. A node keeps its id across restarts and address changes.
+ */
 export type NodeId = Brand<string, "NodeId">;
-/** 40 lower-case hex digits, equal on all nodes of one cluster. */
+/** 40 lower-case hex digits, shared by all nodes of a cluster. */
 export type ClusterId = Brand<string, "ClusterId">;
-/** 40 lower-case hex digits drawn once for each data directory: tells an emptied directory from the old one. */
+/**
+ * 40 lower-case hex digits, generated once per data directory. The id distinguishes a wiped directory from the
+ * original.
+ */
 export type DirectoryId = Brand<string, "DirectoryId">;
-/** A Raft group: 0 is the meta group, 1.. are shards. u32. */
+/** The u32 id of a Raft group. Group 0 is the meta group, and all others are shards. */
 export type GroupId = Brand<number, "GroupId">;
-/** A member of one group. Never reused, within or across groups. 1..2^53-1. */
+/** The id of a member of a Raft group, from 1 to 2^53-1. Ids are never reused, within or across groups. */
 export type ReplicaId = Brand<number, "ReplicaId">;
-/** 0..16383: CRC16 of the key or of its hash tag, as in Redis Cluster. One that goes with a command may say more: `slots.ts`. */
+/**
+ * A hash slot from 0 to 16383: the CRC16 of the key or its hash tag, as in Redis Cluster. The slot that accompanies a
+ * command can have additional high bits set; see `slots.ts`.
+ */
 export type Slot = Brand<number, "Slot">;
-/** Raft log index; 0 is "before the first entry". Safe integer. */
+/** A Raft log index, as a safe integer. Index 0 is the position before the first entry. */
 export type Index = Brand<number, "Index">;
-/** Raft term. Safe integer. */
+/** A Raft term, as a safe integer. */
 export type Term = Brand<number, "Term">;
-/** One generation of one replica's rows in a node's engine. u32, local to the node, never reused there. */
+/**
+ * The u32 id of one generation of a replica's keyspace in the storage engine. It is local to a node and never reused.
+ */
 export type SpaceId = Brand<number, "SpaceId">;
-/** Counts the starts of a node on one data directory; durable before the node speaks to anyone. */
+/**
+ * The number of times a node has started on its data directory. It is made durable before the node sends any message.
+ */
 export type BootCounter = Brand<number, "BootCounter">;
 
 const HEX_ID = /^[0-9a-f]{40}$/;
@@ -39,6 +51,6 @@ export const bootCounter = (value: number): BootCounter => value as BootCounter;
 
 /** The group that holds the cluster map. */
 export const META_GROUP: GroupId = groupId(0);
-/** "No replica", as Raft's messages write it (no leader known, no vote given). */
+/** The id that Raft messages use for "no replica", when no leader is known or no vote has been cast. */
 export const NO_REPLICA: ReplicaId = replicaId(0);
 export const SLOT_COUNT = 16_384;

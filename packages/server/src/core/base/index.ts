@@ -1,16 +1,16 @@
 /**
- * base: what every other part stands on.
+ * base: the utilities that all other folders use.
  *
- * Assertions, coded errors, byte readers and writers, branded ids, a checksum, Redis' patterns, histograms of durations,
- * complaints at a bounded rate, and the limits that several folders share.
+ * This folder has assertions, coded errors, byte readers and writers, branded ids, a checksum, Redis glob patterns,
+ * latency histograms, a rate-limited log, and the limits that several folders share.
  *
  * Invariants
- * - Imports nothing from other folders.
- * - Every limit has its name and its reason beside what it limits, or here if folders share it; code never writes such a
- *   number.
- * - Every error a person can meet has its code and its advice in `errors.ts`.
+ * - This folder imports nothing from other folders.
+ * - Every limit is a named constant with a documented reason. It is defined next to the code that it limits, or here if
+ *   several folders share it.
+ * - Every error that a user can encounter has a code and advice in `errors.ts`.
  *
- * It does not: do I/O, keep time, or know what a shard is.
+ * This folder does no I/O, reads no clock, and knows nothing about shards.
  */
 export { assert, InvariantViolation, unreachable } from "./assert.ts";
 export { BatchSize } from "./batch-size.ts";

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteWriter, concatBytes, LendingWriter } from "./index.ts";
 
-test("parts have the bytes of all that was written, in order; large values are among them as they are", () => {
+test("the parts contain all written bytes in order, and large values are not copied", () => {
   const values = fc.array(fc.uint8Array({ maxLength: 12 }), { maxLength: 12 });
   fc.assert(
     fc.property(values, (written) => {

@@ -1,15 +1,16 @@
 import { ByteWriter } from "./bytes.ts";
 
-/** A smaller value is copied sooner than it is written as a part of its own. */
+/** Below this size, copying a value is faster than writing it out as a separate part. */
 const LENT_BYTES_MIN = 64 * 1024;
 
 /**
- * A writer that does not copy large values: a copy of 8 MiB takes 2 ms, and many times that in memory that was never touched.
- * They stay where they are, and whoever gives them never changes them.
+ * A writer that references large values instead of copying them, for vectored writes. Copying 8 MiB takes 2 ms, and
+ * many times longer if the target memory has never been touched. The caller must never modify a value that it has
+ * passed to the writer.
  */
 export class LendingWriter extends ByteWriter {
   readonly #lentBytesMin: number;
-  /** Each with the length of what was written before it. */
+  /** The referenced values, each with its insertion offset in the writer's own buffer. */
   #lent: { readonly at: number; readonly bytes: Uint8Array }[] | undefined;
   #lentBytes = 0;
 
@@ -18,7 +19,7 @@ export class LendingWriter extends ByteWriter {
     this.#lentBytesMin = lentBytesMin;
   }
 
-  /** With what was lent: not a position in `raw`. */
+  /** The total length, including referenced values. It is therefore not an offset into `raw`. */
   override get length(): number {
     return super.length + this.#lentBytes;
   }
@@ -36,7 +37,7 @@ export class LendingWriter extends ByteWriter {
     this.#lentBytes += value.length;
   }
 
-  /** All that was written, in order: views, good as long as `view()` is. */
+  /** Returns everything that was written, in order. The parts are views, and are valid as long as `view()` is. */
   parts(): Uint8Array[] {
     const own = this.view();
     const parts: Uint8Array[] = [];

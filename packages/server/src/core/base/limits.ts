@@ -1,191 +1,215 @@
-/** The limits that several folders share, each with its reason. Sizes in bytes, times in milliseconds unless the name says otherwise. */
+/**
+ * The limits that several folders share. Sizes are in bytes and times in milliseconds, unless the name says otherwise.
+ */
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-// --- what clients may send
-/** Longer keys make every index, cache and message pay for them. */
+// --- Client requests
+/** The maximum length of a key. Longer keys would make every index, cache and message more expensive. */
 export const KEY_BYTES_MAX: number = 1 * KIB;
-/** A value travels in one entry, one frame and one row. */
+/** The maximum length of a value, which must fit into one log entry, one frame and one row. */
 export const VALUE_BYTES_MAX: number = 8 * MIB;
 /**
- * Values of one reply together (MGET). It travels between nodes in one frame (PEER_FRAME_BYTES_MAX, which is twice this)
- * and is held for its client until that takes it.
+ * The maximum total size of the values in one reply, such as that of MGET. A reply is forwarded between nodes in one
+ * frame (PEER_FRAME_BYTES_MAX is twice this size), and is buffered until the client reads it.
  */
 export const REPLY_BYTES_MAX: number = 16 * MIB;
-/** Sources of one BITOP together: every replica combines them in one go. */
+/** The maximum total size of the sources of one BITOP, which every replica combines without yielding. */
 export const BITOP_BYTES_MAX: number = 4 * VALUE_BYTES_MAX;
 /**
- * Values that one command, or one EXEC, needs in memory together: those of its keys whose bytes it looks at. Checked by
- * every replica when it applies a write, so it is part of what the log means: never change it alone.
+ * The maximum total size of the values that one command or EXEC needs in memory at once. Every replica checks this
+ * limit when it applies a write, so it is part of the log format and can only change with a new format level.
  */
 export const COMMAND_VALUES_BYTES_MAX: number = 64 * MIB;
 /**
- * From level 2 on: rows that one command, or one EXEC, looks for, repeats counted (about 1 us each). The largest EXEC of level 1
- * has 73,728 arguments, and a command looks for the row of one twice at most. Part of what the log means, as the next one.
+ * The maximum number of row lookups by one command or EXEC, from format level 2 on. Repeated lookups count, and each
+ * takes about 1 us. The largest EXEC of format level 1 has 73,728 arguments, and a command looks up the row of an
+ * argument at most twice. This limit is part of the log format.
  */
 export const COMMAND_ROWS_MAX: number = 160 * KIB;
-/** ... and bytes that it walks over or writes, repeats counted (0.3 to 1.4 ns each): TRANSACTION_WORK_MAX, which says more. */
+/**
+ * The maximum number of bytes that one command or EXEC scans or writes, from format level 2 on. Repeats count, and each
+ * byte takes 0.3 to 1.4 ns. This limit is part of the log format; TRANSACTION_WORK_MAX explains the value.
+ */
 export const COMMAND_WORK_BYTES_MAX: number = 144 * MIB;
-/** One command with all its arguments. */
+/** The maximum size of one command with all its arguments. */
 export const COMMAND_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * KIB;
 /**
- * Bytes of values held for a client that asked for them faster than it takes them. What is beyond is not held but read
- * again when there is room. Two largest values fit: one arrives while the client takes the other.
+ * The maximum size of the values buffered for a client that requests them faster than it reads them. Further values are
+ * dropped and read again when the buffer has drained. Two maximum-size values fit, so that one can be fetched while the
+ * client reads the other.
  */
 export const CONNECTION_OUTPUT_BYTES_MAX: number = 2 * (VALUE_BYTES_MAX + KIB);
 /**
- * Commands that have not arrived completely, and what is queued and watched for EXEC, of all connections together; beyond
- * it a command that grows is refused.
+ * The maximum total size, across all connections, of partially received commands, queued transactions and watched keys.
+ * Above it, a command that needs more memory is rejected.
  */
 export const INPUT_BYTES_MAX: number = 256 * MIB;
-/** Of all clients of a port, so much is read in one turn of the event loop: 2 to 10 ms; beyond it they take turns, ... */
+/**
+ * The number of bytes read from all clients of a port in one event-loop iteration, which takes 2 to 10 ms. Above it,
+ * sockets are paused and then resumed in round-robin order.
+ */
 export const INPUT_TURN_BYTES_MAX: number = 4 * MIB;
-/** ... so many sockets in each. */
+/** The number of paused sockets that are resumed per event-loop iteration. */
 export const INPUT_TURN_SOCKETS_MAX = 32;
 
-// --- clients: what CONFIG, CLIENT, SLOWLOG, LATENCY, MONITOR and WAIT may ask for
+// --- Client connections
 /**
- * While connections or memory for unfinished commands run short, a connection is closed whose unfinished command got fewer
- * than these bytes within this time: a client that can be served brings more.
+ * When connections or input memory run short, a connection is closed if its partially received command has grown by
+ * less than UNFINISHED_BYTES_MIN within this time. A working client sends faster than that.
  */
 export const UNFINISHED_CHECK_MS = 10_000;
 export const UNFINISHED_BYTES_MIN: number = 10 * KIB;
 
-// --- users and passwords
-/** All users are one part of the cluster map, which every node has in memory and fetches as one message. */
+// --- Users and passwords
+/** All users are stored in the cluster map, which every node holds in memory and fetches in one message. */
 export const USERS_MAX = 1_000;
 export const USER_NAME_BYTES_MAX = 255;
-/** Of one user: a pattern is looked at for every key of every command. */
+/** The maximum size of one user's ACL rules, whose patterns are matched against every key of every command. */
 export const USER_RULES_BYTES_MAX: number = 16 * KIB;
-/** Names and rules of all users together. */
+/** The maximum total size of the names and rules of all users. */
 export const USERS_BYTES_MAX: number = 256 * KIB;
-/** Wrong passwords that a connection may offer; then it is closed. */
+/** The number of wrong passwords after which a connection is closed. */
 export const AUTH_FAILURES_MAX = 10;
 
-// --- transactions: they are one command of one entry
-/** Commands between MULTI and EXEC. */
+// --- Transactions, each of which is logged as one command in one entry
+/** The maximum number of commands between MULTI and EXEC. */
 export const TRANSACTION_COMMANDS_MAX = 16_384;
-/** The queued commands with their arguments and the watched keys. */
+/** The maximum total size of the queued commands, their arguments and the watched keys. */
 export const TRANSACTION_BYTES_MAX: number = COMMAND_BYTES_MAX - 1 * KIB;
 /**
- * Bytes of values that its commands may ask for beyond what was sent (SETRANGE far behind the end). All commands of a
- * transaction are applied in one go, in memory.
+ * The maximum number of bytes by which a transaction may grow values beyond the data that it sent, for example with
+ * SETRANGE at a large offset. All changes of a transaction are held in memory until it commits.
  */
 export const TRANSACTION_GROWTH_BYTES_MAX: number = 8 * VALUE_BYTES_MAX;
-/** Values that the keys it writes have afterwards, together: COPY makes a large one out of a few bytes. */
+/** The maximum total size of the values that a transaction writes. A short COPY command can write a large value. */
 export const TRANSACTION_WRITES_BYTES_MAX: number = 2 * COMMAND_VALUES_BYTES_MAX;
-/** Keys that one connection watches at a time. */
+/** The maximum number of keys that one connection can watch. */
 export const TRANSACTION_WATCHED_MAX = 1_024;
-/** Replies of one EXEC together: a session keeps them, in one row, as it keeps those of any write. */
+/** The maximum total size of the replies of one EXEC. A session stores them in one row, like the reply to any write. */
 export const TRANSACTION_REPLY_BYTES_MAX: number = 8 * MIB;
 
-// --- pub/sub: messages are kept nowhere but in the output of those who read them
-/** The name of a channel. As a key: with a longer one every pattern would cost more. */
+// --- Pub/sub, whose messages exist only in the output buffers of subscribers
+/** The maximum length of a channel name. Longer names would make every pattern match more expensive. */
 export const CHANNEL_BYTES_MAX: number = KEY_BYTES_MAX;
 
-// --- walks over the keys
-/** Keys of one read of a shard: reading and converting their rows takes about 4 ms of the leader. */
+// --- Key scans
+/** The maximum number of keys in one page of a scan. Reading and converting their rows takes the leader about 4 ms. */
 export const KEY_PAGE_KEYS_MAX = 1_000;
-/** ... and bytes of their rows, when those have to be read. */
+/** The size limit for the rows of one page, if the scan has to read them. */
 export const KEY_PAGE_BYTES: number = 1 * MIB;
-/** A slot with so few keys is given as a whole: then the cursor behind it needs no memory anywhere. */
+/** A slot with at most this many keys is returned whole, so that the next cursor needs no state on the server. */
 export const SMALL_SLOT_KEYS = 128;
-/** A pattern of SCAN or KEYS: eight times the longest key. */
+/** The maximum length of a SCAN or KEYS pattern, which is eight times that of a key. */
 export const PATTERN_BYTES_MAX: number = 8 * KIB;
 
-// --- entries and the Raft core
-/** Entries that are looked at when they are appended, after one for which a row was missing. */
+// --- Log entries and the Raft core
+/** After a cache miss while applying, the rows of this many further entries are prefetched when they are appended. */
 export const APPLY_LOOKS_AHEAD = 64;
-/** ... and rows, because one command may name thousands. */
+/** The maximum number of rows prefetched at a time. One command can name thousands of keys. */
 export const APPLY_AHEAD_ROWS_MAX = 1_024;
-/** Proposed and not yet committed bytes of one group (raft-rs `max_uncommitted_size`). */
+/** The maximum size of a group's proposed but uncommitted entries (`max_uncommitted_size` in raft-rs). */
 export const GROUP_UNCOMMITTED_BYTES_MAX: number = 16 * MIB;
 
-// --- time
+// --- Timeouts and waiting requests
 export const TICK_MS = 50;
 export const ELECTION_TICKS = 10;
-/** Requests, and bytes of their arguments, that wait on a node for a leader or for room. */
+/**
+ * The maximum number of requests, and total size of their arguments, that wait on a node for a leader or for capacity.
+ */
 export const WAITING_REQUESTS_MAX = 65_536;
 export const WAITING_BYTES_MAX: number = 64 * MIB;
-/** A proposed write or a read round without an answer for so long is answered with what is known. */
+/** The timeout for a proposed write or a ReadIndex round. The reply then states what is known about the outcome. */
 export const REQUEST_MS_MAX = 10_000;
-/** A request without a leader waits so long before CLUSTERDOWN. */
+/** How long a request waits for a leader before it fails with CLUSTERDOWN. */
 export const LEADERLESS_HOLD_MS = 3_000;
-/** A log write that takes longer makes the node hand its leaderships over, ... */
+/** If a WAL write takes longer than this, the node transfers its leaderships. */
 export const LOG_WRITE_SLOW_MS: number = TICK_MS * ELECTION_TICKS;
-/** ... and one that takes this long ends the process: the disk hangs. */
+/** If a WAL write takes this long, the disk is considered hung and the process exits. */
 export const LOG_WRITE_HANG_MS = 10_000;
 
-// --- complaints about what others do, in this node's own log
-/** The same complaint about the same peer or client is logged once in this time. */
+// --- The rate-limited diagnostic log
+/** The same message about the same peer or client is logged at most once in this interval. */
 export const COMPLAINT_REPEAT_MS = 10_000;
-/** Complaints that are remembered; as many as a cluster has nodes. */
+/** The number of recent messages that are remembered, which equals the maximum number of nodes. */
 export const COMPLAINT_KEYS_MAX = 256;
 
-// --- the store
-/** A flush begins when so much has changed, ... */
+// --- The store
+/** A flush starts when this many bytes are dirty. */
 export const FLUSH_BYTES: number = 32 * MIB;
-/** ... when applying has taken so long since the last one, because a node that starts again after a kill does all that again, ... */
+/** A flush starts when applying has taken this long since the last flush. This bounds the replay time after a crash. */
 export const FLUSH_APPLIED_MS = 2_000;
-/** ... or when the oldest change is so old: what changes often is written once in this time. */
+/** A flush starts when the oldest unflushed change reaches this age. A hot key is written once per interval. */
 export const FLUSH_AGE_MS = 60_000;
-/** ... or this, if keys have expired or a database was cleared meanwhile: their rows are deleted only after a flush. */
+/**
+ * Replaces FLUSH_AGE_MS after keys have expired or a database was cleared, because their rows are deleted only after a
+ * flush.
+ */
 export const FLUSH_ENDED_AGE_MS = 5_000;
-/** Of a node inside another program, which needs its memory for itself, and the least that any has unless told otherwise. */
+/**
+ * The row cache size of an embedded node, whose host program needs the memory, and the smallest default of any node.
+ */
 export const ROW_CACHE_BYTES_DEFAULT: number = 64 * MIB;
-/** Rows in memory have places of 31 bits, enough for 16 GiB with those that are on their way to the engine. */
+/** Cached rows have 31-bit addresses that cover 16 GiB. That must include the rows that are being flushed. */
 export const ROW_CACHE_BYTES_MAX: number = 12 * 1024 * MIB;
-/** A row of which only the head is needed keeps a value of up to this size in memory; a larger one is dropped. */
+/** When only the header of a row is needed, a value up to this size stays in memory, and a larger one is dropped. */
 export const HEAD_VALUE_BYTES_MAX: number = 4 * KIB;
 /**
- * Rows in memory beyond the cache's limit, because they are needed or could not be evicted yet. Above it only what is
- * needed first is read (see `Fetches`): at most COMMAND_VALUES_BYTES_MAX for a command, ENTRY_WEIGHT_MAX for an entry.
+ * The maximum size of the rows held beyond the cache's limit, because they are in use or cannot be evicted yet. Above
+ * it, only the most urgent fetch proceeds (see `Fetches`), which adds at most COMMAND_VALUES_BYTES_MAX for a command or
+ * ENTRY_COST_MAX for an entry.
  */
 export const FETCHED_BYTES_MAX: number = 256 * MIB;
-/** Below this much free disk, beside what a compaction needs, a node refuses writes that add data; deletes still pass. */
+/**
+ * A node rejects writes that add data when its free disk space, minus the space that a compaction needs, falls below
+ * this. Deletions are still accepted.
+ */
 export const DISK_RESERVE_BYTES: number = 128 * MIB;
 
-/** How often the free space is looked at. */
+/** The interval at which free disk space is checked. */
 export const DISK_CHECK_MS = 1_000;
 
-// --- sessions
+// --- Sessions
 export const SESSION_REPLIES_MAX = 1_024;
-/** Of replies that a session keeps, when one more comes: that one may be as large as a value (GETDEL). */
+/**
+ * The size limit for a session's stored replies. It is checked before a reply is added, and that reply can be as large
+ * as a value (GETDEL).
+ */
 export const SESSION_REPLY_BYTES_MAX: number = 1 * MIB;
 export const SESSIONS_PER_GROUP_MAX = 10_000;
-/** A session unused for so long, by log time, is dropped. */
+/** A session expires after it has been idle for this long, measured in log time. */
 export const SESSION_IDLE_MS: number = 30 * 60 * 1000;
-/** Numbers of such a session that may be in use at once. */
+/** The number of sequence numbers that a client session can have in flight. */
 export const CLIENT_SESSION_WINDOW = 1_024;
-/** Their age grows at most so much from one entry to the next: leaders' clocks may be wrong. */
+/** The session clock advances by at most this much per entry, because a leader's clock may be wrong. */
 export const SESSION_STEP_MS_MAX = 60_000;
 
-// --- snapshots
-/** Chunks sent and not yet acknowledged. */
+// --- Snapshots
+/** The maximum number of chunks that have been sent but not acknowledged. */
 export const SNAPSHOT_WINDOW_CHUNKS = 4;
 /**
- * What a transfer that broke off leaves behind is kept for so long (3 minutes), so that the next one goes on there: the sender's
- * snapshot of the engine, one on a node, and the receiver's rows.
+ * How long the state of an interrupted transfer is kept, so that the transfer can resume. That state is the sender's
+ * engine snapshot (at most one per node) and the rows that the receiver has staged.
  */
 export const SNAPSHOT_KEPT_MS = 180_000;
 
-// --- peers
-/** Messages are gathered into one frame up to this size; a single larger one gets a frame of its own. */
+// --- Peers
+/** Messages are batched into one frame up to this size. A larger message gets its own frame. */
 export const PEER_FRAME_BYTES_TARGET: number = 1 * MIB;
-/** A longer message lies in memory that is not used again: whoever gets it may keep views of it. */
+/** A message above this size is received into memory that is never reused, so the receiver may retain views of it. */
 export const UNSHARED_MESSAGE_BYTES_MIN: number = 2 * PEER_FRAME_BYTES_TARGET;
-/** Bytes queued for one peer; beyond it Raft messages to it are dropped (Raft sends them again). */
+/** The maximum number of bytes queued for one peer. Above it, Raft messages are dropped, and Raft retransmits them. */
 export const PEER_QUEUE_BYTES_MAX: number = 64 * MIB;
 export const SEEDS_MAX = 64;
 export const NODE_HOST_BYTES_MAX = 255;
 /**
- * Requests that a node has forwarded, to all peers together, and that are not yet answered. Twice as many as clients may have open: when
- * one leader has much to do, those of others still find room.
+ * The maximum number of forwarded requests that await a reply, across all peers. It is twice the number of requests
+ * that clients can have in flight, so that one busy leader cannot block the requests to other leaders.
  */
 export const FORWARDS_INFLIGHT_MAX = 16_384;
 
-// --- the cluster
+// --- The cluster
 export const NODES_MAX = 256;
 export const GROUPS_PER_NODE_MAX = 4_096;
 export const REPLICAS_PER_GROUP_MAX = 7;

@@ -1,9 +1,9 @@
 /**
- * Rare branches of core, by name: each says so when it is taken. The simulator counts them, so that a branch which no
- * run has ever reached is known to be one about which all its runs say nothing. In production nobody listens, and a mark
- * costs one comparison; none stands where an operation of the usual path would pass it.
+ * Coverage marks: names for the rare branches of core. Each such branch calls `mark` when it is taken. The simulator
+ * counts the calls, to show which branches no run has ever tested. In production there is no observer, so a mark costs
+ * one comparison. Do not place marks on the hot path.
  *
- * A name is declared here and placed once; a test of the simulator finds those that are not.
+ * Each name is declared here and used in exactly one place, which a test of the simulator checks.
  */
 export const MARKS = [
   "failover: campaigns again",
@@ -95,7 +95,7 @@ export function mark(name: Mark): void {
   if (observer !== undefined) observer(name);
 }
 
-/** For the simulator, which runs one cluster at a time; undefined: nobody listens. */
+/** Sets the observer, or removes it if `next` is undefined. One is enough: the simulator runs one cluster at a time. */
 export function observeMarks(next: ((name: Mark) => void) | undefined): void {
   observer = next;
 }

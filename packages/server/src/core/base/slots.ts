@@ -1,26 +1,27 @@
 import { SLOT_COUNT, type Slot, slot as toSlot } from "./ids.ts";
 
-/*
- * A command goes with the slot of its first key. Bits above it say more of its keys; none is set for most commands.
+/**
+ * Every command is accompanied by the hash slot of its first key. The bits above the hash slot hold a flag and the
+ * database number, and are all zero for most commands.
  */
 
-/** The keys may lie in any slots of the shard: each key's follows from its bytes. */
+/** Flags a command whose keys may be in any slots of the shard. The slot of each key is then computed from the key. */
 const ANY_SLOTS: number = SLOT_COUNT;
-/** The number of the database that they are in. */
+/** The bit position of the database number. */
 const DATABASE_SHIFT = 15;
-/** As in a Redis that is not told otherwise. */
+/** The number of databases, which is the default of Redis. */
 export const DATABASES = 16;
 
-/** The same slot for a command whose keys may lie in any slots of its shard. */
+/** Returns the slot with the `ANY_SLOTS` flag set. */
 export const inAnySlots = (slot: Slot): Slot => toSlot(slot | ANY_SLOTS);
 
 export const saysAnySlots = (slot: Slot): boolean => (slot & ANY_SLOTS) !== 0;
 
-/** 0..16383 alone. */
+/** Returns the plain hash slot (0 to 16383), without the flag and the database number. */
 export const hashSlotOf = (slot: Slot): Slot => toSlot(slot & (SLOT_COUNT - 1));
 
 export const databaseOf = (slot: Slot): number => slot >>> DATABASE_SHIFT;
 
-/** The same slot in another database. */
+/** Returns the slot with its database number replaced. */
 export const inDatabase = (database: number, slot: Slot): Slot =>
   toSlot((database << DATABASE_SHIFT) | (slot & (2 * SLOT_COUNT - 1)));

@@ -1,6 +1,6 @@
 const KIB = 1024;
 
-/** Gives out the bytes of one piece of memory after the other, none twice. */
+/** A bump allocator that carves small arrays out of larger chunks. It never hands out the same bytes twice. */
 export class Pieces {
   readonly #pieceBytes: number;
   #piece: ArrayBuffer;
@@ -11,7 +11,7 @@ export class Pieces {
     this.#piece = new ArrayBuffer(pieceBytes);
   }
 
-  /** All zero. More than a quarter of a piece has a buffer of its own. */
+  /** Returns zeroed bytes. A request for more than a quarter of a chunk gets its own buffer. */
   take(length: number): Uint8Array<ArrayBuffer> {
     if (length * 4 > this.#pieceBytes) return new Uint8Array(length);
     if (this.#taken + length > this.#pieceBytes) {
@@ -30,16 +30,16 @@ export class Pieces {
   }
 }
 
-/** Two sizes, because whoever keeps a part of a piece keeps the piece. */
+/** There are two chunk sizes, because a retained array keeps its whole chunk alive. */
 const short = new Pieces(8 * KIB);
 const long = new Pieces(32 * KIB);
 const piecesFor = (length: number): Pieces => (length < KIB / 2 ? short : long);
 
 /**
- * New bytes, all zero. Small ones lie beside each other in a piece of memory: an allocation of their own costs more than all that is then
- * written there. For what lives shortly.
+ * Allocates zeroed bytes for short-lived data. Small arrays share a chunk, because allocating a separate buffer costs
+ * more than filling it.
  */
 export const smallBytes = (length: number): Uint8Array<ArrayBuffer> => piecesFor(length).take(length);
 
-/** The same bytes in such memory. */
+/** Copies `bytes` into memory from the same allocator as `smallBytes`. */
 export const smallCopy = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => piecesFor(bytes.length).copy(bytes);

@@ -1,9 +1,9 @@
 /**
- * Keys are bytes on the wire and strings of one byte a character ("latin1") inside maps: JavaScript compares strings by
- * value and typed arrays by identity. The pair is lossless for every byte.
+ * Keys are byte arrays on the wire, but latin1 strings (one character per byte) inside maps, because JavaScript
+ * compares strings by value and typed arrays by identity. The conversion is lossless in both directions.
  */
 const CHUNK = 4096;
-/** So few, as of most options, are put together sooner than they are made arguments. */
+/** Up to this length, which covers most command options, concatenating characters is faster than `apply`. */
 const FEW = 6;
 
 export function latin1(bytes: Uint8Array): string {
@@ -29,6 +29,6 @@ export function latin1Bytes(text: string): Uint8Array<ArrayBuffer> {
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** For names, messages and addresses; never for keys or values. */
+/** Decodes names, messages and addresses. Never use it for keys or values, which may not be valid UTF-8. */
 export const utf8 = (bytes: Uint8Array): string => decoder.decode(bytes);
 export const utf8Bytes = (text: string): Uint8Array<ArrayBuffer> => encoder.encode(text) as Uint8Array<ArrayBuffer>;

@@ -1,36 +1,44 @@
 /**
- * What commands may cost, in bytes looked at or copied (command/level-1/work.ts): a measure of time that is the same on every
- * replica. Sizes in bytes, times in milliseconds.
+ * Limits on the cost of commands. Cost is measured in bytes scanned or copied (see command/level-1/work.ts), which
+ * approximates CPU time but is the same on every replica.
  */
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
 /**
- * Bytes that a transaction's commands look at or copy, repeats counted: it is done in one go, on every replica, and a node that
- * is silent for an election's time (500 ms and more) loses its leaderships, to others that are asked for the same then.
- * Measured on a slow machine: 0.3 to 1.4 ns a byte, so 0.05 to 0.2 s, and twice that beside other work. Room for 16,384
- * commands of four arguments. Checked by every replica when it applies a write, so it is part of what the log means: never
- * change it alone.
+ * The maximum number of bytes that the commands of a transaction scan or copy, counting repeats.
+ *
+ * Every replica applies the transaction without yielding. A node that is unresponsive for an election timeout (500 ms
+ * or more) loses its leaderships, and the new leaders then have to do the same work. A byte was measured at 0.3 to 1.4
+ * ns on a slow host, so the limit corresponds to 0.05 to 0.2 s, or twice that under load. It allows 16,384 commands
+ * with four arguments each.
+ *
+ * Every replica checks this limit when it applies a write, so it is part of the log format and can only change with a
+ * new format level.
  */
 export const TRANSACTION_WORK_MAX: number = 144 * MIB;
-/** What an argument costs beyond its bytes, in the same measure (0.9 us for finding a key, 2 us for parsing a number). */
+/** The fixed cost of an argument, in addition to its length. A key lookup takes 0.9 us, and parsing a number 2 us. */
 export const WORK_PER_ARGUMENT_BYTES: number = 2 * KIB;
-/** What a cell of LCS' table counts in the same measure. It takes less than a nanosecond, but this is what level 1 means by it. */
+/** The cost of one cell of the LCS table. A cell takes less than a nanosecond, but format level 1 fixes this value. */
 export const LCS_CELL_WORK_BYTES = 16;
 
-// --- writes
+// --- Writes
 /**
- * What the commands of one entry weigh together (`weightOf`): values that they look at and make, which are in memory at once
- * while it is applied, and what transactions do beyond that. An entry is applied in one go on every replica, and again
- * when a node starts, so one that takes all memory, or longer than a node may be silent, would be the end of its shard.
- * At most 0.1 to 0.4 s. The leader judges when it makes the entry, by the most that may be; a
- * row of which it knows nothing counts as one of the largest value, so an entry has 32 commands over such rows, as many as
- * one read of the engine asks for. A single command may weigh more: it has an entry of its own.
+ * The maximum estimated cost of the commands in one entry. The estimate covers the values that the commands read and
+ * create, which are in memory together while the entry is applied, and the additional work of transactions.
+ *
+ * Every replica applies the entry, and applies it again after a restart. An entry that exhausted memory or blocked a
+ * node for an election timeout would therefore take its shard down permanently. The limit corresponds to 0.1 to 0.4 s.
+ *
+ * The leader makes a worst-case estimate when it builds the entry. A row of unknown size counts as a maximum-size
+ * value, so an entry holds 32 commands on such rows, which is the size of one batched engine read. A single command may
+ * exceed the limit, and then gets its own entry.
  */
 export const ENTRY_WEIGHT_MAX: number = 256 * MIB;
 /**
- * ... and all that a leader has proposed and not applied, but for one more: seconds of work. What is in the log is applied
- * before anything behind it, reads too, whoever still waits for it; what is not begun can be refused in time. Enough for 256
- * commands over rows of which nothing is known, which take longer to read than an entry to replicate.
+ * The maximum estimated cost of the entries that a leader has proposed but not applied, which one entry may exceed.
+ * This amounts to seconds of work. Logged entries must be applied before any later request, including reads, even if
+ * their clients have given up, whereas a write that has not been proposed can still be rejected in time. The limit
+ * allows 256 commands on rows of unknown size, which take longer to read than an entry takes to replicate.
  */
 export const INFLIGHT_WEIGHT_MAX: number = 8 * ENTRY_WEIGHT_MAX;
