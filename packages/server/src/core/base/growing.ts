@@ -4,43 +4,43 @@
  */
 const KIB = 1024;
 /** Values below this size get no spare capacity, because copying them is cheap. */
-const ROOMY_BYTES_MIN = 64 * KIB;
+const SPARE_FROM_BYTES = 64 * KIB;
 /** The spare capacity is the value's length divided by this number. */
-const ROOM_SHARE = 4;
+const SPARE_DIVISOR = 4;
 /** The maximum spare capacity. It must stay small, because memory accounting only counts the lengths of values. */
-const ROOM_BYTES_MAX = 256 * KIB;
+const SPARE_BYTES_MAX = 256 * KIB;
 
 /** The number of bytes in use in each append buffer. */
-const used: WeakMap<ArrayBufferLike, number> = new WeakMap();
+const usedBytes: WeakMap<ArrayBufferLike, number> = new WeakMap();
 
 /** Returns the concatenation of both arguments. `before` is not modified, but the result may share its buffer. */
 export function appended(before: Uint8Array, part: Uint8Array): Uint8Array {
   const { buffer } = before;
   const length = before.length + part.length;
   // Append in place only if no other value with the same prefix has already used the spare capacity.
-  if (used.get(buffer) === before.length && length <= buffer.byteLength) {
+  if (usedBytes.get(buffer) === before.length && length <= buffer.byteLength) {
     const value = new Uint8Array(buffer, 0, length);
     value.set(part, before.length);
-    used.set(buffer, length);
+    usedBytes.set(buffer, length);
     return value;
   }
-  const isRoomy = length >= ROOMY_BYTES_MIN;
-  const room = isRoomy ? Math.min(ROOM_BYTES_MAX, Math.floor(length / ROOM_SHARE)) : 0;
-  const value = new Uint8Array(new ArrayBuffer(length + room), 0, length);
+  const hasSpare = length >= SPARE_FROM_BYTES;
+  const spare = hasSpare ? Math.min(SPARE_BYTES_MAX, Math.floor(length / SPARE_DIVISOR)) : 0;
+  const value = new Uint8Array(new ArrayBuffer(length + spare), 0, length);
   value.set(before);
   value.set(part, before.length);
-  if (isRoomy) used.set(value.buffer, length);
+  if (hasSpare) usedBytes.set(value.buffer, length);
   return value;
 }
 
 /** The immutable buffers of log entries and messages that arrived in one piece. */
-const unchanging: WeakSet<ArrayBufferLike> = new WeakSet();
+const immutableBuffers: WeakSet<ArrayBufferLike> = new WeakSet();
 /** A value that fills at least this fraction of an immutable buffer is not copied, and keeps the whole buffer alive. */
-const KEPT_SHARE = 7 / 8;
+const RETAINED_FRACTION_MIN = 7 / 8;
 
 /** Declares that the buffer underlying `bytes` will never be written again. */
 export function neverChanges(bytes: Uint8Array): void {
-  unchanging.add(bytes.buffer);
+  immutableBuffers.add(bytes.buffer);
 }
 
 /**
@@ -49,6 +49,6 @@ export function neverChanges(bytes: Uint8Array): void {
 export function hasOwnBuffer(value: Uint8Array): boolean {
   const { buffer, byteOffset, length } = value;
   if (length === buffer.byteLength) return true;
-  if (length >= KEPT_SHARE * buffer.byteLength && unchanging.has(buffer)) return true;
-  return byteOffset === 0 && 2 * length >= buffer.byteLength && used.has(buffer);
+  if (length >= RETAINED_FRACTION_MIN * buffer.byteLength && immutableBuffers.has(buffer)) return true;
+  return byteOffset === 0 && 2 * length >= buffer.byteLength && usedBytes.has(buffer);
 }

@@ -1,7 +1,7 @@
 import { ByteWriter } from "./bytes.ts";
 
 /** Below this size, copying a value is faster than writing it out as a separate part. */
-const LENT_BYTES_MIN = 64 * 1024;
+const REFERENCED_BYTES_MIN = 64 * 1024;
 
 /**
  * A writer that references large values instead of copying them, for vectored writes. Copying 8 MiB takes 2 ms, and
@@ -9,32 +9,32 @@ const LENT_BYTES_MIN = 64 * 1024;
  * passed to the writer.
  */
 export class LendingWriter extends ByteWriter {
-  readonly #lentBytesMin: number;
+  readonly #referencedBytesMin: number;
   /** The referenced values, each with its insertion offset in the writer's own buffer. */
-  #lent: { readonly at: number; readonly bytes: Uint8Array }[] | undefined;
-  #lentBytes = 0;
+  #referenced: { readonly at: number; readonly bytes: Uint8Array }[] | undefined;
+  #referencedBytes = 0;
 
-  constructor(capacity?: number, lentBytesMin: number = LENT_BYTES_MIN) {
+  constructor(capacity?: number, referencedBytesMin: number = REFERENCED_BYTES_MIN) {
     super(capacity);
-    this.#lentBytesMin = lentBytesMin;
+    this.#referencedBytesMin = referencedBytesMin;
   }
 
   /** The total length, including referenced values. It is therefore not an offset into `raw`. */
   override get length(): number {
-    return super.length + this.#lentBytes;
+    return super.length + this.#referencedBytes;
   }
 
   override reset(): void {
     super.reset();
-    this.#lent = undefined;
-    this.#lentBytes = 0;
+    this.#referenced = undefined;
+    this.#referencedBytes = 0;
   }
 
   override bytes(value: Uint8Array): void {
-    if (value.length < this.#lentBytesMin) return super.bytes(value);
-    this.#lent ??= [];
-    this.#lent.push({ at: super.length, bytes: value });
-    this.#lentBytes += value.length;
+    if (value.length < this.#referencedBytesMin) return super.bytes(value);
+    this.#referenced ??= [];
+    this.#referenced.push({ at: super.length, bytes: value });
+    this.#referencedBytes += value.length;
   }
 
   /** Returns everything that was written, in order. The parts are views, and are valid as long as `view()` is. */
@@ -42,7 +42,7 @@ export class LendingWriter extends ByteWriter {
     const own = this.view();
     const parts: Uint8Array[] = [];
     let from = 0;
-    for (const { at, bytes } of this.#lent ?? []) {
+    for (const { at, bytes } of this.#referenced ?? []) {
       if (at > from) parts.push(own.subarray(from, at));
       parts.push(bytes);
       from = at;

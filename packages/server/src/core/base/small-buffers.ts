@@ -2,25 +2,25 @@ const KIB = 1024;
 
 /** A bump allocator that carves small arrays out of larger chunks. It never hands out the same bytes twice. */
 export class Pieces {
-  readonly #pieceBytes: number;
-  #piece: ArrayBuffer;
+  readonly #chunkBytes: number;
+  #chunk: ArrayBuffer;
   #taken = 0;
 
-  constructor(pieceBytes: number) {
-    this.#pieceBytes = pieceBytes;
-    this.#piece = new ArrayBuffer(pieceBytes);
+  constructor(chunkBytes: number) {
+    this.#chunkBytes = chunkBytes;
+    this.#chunk = new ArrayBuffer(chunkBytes);
   }
 
   /** Returns zeroed bytes. A request for more than a quarter of a chunk gets its own buffer. */
   take(length: number): Uint8Array<ArrayBuffer> {
-    if (length * 4 > this.#pieceBytes) return new Uint8Array(length);
-    if (this.#taken + length > this.#pieceBytes) {
-      this.#piece = new ArrayBuffer(this.#pieceBytes);
+    if (length * 4 > this.#chunkBytes) return new Uint8Array(length);
+    if (this.#taken + length > this.#chunkBytes) {
+      this.#chunk = new ArrayBuffer(this.#chunkBytes);
       this.#taken = 0;
     }
     const at = this.#taken;
     this.#taken = at + length;
-    return new Uint8Array(this.#piece, at, length);
+    return new Uint8Array(this.#chunk, at, length);
   }
 
   copy(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
@@ -33,13 +33,13 @@ export class Pieces {
 /** There are two chunk sizes, because a retained array keeps its whole chunk alive. */
 const short = new Pieces(8 * KIB);
 const long = new Pieces(32 * KIB);
-const piecesFor = (length: number): Pieces => (length < KIB / 2 ? short : long);
+const allocatorFor = (length: number): Pieces => (length < KIB / 2 ? short : long);
 
 /**
  * Allocates zeroed bytes for short-lived data. Small arrays share a chunk, because allocating a separate buffer costs
  * more than filling it.
  */
-export const smallBytes = (length: number): Uint8Array<ArrayBuffer> => piecesFor(length).take(length);
+export const smallBytes = (length: number): Uint8Array<ArrayBuffer> => allocatorFor(length).take(length);
 
 /** Copies `bytes` into memory from the same allocator as `smallBytes`. */
-export const smallCopy = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => piecesFor(bytes.length).copy(bytes);
+export const smallCopy = (bytes: Uint8Array): Uint8Array<ArrayBuffer> => allocatorFor(bytes.length).copy(bytes);

@@ -4,13 +4,13 @@
  */
 const CHUNK = 4096;
 /** Up to this length, which covers most command options, concatenating characters is faster than `apply`. */
-const FEW = 6;
+const CONCATENATED_BYTES_MAX = 6;
 
 export function latin1(bytes: Uint8Array): string {
-  if (bytes.length <= FEW) {
-    let word = "";
-    for (let at = 0; at < bytes.length; at += 1) word += String.fromCharCode(bytes[at] as number);
-    return word;
+  if (bytes.length <= CONCATENATED_BYTES_MAX) {
+    let short = "";
+    for (let at = 0; at < bytes.length; at += 1) short += String.fromCharCode(bytes[at] as number);
+    return short;
   }
   if (bytes.length <= CHUNK) return String.fromCharCode.apply(null, bytes as unknown as number[]);
   let text = "";
