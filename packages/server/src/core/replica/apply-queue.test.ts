@@ -40,7 +40,7 @@ class World {
       },
     };
     const store = {
-      keys: (_: Space, __: unknown, done: (page: KeyPage) => void) => this.pages.push(done),
+      keys: (_: unknown, __: unknown, done: (page: KeyPage) => void) => this.pages.push(done),
     };
     const machine = {
       keyspace: { expiringKeys: 0 },

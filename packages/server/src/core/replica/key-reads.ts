@@ -22,7 +22,7 @@ import {
   SHARD_KEYS,
   type StateMachine,
 } from "../machine/index.ts";
-import type { FoundKey, KeyPage, KeyPlace, Space } from "../store/index.ts";
+import type { Database, FoundKey, KeyPage, KeyPlace, Space } from "../store/index.ts";
 import { KeyPlaces } from "./key-places.ts";
 import { KeyWaits } from "./key-waits.ts";
 import type { NodeServices, Request } from "./types.ts";
@@ -88,7 +88,7 @@ export class KeyReads {
   }
 
   /** Returns undefined if the database has no keys. */
-  #keysOf(database: number): Space | undefined {
+  #keysOf(database: number): Database | undefined {
     const { machine, space } = this.#replica;
     return space.database(machine.keyspace.database(database).number);
   }

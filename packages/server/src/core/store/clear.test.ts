@@ -9,7 +9,19 @@ import {
 import type { KeyPage, KeyPlace, KeyRange, SnapshotReader, Space, Stage } from "./index.ts";
 import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
 import { EVICT_STEPS_PER_PASS } from "./store.ts";
-import { chunksOf, flush, GROUP, makeSpace, Owner, peek, put, read, restOf, spaceOf } from "./testing/steps.ts";
+import {
+  chunksOf,
+  databaseZero,
+  flush,
+  GROUP,
+  makeSpace,
+  Owner,
+  peek,
+  put,
+  read,
+  restOf,
+  spaceOf,
+} from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 import { FLUSH_ROWS_PER_PASS } from "./writes.ts";
 
@@ -32,7 +44,7 @@ function filled(keys = 3): { world: World; space: Space } {
 }
 
 function pageOf(world: World, space: Space, range: KeyRange): KeyPage {
-  const page = world.get<KeyPage | undefined>((done) => world.store?.keys(space, range, done));
+  const page = world.get<KeyPage | undefined>((done) => world.store?.keys(databaseZero(space), range, done));
   if (page === undefined) throw new Error("the space went");
   return page;
 }
@@ -303,7 +315,7 @@ test("pages that are asked for together are read a few at a time, each as of its
       return taken;
     };
     for (let n = 0; n < 5 * KEY_PAGES_AT_ONCE_MAX; n += 1) {
-      world.store?.keys(space, range, (page) => pages.push(page));
+      world.store?.keys(databaseZero(space), range, (page) => pages.push(page));
     }
     if (goes) world.store?.dropSpace(space, () => undefined);
     else put(space, 2, { k1: null, late: "v" });
@@ -331,7 +343,7 @@ test("a damaged row in a page of keys stops the replica instead of hiding a key"
   const space = spaceOf(again, GROUP);
   const owner = new Owner();
   space.setOwner(owner);
-  again.store?.keys(space, { behind: FIRST_SLOT, toSlot: slot(3), keysMax: 10, endings: true }, () => {
+  again.store?.keys(databaseZero(space), { behind: FIRST_SLOT, toSlot: slot(3), keysMax: 10, endings: true }, () => {
     throw new Error("a page with a hole was given");
   });
   again.settle();

@@ -1,6 +1,7 @@
 import { mark, SLOT_COUNT, type Slot } from "../base/index.ts";
 import type { Engine, EngineSnapshot, Env, RangeResult } from "../env/index.ts";
 import { KEY_PREFIX_BYTES, RowClass, readEnding, rowKey, SPACE_PREFIX_BYTES, systemStart } from "./layout.ts";
+import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemorySpace } from "./memory-space.ts";
 import { successor } from "./pages.ts";
 import type { Home } from "./rows/home.ts";
@@ -11,7 +12,6 @@ const SCAN_KEYS_PER_READ = 1_000;
 const SCAN_BYTES_PER_READ = 1024 * 1024;
 
 interface Scan {
-  readonly space: MemorySpace;
   readonly home: Home;
   readonly snapshot: EngineSnapshot;
 }
@@ -30,7 +30,7 @@ export class DirectoryScan {
   readonly #engine: Engine;
   readonly #env: Env;
   readonly #rows: Rows;
-  readonly #waiting: MemorySpace[] = [];
+  readonly #waiting: { readonly space: MemorySpace; readonly database: MemoryDatabase }[] = [];
   #scan: Scan | undefined;
   #next: (() => void) | undefined;
   #stopped = false;
@@ -44,16 +44,19 @@ export class DirectoryScan {
     this.#rows = rows;
   }
 
-  add(space: MemorySpace): void {
-    this.#waiting.push(space);
+  add(space: MemorySpace, database: MemoryDatabase): void {
+    this.#waiting.push({ space, database });
   }
 
   /** Goes on with spaces whose keys have not been read, or were left out for want of room that there is again. */
-  tick(spaces: () => readonly MemorySpace[]): void {
+  tick(spaces: readonly MemorySpace[]): void {
     if (this.#scan !== undefined) return;
     this.#ticks += 1;
     if (this.#waiting.length === 0 && this.#ticks % LOOK_TICKS === 0 && this.#rows.directoryHalfEmpty) {
-      for (const space of spaces()) if (space.state === "live" && space.home.incomplete) this.add(space);
+      for (const space of spaces) {
+        if (space.lifecycle.state !== "live") continue;
+        for (const database of space.databases.all) if (database.home.incomplete) this.add(space, database);
+      }
     }
     if (this.#waiting.length > 0) this.#env.requestPass();
   }
@@ -75,14 +78,15 @@ export class DirectoryScan {
   }
 
   #begin(): void {
-    if (this.#waiting.length === 0 || this.#env.monotonicMs() < this.#beginsMs) return;
-    const space = this.#waiting.shift() as MemorySpace;
+    const next = this.#waiting[0];
+    if (next === undefined || this.#env.monotonicMs() < this.#beginsMs) return;
+    this.#waiting.shift();
+    const { home } = next.database;
     // It was replaced meanwhile, by one that began empty.
-    if (space.state !== "live" || space.home.knownBelow === SLOT_COUNT) return this.#env.requestPass();
-    const { home } = space;
+    if (next.space.lifecycle.state !== "live" || home.knownBelow === SLOT_COUNT) return this.#env.requestPass();
     home.scanning = true;
     home.incomplete = false;
-    this.#scan = { space, home, snapshot: this.#engine.snapshot() };
+    this.#scan = { home, snapshot: this.#engine.snapshot() };
     const from = systemStart(home.spaceId, RowClass.ending);
     this.#next = () => this.#readEndings(from);
   }

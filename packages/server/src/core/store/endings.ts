@@ -2,6 +2,8 @@ import { databaseOf, hashSlotOf, inDatabase } from "../base/index.ts";
 import type { Engine, Env } from "../env/index.ts";
 import { damageError } from "./damage.ts";
 import { endingName, RowClass, type RowCodec, readEnding, rowKey, SYSTEM_SLOT } from "./layout.ts";
+import type { Lifecycle } from "./lifecycle.ts";
+import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemorySpace } from "./memory-space.ts";
 import { successor } from "./pages.ts";
 import type { Ending, Ends } from "./types.ts";
@@ -30,12 +32,12 @@ export class Endings {
     keysMax: number,
     done: (endings: readonly Ending[]) => void,
   ): void {
-    const { all } = space;
-    if (all.length === 1) return this.#findIn(space, what, from, untilMs, keysMax, done);
+    const { all, zero } = space.databases;
+    if (all.length === 1) return this.#findIn(space, zero, what, from, untilMs, keysMax, done);
     const found: Ending[] = [];
     let open = all.length;
-    for (const part of all) {
-      this.#findIn(part, what, from, untilMs, keysMax, (endings) => {
+    for (const database of all) {
+      this.#findIn(space, database, what, from, untilMs, keysMax, (endings) => {
         found.push(...endings);
         open -= 1;
         if (open === 0) done(found.sort(inOrder).slice(0, keysMax));
@@ -44,7 +46,8 @@ export class Endings {
   }
 
   #findIn(
-    space: MemorySpace,
+    { lifecycle }: MemorySpace,
+    database: MemoryDatabase,
     what: Ends,
     from: number | Ending,
     untilMs: number,
@@ -52,35 +55,39 @@ export class Endings {
     done: (endings: readonly Ending[]) => void,
   ): void {
     const rowClass = what === "keys" ? RowClass.ending : RowClass.memberEnding;
-    const rowOf = (name: string): Uint8Array => rowKey(space.id, SYSTEM_SLOT, rowClass, name);
+    const rowOf = (name: string): Uint8Array => rowKey(database.id, SYSTEM_SLOT, rowClass, name);
     const begin =
       typeof from === "number"
         ? rowOf(endingName(from, 0, ""))
-        : behind(from, space.number, (endsAtMs, slot, key) => rowOf(endingName(endsAtMs, slot, key)));
+        : behind(from, database.number, (endsAtMs, slot, key) => rowOf(endingName(endsAtMs, slot, key)));
     const to = rowOf(endingName(untilMs + 1, 0, ""));
     const limits = { rowsMax: keysMax, bytesMax: PAGE_BYTES_MAX, values: true };
-    const { damages } = space;
+    const { corruptionCount } = lifecycle;
     this.#engine.range({ from: begin, to, ...limits }, ({ rows, damage }) => {
-      if (space.state !== "live") return;
+      if (lifecycle.state !== "live") return;
       // Of a generation that was given up since, and has nothing that could end.
-      if (space.damages !== damages) return done([]);
+      if (lifecycle.corruptionCount !== corruptionCount) return done([]);
       const endings: Ending[] = [];
       for (const [key, value] of rows) {
         const ending = this.#codec.sound(key, value) ? readEnding(key) : undefined;
-        if (ending === undefined) return this.#damaged(space, done);
-        endings.push({ ...ending, slot: inDatabase(space.number, ending.slot) });
+        if (ending === undefined) return this.#damaged(lifecycle, database, done);
+        endings.push({ ...ending, slot: inDatabase(database.number, ending.slot) });
       }
-      if (damage !== undefined) return this.#damaged(space, done, damage);
-      done(what === "keys" ? endings : withChanges(space, endings, from, untilMs, keysMax));
+      if (damage !== undefined) return this.#damaged(lifecycle, database, done, damage);
+      done(what === "keys" ? endings : withChanges(database, endings, from, untilMs, keysMax));
     });
   }
 
   /** `where`: known if the engine itself cannot read the bytes. */
-  #damaged(space: MemorySpace, done: (endings: readonly Ending[]) => void, where?: string): void {
-    const { group, id } = space;
+  #damaged(
+    lifecycle: Lifecycle,
+    { group, id }: MemoryDatabase,
+    done: (endings: readonly Ending[]) => void,
+    where?: string,
+  ): void {
     const what = `The index of keys that end, of group ${group} (space ${id}), cannot be read`;
-    space.damaged(this.#env, damageError(what, where));
-    if (space.state === "live") done([]);
+    lifecycle.reportCorruption(this.#env, damageError(what, where));
+    if (lifecycle.state === "live") done([]);
   }
 }
 
@@ -90,7 +97,7 @@ export class Endings {
  * A hundred thousand may have changed, so they are not all put in order.
  */
 function withChanges(
-  { changedEnds, number }: MemorySpace,
+  { changedEnds, number }: MemoryDatabase,
   found: readonly Ending[],
   from: number | Ending,
   untilMs: number,

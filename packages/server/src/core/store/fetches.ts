@@ -1,8 +1,10 @@
-import { assert, databaseOf, hashSlotOf, mark, SLOT_COUNT, type Slot } from "../base/index.ts";
+import { assert, hashSlotOf, mark, type Slot } from "../base/index.ts";
 import type { Engine, Env } from "../env/index.ts";
 import { damageError } from "./damage.ts";
+import type { Databases } from "./databases.ts";
 import { fillStoredKey, KEY_PREFIX_BYTES, type RowCodec } from "./layout.ts";
-import type { MemorySpace } from "./memory-space.ts";
+import type { Lifecycle } from "./lifecycle.ts";
+import type { MemoryDatabase } from "./memory-database.ts";
 import type { Home } from "./rows/home.ts";
 import type { Page } from "./rows/pages.ts";
 import { ABSENT, type Rows } from "./rows/rows.ts";
@@ -13,22 +15,28 @@ export const FETCH_KEYS_PER_BATCH_MAX = 128;
 /** Reads of the engine under way at once for fetches. */
 const FETCH_BATCHES_INFLIGHT_MAX = 2;
 
+/** The parts of a keyspace that a fetch needs. */
+interface FetchSource {
+  readonly databases: Databases;
+  readonly lifecycle: Lifecycle;
+}
+
 /** One call of `Space.fetch`, and the pages that it keeps in memory. */
 class Fetch implements Pins {
   readonly #fetches: Fetches;
   /** In the order of the calls. */
   readonly number: number;
-  readonly space: MemorySpace;
+  readonly lifecycle: Lifecycle;
   readonly done: (pins: Pins) => void;
   readonly pages: Page[] = [];
   /** Places in asks that have not been answered. */
   waiting = 0;
   #released = false;
 
-  constructor(fetches: Fetches, number: number, space: MemorySpace, done: (pins: Pins) => void) {
+  constructor(fetches: Fetches, number: number, lifecycle: Lifecycle, done: (pins: Pins) => void) {
     this.#fetches = fetches;
     this.number = number;
-    this.space = space;
+    this.lifecycle = lifecycle;
     this.done = done;
   }
 
@@ -43,7 +51,7 @@ class Fetch implements Pins {
 class Ask {
   /** In the order in which they were made. */
   readonly number: number;
-  readonly space: MemorySpace;
+  readonly database: MemoryDatabase;
   readonly home: Home;
   readonly slot: Slot;
   readonly key: string;
@@ -59,7 +67,7 @@ class Ask {
 
   constructor(
     number: number,
-    space: MemorySpace,
+    database: MemoryDatabase,
     home: Home,
     slot: Slot,
     key: string,
@@ -67,7 +75,7 @@ class Ask {
     urgency: FetchUrgency,
   ) {
     this.number = number;
-    this.space = space;
+    this.database = database;
     this.home = home;
     this.slot = slot;
     this.key = key;
@@ -172,25 +180,19 @@ export class Fetches {
     this.#readBytes = limits.readBytes;
   }
 
-  add(space: MemorySpace, needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency): void {
+  add(space: FetchSource, needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency): void {
     this.#fetches += 1;
-    const fetch = new Fetch(this, this.#fetches, space, done);
+    const fetch = new Fetch(this, this.#fetches, space.lifecycle, done);
     for (const need of needs) {
-      if (need.slot < SLOT_COUNT) this.#want(fetch, space, need, urgency);
-      else this.#wantElsewhere(fetch, need, urgency);
+      const database = space.databases.forRead(need.slot);
+      // A database that was never written has no keys.
+      if (database === undefined) continue;
+      const slot = hashSlotOf(need.slot);
+      const local = slot === need.slot ? need : { ...need, slot };
+      if (!this.#hold(fetch, homeOf(database, local), local)) this.#ask(fetch, database, local, urgency);
     }
     if (fetch.waiting === 0) this.#ready.push(fetch);
     this.#env.requestPass();
-  }
-
-  #want(fetch: Fetch, space: MemorySpace, need: RowNeed, urgency: FetchUrgency): void {
-    if (!this.#hold(fetch, homeOf(space, need), need)) this.#ask(fetch, space, need, urgency);
-  }
-
-  /** In another database. One that is not there has no keys. */
-  #wantElsewhere(fetch: Fetch, need: RowNeed, urgency: FetchUrgency): void {
-    const space = fetch.space.database(databaseOf(need.slot));
-    if (space !== undefined) this.#want(fetch, space, { ...need, slot: hashSlotOf(need.slot) }, urgency);
   }
 
   /** False: the row has to be read. */
@@ -205,9 +207,9 @@ export class Fetches {
     return true;
   }
 
-  #ask(fetch: Fetch, space: MemorySpace, need: RowNeed, urgency: FetchUrgency): void {
+  #ask(fetch: Fetch, database: MemoryDatabase, need: RowNeed, urgency: FetchUrgency): void {
     const { slot, key, headOnly } = need;
-    const home = homeOf(space, need);
+    const home = homeOf(database, need);
     let asks = this.#asks.get(home);
     if (asks === undefined) {
       asks = new Map();
@@ -218,7 +220,7 @@ export class Fetches {
     // What is under way may be answered by a head: who needs the value asks once more.
     if (ask === undefined || (ask.begun && headOnly !== true && !ask.withValue)) {
       this.#asked += 1;
-      ask = new Ask(this.#asked, space, home, slot, key, name, urgency);
+      ask = new Ask(this.#asked, database, home, slot, key, name, urgency);
       asks.set(name, ask);
       this.#queues[urgency].push(ask);
     } else if (isMoreUrgent(urgency, ask.urgency)) {
@@ -331,12 +333,14 @@ export class Fetches {
   }
 
   #keep(ask: Ask, key: Uint8Array, value: Uint8Array | null | undefined, damage: string | undefined): void {
-    const { home, slot, space, withValue } = ask;
+    const { home, slot, database, withValue } = ask;
     if (home.dead) return;
     const row = value === undefined || value === null ? undefined : this.#codec.readRow(key, value);
     if (row === undefined && value !== undefined) {
-      const what = `Group ${space.group}, slot ${slot}, key ${JSON.stringify(ask.key)} (space ${space.id})`;
-      return space.damaged(this.#env, damageError(what, value === null ? damage : undefined));
+      const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(ask.key)} (space ${database.id})`;
+      // All fetches that wait for one row belong to the same keyspace.
+      const { lifecycle } = ask.fetches[0] as Fetch;
+      return lifecycle.reportCorruption(this.#env, damageError(what, value === null ? damage : undefined));
     }
     this.#rows.key.readText(ask.key);
     // Whatever changed the row meanwhile is newer than what the engine answered.
@@ -344,11 +348,12 @@ export class Fetches {
   }
 }
 
-const homeOf = (space: MemorySpace, { isPage }: RowNeed): Home => (isPage === true ? space.pages : space.home);
+const homeOf = (database: MemoryDatabase, { isPage }: RowNeed): Home =>
+  isPage === true ? database.pages : database.home;
 
 /** Who waits for rows of a damaged space hears nothing more, and so cannot let go of them. */
 function tell(fetch: Fetch): void {
-  if (fetch.space.state === "damaged") fetch.release();
+  if (fetch.lifecycle.state === "corrupt") fetch.release();
   else fetch.done(fetch);
 }
 

@@ -1,6 +1,7 @@
 import { ByteWriter, type Slot, type SpaceId } from "../base/index.ts";
+import { type FrozenDatabase, freeze, needsFlush } from "./freeze.ts";
 import { RowClass, type RowCodec, SYSTEM_SLOT } from "./layout.ts";
-import type { FrozenSystem, MemorySpace } from "./memory-space.ts";
+import type { MemorySpace } from "./memory-space.ts";
 import type { Page } from "./rows/pages.ts";
 import { At, DELETED, endAt, FIRST_WORD, keyAt, kindIn, Mark, sizeAt, slotIn } from "./rows/row-words.ts";
 import type { Frozen, LostEnding, Rows } from "./rows/rows.ts";
@@ -10,7 +11,7 @@ import type { Portion, WriteJob } from "./writes.ts";
 /** Spaces that were cleared since the batch before begin a new generation with this one. */
 export interface Generations {
   /** The records: the new number's rows serve, those of the one before are to be cleared. */
-  put(portion: Portion, frozen: FrozenSystem): void;
+  put(portion: Portion, frozen: FrozenDatabase): void;
   /** The rows of this number are to be cleared: the record is durable. */
   replaced(space: SpaceId): void;
 }
@@ -30,7 +31,7 @@ export class FlushJob implements WriteJob {
   /** Called when everything applied before `begin` is durable. */
   readonly waiters: (() => void)[] = [];
   #frozen: Frozen = { pages: [], lostEndings: [] };
-  #system: FrozenSystem[] = [];
+  #system: FrozenDatabase[] = [];
   /** Written so far. */
   rows = 0;
   /** How far `fill` has come: among the lost endings, the pages, and in its page. */
@@ -52,9 +53,9 @@ export class FlushJob implements WriteJob {
   begin(): boolean {
     this.begun = true;
     for (const space of this.#spaces()) {
-      if (!space.changed) continue;
-      space.owner?.onFreeze();
-      this.#system.push(space.freeze());
+      if (!needsFlush(space)) continue;
+      space.lifecycle.owner?.onFreeze();
+      this.#system.push(...freeze(space, "changed"));
     }
     if (this.#system.length === 0) {
       this.#tell();
@@ -108,10 +109,10 @@ export class FlushJob implements WriteJob {
 
   #fillSystem(portion: Portion): boolean {
     for (; this.#nextSpace < this.#system.length; this.#nextSpace += 1) {
-      const frozen = this.#system[this.#nextSpace] as FrozenSystem;
-      for (; this.#nextSystem < frozen.rows.length; this.#nextSystem += 1) {
+      const frozen = this.#system[this.#nextSpace] as FrozenDatabase;
+      for (; this.#nextSystem < frozen.systemRows.length; this.#nextSystem += 1) {
         if (portion.full) return false;
-        const [name, bytes] = frozen.rows[this.#nextSystem] as (typeof frozen.rows)[number];
+        const [name, bytes] = frozen.systemRows[this.#nextSystem] as (typeof frozen.systemRows)[number];
         putSystemRow(this.#codec, portion, frozen.id, name, bytes);
       }
       if (!this.#fillMemberEnds(portion, frozen)) return false;
@@ -122,7 +123,7 @@ export class FlushJob implements WriteJob {
     return true;
   }
 
-  #fillMemberEnds(portion: Portion, { id, memberEnds }: FrozenSystem): boolean {
+  #fillMemberEnds(portion: Portion, { id, memberEnds }: FrozenDatabase): boolean {
     this.#memberEnds ??= memberEnds.entries();
     while (!portion.full) {
       const next = this.#memberEnds.next();
@@ -146,12 +147,14 @@ export class FlushJob implements WriteJob {
 
   written(log: number): void {
     this.#memory.flushed();
-    for (const { space, id, replaces, applied } of this.#system) {
+    for (const { space, database, id, replaces, applied } of this.#system) {
       if (replaces !== undefined) {
-        space.durableId = id;
+        database.durableId = id;
         this.#generations.replaced(replaces);
       }
-      if (space.state !== "gone" && applied !== undefined) space.flushed(applied, log);
+      if (applied === undefined || space.lifecycle.state === "dropped") continue;
+      space.flushState.written(applied, log);
+      space.lifecycle.owner?.onDurable(applied);
     }
     this.#tell();
   }
@@ -162,8 +165,8 @@ export class FlushJob implements WriteJob {
 }
 
 /** All of it: for spaces whose system rows are few. */
-export function putFrozenSystem(codec: RowCodec, portion: Portion, frozen: FrozenSystem): void {
-  for (const [name, bytes] of frozen.rows) putSystemRow(codec, portion, frozen.id, name, bytes);
+export function putFrozenSystem(codec: RowCodec, portion: Portion, frozen: FrozenDatabase): void {
+  for (const [name, bytes] of frozen.systemRows) putSystemRow(codec, portion, frozen.id, name, bytes);
   putAppliedRow(codec, portion, frozen);
 }
 
@@ -183,7 +186,7 @@ function putSystemRow(
   }
 }
 
-function putAppliedRow(codec: RowCodec, portion: Portion, { id, applied }: FrozenSystem): void {
+function putAppliedRow(codec: RowCodec, portion: Portion, { id, applied }: FrozenDatabase): void {
   if (applied === undefined) return;
   const bytes = new ByteWriter(8);
   bytes.u64(applied);

@@ -5,7 +5,8 @@
  * Invariants
  * - Commands run on resident rows. `get` answers from memory or says that it cannot; `fetch` makes rows resident.
  * - A fetch never replaces what is newer: what is changed while the engine is asked stays in memory until it has answered.
- * - The engine holds each space as it was between two entries: rows, system rows and applied index go in one batch.
+ * - The engine holds each space as it was between two commands: rows, system rows and applied index go in one batch. From
+ *   format level 2 on, that state can lie inside a log entry; the state machine stores its position there in a system row.
  * - One batch at a time, in the order in which they were asked for. Each carries a number; a hole among the last
  *   FLUSH_MARKERS_KEPT of them is found at open and refused.
  * - A space that is cleared goes on under another number: rows of its generations never meet, whatever is under way.

@@ -2,8 +2,9 @@ import { KEY_PAGE_BYTES, latin1, mark } from "../base/index.ts";
 import type { Engine, Env, RangeResult } from "../env/index.ts";
 import { damageError } from "./damage.ts";
 import { KEY_PREFIX_BYTES, RowClass, type RowCodec, rowKey, SPACE_PREFIX_BYTES } from "./layout.ts";
+import type { Lifecycle } from "./lifecycle.ts";
 import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
-import type { MemorySpace } from "./memory-space.ts";
+import type { MemoryDatabase } from "./memory-database.ts";
 import { successor } from "./pages.ts";
 import { At, DELETED, endAt, keyAt, kindIn, slotIn } from "./rows/row-words.ts";
 import type { Rows } from "./rows/rows.ts";
@@ -20,7 +21,8 @@ interface Unflushed {
 }
 
 interface Waiting {
-  readonly space: MemorySpace;
+  readonly lifecycle: Lifecycle;
+  readonly database: MemoryDatabase;
   readonly range: KeyRange;
   readonly done: (page: KeyPage | undefined) => void;
 }
@@ -50,10 +52,10 @@ export class KeyPages {
     this.#memory = memory;
   }
 
-  read(space: MemorySpace, range: KeyRange, done: (page: KeyPage | undefined) => void): void {
-    if (this.#reading < KEY_PAGES_AT_ONCE_MAX) return this.#start({ space, range, done });
+  read(request: Waiting): void {
+    if (this.#reading < KEY_PAGES_AT_ONCE_MAX) return this.#start(request);
     mark("store: page of keys waits for its turn");
-    this.#waiting.push({ space, range, done });
+    this.#waiting.push(request);
   }
 
   #next(): void {
@@ -61,18 +63,20 @@ export class KeyPages {
       const waiting = this.#waiting.shift();
       if (waiting === undefined) return;
       // Its rows in memory are given up: what the engine alone has is no state of it.
-      if (waiting.space.state === "gone") waiting.done(undefined);
-      else if (waiting.space.state !== "damaged") this.#start(waiting);
+      if (waiting.lifecycle.state === "dropped") waiting.done(undefined);
+      else if (waiting.lifecycle.state !== "corrupt") this.#start(waiting);
     }
   }
 
-  #start({ space, range, done }: Waiting): void {
+  #start(request: Waiting): void {
+    const { lifecycle, database, range, done } = request;
     const { behind, toSlot, keysMax, endings } = range;
-    const { id, damages } = space;
+    const { id } = database;
+    const { corruptionCount } = lifecycle;
     const start = rowKey(id, behind.slot, RowClass.primary, behind.key ?? "");
     const from = behind.key === undefined ? start : successor(start);
     const end = rowKey(id, toSlot, (RowClass.primary + 1) as RowClass, "");
-    const unflushed = this.#unflushed(space, range, nameOf(from), nameOf(end));
+    const unflushed = this.#unflushed(database, range, nameOf(from), nameOf(end));
     // Where memory has more than fits, the page ends at the latest with the last one taken.
     const last = unflushed.cut ? unflushed.names.at(-1) : undefined;
     const to = last === undefined ? end : successor(keyOf(start, last));
@@ -82,11 +86,11 @@ export class KeyPages {
     snapshot.range({ from, to, ...limits }, (result) => {
       snapshot.close();
       this.#reading -= 1;
-      const sound = space.state !== "damaged" && space.damages === damages;
-      const keys = sound ? this.#merge(space, result, unflushed, endings) : undefined;
+      const sound = lifecycle.state !== "corrupt" && lifecycle.corruptionCount === corruptionCount;
+      const keys = sound ? this.#merge(request, result, unflushed, endings) : undefined;
       if (keys === undefined) {
         // Nothing was lost with what could not be read: there is another generation, which is whole.
-        if (space.state === "live") this.#waiting.unshift({ space, range, done });
+        if (lifecycle.state === "live") this.#waiting.unshift(request);
         return this.#next();
       }
       const complete = result.complete && !unflushed.cut;
@@ -97,7 +101,7 @@ export class KeyPages {
   }
 
   /** A walk over the memtable, which is bounded; more than twice `keysMax` is never kept. */
-  #unflushed(space: MemorySpace, range: KeyRange, from: string, to: string): Unflushed {
+  #unflushed({ home }: MemoryDatabase, range: KeyRange, from: string, to: string): Unflushed {
     const { keysMax, toSlot } = range;
     const fromSlot = range.behind.slot;
     const rows = new Map<string, number | undefined>();
@@ -111,7 +115,6 @@ export class KeyPages {
       endSlot = slotOf(end);
       cut = true;
     };
-    const { home } = space;
     this.#memory.eachUnflushed((owner, page, at) => {
       const flags = page.words[at + At.flags] as number;
       const slot = slotIn(flags);
@@ -127,7 +130,7 @@ export class KeyPages {
 
   /** Undefined: damaged, and the owner has been told. */
   #merge(
-    space: MemorySpace,
+    request: Waiting,
     { rows, complete, damage }: RangeResult,
     { rows: newer, names }: Unflushed,
     endings: boolean,
@@ -147,18 +150,17 @@ export class KeyPages {
       takeUpTo(name);
       if (newer.has(name)) continue;
       const row = endings ? this.#codec.readRow(key, value) : undefined;
-      if (endings && row === undefined) return this.#damaged(space, `The row ${JSON.stringify(name)}`);
+      if (endings && row === undefined) return this.#damaged(request, `The row ${JSON.stringify(name)}`);
       keys.push(found(name, row?.expiresAtMs ?? 0));
     }
-    if (damage !== undefined) return this.#damaged(space, "A part of a slot's keys", damage);
+    if (damage !== undefined) return this.#damaged(request, "A part of a slot's keys", damage);
     if (complete) takeUpTo(undefined);
     return keys;
   }
 
-  #damaged(space: MemorySpace, what: string, where?: string): undefined {
-    const { group, id } = space;
-    if (space.state === "gone") return undefined;
-    space.damaged(this.#env, damageError(`${what} of group ${group} (space ${id}) cannot be used`, where));
+  #damaged({ lifecycle, database }: Waiting, what: string, where?: string): undefined {
+    const { group, id } = database;
+    lifecycle.reportCorruption(this.#env, damageError(`${what} of group ${group} (space ${id}) cannot be used`, where));
     return undefined;
   }
 }

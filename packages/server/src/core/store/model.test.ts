@@ -12,7 +12,7 @@ import {
   type StoreOptions,
 } from "./index.ts";
 import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
-import { peek, read } from "./testing/steps.ts";
+import { databaseZero, peek, read } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
 const KEYS = ["a", "b", "c", "d", "@e", "@f"];
@@ -249,21 +249,25 @@ class Run {
     const asked = model.applied;
     const atOnce = this.#pagesOpen < KEY_PAGES_AT_ONCE_MAX;
     this.#pagesOpen += 1;
-    this.world.store?.keys(space, { behind: place, toSlot: LAST_SLOT, keysMax, endings: false }, (page) => {
-      expect(generation).toBe(this.#generation);
-      this.#pagesOpen -= 1;
-      if (page === undefined) throw new Error("no space goes");
-      const moments = atOnce
-        ? [model.keysAt(asked)]
-        : model.states.slice(asked).map((_, at) => model.keysAt(asked + at));
-      const expected = moments.map((keys) =>
-        keys.filter((key) => isBehind(key, place) && (page.complete || !isBehind(key, page.upTo))),
-      );
-      expect(expected).toContainEqual(page.keys.map((found) => found.key));
-      expect(page.keys.length).toBeLessThanOrEqual(2 * keysMax);
-      // It always gets on.
-      if (!page.complete) expect(isBehind(page.upTo.key as string, place)).toBe(true);
-    });
+    this.world.store?.keys(
+      databaseZero(space),
+      { behind: place, toSlot: LAST_SLOT, keysMax, endings: false },
+      (page) => {
+        expect(generation).toBe(this.#generation);
+        this.#pagesOpen -= 1;
+        if (page === undefined) throw new Error("no space goes");
+        const moments = atOnce
+          ? [model.keysAt(asked)]
+          : model.states.slice(asked).map((_, at) => model.keysAt(asked + at));
+        const expected = moments.map((keys) =>
+          keys.filter((key) => isBehind(key, place) && (page.complete || !isBehind(key, page.upTo))),
+        );
+        expect(expected).toContainEqual(page.keys.map((found) => found.key));
+        expect(page.keys.length).toBeLessThanOrEqual(2 * keysMax);
+        // It always gets on.
+        if (!page.complete) expect(isBehind(page.upTo.key as string, place)).toBe(true);
+      },
+    );
   }
 
   /** Whatever is in memory is the newest state. */

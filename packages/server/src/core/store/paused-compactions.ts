@@ -11,12 +11,17 @@ export interface PausedCompaction {
 }
 
 /** Its replica is still being opened, or no other has its rows: then tables are not compacted until it is gone. */
-const keepsRows = ({ state, damage, owner }: MemorySpace): boolean =>
-  owner === undefined ? state === "live" : owner.isOnlyCopy && damage === undefined;
+const keepsRows = ({ lifecycle: { state, corruption, owner } }: MemorySpace): boolean =>
+  owner === undefined ? state === "live" : owner.isOnlyCopy && corruption === undefined;
 
 /** What it cannot read of the rows under this number. */
 const damageOf = ({ damages }: PausedCompaction, space: SpaceId): Damage | undefined =>
   damages.find(({ from, to }) => isBefore(from, spaceStart(space + 1)) && isBefore(spaceStart(space), to));
+
+const isHit = (compaction: PausedCompaction, { databases }: MemorySpace): boolean =>
+  databases.all.some(
+    ({ id, durableId }) => damageOf(compaction, id) !== undefined || damageOf(compaction, durableId) !== undefined,
+  );
 
 /** Compactions that wait until nobody reads what they cannot. */
 export class PausedCompactions {
@@ -48,24 +53,24 @@ export class PausedCompactions {
     for (const compaction of paused) {
       const own = damageOf(compaction, STORE_SPACE);
       if (own !== undefined) this.#env.fatal(damageError("The store's own rows cannot be read", own.where));
-      const hit = spaces.filter(
-        ({ id, durableId }) => damageOf(compaction, id) !== undefined || damageOf(compaction, durableId) !== undefined,
-      );
+      const hit = spaces.filter((space) => isHit(compaction, space));
       if (hit.length === 0) compaction.resume();
-      else if (hit.some(({ first }) => keepsRows(first))) this.#paused.push(compaction);
+      else if (hit.some(keepsRows)) this.#paused.push(compaction);
       else this.#giveUp(compaction, hit);
     }
   }
 
   #giveUp(compaction: PausedCompaction, hit: readonly MemorySpace[]): void {
-    for (const space of hit) {
-      const damage = damageOf(compaction, space.id);
-      if (damage === undefined) continue;
-      const error = damageError(`Rows of group ${space.group} (space ${space.id}) cannot be read`, damage.where);
-      if (space.state === "live") space.damaged(this.#env, error);
-      else if (space.state === "staged") space.first.giveUp(error);
-      // Its rows are gone already; older versions of its system rows must not come back either.
-      else space.first.renew();
+    for (const { group, databases, lifecycle } of hit) {
+      for (const { id } of databases.all) {
+        const damage = damageOf(compaction, id);
+        if (damage === undefined) continue;
+        const error = damageError(`Rows of group ${group} (space ${id}) cannot be read`, damage.where);
+        if (lifecycle.state === "live") lifecycle.reportCorruption(this.#env, error);
+        else if (lifecycle.state === "staged") lifecycle.discardRows(error);
+        // Its rows are gone already; older versions of its system rows must not come back either.
+        else lifecycle.renew();
+      }
     }
     // A space that is dropped meanwhile is not in the flush, but the record that says so is durable behind it.
     // In a table, because the node's own log could not write it again.

@@ -34,7 +34,7 @@ export class SpaceSnapshotReader implements SnapshotReader {
   readonly #snapshot: EngineSnapshot;
   readonly #chunkBytes: number;
   readonly #sections: readonly Section[];
-  readonly #damages: number;
+  readonly #corruptionCount: number;
   /** Runs in a later event: completions are never delivered inside the call. */
   readonly #later: (run: () => void) => void;
   /** Of all chunks made so far and of the next one. */
@@ -59,18 +59,18 @@ export class SpaceSnapshotReader implements SnapshotReader {
     this.#space = space;
     this.#snapshot = snapshot;
     this.#chunkBytes = chunkBytes;
-    this.applied = space.durableApplied;
-    this.#damages = space.damages;
-    this.#sections = space.all
+    this.applied = space.flushState.durableApplied;
+    this.#corruptionCount = space.lifecycle.corruptionCount;
+    this.#sections = space.databases.all
       .filter(({ isRecorded }) => isRecorded)
       .map(({ number, durableId }) => ({ database: number, id: durableId }))
       // Not as they were made: after a restart nobody knows that.
       .sort((left, right) => left.database - right.database);
-    this.#starts = [{ from: spaceStart(space.durableId), section: 0, rows: 0, digest: 0 }];
+    this.#starts = [{ from: spaceStart(space.databases.zero.durableId), section: 0, rows: 0, digest: 0 }];
   }
 
   get isLost(): boolean {
-    return this.#space.damages !== this.#damages;
+    return this.#space.lifecycle.corruptionCount !== this.#corruptionCount;
   }
 
   seek(chunk: number): void {
@@ -139,7 +139,7 @@ export class SpaceSnapshotReader implements SnapshotReader {
   #damaged(what: string, where?: string): false {
     const { group, id } = this.#space;
     const error = damageError(`${what} cannot be read for a snapshot of group ${group} (space ${id})`, where);
-    if (this.#space.state !== "gone") this.#space.damaged(this.#env, error);
+    this.#space.lifecycle.reportCorruption(this.#env, error);
     return false;
   }
 

@@ -238,7 +238,7 @@ describe("receiving a snapshot", () => {
     world.settle();
     expect(seen).toBe(undefined);
     world.engine.getMany = getMany;
-    expect(() => old.fetch([], () => undefined)).toThrow("gone");
+    expect(() => old.fetch([], () => undefined)).toThrow("dropped");
     expect(read(world, stage.space, "evicted", "absent", "k1")).toEqual([null, null, noise(VALUE_BYTES, 1)]);
     expect(world.store?.stats.memtableBytes).toBe(0);
   });

@@ -1,6 +1,7 @@
 import { ByteReader, ByteWriter, type GroupId, type ReplicaId, type SpaceId } from "../base/index.ts";
+import type { Databases } from "./databases.ts";
 import { RowClass, type RowCodec, STORE_SPACE, SYSTEM_SLOT } from "./layout.ts";
-import type { MemorySpace } from "./memory-space.ts";
+import type { MemoryDatabase } from "./memory-database.ts";
 import type { Portion } from "./writes.ts";
 
 /** What is to become of a space's rows. On disk: never change or reuse a number. */
@@ -29,11 +30,11 @@ export interface SpaceRecord {
 export const STORE_FORMAT = 1;
 
 /** Of the space as the engine has it. */
-export const recordOf = (space: MemorySpace): Omit<SpaceRecord, "fate"> => ({
-  space: space.durableId,
-  group: space.group,
-  replica: space.replica,
-  database: space.number,
+export const recordOf = ({ durableId, group, replica, number }: MemoryDatabase): Omit<SpaceRecord, "fate"> => ({
+  space: durableId,
+  group,
+  replica,
+  database: number,
 });
 
 export function putSpaceRecord(codec: RowCodec, portion: Portion, record: SpaceRecord): void {
@@ -47,9 +48,9 @@ export function putSpaceRecord(codec: RowCodec, portion: Portion, record: SpaceR
 }
 
 /** All that hangs on the space is to be cleared. Of what no batch has carried there is nothing. */
-export function putDropped(codec: RowCodec, portion: Portion, dropped: MemorySpace): void {
-  for (const space of dropped.all) {
-    if (space.isRecorded) putSpaceRecord(codec, portion, { ...recordOf(space), fate: SpaceFate.clearing });
+export function putDropped(codec: RowCodec, portion: Portion, dropped: Databases): void {
+  for (const database of dropped.all) {
+    if (database.isRecorded) putSpaceRecord(codec, portion, { ...recordOf(database), fate: SpaceFate.clearing });
   }
 }
 

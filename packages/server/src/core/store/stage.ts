@@ -1,9 +1,11 @@
 import { assert, ByteReader, type Index, latin1, mark, type Slot, SNAPSHOT_WINDOW_CHUNKS } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import { putFrozenSystem } from "./flush.ts";
+import { type FrozenDatabase, freeze } from "./freeze.ts";
 import { fillSpace, KEY_PREFIX_BYTES, keyClass, RowClass, type RowCodec, SPACE_PREFIX_BYTES } from "./layout.ts";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
-import type { FrozenSystem, MemorySpace } from "./memory-space.ts";
+import type { MemoryDatabase } from "./memory-database.ts";
+import type { MemorySpace } from "./memory-space.ts";
 import { addToDigest, type Chunk, decodeChunk, decodeTotals } from "./snapshot-format.ts";
 import { putDropped } from "./space-table.ts";
 import { deleteProgress, putProgress, type StageProgress } from "./stage-progress.ts";
@@ -18,11 +20,11 @@ interface Waiting {
 /** What the store does when a stage ends. */
 export interface StageHandler {
   /** Puts the record of a part of the stage's space that gets its first rows. */
-  begin(portion: Portion, space: MemorySpace): void;
+  begin(portion: Portion, database: MemoryDatabase): void;
   /** Puts the records of the space as it was frozen. */
-  put(portion: Portion, frozen: FrozenSystem): void;
+  put(portion: Portion, frozen: FrozenDatabase): void;
   /** The stage's space is there now in the place of the old one. */
-  onCommitted(frozen: readonly FrozenSystem[]): void;
+  onCommitted(frozen: readonly FrozenDatabase[]): void;
   /** The stage's space has a record that says it is to be cleared. */
   onDropped(): void;
   /** The rest of the snapshot may come later. */
@@ -72,7 +74,7 @@ export class SpaceStage implements Stage {
 
   /** All that was said to be durable is there. */
   get mayGoOn(): boolean {
-    return (this.#state === "open" || this.#state === "whole") && this.space.state === "staged";
+    return (this.#state === "open" || this.#state === "whole") && this.space.lifecycle.state === "staged";
   }
 
   /** When all that was added is durable, or refused. Never inside the call. */
@@ -91,12 +93,12 @@ export class SpaceStage implements Stage {
   commit(done: () => void): void {
     assert(this.#state === "whole" && !this.#busy, "only a whole snapshot is switched to");
     this.#state = "ended";
-    let frozen: readonly FrozenSystem[] = [];
+    let frozen: readonly FrozenDatabase[] = [];
     this.#writes.addSmall(
       (portion) => {
-        if (this.#old.state !== "gone") putDropped(this.#codec, portion, this.#old);
+        if (this.#old.lifecycle.state !== "dropped") putDropped(this.#codec, portion, this.#old.databases);
         deleteProgress(this.#codec, portion, this.space.id);
-        frozen = this.space.all.map((space) => space.freeze());
+        frozen = freeze(this.space, "all");
         for (const part of frozen) {
           this.#handler.put(portion, part);
           putFrozenSystem(this.#codec, portion, part);
@@ -119,9 +121,9 @@ export class SpaceStage implements Stage {
     if (this.#state === "ended") return;
     this.#state = "ended";
     mark("store: stage dropped");
-    this.space.end();
+    this.space.lifecycle.drop();
     this.#writes.addSmall(
-      (portion) => putDropped(this.#codec, portion, this.space),
+      (portion) => putDropped(this.#codec, portion, this.space.databases),
       () => this.#handler.onDropped(),
     );
   }
@@ -148,9 +150,9 @@ export class SpaceStage implements Stage {
         rows: rows + chunk.rows,
         digest: addToDigest(this.#env, digest, waiting.bytes),
       };
-      const space = this.space.databaseToFill(chunk.database);
+      const database = this.space.databases.getOrCreate(chunk.database);
       this.#writes.add(
-        new RowsJob(this.#codec, space, this.#handler, plain, chunk.rows, progress, (sound) => {
+        new RowsJob(this.#codec, this.space, database, this.#handler, plain, chunk.rows, progress, (sound) => {
           if (sound) this.#progress = progress;
           this.#end(sound);
         }),
@@ -189,6 +191,7 @@ export class SpaceStage implements Stage {
 class RowsJob implements WriteJob {
   readonly #codec: RowCodec;
   readonly #space: MemorySpace;
+  readonly #database: MemoryDatabase;
   readonly #handler: StageHandler;
   readonly #rows: ByteReader;
   readonly #expected: number;
@@ -201,6 +204,7 @@ class RowsJob implements WriteJob {
   constructor(
     codec: RowCodec,
     space: MemorySpace,
+    database: MemoryDatabase,
     handler: StageHandler,
     plain: Uint8Array,
     expected: number,
@@ -209,6 +213,7 @@ class RowsJob implements WriteJob {
   ) {
     this.#codec = codec;
     this.#space = space;
+    this.#database = database;
     this.#handler = handler;
     this.#rows = new ByteReader(plain);
     this.#expected = expected;
@@ -221,16 +226,16 @@ class RowsJob implements WriteJob {
   }
 
   fill(portion: Portion): boolean {
-    if (!this.#space.isRecorded) this.#handler.begin(portion, this.#space);
+    if (!this.#database.isRecorded) this.#handler.begin(portion, this.#database);
     while (this.#rows.remaining > 0) {
       if (portion.full) return false;
       // Not if those that came before were damaged meanwhile.
-      this.#sound = this.#space.state === "staged" && this.#take(portion);
+      this.#sound = this.#space.lifecycle.state === "staged" && this.#take(portion);
       if (!this.#sound) return true;
       this.#count += 1;
     }
     this.#sound = this.#count === this.#expected;
-    if (this.#sound) putProgress(this.#codec, portion, this.#space.first.id, this.#progress);
+    if (this.#sound) putProgress(this.#codec, portion, this.#space.id, this.#progress);
     return true;
   }
 
@@ -239,15 +244,15 @@ class RowsJob implements WriteJob {
     const keyBytes = this.#rows.u16();
     const valueBytes = this.#rows.u32();
     const key = new Uint8Array(SPACE_PREFIX_BYTES + keyBytes);
-    fillSpace(key, 0, this.#space.id);
+    fillSpace(key, 0, this.#database.id);
     key.set(this.#rows.take(keyBytes), SPACE_PREFIX_BYTES);
     const value = this.#rows.take(valueBytes);
     if (!this.#codec.sound(key, value)) return false;
     if (keyClass(key) === RowClass.primary) {
       const slot = (((key[SPACE_PREFIX_BYTES] as number) << 8) | (key[SPACE_PREFIX_BYTES + 1] as number)) as Slot;
-      this.#space.arriving(slot, latin1(key.subarray(KEY_PREFIX_BYTES)), this.#codec.ends(value));
+      this.#database.addSnapshotKey(slot, latin1(key.subarray(KEY_PREFIX_BYTES)), this.#codec.ends(value));
     }
-    if (keyClass(key) === RowClass.page) this.#space.pagesArrive();
+    if (keyClass(key) === RowClass.page) this.#database.addSnapshotPage();
     portion.put(key, value);
     this.#keepSystem(key, value);
     return true;
@@ -257,8 +262,8 @@ class RowsJob implements WriteJob {
     const rowClass = keyClass(key);
     if (rowClass !== RowClass.system && rowClass !== RowClass.applied) return;
     const bytes = this.#codec.readPlain(key, value) as Uint8Array;
-    if (rowClass === RowClass.system) this.#space.loadSystem(latin1(key.subarray(KEY_PREFIX_BYTES)), bytes);
-    else this.#space.loadApplied(new ByteReader(bytes).u64() as Index);
+    if (rowClass === RowClass.system) this.#space.systemRows.load(latin1(key.subarray(KEY_PREFIX_BYTES)), bytes);
+    else this.#space.flushState.load(new ByteReader(bytes).u64() as Index);
   }
 
   written(): void {

@@ -1,7 +1,9 @@
 import { type Index, mark, SNAPSHOT_KEPT_MS } from "../base/index.ts";
 import type { Engine, Env } from "../env/index.ts";
+import type { FrozenDatabase } from "./freeze.ts";
 import type { RowCodec } from "./layout.ts";
-import type { FrozenSystem, MemorySpace } from "./memory-space.ts";
+import type { MemoryDatabase } from "./memory-database.ts";
+import type { MemorySpace } from "./memory-space.ts";
 import { readSystem } from "./opening.ts";
 import { SpaceFate, type SpaceRecord } from "./space-table.ts";
 import { SpaceStage, type StageHandler } from "./stage.ts";
@@ -17,10 +19,10 @@ export interface StagesSite {
   /** For rows that are to take the place of this one's. */
   newSpace(old: MemorySpace): MemorySpace;
   foundSpace(record: SpaceRecord): MemorySpace;
-  putNewSpace(portion: Portion, space: MemorySpace, fate: SpaceFate): void;
-  putGeneration(portion: Portion, frozen: FrozenSystem): void;
+  putNewDatabase(portion: Portion, database: MemoryDatabase, fate: SpaceFate): void;
+  putGeneration(portion: Portion, frozen: FrozenDatabase): void;
   /** The new rows serve. */
-  replaced(old: MemorySpace, next: MemorySpace, frozen: readonly FrozenSystem[]): void;
+  replaced(old: MemorySpace, next: MemorySpace, frozen: readonly FrozenDatabase[]): void;
   /** The record says that the rows are to be cleared. */
   dropped(space: MemorySpace): void;
 }
@@ -75,7 +77,7 @@ export class Stages {
     const space = this.#site.newSpace(old);
     this.spaces.add(space);
     writes.addSmall(
-      (portion) => this.#site.putNewSpace(portion, space, SpaceFate.staging),
+      (portion) => this.#site.putNewDatabase(portion, space.databases.zero, SpaceFate.staging),
       () => done(this.#stage(old, space, { snapshot, chunks: 0, rows: 0, digest: 0 })),
     );
   }
@@ -97,9 +99,9 @@ export class Stages {
         this.dropKept(old);
         this.#kept.set(old, { stage, untilMs: env.monotonicMs() + SNAPSHOT_KEPT_MS });
       },
-      begin: (portion, part) => {
-        part.isRecorded = true;
-        this.#site.putNewSpace(portion, part, SpaceFate.staging);
+      begin: (portion, database) => {
+        database.isRecorded = true;
+        this.#site.putNewDatabase(portion, database, SpaceFate.staging);
       },
     };
     const stage = new SpaceStage(env, codec, writes, space, old, handler, progress);
@@ -144,10 +146,10 @@ export class Stages {
     progress: StageProgress,
   ): void {
     const space = this.#site.foundSpace(first);
-    space.state = "staged";
-    for (const { database, space: id } of parts) if (database > 0) space.addDatabase(database, id, "some");
-    for (const [name, bytes] of rows) space.loadSystem(name, bytes);
-    if (applied !== undefined) space.loadApplied(applied);
+    space.lifecycle.state = "staged";
+    for (const { database, space: id } of parts) if (database > 0) space.databases.add(database, id, "some");
+    for (const [name, bytes] of rows) space.systemRows.load(name, bytes);
+    if (applied !== undefined) space.flushState.load(applied);
     this.spaces.add(space);
     this.#stage(old, space, progress).keep();
   }

@@ -22,10 +22,12 @@ import { Endings } from "./endings.ts";
 import { Fetches } from "./fetches.ts";
 import { FlushJob, type Generations, putFrozenSystem } from "./flush.ts";
 import { isFlushSize } from "./flush-size.ts";
+import { type FrozenDatabase, freeze, needsFlush } from "./freeze.ts";
 import { KeyPages } from "./key-pages.ts";
 import { RowCodec } from "./layout.ts";
 import { DIRECTORY_BYTES_MAX, ENGINE_READ_BYTES, MEMTABLE_BYTES_MAX, SNAPSHOT_CHUNK_BYTES } from "./limits.ts";
-import { type FrozenSystem, MemorySpace } from "./memory-space.ts";
+import type { MemoryDatabase, StoredState } from "./memory-database.ts";
+import { MemorySpace } from "./memory-space.ts";
 import { type Found, readSystemRows, readTables } from "./opening.ts";
 import { PausedCompactions } from "./paused-compactions.ts";
 import { endAt } from "./rows/row-words.ts";
@@ -42,6 +44,7 @@ import {
 } from "./space-table.ts";
 import { Stages } from "./stages.ts";
 import {
+  type Database,
   type Ending,
   type Ends,
   type KeyPage,
@@ -146,7 +149,7 @@ class NodeStore implements Store {
       writes: this.#writes,
       newSpace: ({ group, replica }) => this.#newSpace(group, replica, "staged"),
       foundSpace: ({ space, group, replica }) => this.#memorySpace(space, "some", group, replica),
-      putNewSpace: (portion, space, fate) => this.#putNewSpace(portion, space, fate),
+      putNewDatabase: (portion, database, fate) => this.#putNewDatabase(portion, database, fate),
       putGeneration: (portion, frozen) => this.#putGeneration(portion, frozen),
       replaced: (old, next, frozen) => this.#switch(old, next, frozen),
       dropped: (space) => this.#clear(space),
@@ -154,7 +157,10 @@ class NodeStore implements Store {
     this.#compactions = new PausedCompactions(env, (done) => this.settle(() => this.#writes.addEvent(done)));
     engine.watch({
       onSettled: (log) => {
-        for (const space of this.#spaces) space.settled(log);
+        for (const { flushState, lifecycle } of this.#spaces) {
+          const applied = flushState.movedToTables(log);
+          if (applied !== undefined) lifecycle.owner?.onSettled(applied);
+        }
       },
       onDamage: (damages, resume) => {
         const places = damages.map(({ where }) => where);
@@ -166,11 +172,6 @@ class NodeStore implements Store {
 
   get spaces(): readonly Space[] {
     return this.#spaces;
-  }
-
-  /** With those of other databases than 0. */
-  get #all(): readonly MemorySpace[] {
-    return this.#spaces.flatMap((space) => space.all);
   }
 
   get full(): boolean {
@@ -223,12 +224,11 @@ class NodeStore implements Store {
       }
       const space = this.#memorySpace(record.space, "some", record.group, record.replica);
       readSystemRows(this.#engine, this.#codec, record, ({ rows, applied, damage }) => {
-        for (const [name, bytes] of rows) space.loadSystem(name, bytes);
-        space.loadApplied(applied);
-        if (damage !== undefined) space.loseSystem(damage);
-        else if (record.fate === SpaceFate.damaged) space.loadDamage();
+        for (const [name, bytes] of rows) space.systemRows.load(name, bytes);
+        space.flushState.load(applied);
+        if (damage !== undefined || record.fate === SpaceFate.damaged) space.lifecycle.openAsCorrupt(damage);
         spaces.push(space);
-        this.#directory.add(space);
+        this.#directory.add(space, space.databases.zero);
         next(at + 1);
       });
     };
@@ -238,7 +238,7 @@ class NodeStore implements Store {
   /** `firsts`: the spaces of database 0. */
   #addDatabase({ space, group, replica, database }: SpaceRecord, firsts: readonly MemorySpace[]): void {
     const first = firsts.find((other) => other.group === group && other.replica === replica);
-    if (first !== undefined) return this.#directory.add(first.addDatabase(database, space, "some"));
+    if (first !== undefined) return this.#directory.add(first, first.databases.add(database, space, "some"));
     const detail = `Database ${database} of group ${group} (space ${space}) is there, but not database 0.`;
     this.#env.fatal(new SherdError("SHERD_STORE_DAMAGED", detail));
   }
@@ -271,8 +271,8 @@ class NodeStore implements Store {
     for (const [name, bytes] of system) space.putSystem(name, bytes);
     this.#writes.addSmall(
       (portion) => {
-        this.#putNewSpace(portion, space, SpaceFate.live);
-        putFrozenSystem(this.#codec, portion, space.freeze());
+        this.#putNewDatabase(portion, space.databases.zero, SpaceFate.live);
+        for (const frozen of freeze(space, "all")) putFrozenSystem(this.#codec, portion, frozen);
       },
       () => {
         this.#spaces = [...this.#spaces, space];
@@ -285,9 +285,9 @@ class NodeStore implements Store {
     const dropped = this.#own(space);
     this.#spaces = this.#spaces.filter((other) => other !== dropped);
     this.#stages.dropKept(dropped);
-    dropped.end();
+    dropped.lifecycle.drop();
     this.#writes.addSmall(
-      (portion) => putDropped(this.#codec, portion, dropped),
+      (portion) => putDropped(this.#codec, portion, dropped.databases),
       () => {
         this.#clear(dropped);
         done();
@@ -297,7 +297,7 @@ class NodeStore implements Store {
   }
 
   #clear(dropped: MemorySpace): void {
-    for (const { isRecorded, durableId } of dropped.all) if (isRecorded) this.#clearing.add(durableId);
+    for (const { isRecorded, durableId } of dropped.databases.all) if (isRecorded) this.#clearing.add(durableId);
   }
 
   ended(
@@ -311,14 +311,17 @@ class NodeStore implements Store {
     this.#endings.find(this.#own(space), what, from, untilMs, keysMax, done);
   }
 
-  keys(space: Space, range: KeyRange, done: (page: KeyPage | undefined) => void): void {
-    this.#keyPages.read(this.#own(space), range, done);
+  keys(wanted: Database, range: KeyRange, done: (page: KeyPage | undefined) => void): void {
+    const space = this.#spaces.find(({ databases }) => databases.get(wanted.number) === wanted);
+    const database = space?.databases.get(wanted.number);
+    assert(space !== undefined && database !== undefined, "the database belongs to a live keyspace of this store");
+    this.#keyPages.read({ lifecycle: space.lifecycle, database, range, done });
   }
 
   openSnapshot(space: Space, done: (reader: SnapshotReader) => void): void {
     const source = this.#own(space);
     this.flush(() => {
-      if (source.state === "gone") return;
+      if (source.lifecycle.state === "dropped") return;
       // In the same event as the completion: no other batch has begun, so the engine holds exactly what was flushed.
       const later = (run: () => void): void => this.#writes.addEvent(run);
       const snapshot = this.#engine.snapshot();
@@ -334,20 +337,20 @@ class NodeStore implements Store {
     return this.#stages.kept(this.#own(old), snapshot);
   }
 
-  #switch(old: MemorySpace, next: MemorySpace, frozen: readonly FrozenSystem[]): void {
+  #switch(old: MemorySpace, next: MemorySpace, frozen: readonly FrozenDatabase[]): void {
     mark("store: space replaced by a snapshot");
-    if (next.state === "staged") next.state = "live";
+    if (next.lifecycle.state === "staged") next.lifecycle.state = "live";
     // Of what came before a start not all keys are known.
-    for (const part of next.all) {
-      if (part.home.knownBelow < SLOT_COUNT && !part.home.incomplete) this.#directory.add(part);
+    for (const database of next.databases.all) {
+      if (database.home.knownBelow < SLOT_COUNT && !database.home.incomplete) this.#directory.add(next, database);
     }
-    for (const { space, id, replaces } of frozen) {
-      space.durableId = id;
+    for (const { database, id, replaces } of frozen) {
+      database.durableId = id;
       if (replaces !== undefined) this.#clearing.add(replaces);
     }
     this.#spaces = [...this.#spaces.filter((other) => other !== old), next];
-    if (old.state === "gone") return;
-    old.end();
+    if (old.lifecycle.state === "dropped") return;
+    old.lifecycle.drop();
     this.#clear(old);
   }
 
@@ -362,7 +365,7 @@ class NodeStore implements Store {
   #requestFlush(): FlushJob {
     if (this.#flush !== undefined && !this.#flush.begun) return this.#flush;
     this.#appliedMs = 0;
-    const flush = new FlushJob(this.#codec, this.#rows, () => this.#all, this.#generations);
+    const flush = new FlushJob(this.#codec, this.#rows, () => this.#spaces, this.#generations);
     flush.waiters.push(() => {
       this.#counts.flushes += flush.rows > 0 ? 1 : 0;
       this.#counts.flushedRows += flush.rows;
@@ -390,13 +393,11 @@ class NodeStore implements Store {
     if (this.#closed) return;
     this.#clearing.tick();
     this.#stages.tick();
-    this.#directory.tick(() => this.#all);
+    this.#directory.tick(this.#spaces);
     this.#rows.uses.tick(this.#env.monotonicMs());
     if (this.#compactions.waiting)
-      this.#writes.addEvent(() =>
-        this.#compactions.leaveOut([...this.#spaces, ...this.#stages.spaces].flatMap((space) => space.all)),
-      );
-    if (!this.#spaces.some((space) => space.changed)) {
+      this.#writes.addEvent(() => this.#compactions.leaveOut([...this.#spaces, ...this.#stages.spaces]));
+    if (!this.#spaces.some(needsFlush)) {
       this.#changedSinceMs = undefined;
       return;
     }
@@ -412,12 +413,12 @@ class NodeStore implements Store {
   /** Keys that were put since the last flush, and are there until somebody removes them. */
   get #hasEnded(): boolean {
     const wallMs = this.#env.wallMs();
-    return this.#spaces.some(({ firstEndMs }) => firstEndMs <= wallMs);
+    return this.#spaces.some(({ flushState }) => flushState.earliestExpiryMs <= wallMs);
   }
 
   /** The rows of a cleared space are deleted only after the flush that records its new number. */
   get #wasCleared(): boolean {
-    return this.#all.some(({ id, durableId }) => id !== durableId);
+    return this.#spaces.some(({ databases }) => databases.all.some(({ id, durableId }) => id !== durableId));
   }
 
   close(done: () => void): void {
@@ -432,7 +433,7 @@ class NodeStore implements Store {
   /** A space with a number of its own: it is written down before anything else of the space is. */
   #newSpace(group: GroupId, replica: ReplicaId, state: "live" | "staged"): MemorySpace {
     const space = this.#memorySpace(this.#newId(), "none", group, replica);
-    space.state = state;
+    space.lifecycle.state = state;
     return space;
   }
 
@@ -443,13 +444,13 @@ class NodeStore implements Store {
     return id;
   }
 
-  #putNewSpace(portion: Portion, space: MemorySpace, fate: SpaceFate): void {
-    putSpaceRecord(this.#codec, portion, { ...recordOf(space), fate });
+  #putNewDatabase(portion: Portion, database: MemoryDatabase, fate: SpaceFate): void {
+    putSpaceRecord(this.#codec, portion, { ...recordOf(database), fate });
     putNextSpace(this.#codec, portion, this.#nextSpace);
   }
 
-  #putGeneration(portion: Portion, { space, id, replaces, fate }: FrozenSystem): void {
-    const record = recordOf(space);
+  #putGeneration(portion: Portion, { database, id, replaces, fate }: FrozenDatabase): void {
+    const record = recordOf(database);
     putSpaceRecord(this.#codec, portion, { ...record, space: id, fate });
     if (replaces !== undefined) {
       putSpaceRecord(this.#codec, portion, { ...record, space: replaces, fate: SpaceFate.clearing });
@@ -457,13 +458,13 @@ class NodeStore implements Store {
     putNextSpace(this.#codec, portion, this.#nextSpace);
   }
 
-  #memorySpace(id: SpaceId, rows: "none" | "some", group: GroupId, replica: ReplicaId): MemorySpace {
+  #memorySpace(id: SpaceId, stored: StoredState, group: GroupId, replica: ReplicaId): MemorySpace {
     const newId = (): SpaceId => this.#newId();
-    return new MemorySpace(id, rows, group, replica, this.#rows, this.#fetches, newId);
+    return new MemorySpace({ group, replica, rows: this.#rows, newId }, this.#fetches, id, stored);
   }
 
   #own(space: Space): MemorySpace {
-    assert(space instanceof MemorySpace && this.#spaces.includes(space.first), "the space is a live one of this store");
+    assert(space instanceof MemorySpace && this.#spaces.includes(space), "the space is a live one of this store");
     return space;
   }
 }

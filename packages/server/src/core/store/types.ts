@@ -120,6 +120,13 @@ export interface SpaceOwner {
   onDamaged(error: SherdError): void;
 }
 
+/** One of the numbered databases of a keyspace. */
+export interface Database {
+  readonly number: number;
+  /** The id under which the engine stores the database's rows. */
+  readonly id: SpaceId;
+}
+
 /**
  * The rows of one replica. Slots say in which database a key is (`base/slots.ts`); these are numbered from 0, and what they mean to
  * clients is for the owner to know.
@@ -187,7 +194,7 @@ export interface Space {
    */
   clear(database?: number): void;
   /** The keys of one database: for `Store.keys`, which knows no other slots than 0..16383. */
-  database(number: number): Space | undefined;
+  database(number: number): Database | undefined;
   /**
    * Makes rows resident and pinned. `done` is called later, also when all were resident already.
    * Fetches of one pass are read from the engine together. In a damaged space `done` is never called again.
@@ -291,7 +298,7 @@ export interface Store {
    * Undefined: the space went before that. Answered also if it goes meanwhile, never if damage is found. The rows of one
    * page are read and converted at once: SNAPSHOT_ROWS_PER_PAGE keys are about 2 ms.
    */
-  keys(space: Space, range: KeyRange, done: (page: KeyPage | undefined) => void): void;
+  keys(database: Database, range: KeyRange, done: (page: KeyPage | undefined) => void): void;
   /** The memtable is full: no new proposals until it is not. */
   readonly full: boolean;
   /** As in `stats`, which cost too much to be asked for with each write. */

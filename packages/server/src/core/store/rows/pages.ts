@@ -1,5 +1,5 @@
 import { assert, FLUSH_BYTES } from "../../base/index.ts";
-import { FIRST_WORD } from "./row-words.ts";
+import { type BlockMemory, FIRST_WORD } from "./row-words.ts";
 
 /** 256 KiB: what a view of one small value keeps alive at most. */
 export const PAGE_WORDS = 65_536;
@@ -14,7 +14,7 @@ export const pageOf = (place: number): number => place >>> OFFSET_BITS;
 export const wordOf = (place: number): number => (place & ((1 << OFFSET_BITS) - 1)) << 1;
 export const placeOf = (page: number, word: number): number => (page << OFFSET_BITS) | (word >> 1);
 
-export class Page {
+export class Page implements BlockMemory {
   readonly words: Int32Array;
   readonly bytes: Uint8Array;
   /** Of both. An array looks for its own outside of JavaScript each time. */

@@ -1,5 +1,12 @@
 import { latin1 } from "../../base/index.ts";
-import type { Page } from "./pages.ts";
+
+/** The memory of one arena block. */
+export interface BlockMemory {
+  readonly words: Int32Array;
+  readonly bytes: Uint8Array;
+  readonly buffer: ArrayBufferLike;
+  readonly own: readonly (Uint8Array | undefined)[];
+}
 
 /**
  * A row in a page, in words of four bytes:
@@ -57,13 +64,13 @@ export const payloadAt = (words: Int32Array, at: number): number =>
   at + HEAD_WORDS + ((keyBytesAt(words, at) + 3) >> 2);
 
 /** latin1 of its key's bytes. */
-export function keyAt({ words, bytes }: Page, at: number): string {
+export function keyAt({ words, bytes }: BlockMemory, at: number): string {
   const from = (at + HEAD_WORDS) * 4;
   return latin1(bytes.subarray(from, from + keyBytesAt(words, at)));
 }
 
 /** A view. Once the row is `shown` its bytes never change; else they are others when the event ends, or the row changes. */
-export function payloadOf({ words, buffer, own }: Page, at: number): Uint8Array {
+export function payloadOf({ words, buffer, own }: BlockMemory, at: number): Uint8Array {
   const from = payloadAt(words, at);
   if (((words[at + At.flags] as number) & Mark.own) !== 0) return own[words[from] as number] as Uint8Array;
   return new Uint8Array(buffer, from * 4, words[at + At.length] as number);

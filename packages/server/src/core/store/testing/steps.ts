@@ -1,5 +1,5 @@
 import { type GroupId, groupId, index, latin1Bytes, type ReplicaId, replicaId, SherdError } from "../../base/index.ts";
-import type { Pins, SnapshotReader, Space, SpaceOwner } from "../index.ts";
+import type { Database, Pins, SnapshotReader, Space, SpaceOwner } from "../index.ts";
 import { Fatal, row, slotOf, textOf, type World } from "./world.ts";
 
 export const GROUP: GroupId = groupId(7);
@@ -90,3 +90,5 @@ export function restOf(world: World, reader: SnapshotReader): Uint8Array[] {
     chunks.push(chunk);
   }
 }
+
+export const databaseZero = (space: Space): Database => space.database(0) as Database;

@@ -1,0 +1,224 @@
+import { type GroupId, latin1, type ReplicaId, type Slot, type SpaceId } from "../base/index.ts";
+import { newRow } from "./row.ts";
+import type { Home } from "./rows/home.ts";
+import { ABSENT, type Rows } from "./rows/rows.ts";
+import { type Database, type MemberEnd, type Row, type RowHead, RowKind } from "./types.ts";
+
+/** What all databases of one keyspace share. */
+export interface DatabaseDependencies {
+  readonly group: GroupId;
+  readonly replica: ReplicaId;
+  readonly rows: Rows;
+  /** Allocates the id of a new generation. */
+  readonly newId: () => SpaceId;
+}
+
+/** Whether the engine may already hold rows under an id. */
+export type StoredState = "none" | "some";
+
+/** The generation of a database that a flush writes, captured when the flush begins. */
+export interface FrozenGeneration {
+  readonly database: MemoryDatabase;
+  /** The id under which the flush writes the rows. The database may have a newer id before the flush completes. */
+  readonly id: SpaceId;
+  /** The id that the previous flush used, if it differs. The rows under that id become garbage. */
+  readonly replaces: SpaceId | undefined;
+  /** True if the engine has no record of this database yet. */
+  readonly isNew: boolean;
+  /** The changes to the index of field expiries, by key (latin1). */
+  readonly memberEnds: ReadonlyMap<string, MemberEnd>;
+}
+
+/**
+ * Row access for one of the 16 databases of a keyspace. Slots are plain hash slots here, without a database number.
+ * The methods that `Keyspace` also has are documented there.
+ *
+ * The rows are stored in the engine under the id of the current generation. Clearing the database starts a new
+ * generation with a new id, so it takes constant time and rows of two generations never mix.
+ */
+export class MemoryDatabase implements Database {
+  readonly number: number;
+  readonly group: GroupId;
+  readonly replica: ReplicaId;
+  readonly #rows: Rows;
+  readonly #newId: () => SpaceId;
+  #home: Home;
+  #pages: Home;
+  /** The field expiries that changed since the last freeze. */
+  #memberEnds: Map<string, MemberEnd> = new Map();
+  #changed = false;
+  #id: SpaceId;
+  /** The id that the most recent flush used. That flush may still be in flight. */
+  #frozenId: SpaceId;
+  /** The id under which the engine durably holds the rows. */
+  durableId: SpaceId;
+  /** True once a write batch, durable or in flight, contains the record of this database. */
+  isRecorded: boolean;
+
+  constructor({ group, replica, rows, newId }: DatabaseDependencies, number: number, id: SpaceId, stored: StoredState) {
+    this.number = number;
+    this.group = group;
+    this.replica = replica;
+    this.#rows = rows;
+    this.#newId = newId;
+    this.#home = rows.addHome(id, stored === "none");
+    this.#pages = rows.addHome(id, stored === "none", true);
+    this.#id = id;
+    this.#frozenId = id;
+    this.durableId = id;
+    // The record of database 0 is written when the keyspace is created, the others with their first rows.
+    this.isRecorded = number === 0 || stored === "some";
+  }
+
+  get id(): SpaceId {
+    return this.#id;
+  }
+
+  /** The key index of the current generation. */
+  get home(): Home {
+    return this.#home;
+  }
+
+  /** The index of the current generation's B+tree pages. */
+  get pages(): Home {
+    return this.#pages;
+  }
+
+  /** True if rows changed, or a new generation began, since the last freeze. */
+  get changed(): boolean {
+    return this.#changed;
+  }
+
+  /** The field expiries that changed since the last freeze, by key (latin1). */
+  get changedEnds(): ReadonlyMap<string, MemberEnd> {
+    return this.#memberEnds;
+  }
+
+  // --- reading
+
+  get(slot: Slot, key: Uint8Array, isShown: boolean): Row | null | undefined {
+    const place = this.#find(slot, key);
+    if (place <= 0) return place === ABSENT ? null : undefined;
+    this.#rows.hits += 1;
+    if (isShown) this.#rows.show(place);
+    return this.#rows.row(place);
+  }
+
+  head(slot: Slot, key: Uint8Array): RowHead | null | undefined {
+    const place = this.#find(slot, key);
+    if (place <= 0) return place === ABSENT ? null : undefined;
+    this.#rows.hits += 1;
+    return this.#rows.head(place);
+  }
+
+  /** Looks the key up and counts the access. */
+  #find(slot: Slot, key: Uint8Array): number {
+    const rows = this.#rows;
+    rows.key.read(key);
+    const place = rows.find(this.#home, slot);
+    if (place > 0) rows.use(this.#home, place);
+    return place;
+  }
+
+  endOf(slot: Slot, key: Uint8Array): number | undefined {
+    this.#rows.key.read(key);
+    return this.#rows.endOf(this.#home, slot);
+  }
+
+  kindOf(slot: Slot, key: Uint8Array): RowKind | undefined {
+    this.#rows.key.read(key);
+    const place = this.#rows.find(this.#home, slot);
+    // A tombstone has the kind 0.
+    return place > 0 ? ((this.#rows.kindOf(place) || undefined) as RowKind | undefined) : undefined;
+  }
+
+  page(slot: Slot, name: Uint8Array, isShown: boolean): Uint8Array | null | undefined {
+    const rows = this.#rows;
+    rows.key.read(name);
+    const place = rows.find(this.#pages, slot);
+    if (place <= 0) return place === ABSENT ? null : undefined;
+    rows.keep(this.#pages, place);
+    if (isShown) rows.show(place);
+    return rows.payload(place);
+  }
+
+  // --- writing
+
+  /** Writes the key's row, or deletes the key if `row` is null. */
+  put(slot: Slot, key: Uint8Array, row: Row | null): void {
+    this.#changed = true;
+    this.#rows.key.read(key);
+    this.#rows.put(this.#home, slot, row);
+  }
+
+  putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void {
+    this.#changed = true;
+    this.#rows.key.read(name);
+    this.#rows.put(this.#pages, slot, page === null ? null : newRow(RowKind.page, 0, 0, page));
+  }
+
+  roomIn(
+    slot: Slot,
+    name: Uint8Array,
+    length: number,
+    version: number | undefined,
+    place: number,
+  ): Uint8Array | undefined {
+    const rows = this.#rows;
+    this.#changed = true;
+    if (place > 0 && rows.mayChangeAt(place, length)) return rows.roomAt(place, length, version ?? 0);
+    rows.key.read(name);
+    return rows.roomIn(version === undefined ? this.#pages : this.#home, slot, length, version ?? 0);
+  }
+
+  memberEnds(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
+    const name = latin1(key);
+    const known = this.#memberEnds.get(name);
+    if (known === undefined) this.#memberEnds.set(name, { slot, writtenMs: beforeMs, endsAtMs: afterMs });
+    else known.endsAtMs = afterMs;
+  }
+
+  // --- rows of an incoming snapshot, which go straight to the engine
+
+  /** Adds a key to the key index without caching its row. */
+  addSnapshotKey(slot: Slot, key: string, hasExpiry: boolean): void {
+    this.#rows.key.readText(key);
+    this.#rows.addCold(this.#home, slot, hasExpiry);
+  }
+
+  /** Notes that the engine has pages that the page index lacks. Pages are never scanned, so a miss reads the engine. */
+  addSnapshotPage(): void {
+    this.#pages.knownBelow = 0;
+  }
+
+  // --- generations
+
+  /** Captures the generation for a flush. The caller freezes the rows themselves in the same event. */
+  freeze(): FrozenGeneration {
+    const memberEnds = this.#memberEnds;
+    if (memberEnds.size > 0) this.#memberEnds = new Map();
+    const isNew = !this.isRecorded;
+    const replaces = this.#frozenId === this.#id || isNew ? undefined : this.#frozenId;
+    this.#changed = false;
+    this.#frozenId = this.#id;
+    this.isRecorded = true;
+    return { database: this, id: this.#id, replaces, isNew, memberEnds };
+  }
+
+  /** Starts a new, empty generation. */
+  renew(): void {
+    // The engine holds nothing under an id that no flush has used, so the new generation can keep such an id.
+    if (this.#id === this.#frozenId && this.isRecorded) this.#id = this.#newId();
+    this.release();
+    this.#changed = true;
+    this.#home = this.#rows.addHome(this.#id, true);
+    this.#pages = this.#rows.addHome(this.#id, true, true);
+  }
+
+  /** Frees the memory of the current generation. */
+  release(): void {
+    this.#rows.dropHome(this.#home);
+    this.#rows.dropHome(this.#pages);
+    this.#memberEnds = new Map();
+  }
+}
