@@ -11,6 +11,7 @@ import {
   writeNarrow,
 } from "./bitfield-value.ts";
 import { BIT_OFFSET_OUT_OF_RANGE, parseBitOffset } from "./bitmap.ts";
+import { RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { exact, parseShortInteger, parseWhole } from "./integer-text.ts";
@@ -167,6 +168,7 @@ export const bitfieldCommands: readonly CommandSpec[] = defineCommands("bitmap",
     keys: ONE_KEY,
     keyUses: ["RW access update variable_flags"],
     replies: ["array"],
+    cost: { growth: bytesSetBy },
     check: (args) => check(args, false),
     run,
   },
@@ -183,6 +185,7 @@ export const bitfieldCommands: readonly CommandSpec[] = defineCommands("bitmap",
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
+    cost: RETURNS_VIEW,
     check: (args) => check(args, true),
     run,
   },

@@ -1,4 +1,5 @@
 import { BITOP_BYTES_MAX, EMPTY_BYTES, type Slot, VALUE_BYTES_MAX } from "../base/index.ts";
+import { RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, SYNTAX_ERROR } from "./errors.ts";
 import { parseInt64, parseShortInteger } from "./integer-text.ts";
@@ -171,6 +172,7 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
     keys: ONE_KEY,
     keyUses: ["RW access update"],
     replies: ["integer"],
+    cost: { growth: (args) => (parseBitOffset(args[1] as Uint8Array) ?? 0) >> 3 },
     check(args) {
       if (parseBitOffset(args[1] as Uint8Array) === undefined) return BIT_OFFSET_OUT_OF_RANGE;
       return parseBit(args[2] as Uint8Array) === undefined ? NOT_A_BIT : undefined;
@@ -190,6 +192,7 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["integer"],
+    cost: RETURNS_VIEW,
     check: (args) => (parseBitOffset(args[1] as Uint8Array) === undefined ? BIT_OFFSET_OUT_OF_RANGE : undefined),
     run(context, slot, args) {
       const row = context.get(slot, args[0] as Uint8Array);
@@ -213,6 +216,7 @@ export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
     keys: { first: 2, last: -1, step: 1 },
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
+    cost: { values: { first: 3, last: -1, step: 1 } },
     check: checkOperation,
     run: combine,
   },

@@ -1,4 +1,5 @@
 /** Turns the declaration of a command into its `CommandSpec`. docs/inside/adding.md explains how to add a command. */
+import { READS_NO_VALUE } from "./costs.ts";
 import { FAMILIES, type FamilyName } from "./families.ts";
 import { type CommandSpec, NO_KEYS, type ReplyType } from "./types.ts";
 import { checked, onValues } from "./values/value.ts";
@@ -19,7 +20,9 @@ type ClientCommand = Mandatory<"name" | "syntax" | "summary" | "since" | "arity"
 export type ShardCommand = ClientCommand &
   KeyLayout &
   Mandatory<"complexity" | "opcode" | "keyUses" | "replies" | "run"> &
-  Optional<"levelWith" | "shownFlags" | "hidesKeys" | "blocks" | "check" | "checkFromLevel3" | "isReplyOwn"> & {
+  Optional<
+    "levelWith" | "shownFlags" | "hidesKeys" | "blocks" | "check" | "checkFromLevel3" | "cost" | "isReplyOwn"
+  > & {
     readonly level: FixedLevel;
     /** An alternative to `check`: a function that parses the arguments, and throws a `Refusal` if they are invalid. */
     readonly parse?: (args: readonly Uint8Array[]) => unknown;
@@ -91,6 +94,7 @@ function defineShardCommand(family: FamilyName, { parse, ...fields }: ShardComma
  * V8. Each request reads about a dozen fields of its spec, and those reads stay monomorphic.
  */
 function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & Partial<CommandSpec>): CommandSpec {
+  const { values, workAtMost, growth } = fields.cost ?? (fields.family === "internal" ? READS_NO_VALUE : {});
   return {
     name: fields.name,
     family: fields.family,
@@ -113,6 +117,7 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     hidesKeys: fields.hidesKeys,
     channels: fields.channels,
     replies: fields.replies ?? [],
+    cost: { values, workAtMost, growth },
     tips: fields.tips,
     subcommands: fields.subcommands,
     commandsIn: fields.commandsIn,

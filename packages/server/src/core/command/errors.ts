@@ -1,4 +1,13 @@
-import { type GroupId, KEY_BYTES_MAX, latin1, type Slot, utf8 } from "../base/index.ts";
+import {
+  COMMAND_VALUES_BYTES_MAX,
+  type GroupId,
+  KEY_BYTES_MAX,
+  latin1,
+  SherdError,
+  type Slot,
+  TRANSACTION_WORK_MAX,
+  utf8,
+} from "../base/index.ts";
 import type { Reply } from "./types.ts";
 
 export type ErrorReply = Extract<Reply, { readonly type: "error" }>;
@@ -80,4 +89,19 @@ export const isCrossing = (reply: Reply): boolean => reply.type === "error" && r
 export const INDETERMINATE: ErrorReply = errorReply(
   "INDETERMINATE",
   "the outcome is not known: the write may or may not have taken effect",
+);
+
+// Applying a log entry can return the next two errors, so their texts are frozen at levels 1 and 2.
+export const TOO_MUCH_WORK: Reply = err(
+  new SherdError(
+    "SHERD_TRANSACTION_TOO_COSTLY",
+    `This transaction's commands look at or copy more than ${TRANSACTION_WORK_MAX} bytes together, repeats counted.`,
+  ).message,
+);
+
+export const VALUES_TOO_LARGE: Reply = err(
+  new SherdError(
+    "SHERD_VALUES_TOO_LARGE",
+    `The values of this command's keys are more than ${COMMAND_VALUES_BYTES_MAX} bytes together.`,
+  ).message,
 );

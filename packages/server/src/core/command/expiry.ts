@@ -1,5 +1,6 @@
 import type { Slot } from "../base/index.ts";
 import { newRow } from "../store/index.ts";
+import { READS_NO_VALUE } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
 import { err, NOT_AN_INTEGER, quoted } from "./errors.ts";
 import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "./expire-time.ts";
@@ -177,6 +178,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["integer"],
+    cost: READS_NO_VALUE,
     tips: [CHANGES],
     run: getExpiry(EX),
   },
@@ -193,6 +195,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["integer"],
+    cost: READS_NO_VALUE,
     tips: [CHANGES],
     run: getExpiry(PX),
   },
@@ -209,6 +212,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["integer"],
+    cost: READS_NO_VALUE,
     run: getExpiry(EXAT),
   },
   {
@@ -224,6 +228,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["integer"],
+    cost: READS_NO_VALUE,
     run: getExpiry(PXAT),
   },
   {

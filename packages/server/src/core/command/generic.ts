@@ -1,5 +1,6 @@
 import { bytesEqual, databaseOf, LEVEL_FIRST, type Slot } from "../base/index.ts";
 import { newRow, RowKind } from "../store/index.ts";
+import { READS_NO_VALUE } from "./costs.ts";
 import { databaseNamed, LEVEL_OF_DATABASES, SAME_OBJECTS } from "./databases.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
@@ -127,6 +128,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: ALL_KEYS,
     keyUses: ["RM delete"],
     replies: ["integer"],
+    cost: READS_NO_VALUE,
     tips: [MULTI_SHARD, SUM],
     run: remove,
   },
@@ -143,6 +145,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: ALL_KEYS,
     keyUses: ["RM delete"],
     replies: ["integer"],
+    cost: READS_NO_VALUE,
     tips: [MULTI_SHARD, SUM],
     run: remove,
   },
@@ -159,6 +162,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: ALL_KEYS,
     keyUses: ["RO"],
     replies: ["integer"],
+    cost: READS_NO_VALUE,
     tips: [MULTI_SHARD, SUM],
     run: countExisting,
   },
@@ -175,6 +179,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: ALL_KEYS,
     keyUses: ["RO"],
     replies: ["integer"],
+    cost: READS_NO_VALUE,
     tips: [MULTI_SHARD, SUM],
     run: countExisting,
   },
@@ -191,6 +196,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: ONE_KEY,
     keyUses: ["RO"],
     replies: ["simple"],
+    cost: READS_NO_VALUE,
     run(context, slot, args) {
       const row = context.head(slot, args[0] as Uint8Array);
       if (row === undefined) return NOT_RESIDENT;
@@ -210,6 +216,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: TWO_KEYS,
     keyUses: ["RW access delete", "OW update"],
     replies: ["simple"],
+    cost: { values: ONE_KEY },
     run: (context, slot, args) => rename(context, slot, args, false),
   },
   {
@@ -225,6 +232,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: TWO_KEYS,
     keyUses: ["RW access delete", "OW insert"],
     replies: ["integer"],
+    cost: { values: ONE_KEY },
     run: (context, slot, args) => rename(context, slot, args, true),
   },
   {
@@ -240,6 +248,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     keys: TWO_KEYS,
     keyUses: ["RO access", "OW update"],
     replies: ["integer"],
+    cost: { values: ONE_KEY },
     levelWith(args) {
       const { database = 0 } = copyOptions(args) as CopyOptions;
       return database === 0 ? LEVEL_FIRST : LEVEL_OF_DATABASES;

@@ -22,6 +22,7 @@ export {
   type ShardOf,
 } from "./admit.ts";
 export { type Answer, type Answers, Later } from "./answer.ts";
+export { readsValues, valueKeysOf } from "./costs.ts";
 export { databaseNamed } from "./databases.ts";
 export { NUMBER_BYTES_MAX } from "./decimal.ts";
 export { alike, defineInternalCommand, type FixedLevel } from "./define.ts";
@@ -38,8 +39,10 @@ export {
   quoted,
   SLOT_NOT_SERVED,
   SYNTAX_ERROR,
+  TOO_MUCH_WORK,
   unknownCommand,
   unknownSubcommand,
+  VALUES_TOO_LARGE,
   wrongArity,
   wrongForm,
 } from "./errors.ts";
@@ -47,8 +50,8 @@ export { restrictedScript, scripts } from "./eval.ts";
 export { FAMILIES, type Family, type FamilyName } from "./families.ts";
 export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./integer-text.ts";
 export { levelOf } from "./level.ts";
-export { exceedsValues, needsSeveralValues, VALUES_TOO_LARGE, valuePositions, valuesOf } from "./level-1/values.ts";
-export { TOO_MUCH_WORK, workOf } from "./level-1/work.ts";
+export { exceedsValues, needsSeveralValues, valuePositions, valuesOf } from "./level-1/values.ts";
+export { workOf } from "./level-1/work.ts";
 export { monitorLine, ScriptCalls, scriptCallsOf, withScriptCalls } from "./monitor-lines.ts";
 export { movedReply } from "./moved-reply.ts";
 export { Overlay } from "./overlay.ts";

@@ -1,5 +1,6 @@
 import { latin1, type Slot, utf8Bytes } from "../base/index.ts";
 import { type Row, RowKind } from "../store/index.ts";
+import { READS_NO_VALUE } from "./costs.ts";
 import { defineCommands, helpCommand } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
@@ -224,6 +225,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           keys: SUBCOMMAND_KEY,
           keyUses: ["RO"],
           replies: ["integer", "nil"],
+          cost: READS_NO_VALUE,
           check: checkSamples,
           run: onValues(bytesOf),
         },

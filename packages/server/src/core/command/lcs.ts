@@ -107,6 +107,10 @@ export const lcsCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: TWO_KEYS,
     keyUses: ["RO access"],
     replies: ["bulk", "integer", "map"],
+    cost: {
+      workAtMost: ([left = 0, right = 0]) =>
+        Math.min((left + 1) * (right + 1), VALUE_BYTES_MAX / CELL_BYTES) * LCS_CELL_WORK_BYTES,
+    },
     check(args) {
       const options = optionsOf(args);
       return "type" in options ? options : undefined;

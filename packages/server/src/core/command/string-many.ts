@@ -1,4 +1,5 @@
 import { REPLY_BYTES_MAX, type Slot } from "../base/index.ts";
+import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
 import { bulkOf, isString, putString, valueTooLong } from "./string-row.ts";
@@ -77,6 +78,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     keys: ALL_KEYS,
     keyUses: ["RO access"],
     replies: ["array"],
+    cost: RETURNS_VIEW,
     tips: [MULTI_SHARD],
     run: getAll,
   },
@@ -93,6 +95,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     keys: { first: 1, last: -1, step: 2 },
     keyUses: ["OW update"],
     replies: ["simple"],
+    cost: READS_NO_VALUE,
     tips: [MULTI_SHARD, ALL_SUCCEEDED],
     check: (args) => checkPairs("mset", args),
     run(context, slot, args) {
@@ -114,6 +117,7 @@ export const stringManyCommands: readonly CommandSpec[] = defineCommands("string
     keys: { first: 1, last: -1, step: 2 },
     keyUses: ["OW insert"],
     replies: ["integer"],
+    cost: READS_NO_VALUE,
     check: (args) => checkPairs("msetnx", args),
     run(context, slot, args) {
       const found = existing(context, slot, args);

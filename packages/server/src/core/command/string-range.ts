@@ -1,4 +1,5 @@
 import { appended, EMPTY_BYTES, type Slot } from "../base/index.ts";
+import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands } from "./define.ts";
 import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
@@ -112,6 +113,7 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     keys: ONE_KEY,
     keyUses: ["RO"],
     replies: ["integer"],
+    cost: READS_NO_VALUE,
     run(context, slot, args) {
       const row = context.head(slot, args[0] as Uint8Array);
       if (row === undefined) return NOT_RESIDENT;
@@ -132,6 +134,7 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["bulk"],
+    cost: RETURNS_VIEW,
     check: checkRange,
     run: getRange,
   },
@@ -148,6 +151,7 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["bulk"],
+    cost: RETURNS_VIEW,
     check: checkRange,
     run: getRange,
   },
@@ -164,6 +168,7 @@ export const stringRangeCommands: readonly CommandSpec[] = defineCommands("strin
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer"],
+    cost: { growth: (args) => ((args[2] as Uint8Array).length === 0 ? 0 : Number(parseInt64(args[1] as Uint8Array))) },
     check: checkSetRange,
     run: setRange,
   },

@@ -1,5 +1,6 @@
 import { assert, type Slot } from "../base/index.ts";
 import { newRow, RowKind } from "../store/index.ts";
+import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
 import { SYNTAX_ERROR } from "./errors.ts";
 import { EX, type ExpireForm, PX } from "./expire-time.ts";
@@ -9,6 +10,7 @@ import {
   type CommandContext,
   type CommandSpec,
   NIL,
+  NO_KEYS,
   NOT_RESIDENT,
   OK,
   ONE,
@@ -16,6 +18,7 @@ import {
   type Reply,
   ZERO,
 } from "./types.ts";
+import { isWord } from "./words.ts";
 
 type Answer = Reply | typeof NOT_RESIDENT;
 
@@ -50,6 +53,11 @@ function checkSetOptions(args: readonly Uint8Array[]): Reply | undefined {
   if (options.form === undefined) return undefined;
   const end = endOf("set", options.form, options.time as Uint8Array, 0);
   return typeof end === "number" ? undefined : end;
+}
+
+function hasGetOption(args: readonly Uint8Array[]): boolean {
+  for (let at = 2; at < args.length; at += 1) if (isWord(args[at] as Uint8Array, "get")) return true;
+  return false;
 }
 
 /** SETEX and PSETEX: key, time, value. */
@@ -105,6 +113,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["bulk", "nil"],
+    cost: RETURNS_VIEW,
     run(context, slot, args) {
       const row = context.get(slot, args[0] as Uint8Array);
       if (row === undefined) return NOT_RESIDENT;
@@ -128,6 +137,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["RW access update variable_flags"],
     replies: ["simple", "bulk", "nil"],
+    cost: { values: (args) => (hasGetOption(args) ? ONE_KEY : NO_KEYS) },
     check(args) {
       const refusal = valueTooLong(args[1] as Uint8Array);
       return refusal !== undefined || args.length === 2 ? refusal : checkSetOptions(args);
@@ -155,6 +165,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["OW insert"],
     replies: ["integer"],
+    cost: READS_NO_VALUE,
     check: (args) => valueTooLong(args[1] as Uint8Array),
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
@@ -178,6 +189,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["OW update"],
     replies: ["simple"],
+    cost: READS_NO_VALUE,
     ...setWithExpiry("setex", EX),
   },
   {
@@ -193,6 +205,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keys: ONE_KEY,
     keyUses: ["OW update"],
     replies: ["simple"],
+    cost: READS_NO_VALUE,
     ...setWithExpiry("psetex", PX),
   },
   {

@@ -1,12 +1,11 @@
 import { bytesEqual, WORK_PER_ARGUMENT_BYTES } from "../base/index.ts";
 import { lastKey } from "./admit.ts";
-import { costsOf, growthAlone, NO_WORK } from "./level-1/costs.ts";
-import { valuePositions, valuesOf } from "./level-1/values.ts";
+import { NO_WORK, readsValues, valueKeysOf } from "./costs.ts";
 import type { CommandSpec, CommandsIn, TransactionCosts, ValueLookedAt } from "./types.ts";
 
 /** What a command may add to rows beyond its own bytes; in a transaction writes of one key add up, because each makes a new value. */
 export const growthOf = (spec: CommandSpec, args: readonly Uint8Array[]): number =>
-  spec.commandsIn === undefined ? growthAlone(spec, args) : costsIn(spec.commandsIn(args)).growth;
+  spec.commandsIn === undefined ? (spec.cost.growth?.(args) ?? 0) : costsIn(spec.commandsIn(args)).growth;
 
 export function costsIn(commands: CommandsIn): TransactionCosts {
   if (commands.costs === undefined) {
@@ -22,7 +21,7 @@ export function costsIn(commands: CommandsIn): TransactionCosts {
  */
 export function movesValues(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   const { keys, flags } = spec;
-  return lastKey(keys, args.length) >= keys.first && valuePositions(spec, args).first !== 0 && flags.includes("write");
+  return lastKey(keys, args.length) >= keys.first && readsValues(spec, args) && flags.includes("write");
 }
 
 /** Gathers the costs of commands while somebody walks over them anyway. */
@@ -42,7 +41,7 @@ export class CostsTogether implements TransactionCosts {
   }
 
   add(spec: CommandSpec, args: readonly Uint8Array[]): void {
-    const growth = growthAlone(spec, args);
+    const growth = spec.cost.growth?.(args) ?? 0;
     let bytes = 0;
     for (const arg of args) bytes += arg.length;
     this.growth += growth;
@@ -50,8 +49,8 @@ export class CostsTogether implements TransactionCosts {
     this.argumentBytes += bytes;
     this.work += args.length * WORK_PER_ARGUMENT_BYTES + bytes + growth;
     this.moves ||= movesValues(spec, args);
-    const keys = valuesOf(spec, args);
-    const { work, workAtMost: most = work } = costsOf(spec);
+    const keys = valueKeysOf(spec, args);
+    const most = spec.cost.workAtMost;
     if (most === undefined) {
       // A value is never changed in place: who writes makes another one.
       const times = spec.flags.includes("write") ? 2 : 1;

@@ -314,6 +314,22 @@ export interface CommandsIn extends Iterable<CommandIn> {
   costs?: TransactionCosts;
 }
 
+/** What a command is expected to cost, in bytes read or copied. See `costs.ts`. */
+export interface CostEstimate {
+  /** The keys whose values the command reads. The default is all keys. The other keys need only their metadata. */
+  readonly values?: KeyPositions | ((args: readonly Uint8Array[]) => KeyPositions) | undefined;
+  /**
+   * An upper bound on the work for values of up to these lengths, excluding the arguments and `growth`. By default, a read
+   * costs the sum of the lengths, and a write twice that.
+   */
+  readonly workAtMost?: ((lengths: readonly number[]) => number) | undefined;
+  /**
+   * How many bytes the value may have beyond those in the arguments, which `check` has accepted. For example, a short
+   * SETRANGE can create a value of the maximum size.
+   */
+  readonly growth?: ((args: readonly Uint8Array[]) => number) | undefined;
+}
+
 /**
  * Executes a command on a shard. `args` excludes the command name, and its views are valid only during the call. The
  * caller has checked that all keys belong to `slot`, or to its shard if `slot` allows several slots.
@@ -372,6 +388,8 @@ export interface CommandSpec {
   readonly channels?: ChannelSpec;
   /** The types that a successful reply can have. It is empty for commands without keys. */
   readonly replies: readonly ReplyType[];
+  /** By default, a command is assumed to read the whole values of all its keys. */
+  readonly cost: CostEstimate;
   /** Redis' command tips, which tell cluster clients how to route the command (see `tips.ts`). */
   readonly tips?: readonly string[];
   /** The subcommands of a container such as CLUSTER. The first argument selects one. */

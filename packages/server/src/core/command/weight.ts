@@ -1,6 +1,6 @@
 import { COMMAND_VALUES_BYTES_MAX, type Slot, TRANSACTION_WORK_MAX, VALUE_BYTES_MAX } from "../base/index.ts";
 import { lastKey } from "./admit.ts";
-import { valuePositions } from "./level-1/values.ts";
+import { valueKeyPositions } from "./costs.ts";
 import { costsIn, movesValues, workAtMost } from "./transaction-costs.ts";
 import type { CommandSpec, CommandsIn } from "./types.ts";
 
@@ -21,7 +21,7 @@ export function weightOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Arra
   if (spec.commandsIn !== undefined) return weightOfTransaction(spec.commandsIn(args), slot, args, lengths);
   // The row of a value with members is short, however many it has, and nobody can tell which pages will be touched.
   if (spec.isOnMembers === true) return 0;
-  const values = valuePositions(spec, args);
+  const values = valueKeyPositions(spec, args);
   if (values.first === 0) return 0;
   let looked = 0;
   for (let at = values.first - 1, last = lastKey(values, args.length); at <= last; at += values.step)

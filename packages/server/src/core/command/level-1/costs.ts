@@ -17,8 +17,6 @@ export interface Costs {
    * all of them, and if it writes as much again. Arguments and `growth` come on top.
    */
   readonly work?: (lengths: readonly number[]) => number;
-  /** The most that `work` says for values of up to these lengths; not given: it is for these, because longer ones cost more. */
-  readonly workAtMost?: (lengths: readonly number[]) => number;
   /**
    * Bytes that a row may have beyond those of the arguments, which the command's `check` has accepted: a few bytes of
    * SETRANGE can ask for a value of the largest size. They count as if they had been sent.
@@ -59,8 +57,6 @@ const TABLE: Readonly<Record<number, Costs>> = {
       const cells = lcsCells(left, right);
       return cells * LCS_CELL_BYTES > VALUE_BYTES_MAX ? 0 : cells * LCS_CELL_WORK_BYTES;
     },
-    workAtMost: ([left = 0, right = 0]) =>
-      Math.min(lcsCells(left, right), VALUE_BYTES_MAX / LCS_CELL_BYTES) * LCS_CELL_WORK_BYTES,
   },
   25: { growth: (args) => (parseBitOffset(args[1] as Uint8Array) ?? 0) >> 3 }, // SETBIT
   26: VIEW, // GETBIT
@@ -91,16 +87,7 @@ function answersOldValue(args: readonly Uint8Array[]): boolean {
   return false;
 }
 
-/** Those of level 1; later ones look at the values of all their keys. */
-const OPCODES_END = 256;
-const REPLICA_OPCODES = 0xff00;
-const costs: readonly Costs[] = Array.from({ length: OPCODES_END }, (_, opcode) => TABLE[opcode] ?? ALL_VALUES);
-
-/** The replica's own commands, whose opcodes lie above all others, look at no value. */
-export const costsOf = ({ opcode }: CommandSpec): Costs => {
-  if (opcode < OPCODES_END) return costs[opcode] as Costs;
-  return opcode < REPLICA_OPCODES ? ALL_VALUES : NO_VALUES;
-};
+export const costsOf = ({ opcode }: CommandSpec): Costs => TABLE[opcode] ?? ALL_VALUES;
 
 /** `Costs.growth` of a command that is no transaction. */
 export const growthAlone = (spec: CommandSpec, args: readonly Uint8Array[]): number =>

@@ -6,13 +6,13 @@ import {
   TRANSACTION_WORK_MAX,
   TRANSACTION_WRITES_BYTES_MAX,
 } from "../../base/index.ts";
-import { err } from "../errors.ts";
+import { err, TOO_MUCH_WORK } from "../errors.ts";
 import { Overlay } from "../overlay.ts";
 import { replyBytes } from "../replies.ts";
 import type { Transaction } from "../transaction-format.ts";
 import { type CommandContext, NIL_ARRAY, NOT_RESIDENT, type Reply } from "../types.ts";
 import { growthAlone } from "./costs.ts";
-import { TOO_MUCH_WORK, workOf } from "./work.ts";
+import { workOf } from "./work.ts";
 
 const REPLIES_TOO_LARGE = err(
   `the transaction's replies exceed ${TRANSACTION_REPLY_BYTES_MAX} bytes; nothing was done. Read less at once.`,

@@ -1,7 +1,6 @@
-import { COMMAND_VALUES_BYTES_MAX, SherdError, type Slot } from "../../base/index.ts";
+import { COMMAND_VALUES_BYTES_MAX, type Slot } from "../../base/index.ts";
 import { keysAt } from "../admit.ts";
-import { err } from "../errors.ts";
-import type { CommandContext, CommandSpec, KeyPositions, Reply } from "../types.ts";
+import type { CommandContext, CommandSpec, KeyPositions } from "../types.ts";
 import { costsOf } from "./costs.ts";
 
 /** Of a command that is no transaction: where the keys are whose values it looks at. */
@@ -21,14 +20,6 @@ export function needsSeveralValues(spec: CommandSpec): boolean {
   const { values = spec.keys } = costsOf(spec);
   return spec.commandsIn !== undefined || (typeof values !== "function" && values.last < 0);
 }
-
-/** Instead of running the command. */
-export const VALUES_TOO_LARGE: Reply = err(
-  new SherdError(
-    "SHERD_VALUES_TOO_LARGE",
-    `The values of this command's keys are more than ${COMMAND_VALUES_BYTES_MAX} bytes together.`,
-  ).message,
-);
 
 /**
  * Whether the values of these keys are more than a command may need in memory; one that is named twice counts once. By the

@@ -1,6 +1,5 @@
-import { SherdError, type Slot, TRANSACTION_WORK_MAX, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
-import { err } from "../errors.ts";
-import type { CommandContext, CommandIn, CommandSpec, Reply } from "../types.ts";
+import { type Slot, TRANSACTION_WORK_MAX, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
+import type { CommandContext, CommandIn, CommandSpec } from "../types.ts";
 import { costsOf, growthAlone, NO_WORK } from "./costs.ts";
 import { valuesOf } from "./values.ts";
 
@@ -8,13 +7,6 @@ import { valuesOf } from "./values.ts";
  * What running a command costs, in bytes looked at or copied: a measure of time that is the same on every replica, because
  * it comes from lengths, and they are state. What is in memory or how fast a machine is must not decide what a write does.
  */
-
-export const TOO_MUCH_WORK: Reply = err(
-  new SherdError(
-    "SHERD_TRANSACTION_TOO_COSTLY",
-    `This transaction's commands look at or copy more than ${TRANSACTION_WORK_MAX} bytes together, repeats counted.`,
-  ).message,
-);
 
 /** Of a command over values of these lengths, those of `valuesOf` in order. `growth`: what `growthAlone` says of it. */
 export function workWith(

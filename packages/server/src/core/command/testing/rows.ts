@@ -12,7 +12,6 @@ import type { ShardScripts } from "../../script/index.ts";
 import { testScripts } from "../../script/testing/scripts.ts";
 import { type FoundKey, type Row, RowKind } from "../../store/index.ts";
 import { idOf, valuePages } from "../../tree/index.ts";
-
 import {
   admit,
   array,
@@ -24,7 +23,7 @@ import {
   type RowChange,
   type RowEdit,
   shardCommandOf,
-  valuesOf,
+  valueKeysOf,
 } from "../index.ts";
 import { MapValues } from "./map-values.ts";
 import { keysInMap, nameOf } from "./names.ts";
@@ -133,7 +132,7 @@ export class Rows implements CommandContext {
     const spec = shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, bytes);
     const admitted = admit(spec, bytes);
     if (typeof admitted !== "number" && !(admitted.type === "error" && admitted.kind === "CROSSSLOT")) return admitted;
-    this.#values = spec.keysIn !== undefined ? undefined : new Set(valuesOf(spec, bytes).map(latin1));
+    this.#values = spec.keysIn !== undefined ? undefined : new Set(valueKeysOf(spec, bytes).map(latin1));
     this.scripts.begin(false);
     const at = typeof admitted === "number" ? admitted : slot(0);
     const reply = spec.run?.(this, at, bytes) as Reply | typeof NOT_RESIDENT;
