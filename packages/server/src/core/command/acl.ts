@@ -1,7 +1,7 @@
 import { defineCommands, helpCommand } from "./define.ts";
 import type { CommandSpec } from "./types.ts";
 
-/** Of family "server": users and their rules, which are part of the cluster map. */
+/** Commands on users and their ACL rules, which are stored in the cluster map. */
 export const aclCommands: readonly CommandSpec[] = defineCommands("server", [
   {
     name: "acl",

@@ -15,14 +15,14 @@ import type { CommandSpec, KeyPositions, Reply } from "./types.ts";
 
 const ALL_ARGUMENTS = { first: 1, last: -1, step: 1 } as const;
 
-/** Whether so many arguments (without the name) are allowed. */
+/** Returns true if the command accepts this number of arguments, not counting its name. */
 export const arityFits = (spec: CommandSpec, args: number): boolean =>
   spec.arity >= 0 ? args + 1 === spec.arity : args + 1 >= -spec.arity;
 
-/** Place of the last key in `args` (which lacks the name). */
+/** Returns the index of the last key among `args` arguments, which exclude the command name. */
 export const lastKey = ({ last }: KeyPositions, args: number): number => (last < 0 ? args + last : last - 1);
 
-/** What the arguments at these positions are. */
+/** Returns the arguments at the given positions. */
 export function keysAt(positions: KeyPositions, args: readonly Uint8Array[]): Uint8Array[] {
   const keys: Uint8Array[] = [];
   if (positions.first === 0) return keys;
@@ -31,29 +31,30 @@ export function keysAt(positions: KeyPositions, args: readonly Uint8Array[]): Ui
   return keys;
 }
 
-/** The keys of a command whose arity fits. */
+/** Returns the keys of a command. The caller must have checked the arity. */
 export const keysOf = (spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] =>
   spec.keysIn === undefined ? keysAt(spec.keys, args) : spec.keysIn(args);
 
-/** The channels (or patterns of them) that a command whose arity fits names. */
+/** Returns the channels or patterns that a command names. The caller must have checked the arity. */
 export function channelsOf({ channels }: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] {
   if (channels === undefined) return [];
   return args.slice(channels.first - 1, channels.last < 0 ? undefined : channels.last);
 }
 
 /**
- * The shard of a slot; undefined: none has it. Who gives it says that the keys of a command may lie in any slots of one shard: all
- * clients but those that look for the shard by themselves, to whom Redis Cluster promises that it is one slot.
+ * Maps a slot to its shard, or to undefined if no shard owns it. Passing this function to `admit` allows a command's
+ * keys to be in any slots of one shard. Without it they must be in one slot, which is the rule for Redis Cluster
+ * clients.
  */
 export type ShardOf = (slot: Slot) => GroupId | undefined;
 
-/** A key, and the slot that it is in. */
+/** A key and its slot. */
 export interface KeyPlace {
   readonly key: Uint8Array;
   readonly slot: Slot;
 }
 
-/** Why one command cannot have both keys; undefined: it can. */
+/** Returns a CROSSSLOT error if one command cannot use both keys. */
 export function apart(first: KeyPlace, other: KeyPlace, shardOf: ShardOf | undefined): Reply | undefined {
   if (hashSlotOf(other.slot) === hashSlotOf(first.slot)) return undefined;
   if (shardOf === undefined) return crossSlot(first.key, first.slot, other.key, other.slot);
@@ -61,10 +62,10 @@ export function apart(first: KeyPlace, other: KeyPlace, shardOf: ShardOf | undef
   return shard === otherShard ? undefined : crossShard(first.key, shard, other.key, otherShard);
 }
 
-/** Where a script without keys runs. */
+/** A script without keys runs on the shard of this slot. */
 const SLOT_WITHOUT_KEYS: Slot = toSlot(0);
 
-/** The slot of the first of these keys; or why the command cannot have all of them. */
+/** Returns the slot of the first key, or an error if a key is too long or the keys cannot be used together. */
 function slotOfAll(args: readonly Uint8Array[], positions: KeyPositions, shardOf: ShardOf | undefined): Slot | Reply {
   const first = args[positions.first - 1];
   if (first === undefined) return SLOT_WITHOUT_KEYS;
@@ -84,15 +85,17 @@ function slotOfAll(args: readonly Uint8Array[], positions: KeyPositions, shardOf
   return isSpread ? inAnySlots(slot) : slot;
 }
 
-/** Why no state could make these arguments valid, by the rules of this level. */
+/** Runs the command's own argument check for the given format level, and returns its error, if any. */
 export function checkArguments(spec: CommandSpec, args: readonly Uint8Array[], level: Level): Reply | undefined {
   return ((level >= LEVEL_3 ? spec.checkFromLevel3 : undefined) ?? spec.check)?.(args);
 }
 
 /**
- * What every front asks before it gives a command with keys to the node: number of arguments, the command's own check,
- * key lengths, one slot or shard. The first key's slot, or the error to answer with: nothing has happened then.
- * Fronts pass the newest `level`. The default accepts all that a node of an older release may have admitted and forwarded.
+ * Validates a command before it is dispatched: its arity, its own argument check, the key lengths, and that all keys
+ * share a slot or shard. Returns the slot of the first key, or the error to reply with.
+ *
+ * For commands from clients, pass the newest `level`. The default accepts everything that a node of an older release
+ * may have validated and forwarded.
  */
 export function admit(
   spec: CommandSpec,

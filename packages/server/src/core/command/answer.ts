@@ -2,38 +2,38 @@ import { assert } from "../base/index.ts";
 import type { Reply } from "./types.ts";
 
 /**
- * A reply that is not known yet: the node asks shards or other nodes for it, or waits for a time. Nothing behind the command
- * is taken from its connection meanwhile, so whoever makes one completes it within a bound of its own.
+ * A deferred reply, for a command that waits for shards, other nodes or a timer. The connection processes no further
+ * commands in the meantime, so the handler that creates a `Later` must complete it within a bounded time.
  */
 export class Later {
   reply: Reply | undefined;
   /**
-   * Another client ends the waiting (CLIENT UNBLOCK): with this reply, or as when its time is over. Undefined: nobody can. A command
-   * that is taking something completes first.
+   * Implements CLIENT UNBLOCK: ends the wait with the given reply, or as if it had timed out. A pop that is already in
+   * flight completes first. Undefined if the command cannot be unblocked.
    */
   readonly unblock: ((reply?: Reply) => void) | undefined;
   readonly #abandon: (() => void) | undefined;
   #ready: ((reply: Reply) => void) | undefined;
 
-  /** `abandon`: the client has gone, and nobody waits any more. `complete` may still be called. */
+  /** `abandon` is called if the client disconnects. The handler may still call `complete` afterwards. */
   constructor(abandon?: () => void, unblock?: (reply?: Reply) => void) {
     this.#abandon = abandon;
     this.unblock = unblock;
   }
 
-  /** In a pass or outside of one. */
+  /** Delivers the reply. This may be called inside or outside an event-loop iteration of the node. */
   complete(reply: Reply): void {
-    assert(this.reply === undefined, "a command is answered once");
+    assert(this.reply === undefined, "a deferred reply is completed only once");
     this.reply = reply;
     this.#ready?.(reply);
   }
 
-  /** For who made the call: `ready` is called when there is the reply. */
+  /** The connection calls this to be notified when the reply is ready. */
   await(ready: (reply: Reply) => void): void {
     this.#ready = ready;
   }
 
-  /** For who made the call: the client has gone. */
+  /** The connection calls this when the client has disconnected. */
   abandon(): void {
     this.#ready = undefined;
     this.#abandon?.();
@@ -41,10 +41,10 @@ export class Later {
 }
 
 /**
- * Answers a command without an opcode, for the client that sent it. `args` are those behind the name, or behind the
- * subcommand's name. `Later` only where the table says `waits`.
+ * Handles a command that the node answers itself. `args` excludes the names of the command and subcommand. The handler
+ * may return a `Later` only if the command is declared with `waits`.
  */
 export type Answer<Client> = (args: readonly Uint8Array[], client: Client) => Reply | Later;
 
-/** By the command's full name: `ping`, `cluster|slots`. */
+/** Handlers by full command name, such as `ping` or `cluster|slots`. */
 export type Answers<Client> = Readonly<Record<string, Answer<Client>>>;

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { fit, fitNarrow, NARROW_BITS_MAX, readField, readNarrow, writeField, writeNarrow } from "./bitfield-value.ts";
 
-test("property: plain numbers do with narrow fields what those without limits do", () => {
+test("property: the fast path for narrow fields agrees with the bigint path", () => {
   const one = fc.record({
     bytes: fc.uint8Array({ minLength: 8, maxLength: 8 }),
     offset: fc.nat(8 * 8 - NARROW_BITS_MAX),

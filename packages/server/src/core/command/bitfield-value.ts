@@ -1,4 +1,6 @@
-/** Integers of 1 to 64 bits anywhere in a string, the highest bit first. What lies behind the string is zeros. */
+/**
+ * Reads and writes big-endian integers of 1 to 64 bits at any bit offset. Bits past the end of the string read as 0.
+ */
 export interface FieldType {
   readonly signed: boolean;
   readonly bits: number;
@@ -6,7 +8,7 @@ export interface FieldType {
 
 export type Overflow = "wrap" | "sat" | "fail";
 
-/** The bytes that hold bits `offset` to `offset + bits - 1`, as one number, and how far the field stands from its end. */
+/** Reads the bytes that contain a field as one number. `shift` is the number of bits that follow the field in it. */
 function windowOf(
   bytes: Uint8Array,
   offset: number,
@@ -24,7 +26,7 @@ export function readField(bytes: Uint8Array, offset: number, { signed, bits }: F
   return signed ? BigInt.asIntN(bits, value >> shift) : BigInt.asUintN(bits, value >> shift);
 }
 
-/** `bytes` is long enough. */
+/** The caller must ensure that `bytes` is long enough. */
 export function writeField(bytes: Uint8Array, offset: number, bits: number, field: bigint): void {
   const { first, last, value, shift } = windowOf(bytes, offset, bits);
   const mask = ((1n << BigInt(bits)) - 1n) << shift;
@@ -35,7 +37,10 @@ export function writeField(bytes: Uint8Array, offset: number, bits: number, fiel
   }
 }
 
-/** `value` if the type holds it, else what the mode makes of it; undefined: it fails. */
+/**
+ * Returns `value` if it fits the type, and otherwise wraps or saturates it. Returns undefined for an overflow in FAIL
+ * mode.
+ */
 export function fit(value: bigint, { signed, bits }: FieldType, overflow: Overflow): bigint | undefined {
   const width = BigInt(signed ? bits - 1 : bits);
   const max = (1n << width) - 1n;
@@ -46,10 +51,12 @@ export function fit(value: bigint, { signed, bits }: FieldType, overflow: Overfl
   return signed ? BigInt.asIntN(bits, value) : BigInt.asUintN(bits, value);
 }
 
-/** Fields of so many bits, with the rest of their bytes, and sums with any short integer, are exact as plain numbers. */
+/**
+ * Up to this width, plain numbers exactly represent the bytes around a field, and its sum with an integer of 15 digits.
+ */
 export const NARROW_BITS_MAX = 32;
 
-/** `windowOf` as a plain number, of a narrow field. */
+/** Works like `windowOf` for a narrow field. */
 function narrowWindow(bytes: Uint8Array, first: number, last: number): number {
   let value = 0;
   for (let at = first; at <= last; at += 1) value = value * 256 + (bytes[at] ?? 0);
@@ -62,7 +69,7 @@ export function readNarrow(bytes: Uint8Array, offset: number, { signed, bits }: 
   return signed && field >= 2 ** (bits - 1) ? field - 2 ** bits : field;
 }
 
-/** `bytes` is long enough. */
+/** The caller must ensure that `bytes` is long enough. */
 export function writeNarrow(bytes: Uint8Array, offset: number, bits: number, field: number): void {
   const end = offset + bits - 1;
   const unit = 2 ** (7 - (end & 7));
@@ -75,7 +82,7 @@ export function writeNarrow(bytes: Uint8Array, offset: number, bits: number, fie
   }
 }
 
-/** `fit` for narrow types. */
+/** Works like `fit` for a narrow field. */
 export function fitNarrow(value: number, { signed, bits }: FieldType, overflow: Overflow): number | undefined {
   const max = 2 ** (signed ? bits - 1 : bits) - 1;
   const min = signed ? -max - 1 : 0;

@@ -36,7 +36,7 @@ interface Operation {
   readonly kind: Kind;
   readonly type: FieldType;
   readonly offset: number;
-  /** Of a set or an increment. */
+  /** The operand of SET or INCRBY. */
   readonly value: number | bigint;
   readonly overflow: Overflow;
 }
@@ -54,19 +54,19 @@ function typeOf(text: Uint8Array): FieldType | undefined {
   return bits >= 1 && bits <= (signed ? 64 : 63) ? { signed, bits } : undefined;
 }
 
-/** In bits, or behind a `#` in fields of the type. */
+/** Parses an offset in bits or, after `#`, in multiples of the field's width. */
 const offsetOf = (text: Uint8Array, { bits }: FieldType): number | undefined =>
   text[0] === HASH ? parseBitOffset(text, bits, 1) : parseBitOffset(text);
 
-/** What the arguments behind the key ask for, or the error that they are. */
+/** Parses the operations that follow the key, or returns an error. */
 function operationsOf(args: readonly Uint8Array[]): Operation[] | Reply {
   const operations: Operation[] = [];
   let overflow: Overflow = "wrap";
   let at = 1;
   while (at < args.length) {
     const name = args[at] as Uint8Array;
-    const behind = args.length - at - 1;
-    if (behind >= 1 && isWord(name, "overflow")) {
+    const remaining = args.length - at - 1;
+    if (remaining >= 1 && isWord(name, "overflow")) {
       const mode = word(args[at + 1] as Uint8Array);
       if (mode !== "wrap" && mode !== "sat" && mode !== "fail") return INVALID_OVERFLOW;
       overflow = mode;
@@ -74,7 +74,7 @@ function operationsOf(args: readonly Uint8Array[]): Operation[] | Reply {
       continue;
     }
     const kind = kindOf(name);
-    if (kind === undefined || behind < (kind === "get" ? 2 : 3)) return SYNTAX_ERROR;
+    if (kind === undefined || remaining < (kind === "get" ? 2 : 3)) return SYNTAX_ERROR;
     const type = typeOf(args[at + 1] as Uint8Array);
     if (type === undefined) return INVALID_TYPE;
     const offset = offsetOf(args[at + 2] as Uint8Array, type);
@@ -87,7 +87,7 @@ function operationsOf(args: readonly Uint8Array[]): Operation[] | Reply {
   return operations;
 }
 
-/** Bytes that a value has when all writes have been made; 0: there are none. */
+/** Returns the length that the string needs for all writes, or 0 if there are no writes. */
 function bytesWritten(operations: readonly Operation[]): number {
   let bytes = 0;
   for (const { kind, offset, type } of operations) {
@@ -96,16 +96,19 @@ function bytesWritten(operations: readonly Operation[]): number {
   return bytes;
 }
 
-/** The same from the arguments. */
+/** Works like `bytesWritten`, but takes the command's arguments. */
 export function bytesSetBy(args: readonly Uint8Array[]): number {
   const operations = operationsOf(args);
   return Array.isArray(operations) ? bytesWritten(operations) : 0;
 }
 
-/** Answers as Redis: a read the field, a set what was there, an increment what is there; null where it failed. */
+/**
+ * Executes one operation. As in Redis, GET and SET return the old value, INCRBY returns the new one, and an overflow in
+ * FAIL mode returns null.
+ */
 function execute(bytes: Uint8Array, operation: Operation): Reply {
   const { kind, type, offset, value, overflow } = operation;
-  // A negative number that is set as an unsigned one counts as a very large one.
+  // SET treats a negative value for an unsigned field as a very large one.
   const isHuge = kind === "set" && !type.signed && value < 0;
   if (type.bits <= NARROW_BITS_MAX && typeof value === "number" && !isHuge)
     return executeNarrow(bytes, operation, value);
@@ -118,7 +121,7 @@ function execute(bytes: Uint8Array, operation: Operation): Reply {
   return { type: "integer", value: exact(kind === "set" ? before : after) };
 }
 
-/** The same with plain numbers, in a tenth of the time. */
+/** The fast path of `execute`, which uses plain numbers instead of bigints. */
 function executeNarrow(bytes: Uint8Array, { kind, type, offset, overflow }: Operation, value: number): Reply {
   const before = readNarrow(bytes, offset, type);
   if (kind === "get") return integer(before);
@@ -151,7 +154,7 @@ function check(args: readonly Uint8Array[], readonly: boolean): Reply | undefine
   return readonly && written > 0 ? ONLY_GET : growsTooLong(written);
 }
 
-/** Of family "bitmap": integers of any width within a value. */
+/** Commands on integers of arbitrary width inside a string. */
 export const bitfieldCommands: readonly CommandSpec[] = defineCommands("bitmap", [
   {
     name: "bitfield",

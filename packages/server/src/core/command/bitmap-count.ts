@@ -16,19 +16,22 @@ const BIT_ARGUMENT = err("The bit argument must be 1 or 0.");
 const NO_WORDS = new Int32Array(0);
 const NONE: Reply = { type: "integer", value: -1 };
 
-/** The whole words of a value between two positions, the second one excluded: large values are walked by these. */
+/**
+ * Returns the aligned 32-bit words in `bytes[from .. to)`, and the offset of the first. Large strings are scanned by
+ * word.
+ */
 function wordsBetween(
   bytes: Uint8Array,
   from: number,
   to: number,
 ): { readonly at: number; readonly words: Int32Array } {
   const at = Math.min(to, from + ((4 - ((bytes.byteOffset + from) & 3)) & 3));
-  // Without a whole word the position need not be aligned, and no array may begin there.
+  // If there is no whole word, the offset may be unaligned, and an `Int32Array` cannot start there.
   const count = (to - at) >> 2;
   return { at, words: count <= 0 ? NO_WORDS : new Int32Array(bytes.buffer, bytes.byteOffset + at, count) };
 }
 
-/** Ones among bits `from` to `to`, both included. */
+/** Counts the set bits from bit `from` to bit `to`, inclusive. */
 export function countOnes(bytes: Uint8Array, from: number, to: number): number {
   const first = from >> 3;
   const last = to >> 3;
@@ -43,7 +46,7 @@ export function countOnes(bytes: Uint8Array, from: number, to: number): number {
   return ones;
 }
 
-/** The first bit that is `bit` among bits `from` to `to`, both included; -1: none. */
+/** Returns the position of the first bit that equals `bit` from `from` to `to`, inclusive, or -1 if there is none. */
 export function findBit(bytes: Uint8Array, bit: 0 | 1, from: number, to: number): number {
   const flip = bit === 1 ? 0 : 0xff;
   const first = from >> 3;
@@ -59,11 +62,11 @@ export function findBit(bytes: Uint8Array, bit: 0 | 1, from: number, to: number)
   return -1;
 }
 
-/** How many of the first words do not have such a bit. */
+/** Returns the number of leading words that contain no such bit. */
 function wordsWithout(bit: 0 | 1, words: Int32Array): number {
   const without = bit === 1 ? 0 : -1;
   let count = 0;
-  // Four in a step, as long as none differs.
+  // Skips four words at a time until one of them contains the bit.
   for (; count + 4 <= words.length; count += 4) {
     const one = ((words[count] as number) ^ without) | ((words[count + 1] as number) ^ without);
     const other = ((words[count + 2] as number) ^ without) | ((words[count + 3] as number) ^ without);
@@ -80,8 +83,8 @@ interface Range {
 }
 
 /**
- * `start [end [BYTE | BIT]]` from `at` on. Without an end: to the end of the value. Of several errors Redis' choice: BITPOS
- * looks at the unit before the end, BITCOUNT behind it.
+ * Parses `start [end [BYTE | BIT]]` from index `at`. The default end is the end of the string. `first` selects which
+ * error wins, as in Redis: BITPOS checks the unit before the end, and BITCOUNT checks it afterwards.
  */
 function rangeOf(args: readonly Uint8Array[], at: number, first: "unit" | "end"): Range | Reply {
   if (args.length > at + 3) return SYNTAX_ERROR;
@@ -95,7 +98,7 @@ function rangeOf(args: readonly Uint8Array[], at: number, first: "unit" | "end")
   return known ? { first: from, last: to, unitBits: unit === "bit" ? 1 : 8 } : SYNTAX_ERROR;
 }
 
-/** The bits of a range in a value; undefined: none. */
+/** Converts a range to inclusive bit positions in the string. Returns undefined if the range is empty. */
 function bitsWithin(bytes: Uint8Array, range: Range): { from: number; to: number } | undefined {
   const { unitBits } = range;
   const within = rangeWithin((bytes.length * 8) / unitBits, range.first, range.last);
@@ -129,13 +132,13 @@ function find(context: CommandContext, slot: Slot, args: readonly Uint8Array[]):
   const range = rangeOf(args, 2, "unit");
   if (bit === undefined) return BIT_ARGUMENT;
   if ("type" in range) return range;
-  // What does not exist is zeros without end.
+  // A missing key counts as an endless run of zeros.
   if (row === null) return bit === 1 ? NONE : ZERO;
   const bits = bitsWithin(row.payload, range);
   if (bits === undefined) return NONE;
   if (!context.walk((bits.to - bits.from) >> 3)) return NOT_RESIDENT;
   const found = findBit(row.payload, bit, bits.from, bits.to);
-  // So is what lies behind a value, unless only a part of it was asked for.
+  // The bits past the end of the string also count as zeros, unless the range has an explicit end.
   if (found < 0 && bit === 0 && args.length < 4) return integer(row.payload.length * 8);
   return integer(found);
 }
@@ -148,7 +151,9 @@ function checkFind(args: readonly Uint8Array[]): Reply | undefined {
   return "type" in range ? range : undefined;
 }
 
-/** Of family "bitmap": reads of many bits. As Redis since 7.2 they look at their arguments also when there is no key. */
+/**
+ * Commands that scan many bits. As in Redis 7.2 and later, they validate their arguments even if the key is missing.
+ */
 export const bitmapCountCommands: readonly CommandSpec[] = defineCommands("bitmap", [
   {
     name: "bitcount",

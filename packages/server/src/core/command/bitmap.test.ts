@@ -12,7 +12,7 @@ function expectAll(table: readonly (readonly [string, string])[]): Rows {
   return rows;
 }
 
-test("SETBIT and GETBIT: a value grows with zeros, ends when it would have ended, and stays as it is if it can", () => {
+test("SETBIT and GETBIT: a string is padded with zeros, keeps its TTL, and is not rewritten if unchanged", () => {
   const rows = expectAll([
     ["setbit k 7 1", "0"],
     ["pexpire k 50", "1"],
@@ -59,7 +59,7 @@ test("BITCOUNT, BITPOS, BITOP", () => {
   ]);
 });
 
-test("BITFIELD: several integers in one step, each with its answer", () => {
+test("BITFIELD: several operations run atomically, each with its own reply", () => {
   expectAll([
     ["bitfield k set i5 100 7 get u4 0", "[0 0]"],
     ["bitfield k incrby i5 100 1 get u4 0", "[8 0]"],
@@ -76,7 +76,7 @@ test("BITFIELD: several integers in one step, each with its answer", () => {
   ]);
 });
 
-test("BITOP refuses what would stop every replica for long", () => {
+test("BITOP rejects sources so large that they would stall every replica", () => {
   const rows = new Rows();
   rows.run("set", "k", new Uint8Array(VALUE_BYTES_MAX));
   const keys = Array.from({ length: BITOP_BYTES_MAX / VALUE_BYTES_MAX + 1 }, () => "k");
@@ -90,7 +90,7 @@ test("BITOP refuses what would stop every replica for long", () => {
 const bytes = fc.uint8Array({ minLength: 1, maxLength: 24 });
 const text = (of: Uint8Array): string => Array.from(of, (byte) => byte.toString(2).padStart(8, "0")).join("");
 
-test("ones are counted and found as in the text of all bits, also in a view that is not aligned", () => {
+test("counting and finding bits agrees with a naive model, even in an unaligned view", () => {
   fc.assert(
     fc.property(bytes, fc.nat(3), fc.nat(), fc.nat(), fc.constantFrom(0, 1), (given, skipped, one, other, bit) => {
       const buffer = new Uint8Array(given.length + skipped);
@@ -107,7 +107,7 @@ test("ones are counted and found as in the text of all bits, also in a view that
   );
 });
 
-test("long values: many words at a time give what single bytes do", () => {
+test("processing long strings by word agrees with processing them by byte", () => {
   const long = fc.uint8Array({ minLength: 1, maxLength: 600, size: "max" });
   const filled = fc
     .tuple(fc.constantFrom(0, 0x55, 0xff), fc.nat(600))

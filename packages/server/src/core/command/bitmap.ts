@@ -15,16 +15,19 @@ const NOT_A_BIT = err("bit is not an integer or out of range");
 const NOT_OF_ONE = err("BITOP NOT must be called with a single source key.");
 const SOURCES_TOO_LONG = err(`the sources of BITOP are more than ${BITOP_BYTES_MAX} bytes together`);
 
-/** Bit 0 is the highest of the first byte. `begin`: where the number stands in the text. Undefined: no value is so long. */
+/**
+ * Parses a bit offset that starts at index `begin` of the text. Bit 0 is the most significant bit of the first byte.
+ * Returns undefined if the offset is invalid or beyond the maximum length of a string.
+ */
 export function parseBitOffset(text: Uint8Array, unitBits = 1, begin = 0): number | undefined {
-  // A longer number is too large in any case.
+  // A number with more than 15 digits is out of range anyway.
   const bit = parseShortInteger(text, begin) * unitBits;
   return bit >= 0 && bit < VALUE_BYTES_MAX * 8 ? bit : undefined;
 }
 
 const bitAt = (bytes: Uint8Array, offset: number): number => ((bytes[offset >> 3] ?? 0) >> (7 - (offset & 7))) & 1;
 
-/** 0 or 1; undefined: neither. */
+/** Returns undefined unless the text is 0 or 1. */
 export function parseBit(text: Uint8Array): 0 | 1 | undefined {
   const value = parseInt64(text);
   return value === 0n ? 0 : value === 1n ? 1 : undefined;
@@ -41,7 +44,7 @@ function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   const before = row === null ? EMPTY_BYTES : row.payload;
   const was = bitAt(before, offset);
   const at = offset >> 3;
-  // A value that stays as it is need not be copied.
+  // An unchanged string need not be copied.
   if (bit !== was || at >= before.length) {
     const payload = toChange(context, row, Math.max(before.length, at + 1));
     const mask = 0x80 >> (offset & 7);
@@ -51,9 +54,9 @@ function setBit(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   return was === 1 ? ONE : ZERO;
 }
 
-/** How BITOP combines what it has with a source: 32 bits at a time, and of those four in a step, and the bytes behind them. */
+/** A BITOP operation. `words` processes 32 bits at a time, unrolled four times, and `byte` processes the remainder. */
 interface Operation {
-  /** `into` is as long as the source, a multiple of four. */
+  /** Both arrays have the same length, which is a multiple of four. */
   words(into: Int32Array, source: Int32Array): void;
   byte(into: number, source: number): number;
 }
@@ -101,7 +104,7 @@ const OPERATIONS: Readonly<Record<string, Operation>> = {
 };
 const { and: AND, not: NOT } = OPERATIONS;
 
-/** `into` has a buffer to itself and is at least as long as `source`, behind which zeros follow. */
+/** Combines `source`, padded with zeros, into `into`. `into` must have a buffer of its own and be at least as long. */
 function apply(operation: Operation, into: Uint8Array, source: Uint8Array): void {
   const words = (source.length >> 4) * 4;
   const aligned = source.byteOffset % 4 === 0 ? source : source.slice();
@@ -135,7 +138,7 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
   for (let i = 2; i < args.length; i += 1) {
     const row = context.get(slot, args[i] as Uint8Array);
     if (row === undefined) resident = false;
-    // What is missing may be what decides.
+    // After a missing row, only collect further misses: that row might have decided which error is returned.
     if (row === undefined || !resident) continue;
     if (!isString(row)) return WRONG_TYPE;
     const source = row === null ? EMPTY_BYTES : row.payload;
@@ -157,7 +160,7 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
   return integer(longest);
 }
 
-/** Group "bitmap": the bits of a string. Each write makes a new value, at the cost of its length. */
+/** Commands on the bits of a string. Each write creates a new string, so its cost is proportional to the length. */
 export const bitmapCommands: readonly CommandSpec[] = defineCommands("bitmap", [
   {
     name: "setbit",

@@ -2,7 +2,6 @@ import { defineCommand, helpCommand } from "./define.ts";
 import { CHANGES } from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
-/** CLIENT: the connections of one node, and what a client says about itself. */
 export const clientCommand: CommandSpec = defineCommand("connection", {
   name: "client",
   syntax: "CLIENT subcommand [argument ...]",

@@ -2,7 +2,7 @@ import { defineCommands, helpCommand } from "./define.ts";
 import { CHANGES } from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
-/** Group "cluster": where slots are, and how a connection wants to be routed. */
+/** Commands on the cluster's topology and membership, and on how a connection is routed. */
 export const clusterCommands: readonly CommandSpec[] = defineCommands("cluster", [
   {
     name: "asking",

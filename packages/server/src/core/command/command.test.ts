@@ -13,7 +13,7 @@ const spec = (name: string): CommandSpec => {
   return found;
 };
 
-test("names are found in any case, within a bigger buffer, and nothing else is", () => {
+test("command names are found inside a larger buffer, ignoring case, and nothing else is found", () => {
   for (const one of allCommands) {
     const buffer = bytes(`xx${one.name.toUpperCase()}yy`);
     expect(findCommand(buffer, 2, buffer.length - 2)).toBe(one);
@@ -28,7 +28,7 @@ test("names are found in any case, within a bigger buffer, and nothing else is",
   );
 });
 
-test("what is admitted has the right number of arguments, short keys and one slot", () => {
+test("validation checks the arity, the key lengths and the slot", () => {
   expect(admit(spec("get"), [bytes("foo")])).toBe(12182);
   expect(admit(spec("del"), [bytes("{foo}a"), bytes("{foo}b")])).toBe(12182);
   const text = (name: string, ...args: Uint8Array[]): unknown => (admit(spec(name), args) as { text: string }).text;
@@ -44,7 +44,7 @@ test("what is admitted has the right number of arguments, short keys and one slo
   expect(admit(spec("get"), [new Uint8Array(0)])).toBe(0);
 });
 
-test("exactly the commands of shards with the write flag are writes", () => {
+test("exactly the shard commands with the write flag are writes", () => {
   for (const one of allCommands) expect(isWrite(one), one.name).toBe(one.opcode !== 0 && one.flags.includes("write"));
 });
 

@@ -1,6 +1,6 @@
 import { onesIn } from "./ones.ts";
 
-/** A run of bytes that both have in common: `length` bytes from these positions on. */
+/** A run of `length` bytes that both strings have in common, starting at these positions. */
 export interface Match {
   left: number;
   right: number;
@@ -8,17 +8,17 @@ export interface Match {
 }
 
 /**
- * The longest common subsequence of `left` and `right`, by the table of its lengths for all prefixes: 32 cells at a time, a bit for each
- * (Crochemore et al. 2001, in Hyyrö's form). In a row of that table a length is that of the cell before, or one more. Where it is one
- * more the bit is 0.
+ * Computes the longest common subsequence with the bit-parallel algorithm of Crochemore et al. (2001), in Hyyrö's form.
+ * In a row of the dynamic programming table, each cell equals its left neighbour or exceeds it by one. A row is
+ * therefore stored with one bit per cell, which is 0 where the length increases, and is processed 32 cells at a time.
  */
 export class CommonSubsequence {
   readonly length: number;
   readonly #left: Uint8Array;
   readonly #right: Uint8Array;
-  /** Words of a row. */
+  /** The number of 32-bit words in a row. */
   readonly #words: number;
-  /** For each byte of `left` a row, behind a first one of ones; only the last row, if `matches` is not asked for. */
+  /** An initial row of ones, then one row per byte of `left`. Without `withMatches`, only the last row is kept. */
   readonly #rows: Int32Array;
 
   constructor(left: Uint8Array, right: Uint8Array, withMatches: boolean) {
@@ -41,7 +41,10 @@ export class CommonSubsequence {
     this.length = words * 32 - ones;
   }
 
-  /** The runs of one such subsequence, the last one first. Of several subsequences Redis' choice. */
+  /**
+   * Returns the runs of the subsequence, last run first. Among equally long subsequences, it picks the same one as
+   * Redis.
+   */
   matches(): Match[] {
     const left = this.#left;
     const right = this.#right;
@@ -63,7 +66,7 @@ export class CommonSubsequence {
         continue;
       }
       open = undefined;
-      // One more than beside it: so it comes from above.
+      // If the cell exceeds its left neighbour, its value came from the cell above.
       const word = this.#rows[i * this.#words + ((j - 1) >>> 5)] as number;
       if (((word >>> ((j - 1) & 31)) & 1) === 0) i -= 1;
       else j -= 1;
@@ -72,7 +75,7 @@ export class CommonSubsequence {
   }
 }
 
-/** Where each byte of `left` stands in `right`: a bit for each place. */
+/** Returns, for each byte value in `left`, a bitmap of its positions in `right`. */
 function placesOf(left: Uint8Array, right: Uint8Array, words: number): Map<number, Int32Array> {
   const places = new Map<number, Int32Array>();
   for (const byte of left) if (!places.has(byte)) places.set(byte, new Int32Array(words));
@@ -84,7 +87,7 @@ function placesOf(left: Uint8Array, right: Uint8Array, words: number): Map<numbe
   return places;
 }
 
-/** The row that begins at `to` from the one at `from`: (row + (row & places)) | (row & ~places), as one long number. */
+/** Computes the row at `to` from the row at `from`: (row + (row & places)) | (row & ~places), as one long number. */
 function nextRow(rows: Int32Array, from: number, to: number, places: Int32Array): void {
   let carry = 0;
   for (let at = 0; at < places.length; at += 1) {
@@ -92,7 +95,7 @@ function nextRow(rows: Int32Array, from: number, to: number, places: Int32Array)
     const place = places[at] as number;
     const common = row & place;
     const sum = (row + common + carry) | 0;
-    // `common` is a part of `row`.
+    // This carry formula relies on `common` being a subset of `row`.
     carry = (common | (row & ~sum)) >>> 31;
     rows[to + at] = sum | (row & ~place);
   }

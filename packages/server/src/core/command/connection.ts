@@ -2,7 +2,7 @@ import { defineCommands } from "./define.ts";
 import { ALL_SHARDS, ALL_SUCCEEDED, SMALLEST } from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
-/** Group "connection": what concerns one client's connection alone. */
+/** Commands that affect only the client's own connection. */
 export const connectionCommands: readonly CommandSpec[] = defineCommands("connection", [
   {
     name: "auth",

@@ -17,7 +17,7 @@ function expectAll(table: readonly (readonly [string, string])[]): void {
   for (const [line, answer] of table) expect(rows.ask(line), line).toBe(answer);
 }
 
-test("counters are exact in all their 64 bits, and end when they would have ended", () => {
+test("counters are exact in all their 64 bits, and keep their TTL", () => {
   expectAll([
     ["incr n", "1"],
     ["pexpire n 50", "1"],
@@ -61,7 +61,7 @@ test("fractions are summed exactly", () => {
   ]);
 });
 
-test("what is no finite fraction is refused", () => {
+test("anything but a finite decimal number is rejected", () => {
   const huge = `1${"0".repeat(308)}`;
   expectAll([
     ["set f x", "OK"],
@@ -82,7 +82,7 @@ test("what is no finite fraction is refused", () => {
   ]);
 });
 
-test("fractions have the range of a double, of either sign; at level 1 they end below 1e308", () => {
+test("fractions have the range of a double, of either sign; level 1 rejects 1e308 and above", () => {
   const largest = String(BigInt(Number.MAX_VALUE));
   expect(largest).toHaveLength(309);
   expectAll([
@@ -105,7 +105,7 @@ test("fractions have the range of a double, of either sign; at level 1 they end 
   expect(rows.ask("incrbyfloat f -1")).toBe(NOT_A_FLOAT);
 });
 
-test("the sum of two fractions is that of whole numbers of their last digit", () => {
+test("the sum of two decimals equals the sum of the scaled integers", () => {
   const units = fc.bigInt({ min: -(10n ** 30n), max: 10n ** 30n });
   const text = (value: bigint): string => decimalText({ units: value, scale: 17 }) as string;
   const parsed = (value: string): Decimal => parseDecimal(latin1Bytes(value)) as Decimal;
@@ -117,7 +117,7 @@ test("the sum of two fractions is that of whole numbers of their last digit", ()
   );
 });
 
-test("half of the seventeenth digit goes to the even one", () => {
+test("the seventeenth decimal place is rounded half to even", () => {
   const shown = (text: string): string | undefined => decimalText(parseDecimal(latin1Bytes(text)) as Decimal);
   expect(shown("0.000000000000000005")).toBe("0");
   expect(shown("0.000000000000000015")).toBe("0.00000000000000002");
@@ -127,7 +127,7 @@ test("half of the seventeenth digit goes to the even one", () => {
   expect(shown("9.999999999999999999")).toBe("10");
 });
 
-test("a whole number is read as it would be written, and not otherwise", () => {
+test("only the canonical text of an integer is parsed", () => {
   fc.assert(
     fc.property(
       fc.oneof(fc.bigInt().map(String), fc.string({ unit: fc.constantFrom("-", "+", "0", "1", " ", "9", ".") })),

@@ -14,7 +14,7 @@ const DECREMENT_WOULD_OVERFLOW = err("decrement would overflow");
 const NOT_A_FLOAT = err("value is not a valid float");
 const NOT_FINITE = err("increment would produce NaN or Infinity");
 
-/** A key that does not exist counts as 0. The key ends when it would have ended. */
+/** Adds to a counter and keeps its TTL. A missing key counts as 0. */
 function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: number | bigint): Answer {
   const key = keyBytes;
   const row = context.get(slot, key);
@@ -23,7 +23,7 @@ function add(context: CommandContext, slot: Slot, keyBytes: Uint8Array, by: numb
   const expiresAtMs = row === null ? 0 : row.expiresAtMs;
   const before = row === null ? 0 : parseShortInteger(row.payload);
   if (typeof by === "number" && !Number.isNaN(before)) {
-    // Both have at most 15 digits: their sum is exact.
+    // Both operands have at most 15 digits, so their sum is exact.
     const sum = before + by;
     putString(context, slot, key, latin1Bytes(String(sum)), expiresAtMs);
     return { type: "integer", value: sum };
@@ -53,7 +53,7 @@ function addFloat(context: CommandContext, slot: Slot, args: readonly Uint8Array
   return bulk(payload);
 }
 
-/** Of family "string": values that are numbers. */
+/** Commands on strings that hold numbers. */
 export const counterCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "incr",
@@ -120,7 +120,7 @@ export const counterCommands: readonly CommandSpec[] = defineCommands("string", 
     check(args) {
       const by = parseWhole(args[1] as Uint8Array);
       if (by === undefined) return NOT_AN_INTEGER;
-      // Its opposite is no 64-bit integer.
+      // The negation of the smallest 64-bit integer overflows.
       return by === INT64_MIN ? DECREMENT_WOULD_OVERFLOW : undefined;
     },
     run(context, slot, args) {

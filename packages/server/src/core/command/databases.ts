@@ -7,20 +7,19 @@ import { slotFor } from "./slots.ts";
 import { type CommandSpec, NOT_RESIDENT, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
 import { copied } from "./values/copied.ts";
 
-/** From here on there are other databases than 0. */
+/** From this format level on, databases other than 0 exist. */
 export const LEVEL_OF_DATABASES = 2;
 
 export const SAME_OBJECTS: Reply = err("source and destination objects are the same");
 const OUT_OF_RANGE = err("DB index is out of range");
 
-/** The number of a database that an argument names, or why there is none. */
+/** Parses a database number, or returns an error. */
 export function databaseNamed(arg: Uint8Array): number | Reply {
   const number = parseInt64(arg);
   if (number === undefined) return NOT_AN_INTEGER;
   return number < 0n || number >= DATABASES ? OUT_OF_RANGE : Number(number);
 }
 
-/** Of family "generic": a key's database. */
 export const databaseCommands: readonly CommandSpec[] = defineCommands("generic", [
   {
     name: "move",
@@ -47,7 +46,7 @@ export const databaseCommands: readonly CommandSpec[] = defineCommands("generic"
       const target = context.head(to, key);
       if (row === undefined || target === undefined) return NOT_RESIDENT;
       if (row === null || target !== null) return ZERO;
-      // The pages of a value lie in its database.
+      // A collection's pages are stored under its database, so they have to be copied.
       const moved = copied(context, slotFor(slot, key), row, slotFor(to, key));
       if (moved === undefined) return NOT_RESIDENT;
       context.put(to, key, newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload));

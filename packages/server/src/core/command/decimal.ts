@@ -1,8 +1,8 @@
 import { LEVEL_FIRST, type Level, latin1 } from "../base/index.ts";
 
 /**
- * Decimal fractions, exact: every replica must come to the same sum whatever processor it runs on, and 0.1 and 0.2 make
- * 0.3. Redis computes with 64 bits of mantissa and shows 17 digits behind the point; where it rounds, this does not.
+ * An exact decimal number. Every replica must compute the same sum on any processor, and 0.1 + 0.2 must be 0.3. Redis
+ * computes with a 64-bit mantissa and prints 17 decimal places, so it rounds in some cases in which sherd does not.
  */
 export interface Decimal {
   /** The number is units × 10^-scale. */
@@ -10,36 +10,36 @@ export interface Decimal {
   readonly scale: number;
 }
 
-/** Bounds what one command may cost. Redis reads ten times as much. */
+/** Bounds the cost of one command. Redis accepts ten times as much. */
 const TEXT_BYTES_MAX = 512;
-/** Numbers whose size is less than `below`, which has so many digits before the point, or is the first with one more. */
+/** The numbers whose magnitude is less than `below`. They have at most `digits` digits before the decimal point. */
 interface DecimalRange {
   readonly digits: number;
   readonly below: bigint;
 }
 /** The range of a double. */
 const DOUBLE: DecimalRange = { digits: 309, below: BigInt(Number.MAX_VALUE) + 1n };
-/** What level 1 takes for it: 1e308 and more are refused. */
-const DOUBLE_AT_FIRST: DecimalRange = { digits: 308, below: 10n ** 308n };
-export const rangeAt = (level: Level): DecimalRange => (level === LEVEL_FIRST ? DOUBLE_AT_FIRST : DOUBLE);
-/** What has more zeros behind the point before its first other digit is zero. */
+/** The range at format level 1, which rejects 1e308 and above. */
+const DOUBLE_AT_LEVEL_1: DecimalRange = { digits: 308, below: 10n ** 308n };
+export const rangeAt = (level: Level): DecimalRange => (level === LEVEL_FIRST ? DOUBLE_AT_LEVEL_1 : DOUBLE);
+/** A number with more leading zeros after the decimal point is treated as zero. */
 const LEADING_ZEROS_MAX = 100;
 const FRACTION_DIGITS_MAX = 17;
-/** The longest text that `decimalText` makes: a sign and a point, too. No integer of 64 bits is longer. */
+/** The maximum length of `decimalText`, including sign and decimal point. This also covers every 64-bit integer. */
 export const NUMBER_BYTES_MAX: number = 1 + DOUBLE.digits + 1 + FRACTION_DIGITS_MAX;
 
 export const ZERO: Decimal = { units: 0n, scale: 0 };
 const NUMBER = /^([+-]?)(?:(\d+)(?:\.(\d*))?|\.(\d+))(?:[eE]([+-]?\d+))?$/;
 const INFINITY = /^[+-]?inf(?:inity)?$/i;
 
-/** Undefined: not a number, or beyond the range. */
+/** Returns undefined if the text is not a number or is out of range. */
 export function parseDecimal(bytes: Uint8Array, range: DecimalRange = DOUBLE): Decimal | "infinite" | undefined {
   if (bytes.length > TEXT_BYTES_MAX) return undefined;
   const text = latin1(bytes);
   const match = NUMBER.exec(text);
   if (match === null) return INFINITY.test(text) ? "infinite" : undefined;
-  const [, sign, whole = "", behind = "", alone = "", exponent = "0"] = match;
-  const fraction = behind + alone;
+  const [, sign, whole = "", afterPoint = "", alone = "", exponent = "0"] = match;
+  const fraction = afterPoint + alone;
   const digits = (whole + fraction).replace(/^0+/, "");
   if (digits === "") return ZERO;
   const scale = fraction.length - Number(exponent);
@@ -63,8 +63,8 @@ export function addDecimals(left: Decimal, right: Decimal): Decimal {
 }
 
 /**
- * Without an exponent, with at most 17 digits behind the point (half to even), without zeros at the end. Undefined: beyond
- * the range.
+ * Formats a number without an exponent or trailing zeros, rounded half to even to 17 decimal places. Returns undefined
+ * if the number is out of range.
  */
 export function decimalText({ units, scale }: Decimal, range: DecimalRange = DOUBLE): string | undefined {
   const rounded = scale > FRACTION_DIGITS_MAX ? divideHalfEven(units, power10(scale - FRACTION_DIGITS_MAX)) : units;

@@ -3,7 +3,7 @@ import { latin1, latin1Bytes } from "../base/index.ts";
 import { allCommands, type CommandSpec, commandByName, commandEntry, keysAndFlags, type Reply } from "./index.ts";
 import { RedisOracle, redisVersion } from "./testing/redis.ts";
 
-/** As plain data. A set's order means nothing. */
+/** Converts a reply to plain data. Sets are sorted, because their order is unspecified. */
 function plain(reply: Reply): unknown {
   switch (reply.type) {
     case "simple":
@@ -28,7 +28,7 @@ const keysOfLine = (line: string): unknown => {
   return plain(keysAndFlags(commandByName(latin1Bytes(name as string)) as CommandSpec, args.map(latin1Bytes)));
 };
 
-test("each key of a command with what happens to it", () => {
+test("COMMAND GETKEYSANDFLAGS lists each key with its use", () => {
   expect(keysOfLine("get k")).toEqual([["k", ["RO", "access"]]]);
   expect(keysOfLine("mset a 1 b 2")).toEqual([
     ["a", ["OW", "update"]],
@@ -45,20 +45,23 @@ test("each key of a command with what happens to it", () => {
   ]);
 });
 
-/** Whether the table says that the installed Redis has the command. Commands that are ours alone have no version. */
+/** Returns true if the installed Redis should have the command. sherd's own commands have no version. */
 const isThere = (since: string, installed: string): boolean => {
   const [own, theirs] = [since, installed].map((text) => text.split(".").map(Number));
   const at = own?.findIndex((part, index) => part !== theirs?.[index]) ?? -1;
   return since !== "" && (at < 0 || (own?.[at] ?? 0) < (theirs?.[at] ?? 0));
 };
-/** What is not Redis', each with the reason. */
+/** The commands whose description differs from Redis' on purpose, each with the reason. */
 const OURS: Readonly<Record<string, string>> = {
   zrank: "Redis 7.2 takes WITHSCORE, the installed one may not",
   zrevrank: "the same",
   msetnx: "it is all or nothing, so clients must not send its keys apart",
   "pubsub|help": "in its family's category, as the help of other containers",
 };
-/** Of scripts and modules, which are not there; and our own, of WAIT: it takes long because it is told to. */
+/**
+ * These flags are not compared. Most have no meaning in sherd, and sherd adds `skip_slowlog` to WAIT, which is slow by
+ * request.
+ */
 const FLAGS_WITHOUT_MEANING = ["allow_busy", "skip_slowlog", "no_async_loading", "no_auth", "sentinel"];
 
 const version = redisVersion();
@@ -112,7 +115,7 @@ describe.skipIf(version === undefined)("as Redis", () => {
   });
 });
 
-/** Bytes as text, at any depth. */
+/** Converts all bytes in a nested reply to text. */
 function text(value: unknown): unknown {
   if (value instanceof Uint8Array) return latin1(value);
   return Array.isArray(value) ? value.map(text) : value;
@@ -125,7 +128,7 @@ interface KeySpec {
 }
 type Theirs = [string, number, string[], number, number, number, string[], string[], unknown[][]];
 
-/** RESP2 has no maps. */
+/** Converts a flat array of pairs to an object, because RESP2 has no maps. */
 function pairs(items: readonly unknown[]): Record<string, unknown> {
   const found: Record<string, unknown> = {};
   for (let at = 0; at < items.length; at += 2) found[items[at] as string] = items[at + 1];

@@ -10,7 +10,7 @@ const map = (entries: readonly (readonly [string, Reply])[]): Reply => ({
   entries: entries.map(([key, value]) => [bulkText(key), value] as const),
 });
 
-/** The ten fields of `COMMAND` (redis-py does not connect without all of them). */
+/** Returns a command's entry in COMMAND INFO. redis-py does not connect unless it has all ten fields. */
 export function commandEntry(spec: CommandSpec): Reply {
   const { first, last, step } = routedBy(spec);
   return array([
@@ -22,25 +22,25 @@ export function commandEntry(spec: CommandSpec): Reply {
     integer(step),
     set(categoriesOf(spec).map(simple)),
     array((spec.tips ?? []).map(bulkText)),
-    // Keys that are counted stand behind all others.
+    // The keys counted by `numkeys` come after all other keys.
     array(
       keyRangesOf(spec).map((use, at, uses) =>
         spec.keyWord === undefined
           ? keySpecification(use, at === uses.length - 1 ? spec.keyCount : undefined)
-          : keysBehindWord(use.flags, spec.keyWord),
+          : keysAfterKeyword(use.flags, spec.keyWord),
       ),
     ),
     array((spec.subcommands ?? []).map(commandEntry)),
   ]);
 }
 
-/** Clients ask by COMMAND GETKEYS where keys have no fixed places. */
+/** The flag `movablekeys` tells clients to use COMMAND GETKEYS, because the keys have no fixed positions. */
 function shownFlagsOf({ shownFlags, flags, keysIn }: CommandSpec): readonly string[] {
   const shown = shownFlags ?? flags;
   return keysIn === undefined || shown.includes("movablekeys") ? shown : [...shown, "movablekeys"];
 }
 
-/** Where cluster clients look for what tells them the node: keys, or channels of shards. */
+/** Returns the positions of the arguments that cluster clients route by: keys, or shard channels. */
 const routedBy = ({ keys, channels }: CommandSpec): CommandSpec["keys"] =>
   channels?.sharded === true ? channels : keys;
 
@@ -59,10 +59,10 @@ function keyRangesOf(spec: CommandSpec): KeyRange[] {
   });
 }
 
-/** Only its subcommands can be called. */
+/** Returns true if the command cannot be called without a subcommand. */
 const isContainer = (spec: CommandSpec): boolean => spec.subcommands !== undefined && spec.arity === -2;
 
-/** ACL categories follow from what the table says anyway. */
+/** Derives the ACL categories of a command from its flags, its family and its `aclCategories`. */
 export function categoriesOf(spec: CommandSpec): string[] {
   if (isContainer(spec)) return ["@slow"];
   const categories: string[] = [];
@@ -93,7 +93,7 @@ function keySpecification({ flags, first, last, step }: KeyRange, keyCount?: num
       "find_keys",
       map([
         ["type", bulkText("range")],
-        // Relative to the first key, as Redis counts here; a negative one counts from the end in both notations.
+        // Redis counts `lastkey` from the first key here. A negative value counts from the end in both notations.
         [
           "spec",
           map([
@@ -107,7 +107,7 @@ function keySpecification({ flags, first, last, step }: KeyRange, keyCount?: num
   ]);
 }
 
-/** An argument says how many keys follow it. */
+/** Returns the key specification for keys that follow a `numkeys` argument. */
 function countedKeys(flags: readonly string[], at: number): Reply {
   const places = [
     ["keynumidx", integer(0)],
@@ -133,8 +133,8 @@ function countedKeys(flags: readonly string[], at: number): Reply {
   ]);
 }
 
-/** They stand behind a word, and as many other arguments behind them. */
-function keysBehindWord(flags: readonly string[], { word, from }: NonNullable<CommandSpec["keyWord"]>): Reply {
+/** Returns the key specification for keys that follow a keyword and make up half of the remaining arguments. */
+function keysAfterKeyword(flags: readonly string[], { word, from }: NonNullable<CommandSpec["keyWord"]>): Reply {
   const places = [
     ["lastkey", integer(-1)],
     ["keystep", integer(1)],
@@ -163,7 +163,7 @@ function keysBehindWord(flags: readonly string[], { word, from }: NonNullable<Co
   ]);
 }
 
-/** `COMMAND GETKEYSANDFLAGS`: each key with what the command does to it. */
+/** Returns the reply of COMMAND GETKEYSANDFLAGS: each key, with how the command uses it. */
 export function keysAndFlags(spec: CommandSpec, args: readonly Uint8Array[]): Reply {
   const uses = spec.keyUses;
   return array(
@@ -174,7 +174,7 @@ export function keysAndFlags(spec: CommandSpec, args: readonly Uint8Array[]): Re
   );
 }
 
-/** One command's part of `COMMAND DOCS`: its name, then what there is to say. */
+/** Returns a command's entry in COMMAND DOCS. The field `syntax` is sherd's own. */
 export function commandDocs(spec: CommandSpec): readonly [Reply, Reply] {
   const fields: (readonly [string, Reply])[] = [
     ["summary", bulkText(spec.summary)],

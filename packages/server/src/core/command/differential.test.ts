@@ -16,8 +16,9 @@ import { inRedisWords, RedisOracle, redisVersion } from "./testing/redis.ts";
 import { Rows, shown } from "./testing/rows.ts";
 
 /**
- * The same commands to Redis and to ours: every answer and error text, and after each sequence every value and its end.
- * What differs on purpose is not generated but tested beside each family (sums of fractions that Redis rounds).
+ * Sends the same commands to Redis and sherd. Compares every reply and error text, and every value and TTL after each
+ * sequence. Intended differences, such as decimal sums that Redis rounds, are not generated; each family's own tests
+ * cover them.
  */
 const version = redisVersion();
 if (version === undefined) console.warn("SKIPPED: commands compared with Redis'; no redis-server 7 on this machine");
@@ -79,7 +80,7 @@ describe.skipIf(version === undefined)("as Redis", () => {
     }
   }
 
-  test("what chance would not find", () => compare(PICKED.map((line) => line.split(" "))));
+  test("edge cases that random commands would miss", () => compare(PICKED.map((line) => line.split(" "))));
 
   test.each([
     ["strings", strings, 30],

@@ -12,19 +12,22 @@ import type { Reply } from "./types.ts";
 
 export type ErrorReply = Extract<Reply, { readonly type: "error" }>;
 
-/** An error is one line: what a client sent and we quote must not end it early. */
+/** An error reply is a single line, so line breaks in quoted client input must not end it early. */
 const oneLine = (text: string): string => text.replace(/[\r\n]/g, " ");
 
-/** Texts that clients and their users' code compare are Redis' to the letter; the rest says what to do. */
+/**
+ * Creates an error reply. A text that applications may match on must equal Redis' text exactly. Any other text should
+ * say what to do.
+ */
 export const errorReply = (kind: string, text: string): ErrorReply => ({ type: "error", kind, text: oneLine(text) });
 export const err = (text: string): ErrorReply => errorReply("ERR", text);
 
 export const SYNTAX_ERROR: ErrorReply = err("syntax error");
 export const NOT_AN_INTEGER: ErrorReply = err("value is not an integer or out of range");
-/** No shard has the slot: the map is being changed, or this node has just started. */
+/** No shard owns the slot, because the cluster map is changing or this node has just started. */
 export const SLOT_NOT_SERVED: Reply = errorReply("CLUSTERDOWN", "Hash slot not served");
 
-/** Of what a client sent; an argument has up to 8 MiB. */
+/** Error texts quote at most this much client input. An argument can be up to 8 MiB long. */
 const QUOTED_BYTES_MAX = 128;
 
 export const quoted = (bytes: Uint8Array, bytesMax: number = QUOTED_BYTES_MAX): string =>
@@ -42,7 +45,7 @@ export function unknownCommand(name: Uint8Array, args: readonly Uint8Array[]): E
 export const unknownSubcommand = (container: string, name: Uint8Array): ErrorReply =>
   err(`unknown subcommand '${quoted(name)}'. Try ${container.toUpperCase()} HELP.`);
 
-/** Of a subcommand that is known, where its form is not. */
+/** The error for a known subcommand with invalid arguments. */
 export const wrongForm = (container: string, name: string): ErrorReply =>
   err(`unknown subcommand or wrong number of arguments for '${name}'. Try ${container} HELP.`);
 
@@ -51,7 +54,7 @@ export const wrongArity = (command: string): ErrorReply => err(`wrong number of 
 export const keyTooLong = (keyBytes: number): Reply =>
   err(`key is ${keyBytes} bytes long; at most ${KEY_BYTES_MAX} are allowed`);
 
-/** Enough to see which keys are meant, short enough for a log line. */
+/** This is enough to recognize a key, and short enough for a log line. */
 const KEY_SHOWN_BYTES_MAX = 64;
 
 function shownKey(key: Uint8Array): string {
@@ -69,7 +72,10 @@ export const crossSlot = (first: Uint8Array, firstSlot: Slot, other: Uint8Array,
       `${otherSlot}. Send them one by one, or give them the same {hash tag}.`,
   );
 
-/** Where any slots of one shard will do. Programs look for the words of Redis Cluster. */
+/**
+ * The error for keys of different shards, where any slots of one shard are allowed. It starts with Redis Cluster's
+ * text, which applications match on.
+ */
 export const crossShard = (
   first: Uint8Array,
   shard: GroupId | undefined,
@@ -82,10 +88,10 @@ export const crossShard = (
       `${shownKey(other)} in shard ${otherShard ?? "none"}. Give them the same {hash tag}: keys with it are always together.`,
   );
 
-/** The keys of a command are too far apart for one shard to answer it. */
+/** Returns true for the error that a command's keys are not in the same slot or shard. */
 export const isCrossing = (reply: Reply): boolean => reply.type === "error" && reply.kind === "CROSSSLOT";
 
-/** Of a write that may or may not have taken effect, or may yet. */
+/** The reply to a write that may or may not have taken effect, or may still do so. */
 export const INDETERMINATE: ErrorReply = errorReply(
   "INDETERMINATE",
   "the outcome is not known: the write may or may not have taken effect",

@@ -16,7 +16,7 @@ import {
 const TOO_MANY_KEYS = err("Number of keys can't be greater than number of args");
 const NEGATIVE_KEYS = err("Number of keys can't be negative");
 
-/** `script numkeys key... arg...`. */
+/** Validates the arguments `script numkeys [key ...] [argument ...]`. */
 function check([, count, ...rest]: readonly Uint8Array[]): Reply | undefined {
   const keys = parseInt64(count as Uint8Array);
   if (keys === undefined) return NOT_AN_INTEGER;
@@ -24,7 +24,7 @@ function check([, count, ...rest]: readonly Uint8Array[]): Reply | undefined {
   return keys < 0n ? NEGATIVE_KEYS : undefined;
 }
 
-/** Of arguments that `check` accepts: where the keys end. */
+/** Returns the index after the last key. The arguments must have passed `check`. */
 const keysEnd = (args: readonly Uint8Array[]): number => 2 + Number(parseInt64(args[1] as Uint8Array));
 
 interface Kind {
@@ -153,7 +153,7 @@ const shard = (name: string, opcode: number, arity: number, write: boolean, run:
     run,
   });
 
-/** What SCRIPT is on each shard. No client names them. */
+/** The internal commands that SCRIPT sends to each shard. */
 export const scripts: {
   readonly load: CommandSpec;
   readonly flush: CommandSpec;
@@ -171,7 +171,10 @@ export const scripts: {
   kept: shard("script|kept", 213, -1, false, (context, _, [behind]) => context.scripts.kept(behind)),
 };
 
-/** The first argument: the rules of the user; the second: the opcode that the user's command has, in decimal. */
+/**
+ * Declares a restricted script. Its arguments are the user's ACL rules, the opcode of the user's command in decimal,
+ * and then the arguments of that command.
+ */
 function restricted(opcode: number, write: boolean): CommandSpec {
   const kindOf = ([, number]: readonly Uint8Array[]): Kind | undefined => {
     const kind = KIND_BY_OPCODE.get(latin1(number as Uint8Array));
@@ -189,13 +192,15 @@ function restricted(opcode: number, write: boolean): CommandSpec {
     check: (args) => (kindOf(args) === undefined ? err("no such kind of script") : check(args.slice(2))),
     run: (context, slot, args) => {
       const kind = kindOf(args);
-      assert(kind !== undefined, "what kind of script it is was checked before it was replicated");
+      assert(kind !== undefined, "the kind of script was checked before replication");
       return run(kind, context, slot, args.slice(2), latin1(args[0] as Uint8Array));
     },
   });
 }
 
-/** A script as it goes to its shard for a user who may not do everything. `args`: those of `spec`, one of `evalCommands`. */
+/**
+ * Wraps one of `evalCommands` and its arguments into the internal command that carries a restricted user's ACL rules.
+ */
 export function restrictedScript(
   spec: CommandSpec,
   args: readonly Uint8Array[],
@@ -206,7 +211,10 @@ export function restrictedScript(
   return { spec: spec.flags.includes("write") ? write : read, args: [...kind, ...args] };
 }
 
-/** Scripts of users who may not do everything. What they may goes along, because every replica decides about each call. */
+/**
+ * The internal commands for scripts of restricted users. The ACL rules are part of the command, because every replica
+ * must check each call of the script against the same rules.
+ */
 export const restrictedScripts: { readonly write: CommandSpec; readonly read: CommandSpec } = {
   write: restricted(208, true),
   read: restricted(209, false),

@@ -1,10 +1,10 @@
 import { err } from "./errors.ts";
 import type { Reply } from "./types.ts";
 
-/** Milliseconds that a row can hold: beyond, a double would round. About 285,000 years. */
+/** The latest expiry that a row can store without rounding, about 285,000 years after 1970. */
 const EXPIRES_AT_MS_MAX: bigint = BigInt(Number.MAX_SAFE_INTEGER);
 
-/** How a command gives a time: in which unit, and whether it counts from now or is a date. */
+/** How a command specifies an expiry: in which unit, and whether as a TTL or as a Unix time. */
 export interface ExpireForm {
   readonly unitMs: 1 | 1000;
   readonly relative: boolean;
@@ -18,8 +18,8 @@ export const PXAT: ExpireForm = { unitMs: 1, relative: false };
 export const invalidExpireTime = (command: string): Reply => err(`invalid expire time in '${command}' command`);
 
 /**
- * The moment in log time (ms) that `value` means; undefined when it is beyond what a row can hold. `nowMs` is log time,
- * never a clock: every replica must come to the same moment. It may lie in the past, also before 1970.
+ * Converts a time argument to an expiry in milliseconds of log time, which may be in the past or even negative. Returns
+ * undefined if a row cannot store it. `nowMs` must be log time, so that every replica computes the same expiry.
  */
 export function expireMoment(value: number | bigint, form: ExpireForm, nowMs: number): number | undefined {
   if (typeof value === "number") {

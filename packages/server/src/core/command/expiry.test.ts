@@ -10,7 +10,7 @@ function rowsAt(nowMs: number): Rows {
   return rows;
 }
 
-test("a key ends at the moment that was set, as seen in log time", () => {
+test("a key expires at the set time, measured in log time", () => {
   const rows = rowsAt(NOW_MS);
   expect(rows.ask("ttl k")).toBe("-1");
   expect(rows.ask("pttl none")).toBe("-2");
@@ -29,7 +29,7 @@ test("a key ends at the moment that was set, as seen in log time", () => {
   expect(rows.ask("expire k 10")).toBe("0");
 });
 
-test("a moment in the past deletes at once", () => {
+test("an expiry in the past deletes the key at once", () => {
   for (const command of ["expire k 0", "expire k -1", "pexpire k -1", "expireat k 1", "pexpireat k -5"]) {
     const rows = rowsAt(NOW_MS);
     expect(rows.ask(command), command).toBe("1");
@@ -37,7 +37,7 @@ test("a moment in the past deletes at once", () => {
   }
 });
 
-test("PERSIST takes an end away", () => {
+test("PERSIST removes the TTL", () => {
   const rows = rowsAt(NOW_MS);
   expect(rows.ask("persist k")).toBe("0");
   rows.ask("pexpire k 5");
@@ -47,7 +47,7 @@ test("PERSIST takes an end away", () => {
   expect(rows.ask("persist none")).toBe("0");
 });
 
-test("NX, XX, GT and LT compare with the end that there is; none counts as the latest", () => {
+test("NX, XX, GT and LT compare with the current expiry; no TTL counts as infinite", () => {
   const rows = rowsAt(NOW_MS);
   expect(rows.ask("expire k 10 xx")).toBe("0");
   expect(rows.ask("expire k 10 gt")).toBe("0");
@@ -60,7 +60,7 @@ test("NX, XX, GT and LT compare with the end that there is; none counts as the l
   expect(rows.ask("ttl k")).toBe("5");
 });
 
-test("what no state could make valid is refused before anything is replicated, in Redis' words", () => {
+test("invalid arguments are rejected before replication, with Redis' error texts", () => {
   const rows = rowsAt(NOW_MS);
   const refused = (line: string, text: string): void => expect(rows.ask(line), line).toBe(`(error) ERR ${text}`);
   refused("expire k ten", "value is not an integer or out of range");
@@ -74,7 +74,7 @@ test("what no state could make valid is refused before anything is replicated, i
   refused("expire k", "wrong number of arguments for 'expire' command");
 });
 
-test("an option that nobody knows is quoted up to a length", () => {
+test("an unknown option is quoted up to a maximum length", () => {
   const rows = rowsAt(NOW_MS);
   const option = "x".repeat(100_000);
   expect(rows.ask(`expire k 1 ${option}`)).toBe(`(error) ERR Unsupported option ${"x".repeat(128)}`);

@@ -18,11 +18,11 @@ import {
 } from "./types.ts";
 import { word } from "./words.ts";
 
-/** What TTL and its kin say of a key that does not exist, and of one that never expires. */
+/** The replies of TTL and related commands for a missing key, and for a key without a TTL. */
 const NO_KEY: Reply = { type: "integer", value: -2 };
 const NO_EXPIRY: Reply = { type: "integer", value: -1 };
 
-/** When a new expiry replaces the old one. */
+/** The conditions under which a new expiry replaces the old one. */
 export interface Conditions {
   nx: boolean;
   xx: boolean;
@@ -30,7 +30,7 @@ export interface Conditions {
   lt: boolean;
 }
 
-/** The options behind the time, or the error that they are. */
+/** Parses the options that follow the time, or returns an error. */
 export function conditionsOf(args: readonly Uint8Array[]): Conditions | Reply {
   const given: Conditions = { nx: false, xx: false, gt: false, lt: false };
   for (let at = 2; at < args.length; at += 1) {
@@ -48,7 +48,7 @@ export function conditionsOf(args: readonly Uint8Array[]): Conditions | Reply {
   return given;
 }
 
-/** A key without expiry counts as one that expires last. */
+/** Returns true if the conditions allow the new expiry. A key without a TTL counts as expiring at infinity. */
 export function holds({ nx, xx, gt, lt }: Conditions, beforeMs: number, afterMs: number): boolean {
   if (nx && beforeMs !== 0) return false;
   if (xx && beforeMs === 0) return false;
@@ -98,12 +98,12 @@ function getExpiry(form: ExpireForm): Handler {
     if (row === null) return NO_KEY;
     if (row.expiresAtMs === 0) return NO_EXPIRY;
     const timeMs = form.relative ? row.expiresAtMs - context.nowMs : row.expiresAtMs;
-    // Rounded as Redis does: a key with 10 s to live has a TTL of 10 also a moment later.
+    // Rounds as Redis does, so that a TTL of 10 seconds is still reported as 10 a moment later.
     return { type: "integer", value: Math.round(timeMs / form.unitMs) };
   };
 }
 
-/** Of family "generic": when keys end. */
+/** Commands that set and read the TTL of a key. */
 export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", [
   {
     name: "expire",

@@ -14,7 +14,7 @@ test("DEL and UNLINK remove, EXISTS and TOUCH count", () => {
   }
 });
 
-test("a key that has ended is not there for any of them", () => {
+test("all of these commands treat an expired key as missing", () => {
   const rows = new Rows();
   rows.ask("set a 1");
   rows.ask("pexpire a 5");
@@ -29,7 +29,7 @@ test("a key that has ended is not there for any of them", () => {
   expect(rows.ask("del b")).toBe("0");
 });
 
-test("RENAME takes the value and its end along and replaces what is there", () => {
+test("RENAME moves the value and its TTL, and overwrites the target", () => {
   const rows = new Rows();
   rows.ask("set a 1");
   rows.ask("pexpire a 100");
@@ -44,7 +44,7 @@ test("RENAME takes the value and its end along and replaces what is there", () =
   expect(rows.ask("rename a b")).toBe("(error) ERR no such key");
 });
 
-test("COPY copies value and end, and replaces only when told", () => {
+test("COPY copies the value and its TTL, and overwrites only with REPLACE", () => {
   const rows = new Rows();
   rows.ask("set a 1");
   rows.ask("pexpire a 100");
@@ -62,7 +62,7 @@ test("COPY copies value and end, and replaces only when told", () => {
   expect(rows.ask("copy a b db")).toBe("(error) ERR syntax error");
 });
 
-test("TYPE, OBJECT and MEMORY say what a key is made of", () => {
+test("TYPE, OBJECT and MEMORY describe how a key is stored", () => {
   const rows = new Rows();
   rows.ask("set n -12");
   rows.ask("set s text");
@@ -106,7 +106,7 @@ test("MEMORY USAGE counts the pages of a value, all or by samples", () => {
   expect(rows.ask("memory usage l samples 0")).toBe(rows.ask("memory usage l"));
 });
 
-test("none of them has an effect before all its rows are in memory", () => {
+test("no command has an effect before all its rows are in memory", () => {
   for (const line of [
     "del a gone",
     "unlink gone a",

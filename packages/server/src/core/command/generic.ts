@@ -24,7 +24,7 @@ import { word } from "./words.ts";
 
 const NO_SUCH_KEY: Reply = err("no such key");
 const NONE: Reply = { type: "simple", text: "none" };
-/** What TYPE says. */
+/** The replies of TYPE. */
 const TYPE_NAMES: Readonly<Record<RowKind, string>> = {
   [RowKind.string]: "string",
   [RowKind.hash]: "hash",
@@ -35,7 +35,7 @@ const TYPE_NAMES: Readonly<Record<RowKind, string>> = {
   [RowKind.page]: "none",
 };
 
-/** Nothing may happen before every key is known to be resident: a command takes effect once, or not yet. */
+/** Looks up all keys. A command must not change anything before they are all in memory, because it may be run again. */
 function allResident(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): boolean {
   let resident = true;
   for (let i = 0; i < args.length; i += 1) {
@@ -64,7 +64,9 @@ function countExisting(context: CommandContext, slot: Slot, args: readonly Uint8
   return resident ? integer(found) : NOT_RESIDENT;
 }
 
-/** With its expiry. `onlyNew` answers 0 when the new name is taken, else 1; without it the answer is OK. */
+/**
+ * Renames a key and keeps its TTL. With `onlyNew` (RENAMENX), the reply is 0 if the new name is taken and 1 otherwise.
+ */
 function rename(
   context: CommandContext,
   slot: Slot,
@@ -80,7 +82,7 @@ function rename(
   if (onlyNew && target !== null) return ZERO;
   if (!bytesEqual(from, to)) {
     const [before, after] = [slotFor(slot, from), slotFor(slot, to)];
-    // The pages of a value lie in the slot of its key.
+    // A collection's pages are stored under the slot of its key, so they must be copied if the slot changes.
     const moved = before === after ? renamed(context, before, row) : copied(context, before, row, after);
     if (moved === undefined) return NOT_RESIDENT;
     context.change([
@@ -93,11 +95,14 @@ function rename(
 
 interface CopyOptions {
   readonly replaces: boolean;
-  /** Undefined: that of the source. */
+  /** Undefined means the database of the source. */
   readonly database: number | undefined;
 }
 
-/** What the options of COPY say, or the error that they are: one in their form comes before a database that is not there. */
+/**
+ * Parses the options of COPY, or returns an error. A syntax error takes precedence over a database that is out of
+ * range.
+ */
 function copyOptions(args: readonly Uint8Array[]): CopyOptions | Reply {
   let replaces = false;
   let database: number | Reply | undefined;
@@ -113,7 +118,7 @@ function copyOptions(args: readonly Uint8Array[]): CopyOptions | Reply {
   return typeof database === "object" ? database : { replaces, database };
 }
 
-/** Group "generic": keys of any type. */
+/** Commands on keys of any type. */
 export const genericCommands: readonly CommandSpec[] = defineCommands("generic", [
   {
     name: "del",

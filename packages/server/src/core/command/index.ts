@@ -1,14 +1,18 @@
 /**
- * command: the command table, as data, and a file per family of commands.
+ * The command table and the handlers of all commands that run on a shard. Each command has one declaration
+ * (`define.ts`), in a file of its family (`families.ts`).
  *
- * Invariants
- * - An opcode names its command for ever: entries in logs, frames between nodes and sessions on disk carry it.
- * - `run` sees the shard and its arguments and nothing else, so every replica that applies the same entries gives the
- *   same replies. It has no effect at all before it has seen every row that it needs.
- * - What `admit` refuses was never replicated. What `run` answers with an error was, and changed nothing.
- * - COMMAND, COMMAND DOCS and docs/use/commands.md come from the table; no second list of commands exists.
+ * Invariants:
+ * - An opcode identifies its command for ever, because log entries, messages between nodes and sessions contain it.
+ * - A handler sees only the shard and its arguments, so all replicas that apply the same entries produce the same
+ *   replies. A handler changes nothing until it has found every row that it needs in memory.
+ * - A command that `admit` rejects is never replicated. A write whose handler returns an error has been replicated,
+ *   but has changed nothing.
+ * - COMMAND, the ACL categories and docs/use/commands.md are derived from the table.
+ * - `level-1/` only decides how entries of format level 1 are applied. Cost estimates (`costs.ts`) do not use it.
  *
- * It does not: know connections (`client/` answers the commands without an opcode), protocols, or where a shard is.
+ * This folder knows nothing about connections, protocols or the location of shards. The handlers of commands without an
+ * opcode are in `client/`, `admin/`, `keyspace/` and `pubsub/`.
  */
 export {
   admit,

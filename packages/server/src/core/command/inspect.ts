@@ -12,9 +12,9 @@ import { pagesBytes } from "./values/memory.ts";
 import { type Answer, onValues } from "./values/value.ts";
 import { word } from "./words.ts";
 
-/** Up to here Redis keeps a string together with its header. */
+/** Up to this length, Redis uses the `embstr` encoding. */
 const EMBEDDED_BYTES_MAX = 44;
-/** What a row costs in memory beside its key and value: its head, and its entry in a table that is half full. */
+/** The memory that a row needs apart from its key and value: its header, and its entry in a half-full hash table. */
 export const ROW_OVERHEAD_BYTES = 48;
 
 const bulk = (text: string): Reply => ({ type: "bulk", bytes: utf8Bytes(text) });
@@ -23,7 +23,7 @@ const nameOf = (args: readonly Uint8Array[]): string => latin1(args[0] as Uint8A
 const NO_FREQUENCY = err("how often a key is used is not known within a transaction that writes; ask outside of it");
 const NO_IDLE_TIME = err("idle time is not tracked. Nothing is evicted here: every key is kept.");
 
-/** As Redis' counters, of which 255 is the highest: about as high after so many uses, and like those halved with time. */
+/** Approximates Redis' logarithmic LFU counter, which saturates at 255 and also decays over time. */
 function frequencyOf(uses: number | undefined): Reply {
   return uses === undefined ? NO_FREQUENCY : integer(Math.min(255, Math.floor(5 + Math.sqrt(uses / 5))));
 }
@@ -35,7 +35,7 @@ function encodingOf(context: CommandContext, slot: Slot, key: Uint8Array, row: R
   return bulk(payload.length <= EMBEDDED_BYTES_MAX ? "embstr" : "raw");
 }
 
-/** What a key is made of. `args` begin with the subcommand's name. */
+/** Runs an OBJECT subcommand. `args` starts with the name of the subcommand. */
 function describeObject(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const row = context.get(slot, args[1] as Uint8Array);
   if (row === undefined) return NOT_RESIDENT;
@@ -60,7 +60,9 @@ const SAMPLES_DEFAULT = 5;
 const samplesOf = (args: readonly Uint8Array[]): number =>
   args.length < 4 ? SAMPLES_DEFAULT : Number(parseInt64(args.at(-1) as Uint8Array));
 
-/** The length of a string is known without its bytes; the row of another value is short. */
+/**
+ * Runs MEMORY USAGE. A string's length is in its metadata, so only the short head row of a collection has to be read.
+ */
 function bytesOf(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[1] as Uint8Array;
   const head = context.head(slot, key);
@@ -83,7 +85,7 @@ function checkSamples(args: readonly Uint8Array[]): Reply | undefined {
   return undefined;
 }
 
-/** Of family "generic" and "server": containers of which some subcommands run on shards, others on the connection. */
+/** OBJECT and MEMORY. Their subcommands with a key run on shards, and the node handles the others. */
 export const inspectCommands: readonly CommandSpec[] = [
   ...defineCommands("generic", [
     {

@@ -2,14 +2,17 @@ import { latin1 } from "../base/index.ts";
 
 const MINUS = 0x2d;
 const DIGIT_0 = 0x30;
-/** So many digits never exceed what a double holds exactly. */
+/** A double represents every integer with this many digits exactly. */
 const SHORT_DIGITS_MAX = 15;
-/** `-9223372036854775808` */
+/** The length of `-9223372036854775808`. */
 export const INT64_TEXT_BYTES_MAX = 20;
 export const INT64_MIN: bigint = -(2n ** 63n);
 const INT64_MAX: bigint = 2n ** 63n - 1n;
 
-/** Whether the text from `begin` on is digits behind at most a minus, without a leading zero: how Redis reads whole numbers. */
+/**
+ * Returns true if the text from `begin` on is an integer as Redis reads it: an optional minus, then digits without a
+ * leading zero.
+ */
 function isWhole(text: Uint8Array, begin: number): boolean {
   const from = text[begin] === MINUS ? begin + 1 : begin;
   const digits = text.length - from;
@@ -22,8 +25,8 @@ function isWhole(text: Uint8Array, begin: number): boolean {
 }
 
 /**
- * A whole number of up to 15 digits; NaN for anything else, also for a longer number, which `parseInt64` reads.
- * Counters take this way, without a BigInt. `begin`: what stands before it is something else.
+ * Parses an integer of up to 15 digits that starts at index `begin`. Returns NaN for anything else, including longer
+ * integers, which need `parseInt64`. This is the fast path of the counters, because it avoids bigints.
  */
 export function parseShortInteger(text: Uint8Array, begin = 0): number {
   const from = text[begin] === MINUS ? begin + 1 : begin;
@@ -33,13 +36,15 @@ export function parseShortInteger(text: Uint8Array, begin = 0): number {
   return from === begin ? value : -value;
 }
 
-/** The same as `parseInt64`; a number if it is short. */
+/** Works like `parseInt64`, but returns a plain number for up to 15 digits. */
 export function parseWhole(text: Uint8Array): number | bigint | undefined {
   const short = parseShortInteger(text);
   return Number.isNaN(short) ? parseInt64(text) : short;
 }
 
-/** A whole number as Redis reads one: no plus sign, no space, no leading zero, within 64 bits; else undefined. */
+/**
+ * Parses a 64-bit integer as Redis does: no plus sign, spaces or leading zeros. Returns undefined for any other text.
+ */
 export function parseInt64(text: Uint8Array): bigint | undefined {
   const short = parseShortInteger(text);
   if (!Number.isNaN(short)) return BigInt(short);
@@ -50,7 +55,7 @@ export function parseInt64(text: Uint8Array): bigint | undefined {
 
 export const isInt64 = (value: bigint): boolean => value >= INT64_MIN && value <= INT64_MAX;
 
-/** For a reply: a number unless that would round. */
+/** Converts a bigint to a number unless that would lose precision. */
 export const exact = (value: bigint): number | bigint => {
   const number = Number(value);
   return Number.isSafeInteger(number) ? number : value;

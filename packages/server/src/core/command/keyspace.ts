@@ -3,8 +3,8 @@ import { ALL_SHARDS, ALL_SUCCEEDED, CHANGES, SPECIAL_REQUEST, SUM, UNORDERED } f
 import type { CommandSpec } from "./types.ts";
 
 /**
- * Of families "generic" and "server": the keys as a whole. On the cluster port they concern the shards that the asked node
- * leads, because cluster clients ask every node; on the other port the whole cluster.
+ * Commands on the whole keyspace. On the cluster port they cover the shards that the node leads, because cluster
+ * clients send them to every node. On the RESP port they cover the whole cluster.
  */
 export const keyspaceCommands: readonly CommandSpec[] = [
   ...defineCommands("generic", [

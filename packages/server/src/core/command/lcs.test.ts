@@ -10,7 +10,7 @@ function rowsOf(left: string, right: string): Rows {
   return rows;
 }
 
-test("LCS answers the subsequence, its length, or where its runs are", () => {
+test("LCS returns the subsequence, its length, or its positions", () => {
   const rows = rowsOf("ohmytext", "mynewtext");
   expect(rows.ask("lcs a b")).toBe('"mytext"');
   expect(rows.ask("lcs a b len")).toBe("6");
@@ -36,7 +36,7 @@ test("LCS waits for both rows", () => {
   }
 });
 
-/** The runs by a table with a number in each cell, as Redis has it. */
+/** Computes the runs with the plain dynamic programming table, as Redis does. */
 function runsByTable(left: Uint8Array, right: Uint8Array): Match[] {
   const table = Array.from({ length: left.length + 1 }, () => new Array<number>(right.length + 1).fill(0));
   const at = (i: number, j: number): number => table[i]?.[j] as number;
@@ -64,7 +64,7 @@ function runsByTable(left: Uint8Array, right: Uint8Array): Match[] {
   return runs;
 }
 
-test("property: 32 cells at a time give what single ones do", () => {
+test("property: the bit-parallel algorithm agrees with the plain table", () => {
   const text = fc.uint8Array({ min: 0, max: 3, maxLength: 150, size: "max" });
   fc.assert(
     fc.property(text, text, (left, right) => {

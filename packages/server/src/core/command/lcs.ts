@@ -11,7 +11,7 @@ import { word } from "./words.ts";
 const LEN_OR_IDX = err("If you want both the length and indexes, please just use IDX.");
 const NO_STRINGS = err("The specified keys must contain string values");
 const CELL_BYTES = 4;
-/** As Redis, which has a cell for every pair of bytes. */
+/** The limit follows Redis, which allocates a table cell for every pair of bytes. */
 const TABLE_TOO_LARGE = err(
   `Insufficient memory, transient memory for LCS exceeds ${VALUE_BYTES_MAX} bytes; ` +
     `the product of both lengths may be ${VALUE_BYTES_MAX / CELL_BYTES}`,
@@ -92,7 +92,6 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
   return options.idx ? positions(matches, length, options) : bulk(subsequence(left, matches, length));
 }
 
-/** Of family "string": what two values have in common. */
 export const lcsCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "lcs",
@@ -109,7 +108,7 @@ export const lcsCommands: readonly CommandSpec[] = defineCommands("string", [
     replies: ["bulk", "integer", "map"],
     cost: {
       workAtMost: ([left = 0, right = 0]) =>
-        Math.min((left + 1) * (right + 1), VALUE_BYTES_MAX / CELL_BYTES) * LCS_CELL_WORK_BYTES,
+        Math.min(cellsOf(left, right), VALUE_BYTES_MAX / CELL_BYTES) * LCS_CELL_WORK_BYTES,
     },
     check(args) {
       const options = optionsOf(args);

@@ -2,12 +2,12 @@ import { databaseOf, type Level, type Slot, saysAnySlots } from "../base/index.t
 import { LEVEL_OF_DATABASES } from "./databases.ts";
 import type { CommandSpec } from "./types.ts";
 
-/** From here on the keys of a command may lie in several slots of its shard. */
+/** From this format level on, the keys of a command may be in several slots of its shard. */
 const LEVEL_OF_ANY_SLOTS: Level = 2;
 
 const hasKeys = ({ keys, keysIn }: CommandSpec): boolean => keys.first > 0 || keysIn !== undefined;
 
-/** The lowest level at which an entry may hold the command, with all that it is made of. */
+/** Returns the lowest format level at which a log entry may contain the command, including any commands inside it. */
 export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): Level {
   let level = levelAlone(spec, args);
   if (databaseOf(slot) > 0) level = Math.max(level, LEVEL_OF_DATABASES);

@@ -2,17 +2,20 @@ import { latin1 } from "../base/index.ts";
 import type { Reply } from "./types.ts";
 
 const KIB = 1024;
-/** So much of an argument is shown; what is beyond is only counted. */
+/** MONITOR truncates an argument after this many bytes and reports how many it omitted. */
 const MONITOR_ARG_BYTES_MAX: number = 4 * KIB;
-/** About so much of a command is shown; further arguments are only counted. */
+/** MONITOR truncates a command after about this many bytes and reports how many arguments it omitted. */
 const MONITOR_LINE_BYTES_MAX: number = 64 * KIB;
-/** About so much is shown of the commands that one script calls, or the scripts of one EXEC. The rest is only counted. */
+/**
+ * MONITOR shows about this many bytes of the commands that one script calls, or all scripts of one EXEC. Further
+ * commands are only counted.
+ */
 export const SCRIPT_CALLS_BYTES_MAX: number = 1024 * KIB;
 
-/** The commands that scripts called, as lines of MONITOR without their time. */
+/** The commands that scripts have called, as MONITOR lines without a timestamp. */
 export class ScriptCalls {
   readonly lines: string[] = [];
-  /** Commands beyond the limit. */
+  /** The number of commands beyond the limit. */
   omitted = 0;
   #bytes = 0;
 
@@ -34,13 +37,17 @@ export class ScriptCalls {
 type TracedReply = Reply & { readonly scriptCalls?: ScriptCalls };
 
 /**
- * The calls travel with the reply, but are no part of its encoding. A script that runs again for a missing row therefore shows only
- * its last run, and the calls reach the node whose client sent the script.
+ * Attaches the calls to a reply. They travel with the reply but are not part of its encoding. A script that is run
+ * again after a missing row therefore shows only its last run, and the calls reach the node whose client sent the
+ * script.
  */
 export const withScriptCalls = (reply: Reply, scriptCalls: ScriptCalls | undefined): TracedReply =>
   scriptCalls === undefined ? reply : { ...reply, scriptCalls };
 
-/** The calls behind the reply of a script, or of an EXEC with scripts. Undefined if none were recorded. */
+/**
+ * Returns the calls attached to the reply of a script, or of an EXEC with scripts. Returns undefined if none were
+ * recorded.
+ */
 export function scriptCallsOf(reply: TracedReply): ScriptCalls | undefined {
   if (reply.scriptCalls !== undefined || reply.type !== "array") return reply.scriptCalls;
   let all: ScriptCalls | undefined;
@@ -53,7 +60,7 @@ export function scriptCallsOf(reply: TracedReply): ScriptCalls | undefined {
   return all;
 }
 
-/** A line of MONITOR without its time. `sender` is a client's address, or `lua`. */
+/** Formats a MONITOR line without its timestamp. `sender` is a client's address, or `lua`. */
 export const monitorLine = (database: number, sender: string, words: readonly Uint8Array[]): string =>
   `[${database} ${sender}]${quotedLine(words)}`;
 
@@ -67,7 +74,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
   "\\": "\\\\",
 };
 
-/** Cut where it becomes too long to be read. */
+/** Quotes the arguments, and truncates the line if it becomes too long. */
 function quotedLine(words: readonly Uint8Array[]): string {
   let line = "";
   for (const [at, word] of words.entries()) {
@@ -77,7 +84,7 @@ function quotedLine(words: readonly Uint8Array[]): string {
   return line;
 }
 
-/** An argument in quotes, with the escapes that redis-cli reads. */
+/** Quotes an argument with the escapes that redis-cli understands. */
 function quoted(arg: Uint8Array): string {
   const more = arg.length - MONITOR_ARG_BYTES_MAX;
   if (more > 0) return `${quoted(arg.subarray(0, MONITOR_ARG_BYTES_MAX)).slice(0, -1)}... (${more} more bytes)"`;

@@ -1,7 +1,9 @@
 import { hashSlotOf, type Slot } from "../base/index.ts";
 import { type ErrorReply, errorReply } from "./errors.ts";
 
-/** Sends a client to another node. It is told the hash slot alone, without the database that a `Slot` also holds. */
+/**
+ * Redirects a client to another node. The error names only the hash slot, although a `Slot` also holds the database.
+ */
 export function movedReply(
   slot: Slot,
   to: { readonly host: string; readonly clusterPort: number } | undefined,

@@ -1,7 +1,7 @@
 import { defineCommands } from "./define.ts";
 import { ALL_KEYS, type CommandSpec } from "./types.ts";
 
-/** Group "transactions": the connection queues; what runs on the shard is in `transaction.ts`. */
+/** The transaction commands that the connection handles. `transaction.ts` has the part that runs on the shard. */
 export const multiCommands: readonly CommandSpec[] = defineCommands("transactions", [
   {
     name: "discard",

@@ -1,4 +1,4 @@
-/** Ones of a 32-bit word: sums of pairs, of fours, of bytes, then of all four bytes. */
+/** Returns the population count of a 32-bit word, by summing pairs of bits, then nibbles, then bytes. */
 export function onesIn(word32: number): number {
   let sums = word32 - ((word32 >>> 1) & 0x5555_5555);
   sums = (sums & 0x3333_3333) + ((sums >>> 2) & 0x3333_3333);
@@ -6,10 +6,10 @@ export function onesIn(word32: number): number {
   return Math.imul(sums, 0x0101_0101) >>> 24;
 }
 
-/** Their ones stay below 256 in each byte of a sum. */
+/** With this many groups of words, the count in each byte of the running sum stays below 256. */
 const GROUPS_AT_ONCE = 10;
 
-/** Ones of all these words, in less than half of the time that each by itself would take. */
+/** Returns the population count of an array. This is faster than calling `onesIn` for each word. */
 export function onesInAll(words: Int32Array): number {
   let ones = 0;
   let at = 0;

@@ -2,7 +2,7 @@ import { defineCommands, helpCommand } from "./define.ts";
 import { ALL_NODES, ALL_SUCCEEDED, CHANGES, SPECIAL_REPLY, SUM } from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
-/** What people who run nodes ask of one. */
+/** Diagnostic commands for operators. */
 export const operationsCommands: readonly CommandSpec[] = defineCommands("server", [
   {
     name: "slowlog",

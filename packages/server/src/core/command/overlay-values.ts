@@ -17,7 +17,7 @@ interface ChangedValue {
 /** Buffers the page writes of a transaction or a script until it commits. */
 export class OverlayValues implements ValueRows {
   readonly #under: Pick<CommandContext, "values">;
-  /** Level 2 takes values with the same id for one value, even in different slots. */
+  /** False below level 3, where collections with the same id count as one even if they are in different slots. */
   readonly #isBySlot: boolean;
   readonly #changed: Map<number, ChangedValue> = new Map();
 

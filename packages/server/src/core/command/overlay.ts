@@ -4,18 +4,21 @@ import { OverlayValues } from "./overlay-values.ts";
 import { slotFor } from "./slots.ts";
 import type { CommandContext, RowChange, Scripts, TransactionRows } from "./types.ts";
 
-/** Shorter values are copied sooner than they are asked for their buffer, which the engine then has to make. */
+/**
+ * Shorter payloads are always copied. That is faster than inspecting their `buffer`, which V8 would first have to
+ * allocate.
+ */
 const COPIED_BYTES_MAX = 1_024;
 
-/** Small, because each changed row may keep one until the command ends. */
+/** The chunks are small, because each changed row may keep one alive until the command ends. */
 const pieces = new Pieces(2_048);
 
 interface Change extends RowChange {
-  /** The key has had a value since the beginning, if only for a while. */
+  /** True if the transaction has written a value to the key, even if it deleted the key afterwards. */
   readonly isPut: boolean;
 }
 
-/** The rows of a shard with changes that are not yet made: all or none of them will be. */
+/** Buffers the writes of a transaction or script on top of another context, so that all or none of them are applied. */
 export class Overlay implements TransactionRows {
   readonly nowMs: number;
   readonly version: number;
@@ -23,13 +26,13 @@ export class Overlay implements TransactionRows {
   readonly values: OverlayValues;
   readonly #under: CommandContext;
   readonly own: Set<Uint8Array> = new Set();
-  /** By `#nameOf`. */
+  /** Indexed by `#nameOf`. */
   readonly #changes: Map<string, Change> = new Map();
-  /** Who writes has looked for the key before. */
+  /** Caches the last result of `#nameOf`, because a write usually follows a lookup of the same key. */
   #lastKey: Uint8Array | undefined;
   #lastSlot: Slot | undefined;
   #lastName = "";
-  /** Of the values that the changed rows have. */
+  /** The total length of the buffered payloads. */
   bytes = 0;
 
   constructor(under: CommandContext) {
@@ -40,7 +43,9 @@ export class Overlay implements TransactionRows {
     this.values = new OverlayValues(under);
   }
 
-  /** Latin1 of the key; in another database than 0 behind a character that no key has. */
+  /**
+   * Returns the key as Latin-1 text. Outside database 0, a character above 0xff is prepended to identify the database.
+   */
   #nameOf(slot: Slot, key: Uint8Array): string {
     if (key === this.#lastKey && slot === this.#lastSlot) return this.#lastName;
     const database = databaseOf(slot);
@@ -74,8 +79,8 @@ export class Overlay implements TransactionRows {
   put(slot: Slot, key: Uint8Array, row: Row): void {
     const { payload } = row;
     this.#under.walk(payload.length);
-    // A later command may answer with these bytes, and the reply outlives the entry that they came with. A value that was
-    // made by a command, or stands in a row, is no view of it.
+    // A payload that is a view of the log entry must be copied, because a later command may put it into a reply, which
+    // outlives the entry. A payload with a buffer of its own is not such a view.
     const isWhole = this.own.has(payload) || (payload.length >= COPIED_BYTES_MAX && hasOwnBuffer(payload));
     this.#change(slot, key, isWhole ? row : newRow(row.kind, row.expiresAtMs, row.version, pieces.copy(payload)));
   }
@@ -87,15 +92,16 @@ export class Overlay implements TransactionRows {
     if (before !== undefined && before !== row?.payload) this.own.delete(before);
     this.bytes += (row?.payload.length ?? 0) - (before?.length ?? 0);
     const isPut = row !== null || known?.isPut === true;
-    // Clients that wait for keys are served in the order in which these came to have something, not in that of earlier DELs.
+    // Blocked clients are served in the order in which keys received data, so an earlier DEL must not fix the key's
+    // position.
     if (isPut && known?.isPut === false) this.#changes.delete(name);
     this.#changes.set(name, { slot, key, row, isPut });
   }
 
   delete(slot: Slot, key: Uint8Array): boolean {
     const before = this.exists(slot, key);
-    // Who has met a limit has no effect, whatever it answers.
-    assert(before !== undefined || !this.walk(0), "it is known whether a row exists when a command deletes it");
+    // A command that has exceeded its work limit is discarded, so the result does not matter in that case.
+    assert(before !== undefined || !this.walk(0), "a command looks up a key before it deletes the key");
     this.#change(slot, key, null);
     return before === true;
   }

@@ -2,19 +2,20 @@ import { assert, concatBytes, latin1 } from "../base/index.ts";
 import { NIL, NIL_ARRAY, type Reply } from "./types.ts";
 
 /**
- * A reply whose items are RESP already, as the command wrote them from the pages of a value: an object for each would cost more than
- * all the rest. Who wants objects finds them in `items` or `entries`, where they are made each time.
+ * A reply whose items the command has already encoded as RESP, straight from the pages of a collection. Allocating an
+ * object per item would cost more than the rest of the command. `items` and `entries` decode the objects on every
+ * access.
  */
 export abstract class Packed {
   abstract readonly type: "array" | "set" | "map" | "pairs";
-  /** Keys and values count as two. */
+  /** The number of items. A key and its value count as two. */
   readonly count: number;
-  /** What comes before `bytes`: much, or large values where they lie. */
+  /** The chunks that precede `bytes`: filled buffers, and uncopied views of large values. */
   readonly before: readonly Uint8Array[];
   readonly bytes: Uint8Array;
-  /** Among the items are some that RESP3 writes in another way. */
+  /** True if some items are encoded differently in RESP3. */
   readonly isOfResp2: boolean;
-  /** What the items would take, as `replyBytes` counts. */
+  /** The size that `replyBytes` would report for the decoded items. */
   readonly weight: number;
 
   constructor(count: number, before: readonly Uint8Array[], bytes: Uint8Array, isOfResp2: boolean, weight: number) {
@@ -27,11 +28,11 @@ export abstract class Packed {
 
   protected get unpacked(): Reply[] {
     const bytes = this.before.length === 0 ? this.bytes : concatBytes([...this.before, this.bytes]);
-    return new Unpacking(bytes).items(this.count);
+    return new PackedDecoder(bytes).items(this.count);
   }
 }
 
-/** Here and below the constructor names each argument: V8 passes spread ones on by a slow way. */
+/** The constructors of both subclasses list every argument, because V8 is slow at forwarding spread arguments. */
 export class PackedItems extends Packed {
   readonly type: "array" | "set";
 
@@ -51,13 +52,13 @@ export class PackedItems extends Packed {
     return this.unpacked;
   }
 
-  /** Who compares replies as JSON must not see how they were packed. */
+  /** Hides the packing from code that compares replies as JSON. */
   toJSON(): Reply {
     return { type: this.type, items: this.items };
   }
 }
 
-/** Of `pairs` the values are scores. */
+/** With the type `pairs`, the second item of each entry is a score. */
 export class PackedEntries extends Packed {
   readonly type: "map" | "pairs";
 
@@ -73,7 +74,7 @@ export class PackedEntries extends Packed {
     this.type = type;
   }
 
-  /** As of `PackedItems`. */
+  /** Hides the packing from code that compares replies as JSON. */
   toJSON(): Reply {
     return { type: this.type, entries: this.entries };
   }
@@ -88,7 +89,7 @@ export class PackedEntries extends Packed {
 }
 
 function scoreIn(text: Reply): Reply {
-  assert(text.type === "bulk", "a score is a text in RESP2");
+  assert(text.type === "bulk", "a score is a bulk string in RESP2");
   const shown = latin1(text.bytes);
   const value = shown.endsWith("inf") ? Number(`${shown}inity`.replace("i", "I")) : Number(shown);
   return { type: "double", value };
@@ -100,8 +101,8 @@ const MINUS = 0x2d;
 const CR = 0x0d;
 const ZERO = 0x30;
 
-/** Reads what the packer wrote: bulks, nulls, and arrays of them. */
-class Unpacking {
+/** Decodes the subset of RESP that the packer writes: bulk strings, nulls, and arrays of these. */
+class PackedDecoder {
   readonly #bytes: Uint8Array;
   #at = 0;
 
@@ -117,7 +118,7 @@ class Unpacking {
 
   #next(): Reply {
     const type = this.#bytes[this.#at];
-    assert(type === DOLLAR || type === STAR, "packed are bulks and arrays");
+    assert(type === DOLLAR || type === STAR, "a packed reply contains only bulk strings and arrays");
     this.#at += 1;
     const length = this.#number();
     if (length < 0) return type === STAR ? NIL_ARRAY : NIL;
@@ -127,7 +128,7 @@ class Unpacking {
     return { type: "bulk", bytes: this.#bytes.subarray(from, from + length) };
   }
 
-  /** Up to the end of its line; below 0: a null. */
+  /** Reads a length up to the end of its line. Returns -1 for a null. */
   #number(): number {
     let number = 0;
     const isNull = this.#bytes[this.#at] === MINUS;

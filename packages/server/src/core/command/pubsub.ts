@@ -1,7 +1,9 @@
 import { defineCommands, helpCommand } from "./define.ts";
 import type { CommandSpec } from "./types.ts";
 
-/** Group "pubsub": messages to whoever listens now, at any node. Nothing of it is kept or replicated. */
+/**
+ * Publish and subscribe. Messages reach the current subscribers on all nodes, and are neither stored nor replicated.
+ */
 export const pubsubCommands: readonly CommandSpec[] = defineCommands("pubsub", [
   {
     name: "publish",

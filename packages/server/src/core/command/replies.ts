@@ -2,8 +2,6 @@ import { utf8Bytes } from "../base/index.ts";
 import { Packed } from "./packed.ts";
 import { ONE, type Reply, ZERO } from "./types.ts";
 
-/** Replies that many commands make. */
-
 export const integer = (value: number): Reply => (value === 0 ? ZERO : value === 1 ? ONE : { type: "integer", value });
 export const bulk = (bytes: Uint8Array): Reply => ({ type: "bulk", bytes });
 export const bulkText = (text: string): Reply => ({ type: "bulk", bytes: utf8Bytes(text) });
@@ -12,13 +10,13 @@ export const mapOf = (entries: readonly (readonly [key: string, value: Reply])[]
   type: "map",
   entries: entries.map(([key, value]) => [bulkText(key), value] as const),
 });
-/** Text of several lines, which clients show as it is. */
+/** Multi-line text that clients display without quoting. */
 export const verbatim = (text: string): Reply => ({ type: "verbatim", format: "txt", text });
 
-/** At least what a reply costs besides its bytes, also in a session's row. */
+/** An upper bound on the size of a reply apart from its data, including when it is stored in a session's row. */
 export const REPLY_OVERHEAD_BYTES = 32;
 
-/** About what a reply takes in memory, or on its way. */
+/** Estimates the size of a reply in memory or on the wire. */
 export function replyBytes(reply: Reply): number {
   if (reply instanceof Packed) return REPLY_OVERHEAD_BYTES + reply.weight;
   switch (reply.type) {

@@ -12,8 +12,8 @@ import {
 import type { CommandSpec } from "./types.ts";
 
 /**
- * Group "scripting" but for EVAL and its kin (`eval.ts`). There are no functions, and FUNCTION says so: clients ask what there is,
- * and tests of clients remove all before they begin. FCALL is an unknown command.
+ * The scripting commands other than those in `eval.ts`. Functions are not supported, and FCALL is an unknown command.
+ * FUNCTION exists because clients list the functions, and their test suites flush them first.
  */
 export const scriptingCommands: readonly CommandSpec[] = defineCommands("scripting", [
   {

@@ -2,7 +2,7 @@ import { defineCommands, helpCommand } from "./define.ts";
 import { ALL_NODES, ALL_SHARDS, ALL_SUCCEEDED, CHANGES, SPECIAL_REPLY, UNORDERED } from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
-/** Group "server": what concerns the node. */
+/** Commands that describe and configure the node. */
 export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
   {
     name: "command",

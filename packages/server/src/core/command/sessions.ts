@@ -1,7 +1,7 @@
 import { defineCommand } from "./define.ts";
 import { type CommandSpec, ONE_KEY } from "./types.ts";
 
-/** For libraries that send a write again by themselves: docs/use/clients.md. */
+/** Lets a client library retry a write without applying it twice. See docs/use/clients.md. */
 export const once: CommandSpec = defineCommand("sessions", {
   name: "sherd.once",
   syntax: "SHERD.ONCE session number acknowledged-below command [argument ...]",

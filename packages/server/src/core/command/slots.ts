@@ -5,9 +5,9 @@ import type { CommandSpec } from "./types.ts";
 
 export const slotOfKey = (key: Uint8Array): Slot => toSlot(keySlot(key));
 
-/** The slot of a key of a command that goes with `slot`. */
+/** Returns the slot of one key of a command that was dispatched with `slot`. */
 export const slotFor = (slot: Slot, key: Uint8Array): Slot =>
   saysAnySlots(slot) ? inDatabase(databaseOf(slot), slotOfKey(key)) : slot;
 
-/** Whether a command may have keys in several shards: each does its part in one step, but not all at the same moment. */
+/** Returns true if the command may be split across shards. It is then atomic only within each shard. */
 export const isDivisible = ({ tips }: CommandSpec): boolean => tips?.includes(MULTI_SHARD) === true;

@@ -35,7 +35,9 @@ function getAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]
   return resident ? { type: "array", items } : NOT_RESIDENT;
 }
 
-/** How many of the keys exist; undefined: some are not resident. Nothing may be written before that is known. */
+/**
+ * Counts the keys that exist. Returns undefined if some are not in memory, in which case nothing may be written yet.
+ */
 function existing(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): number | undefined {
   let found = 0;
   let resident = true;
@@ -53,7 +55,7 @@ function putAll(context: CommandContext, slot: Slot, args: readonly Uint8Array[]
   }
 }
 
-/** Every key has its value, and each fits into a row. */
+/** Checks that every key has a value, and that no value is too long. */
 function checkPairs(name: string, args: readonly Uint8Array[]): Reply | undefined {
   if (args.length % 2 !== 0) return wrongArity(name);
   for (let i = 1; i < args.length; i += 2) {
@@ -63,7 +65,7 @@ function checkPairs(name: string, args: readonly Uint8Array[]): Reply | undefine
   return undefined;
 }
 
-/** Of family "string": several keys at once. */
+/** Commands on several strings at once. */
 export const stringManyCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "mget",

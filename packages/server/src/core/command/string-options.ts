@@ -10,18 +10,18 @@ export interface StringOptions {
   nx: boolean;
   /** SET: only if the key exists. */
   xx: boolean;
-  /** SET: answer with the value that was there. */
+  /** SET: return the previous value. */
   get: boolean;
-  /** SET: the key ends when it would have ended. */
+  /** SET: keep the existing TTL. */
   keepTtl: boolean;
-  /** GETEX: the key does not end. */
+  /** GETEX: remove the TTL. */
   persist: boolean;
-  /** The key ends at `time`, given in this form; undefined: no such option. */
+  /** How `time` specifies the expiry. Undefined if no expiry option was given. */
   form: ExpireForm | undefined;
   time: Uint8Array | undefined;
 }
 
-/** Behind SET's key and value, and behind GETEX's key. */
+/** The index of the first option. */
 const FIRST = { set: 2, getex: 1 } as const;
 
 function formOf(name: Uint8Array): ExpireForm | undefined {
@@ -32,8 +32,8 @@ function formOf(name: Uint8Array): ExpireForm | undefined {
 }
 
 /**
- * Undefined: a syntax error. As in Redis an option may be repeated, the last time counts, and what contradicts an option
- * before it is an error.
+ * Parses the options, or returns undefined for a syntax error. As in Redis, an option may be repeated and its last
+ * occurrence counts, but contradictory options are an error.
  */
 export function stringOptions(command: "set" | "getex", args: readonly Uint8Array[]): StringOptions | undefined {
   const given: StringOptions = {
@@ -65,8 +65,10 @@ export function stringOptions(command: "set" | "getex", args: readonly Uint8Arra
   return given;
 }
 
-/** The moment in log time that a time of `form` means, or the error that it is. Unlike EXPIRE's it must be positive. */
-export function endOf(command: string, form: ExpireForm, time: Uint8Array, nowMs: number): number | Reply {
+/**
+ * Converts a time argument to an expiry in log time, or returns an error. Unlike in EXPIRE, the time must be positive.
+ */
+export function expiryOf(command: string, form: ExpireForm, time: Uint8Array, nowMs: number): number | Reply {
   const value = parseWhole(time);
   if (value === undefined) return NOT_AN_INTEGER;
   if (value <= 0) return invalidExpireTime(command);

@@ -17,12 +17,12 @@ function checkRange(args: readonly Uint8Array[]): Reply | undefined {
   return valid ? undefined : NOT_AN_INTEGER;
 }
 
-/** Both count from the end, and the first lies behind the last: nothing, however long the value is. */
+/** Returns true if both offsets are negative and the first is after the last. Such a range is empty at any length. */
 export const isInverted = (first: bigint, last: bigint): boolean => first < 0n && last < 0n && first > last;
 
-/** First and last position within `length`, negative ones counted from the end as in Redis; undefined: none. */
+/** Resolves an inclusive range as Redis does: negative offsets count from the end. Returns undefined if it is empty. */
 export function rangeWithin(length: number, first: bigint, last: bigint): { from: number; to: number } | undefined {
-  // Rounding is harmless: a position that a double rounds is far outside.
+  // Rounding is harmless, because an offset that a double rounds is far outside any string.
   let from = Number(first);
   let to = Number(last);
   if (from < 0) from = Math.max(0, length + from);
@@ -63,11 +63,13 @@ function checkSetRange(args: readonly Uint8Array[]): Reply | undefined {
   if (offset === undefined) return NOT_AN_INTEGER;
   if (offset < 0n) return OFFSET_OUT_OF_RANGE;
   const { length } = args[2] as Uint8Array;
-  // Nothing to write is no error anywhere.
+  // Writing nothing is valid at any offset.
   return length === 0 ? undefined : growsTooLong(Number(offset) + length);
 }
 
-/** Of family "string": parts of a value. Rows never change, so each write makes a new one; only APPEND need not copy it. */
+/**
+ * Commands on parts of a string. Rows are immutable, so each write creates a new one. Only APPEND can avoid the copy.
+ */
 export const stringRangeCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "append",

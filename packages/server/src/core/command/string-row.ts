@@ -3,17 +3,17 @@ import { newRow, type Row, type RowHead, RowKind } from "../store/index.ts";
 import { err, errorReply } from "./errors.ts";
 import { type CommandContext, NIL, type Reply } from "./types.ts";
 
-/** What every command on strings needs: judging a row, answering with one, writing one. */
+/** Helpers that all string commands use to check, return and write rows. */
 
 export const WRONG_TYPE: Reply = errorReply("WRONGTYPE", "Operation against a key holding the wrong kind of value");
 const TOO_LONG: Reply = err(`string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`);
 
-/** Whether a command on strings can work with it; a key that does not exist counts as an empty string. */
+/** Returns true if a string command can use the row. A missing key counts as an empty string. */
 export const isString = (row: RowHead | null): boolean => row === null || row.kind === RowKind.string;
 
 export const bulkOf = (row: Row | null): Reply => (row === null ? NIL : { type: "bulk", bytes: row.payload });
 
-/** The error for an argument that no row could hold. */
+/** Returns an error if an argument is too long to be stored. */
 export function valueTooLong(value: Uint8Array): Reply | undefined {
   const { length } = value;
   return length > VALUE_BYTES_MAX
@@ -21,10 +21,13 @@ export function valueTooLong(value: Uint8Array): Reply | undefined {
     : undefined;
 }
 
-/** The error for a value that would grow to so many bytes. */
+/** Returns an error if a string would grow beyond the maximum length. */
 export const growsTooLong = (bytes: number): Reply | undefined => (bytes > VALUE_BYTES_MAX ? TOO_LONG : undefined);
 
-/** Bytes for a value of this length, at least that of the row's, which begins as that does. */
+/**
+ * Returns a writable copy of the row's payload, padded with zeros to `length`. A payload that the transaction already
+ * owns is returned without copying.
+ */
 export function toChange(context: CommandContext, row: Row | null, length: number): Uint8Array {
   if (row !== null && row.payload.length === length && context.own?.has(row.payload) === true) return row.payload;
   const payload = new Uint8Array(length);
@@ -33,7 +36,7 @@ export function toChange(context: CommandContext, row: Row | null, length: numbe
   return payload;
 }
 
-/** Writes what `toChange` gave for this row. */
+/** Stores a payload that `toChange` returned for this row. */
 export function putChanged(
   context: CommandContext,
   slot: Slot,
@@ -43,11 +46,11 @@ export function putChanged(
 ): void {
   if (row === null || payload !== row.payload)
     putString(context, slot, key, payload, row === null ? 0 : row.expiresAtMs);
-  // It was changed in place, and counts as if it had been written.
+  // The payload was changed in place. It is charged as if it had been written.
   else context.walk(payload.length);
 }
 
-/** `expiresAtMs` in log time; 0: never. What has ended already is not written but deleted. */
+/** Stores a string, or deletes the key if the expiry has passed. `expiresAtMs` is in log time, and 0 means no TTL. */
 export function putString(
   context: CommandContext,
   slot: Slot,

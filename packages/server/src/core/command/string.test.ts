@@ -17,7 +17,7 @@ function expectAll(rows: Rows, table: readonly (readonly [string, string])[]): v
   for (const [line, answer] of table) expect(rows.ask(line), line).toBe(answer);
 }
 
-test("SET: NX and XX ask whether there is a key, GET answers what it held", () => {
+test("SET: NX and XX depend on whether the key exists, and GET returns the previous value", () => {
   expectAll(rowsAt(NOW_MS), [
     ["set k 1 xx", "(nil)"],
     ["get k", "(nil)"],
@@ -31,7 +31,7 @@ test("SET: NX and XX ask whether there is a key, GET answers what it held", () =
   ]);
 });
 
-test("SET: times count from log time; without one the key no longer ends, but with KEEPTTL", () => {
+test("SET: TTLs count from log time, and the old TTL is removed unless KEEPTTL is given", () => {
   const rows = rowsAt(NOW_MS);
   expectAll(rows, [
     ["set k v ex 10", "OK"],
@@ -88,7 +88,7 @@ test("MGET, MSET, MSETNX", () => {
   ]);
 });
 
-test("APPEND, STRLEN, GETRANGE, SETRANGE; a value's end stays", () => {
+test("APPEND, STRLEN, GETRANGE, SETRANGE; the TTL is kept", () => {
   expectAll(rowsAt(NOW_MS), [
     ["append k Hello", "5"],
     ["pexpire k 99", "1"],
@@ -111,7 +111,7 @@ test("APPEND, STRLEN, GETRANGE, SETRANGE; a value's end stays", () => {
   ]);
 });
 
-test("what no state could make valid is refused before anything is replicated, in Redis' words", () => {
+test("invalid arguments are rejected before replication, with Redis' error texts", () => {
   const integer = "value is not an integer or out of range";
   const invalid = (name: string): string => `invalid expire time in '${name}' command`;
   const tooLong = `string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`;
@@ -143,7 +143,7 @@ test("what no state could make valid is refused before anything is replicated, i
   }
 });
 
-test("a value grows to its limit and not beyond; what is refused changes nothing", () => {
+test("a value grows to its limit and not beyond; a rejected command changes nothing", () => {
   const rows = rowsAt(NOW_MS);
   expect(rows.run("append", "k", new Uint8Array(VALUE_BYTES_MAX - 1))).toEqual({
     type: "integer",
@@ -159,7 +159,7 @@ test("a value grows to its limit and not beyond; what is refused changes nothing
   );
 });
 
-test("MGET answers with what fits into one frame between nodes", () => {
+test("the reply of MGET must fit into one frame between nodes", () => {
   const rows = rowsAt(NOW_MS);
   const keys = Array.from({ length: REPLY_BYTES_MAX / VALUE_BYTES_MAX }, (_, i) => `k${i}`);
   for (const key of keys) rows.run("set", key, new Uint8Array(VALUE_BYTES_MAX));
@@ -196,7 +196,7 @@ test("a command that misses a row has no effect", () => {
   }
 });
 
-test("a key of another kind is refused, but for what replaces it or answers null", () => {
+test("a key of another type is rejected, except by commands that replace it or return null", () => {
   const wrong = "(error) WRONGTYPE Operation against a key holding the wrong kind of value";
   const later = 2 as RowKind;
   const refused = `get k|set k 1 get|set k 1 xx get|getset k 1|getdel k|getex k persist|append k x|strlen k|getrange k 0 1|

@@ -4,7 +4,7 @@ import { READS_NO_VALUE, RETURNS_VIEW } from "./costs.ts";
 import { defineCommands, type ShardCommand } from "./define.ts";
 import { SYNTAX_ERROR } from "./errors.ts";
 import { EX, type ExpireForm, PX } from "./expire-time.ts";
-import { endOf, stringOptions } from "./string-options.ts";
+import { expiryOf, stringOptions } from "./string-options.ts";
 import { bulkOf, isString, putString, valueTooLong, WRONG_TYPE } from "./string-row.ts";
 import {
   type CommandContext,
@@ -22,7 +22,7 @@ import { isWord } from "./words.ts";
 
 type Answer = Reply | typeof NOT_RESIDENT;
 
-/** SET with options: a function of its own, so that SET without any allocates nothing for them. */
+/** Runs SET with options. This is a separate function so that plain SET allocates nothing for options. */
 function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
   const row = context.head(slot, key);
@@ -31,7 +31,7 @@ function setWithOptions(context: CommandContext, slot: Slot, args: readonly Uint
   if (options === undefined) return SYNTAX_ERROR;
   let expiresAtMs = options.keepTtl && row !== null ? row.expiresAtMs : 0;
   if (options.form !== undefined) {
-    const end = endOf("set", options.form, options.time as Uint8Array, context.nowMs);
+    const end = expiryOf("set", options.form, options.time as Uint8Array, context.nowMs);
     if (typeof end !== "number") return end;
     expiresAtMs = end;
   }
@@ -51,7 +51,7 @@ function checkSetOptions(args: readonly Uint8Array[]): Reply | undefined {
   const options = stringOptions("set", args);
   if (options === undefined) return SYNTAX_ERROR;
   if (options.form === undefined) return undefined;
-  const end = endOf("set", options.form, options.time as Uint8Array, 0);
+  const end = expiryOf("set", options.form, options.time as Uint8Array, 0);
   return typeof end === "number" ? undefined : end;
 }
 
@@ -60,17 +60,17 @@ function hasGetOption(args: readonly Uint8Array[]): boolean {
   return false;
 }
 
-/** SETEX and PSETEX: key, time, value. */
+/** Implements SETEX and PSETEX, whose arguments are key, TTL and value. */
 function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "check" | "run"> {
   return {
     check(args) {
-      const end = endOf(name, form, args[1] as Uint8Array, 0);
+      const end = expiryOf(name, form, args[1] as Uint8Array, 0);
       return typeof end === "number" ? valueTooLong(args[2] as Uint8Array) : end;
     },
     run(context, slot, args) {
       const key = args[0] as Uint8Array;
       if (context.exists(slot, key) === undefined) return NOT_RESIDENT;
-      const end = endOf(name, form, args[1] as Uint8Array, context.nowMs);
+      const end = expiryOf(name, form, args[1] as Uint8Array, context.nowMs);
       if (typeof end !== "number") return end;
       putString(context, slot, key, args[2] as Uint8Array, end);
       return OK;
@@ -78,7 +78,7 @@ function setWithExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "chec
   };
 }
 
-function getAndSetEnd(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function getAndSetExpiry(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
   const key = args[0] as Uint8Array;
   const row = context.get(slot, key);
   if (row === undefined) return NOT_RESIDENT;
@@ -89,8 +89,8 @@ function getAndSetEnd(context: CommandContext, slot: Slot, args: readonly Uint8A
   let { expiresAtMs } = row;
   if (options.persist) expiresAtMs = 0;
   if (options.form !== undefined) {
-    // Here and not before: Redis says nothing about the time when there is no key.
-    const end = endOf("getex", options.form, options.time as Uint8Array, context.nowMs);
+    // The time is validated only here, because Redis does not report an invalid time for a missing key.
+    const end = expiryOf("getex", options.form, options.time as Uint8Array, context.nowMs);
     if (typeof end !== "number") return end;
     expiresAtMs = end;
   }
@@ -98,7 +98,7 @@ function getAndSetEnd(context: CommandContext, slot: Slot, args: readonly Uint8A
   return bulkOf(row);
 }
 
-/** Of family "string": one key, its whole value. */
+/** Commands on the whole value of one string. */
 export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
   {
     name: "get",
@@ -146,7 +146,7 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
       if (args.length > 2) return setWithOptions(context, slot, args);
       const key = args[0] as Uint8Array;
       if (context.exists(slot, key) === undefined) return NOT_RESIDENT;
-      // The store copies it.
+      // The store copies the payload.
       const payload = args[1] as Uint8Array;
       context.put(slot, key, newRow(RowKind.string, 0, context.version, payload));
       return OK;
@@ -270,6 +270,6 @@ export const stringCommands: readonly CommandSpec[] = defineCommands("string", [
     keyUses: ["RW access update"],
     replies: ["bulk", "nil"],
     check: (args) => (stringOptions("getex", args) === undefined ? SYNTAX_ERROR : undefined),
-    run: getAndSetEnd,
+    run: getAndSetExpiry,
   },
 ]);

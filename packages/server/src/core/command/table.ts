@@ -34,7 +34,7 @@ import { listCommands } from "./values/list.ts";
 import { setCommands } from "./values/set.ts";
 import { sortedSetCommands } from "./values/sorted-set-commands.ts";
 
-/** Every command, by name. */
+/** Every command that clients can send, sorted by name. */
 export const allCommands: readonly CommandSpec[] = [
   ...stringCommands,
   ...stringManyCommands,
@@ -69,10 +69,10 @@ export const allCommands: readonly CommandSpec[] = [
   ...clusterCommands,
 ].sort((left, right) => (left.name < right.name ? -1 : 1));
 
-/** The replica's own commands (`machine/entry`) begin here. */
+/** The opcodes of the state machine's own log operations start here. */
 const OPCODES_END = 0xff00;
 
-/** What EXEC and WATCH are on a shard. No client names them. */
+/** The internal commands that implement EXEC and WATCH on a shard. */
 export const transactions: TransactionCommands = transactionCommands((opcode) => commandByOpcode(opcode));
 
 const byOpcode: readonly (CommandSpec | undefined)[] = indexByOpcode();
@@ -104,16 +104,16 @@ export const commandsByOpcode: readonly CommandSpec[] = byOpcode.filter((spec) =
 
 const writes: readonly boolean[] = Array.from(byOpcode, (spec) => spec?.flags.includes("write") === true);
 
-/** Whether a command with an opcode changes the shard, and so is replicated. */
+/** Returns true if the command has an opcode and changes the shard, and is therefore replicated. */
 export const isWrite = (spec: CommandSpec): boolean => writes[spec.opcode] === true;
 
-/** The command of an entry's or a peer's opcode. */
+/** Finds the command for an opcode from a log entry or from another node. */
 export const commandByOpcode = (opcode: number): CommandSpec | undefined =>
   opcode > 0 && opcode < byOpcode.length ? byOpcode[opcode] : undefined;
 
 /**
- * Names as clients send them: bytes in any case, within a bigger buffer. Looked up once for every command, so without
- * making a string: a hash chooses a bucket, the bytes are compared there.
+ * A hash table that finds a command by a case-insensitive name inside a larger buffer. It is consulted for every
+ * command, so it hashes and compares the bytes in place instead of allocating a string.
  */
 class NameIndex {
   readonly #buckets: readonly (readonly { readonly name: string; readonly spec: CommandSpec }[])[];
@@ -162,10 +162,10 @@ for (const spec of allCommands) {
   if (spec.subcommands !== undefined) subcommandNames.set(spec, new NameIndex(spec.subcommands));
 }
 
-/** The longest name is far shorter; hashing what cannot be a name would be a gift to whoever sends it. */
+/** No command name is nearly this long. The limit keeps a client from making the node hash a huge argument. */
 const NAME_BYTES_MAX = 64;
 
-/** The command whose name is `bytes[from .. to)`, in any case. */
+/** Finds the command whose name is `bytes[from .. to)`, ignoring case. */
 export const findCommand = (bytes: Uint8Array, from: number, to: number): CommandSpec | undefined =>
   to - from <= NAME_BYTES_MAX ? names.find(bytes, from, to) : undefined;
 
@@ -174,7 +174,7 @@ export const commandByName = (name: Uint8Array): CommandSpec | undefined => find
 export const findSubcommand = (container: CommandSpec, name: Uint8Array): CommandSpec | undefined =>
   name.length <= NAME_BYTES_MAX ? subcommandNames.get(container)?.find(name, 0, name.length) : undefined;
 
-/** The subcommand, of a container, if it is one that runs on a shard (OBJECT ENCODING); else the command itself. */
+/** Resolves a subcommand that runs on a shard, such as OBJECT ENCODING. Returns `spec` itself in all other cases. */
 export function shardCommandOf(spec: CommandSpec, args: readonly Uint8Array[]): CommandSpec {
   const [name] = args;
   const named = spec.subcommands === undefined || name === undefined ? undefined : findSubcommand(spec, name);

@@ -13,7 +13,7 @@ export const TIMEOUT_OUT_OF_RANGE: ErrorReply = err("timeout is out of range");
  */
 const TIMEOUT_MS_MAX: bigint = 2n ** 63n - 2n ** 41n;
 
-/** A timeout in whole milliseconds, as WAIT and CLIENT PAUSE take it. */
+/** Parses a timeout in whole milliseconds, as WAIT and CLIENT PAUSE take it. */
 export function parseTimeoutMs(text: Uint8Array): number | ErrorReply {
   const ms = parseInt64(text);
   if (ms === undefined) return TIMEOUT_NOT_AN_INTEGER;
@@ -25,10 +25,10 @@ const INFINITE = /^[+-]?inf(?:inity)?$/i;
 const DECIMAL = /^([+-]?(?:\d+\.?\d*|\.\d+))(?:e([+-]?\d+))?$/i;
 /** Valkey reads a long double, whose largest value is 1.19e4932. A larger number is "not a float". */
 const LONG_DOUBLE_MAX = { mantissa: 1.189731495357231, exponent: 4932 };
-/** The longest text of a timeout in seconds. */
+/** The maximum length of a timeout argument that is given in seconds. */
 export const TIMEOUT_TEXT_BYTES_MAX = 64;
 
-/** The error for a number of seconds that is too large, of either sign. Undefined for any other text. */
+/** Returns the error for a number of seconds whose magnitude is too large, and undefined for any other text. */
 export function secondsOutOfRange(text: Uint8Array): ErrorReply | undefined {
   if (text.length > TIMEOUT_TEXT_BYTES_MAX) return undefined;
   const given = latin1(text);

@@ -1,4 +1,7 @@
-/** Redis' words for clients that route: which nodes to ask, how to make one reply of several, what to compare. */
+/**
+ * Redis' command tips. They tell cluster clients which nodes to send a command to, how to merge the replies, and
+ * whether the reply is deterministic.
+ */
 export const CHANGES = "nondeterministic_output";
 export const UNORDERED = "nondeterministic_output_order";
 

@@ -3,7 +3,10 @@ import { lastKey } from "./admit.ts";
 import { NO_WORK, readsValues, valueKeysOf } from "./costs.ts";
 import type { CommandSpec, CommandsIn, TransactionCosts, ValueLookedAt } from "./types.ts";
 
-/** What a command may add to rows beyond its own bytes; in a transaction writes of one key add up, because each makes a new value. */
+/**
+ * Returns the bytes that a command may add to rows beyond its own arguments. In a transaction, writes to the same key
+ * add up, because each creates a new value.
+ */
 export const growthOf = (spec: CommandSpec, args: readonly Uint8Array[]): number =>
   spec.commandsIn === undefined ? (spec.cost.growth?.(args) ?? 0) : costsIn(spec.commandsIn(args)).growth;
 
@@ -16,15 +19,13 @@ export function costsIn(commands: CommandsIn): TransactionCosts {
   return commands.costs;
 }
 
-/**
- * Whether a key may get what another one has (COPY, RENAME, BITOP): the command looks at values and has a second key.
- */
+/** Returns true for a write that reads values and has a second key, such as COPY, RENAME or BITOP. */
 export function movesValues(spec: CommandSpec, args: readonly Uint8Array[]): boolean {
   const { keys, flags } = spec;
   return lastKey(keys, args.length) >= keys.first && readsValues(spec, args) && flags.includes("write");
 }
 
-/** Gathers the costs of commands while somebody walks over them anyway. */
+/** Accumulates the estimated cost of a transaction while its commands are being queued or validated. */
 export class CostsTogether implements TransactionCosts {
   readonly #copies: boolean;
   growth = 0;
@@ -35,7 +36,7 @@ export class CostsTogether implements TransactionCosts {
   readonly values: ValueLookedAt[] = [];
   readonly others: { readonly most: (lengths: readonly number[]) => number; readonly at: readonly number[] }[] = [];
 
-  /** `copies`: the arguments are not there for long; else views of their keys are kept. */
+  /** Pass `copies` if the arguments are short-lived. Otherwise views of the keys are kept. */
   constructor(copies = false) {
     this.#copies = copies;
   }
@@ -52,7 +53,7 @@ export class CostsTogether implements TransactionCosts {
     const keys = valueKeysOf(spec, args);
     const most = spec.cost.workAtMost;
     if (most === undefined) {
-      // A value is never changed in place: who writes makes another one.
+      // A write reads the value and then creates a new copy of it.
       const times = spec.flags.includes("write") ? 2 : 1;
       for (const key of keys) this.#look(key, times);
     } else {
@@ -61,7 +62,9 @@ export class CostsTogether implements TransactionCosts {
     }
   }
 
-  /** The place of the value. Most commands of one transaction that work on a key follow each other. */
+  /**
+   * Records a read and returns the value's index. Only consecutive reads of a key are merged, which is the common case.
+   */
   #look(key: Uint8Array, work: number): number {
     const last = this.values.at(-1);
     if (last === undefined || !bytesEqual(last.key, key)) {
@@ -73,7 +76,7 @@ export class CostsTogether implements TransactionCosts {
   }
 }
 
-/** All of it, for values of up to these lengths. */
+/** Returns an upper bound on a transaction's work if its values have at most these lengths. */
 export function workAtMost({ work, values, others }: TransactionCosts, lengths: readonly number[]): number {
   let sum = work;
   for (let at = 0; at < values.length; at += 1) sum += (values[at] as ValueLookedAt).work * (lengths[at] as number);

@@ -11,26 +11,26 @@ import { lastKey } from "./admit.ts";
 import type { CommandIn, CommandSpec, CommandsIn, TransactionCosts } from "./types.ts";
 
 /**
- * A transaction as the one argument of one command (docs/formats/entry.md):
+ * The encoding of a transaction as the single argument of an internal command (docs/formats/entry.md):
  *
- *   u8 version · u32 count · count × (block key · u64 version of its row, 0: none)
+ *   u8 version · u32 count · count × (block key · u64 version of its row, or 0 if the key is missing)
  *              · u32 count · count × (u16 opcode · u32 count · count × block argument)
  *              · versions 2 and 3: u8 database of each key, then of each command
  *              · version 3: u64 time at which a field of a watched hash expires
  */
 const VERSION = 1;
-/** Not all is in one database. */
+/** The transaction uses more than one database. */
 const VERSION_DATABASES = 2;
-/** A watched key changes by itself at a known time. Only a shard at level 3 tells WATCH such a time. */
+/** A watched hash has a field that expires at a known time. Only a shard at level 3 reports such a time to WATCH. */
 const VERSION_EXPIRY = 3;
 const BLOCK_HEADER_BYTES = 4;
 const COMMAND_HEADER_BYTES = 6;
 
-/** A key that the client watches, with the version that its row had. */
+/** A watched key and the version that its row had at the time of WATCH. */
 export interface Watched {
   readonly key: Uint8Array;
   readonly version: number;
-  /** Not given: that of the transaction. */
+  /** The default is the database of the transaction. */
   readonly database?: number;
 }
 
@@ -41,10 +41,10 @@ export interface Transaction {
   readonly commands: QueuedCommands;
 }
 
-/** Gathers the commands of a transaction; their arguments are copied as they come. */
+/** Encodes the commands of a transaction as they are queued. Their arguments are copied. */
 export class TransactionEncoder {
   readonly #commands: ByteWriter = new ByteWriter(256);
-  /** Of each command. */
+  /** The database of each command. */
   readonly #databases: number[] = [];
 
   get count(): number {
@@ -55,7 +55,7 @@ export class TransactionEncoder {
     return this.#commands.length;
   }
 
-  /** False: the transaction would become too large. Nothing was added then. */
+  /** Appends a command. Returns false, without appending it, if the transaction would become too large. */
   add(opcode: number, args: readonly Uint8Array[], database = 0): boolean {
     let bytes = COMMAND_HEADER_BYTES;
     for (const arg of args) bytes += BLOCK_HEADER_BYTES + arg.length;
@@ -68,7 +68,7 @@ export class TransactionEncoder {
     return true;
   }
 
-  /** The argument of the command that runs them all. */
+  /** Returns the argument of the internal EXEC command. */
   finish(watched: readonly Watched[], watchedUntilMs = 0): Uint8Array {
     const databases = [...watched.map(({ database = 0 }) => database), ...this.#databases];
     const isMixed = databases.some((database) => database !== databases[0]);
@@ -88,7 +88,10 @@ export class TransactionEncoder {
   }
 }
 
-/** Keys and arguments are views of `bytes`. Undefined: no encoder wrote this, or it names commands unknown here. */
+/**
+ * Decodes a transaction, whose keys and arguments are views of `bytes`. Returns undefined if the input is malformed or
+ * contains an unknown opcode.
+ */
 export function decodeTransaction(
   bytes: Uint8Array,
   commandOf: (opcode: number) => CommandSpec | undefined,
@@ -123,7 +126,10 @@ export function decodeTransaction(
   }
 }
 
-/** Each is decoded when it is its turn: thousands in memory at once would cost the collector more than they do to run. */
+/**
+ * Decodes the commands lazily. Keeping thousands of them in memory would cost more in garbage collection than running
+ * them.
+ */
 export class QueuedCommands implements CommandsIn {
   costs?: TransactionCosts;
   readonly #bytes: Uint8Array;
@@ -146,7 +152,7 @@ export class QueuedCommands implements CommandsIn {
     this.#commandOf = commandOf;
   }
 
-  /** Of all of them. */
+  /** Returns the keys of all commands. */
   keys(): Uint8Array[] {
     const input = new ByteReader(this.#bytes, this.#at);
     const keys: Uint8Array[] = [];

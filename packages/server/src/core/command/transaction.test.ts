@@ -29,7 +29,7 @@ import { Rows, shown } from "./testing/rows.ts";
 const bytes = latin1Bytes;
 const specOf = (name: string): CommandSpec => commandByName(bytes(name)) as CommandSpec;
 
-/** The argument of an EXEC: commands as lines, watched keys with their versions. */
+/** Encodes the argument of an EXEC from command lines, and from watched keys with their versions. */
 function blob(lines: readonly string[], watched: Readonly<Record<string, number>> = {}): Uint8Array {
   const encoder = new TransactionEncoder();
   for (const line of lines) {
@@ -48,7 +48,7 @@ test("opcodes are on disk: they never change", () => {
   for (const spec of Object.values(transactions)) expect(commandByOpcode(spec.opcode)).toBe(spec);
 });
 
-test("commands of a transaction see what those before them did; one that fails undoes nothing", () => {
+test("commands of a transaction see the writes of earlier ones, and a failing command rolls nothing back", () => {
   const rows = new Rows();
   rows.ask("set text abc");
   const reply = exec(rows, [
@@ -71,7 +71,7 @@ test("a reply outlives the bytes that the transaction came in", () => {
   expect(shown(reply)).toBe('[OK "before"]');
 });
 
-test("property: commands answer and write in a transaction what they do one by one, also where they change a value in place", () => {
+test("property: commands have the same replies and effects in a transaction as alone, even if they edit in place", () => {
   const command = fc.oneof(
     strings,
     counters,
@@ -95,7 +95,7 @@ test("property: commands answer and write in a transaction what they do one by o
       if (encoder.count === 0) return;
       const reply = transactions.grow.run?.(together, slot(0), [encoder.finish([])]) as Reply;
       expect(reply.type === "array" ? reply.items.map(shown) : reply).toEqual(answers);
-      // Values of 8 MiB would be compared for half a minute.
+      // Comparing values of 8 MiB would take half a minute.
       const [rows, expected] = [together, single].map((each) =>
         Object.fromEntries(
           Array.from(each.rows, ([key, row]) => [key, { ...row, payload: [row.payload.length, crc32(row.payload)] }]),
@@ -107,7 +107,7 @@ test("property: commands answer and write in a transaction what they do one by o
   );
 });
 
-test("a watched row of another version ends it without effect; absence is version 0", () => {
+test("a watched key with another version aborts the transaction; a missing key has version 0", () => {
   const rows = new Rows();
   rows.version = 5;
   rows.ask("set a 1");
@@ -123,7 +123,7 @@ test("a watched row of another version ends it without effect; absence is versio
   expect(rows.rows.get("a")?.version).toBe(8);
 });
 
-test("a key that has ended by log time counts as absent: for WATCH, for EXEC, and within it", () => {
+test("an expired key counts as missing for WATCH, for EXEC, and inside the transaction", () => {
   const rows = new Rows();
   rows.nowMs = 1000;
   rows.ask("set a 1 px 100");
@@ -134,7 +134,7 @@ test("a key that has ended by log time counts as absent: for WATCH, for EXEC, an
   );
 });
 
-test("it has no effect before every row is in memory", () => {
+test("a transaction has no effect before every row is in memory", () => {
   const rows = new Rows();
   rows.absent.add("gone");
   expect(exec(rows, ["set a 1", "get gone"])).toBe(NOT_RESIDENT);
@@ -145,7 +145,7 @@ test("it has no effect before every row is in memory", () => {
   );
 });
 
-test("what another node forwards is admitted only as the connection would have", () => {
+test("a forwarded transaction is validated as strictly as a queued one", () => {
   const text = (spec: CommandSpec, argument: Uint8Array): unknown => (admit(spec, [argument]) as { text: string }).text;
   expect(admit(transactions.grow, [blob(["set foo 1", "get foo"])])).toBe(12182);
   expect(admit(transactions.read, [blob(["get foo"], { "{foo}x": 3 })])).toBe(12182);
@@ -166,7 +166,7 @@ test("what another node forwards is admitted only as the connection would have",
   expect(text(transactions.grow, new Uint8Array([...whole, 0]))).toBe("malformed transaction");
 });
 
-test("its size is limited", () => {
+test("the size of a transaction is limited", () => {
   const encoder = new TransactionEncoder();
   for (let n = 0; n < TRANSACTION_COMMANDS_MAX; n += 1) expect(encoder.add(1, [bytes("k")])).toBe(true);
   expect(encoder.add(1, [bytes("k")])).toBe(false);

@@ -2,7 +2,7 @@ import { assert, LEVEL_FIRST, REPLY_BYTES_MAX, SherdError, type Slot, WORK_PER_A
 import { arityFits } from "./admit.ts";
 import { defineInternalCommand } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
-import { runAtFirst } from "./level-1/transaction.ts";
+import { runAtLevel1 } from "./level-1/transaction.ts";
 import { Overlay } from "./overlay.ts";
 import { replyBytes } from "./replies.ts";
 import { CostsTogether } from "./transaction-costs.ts";
@@ -19,17 +19,17 @@ import {
 import { isUnchanged, watch } from "./watch.ts";
 
 /**
- * MULTI and EXEC on a shard: what the connection queued is one command, so it is one step of one entry, nothing comes
- * between its parts, and a retry finds one reply.
+ * The internal commands that implement EXEC and WATCH on a shard. A whole transaction is encoded as one command, so it
+ * is applied atomically within one log entry, and a retry finds a single cached reply.
  */
 export interface TransactionCommands {
-  /** Of commands that read. */
+  /** Runs a read-only transaction. */
   readonly read: CommandSpec;
-  /** Of commands that change something and need no further room ... */
+  /** Runs a transaction that writes but has no command with the flag `denyoom`. */
   readonly write: CommandSpec;
-  /** ... and of those that may. */
+  /** Runs a transaction that may need more storage. */
   readonly grow: CommandSpec;
-  /** The versions of keys' rows, for WATCH; 0: there is none. */
+  /** Returns the versions of keys for WATCH. A missing key has version 0. */
   readonly watch: CommandSpec;
 }
 
@@ -44,10 +44,10 @@ const REPLIES_TOO_LARGE = err(
 export function transactionCommands(commandOf: CommandOf): TransactionCommands {
   const inner: CommandOf = (opcode) => {
     const spec = commandOf(opcode);
-    // No transaction within a transaction: a sender could nest them until the stack ends.
+    // Nested transactions are rejected, because a sender could nest them until the stack overflows.
     return spec?.run === undefined || spec.commandsIn !== undefined ? undefined : spec;
   };
-  // The last one, for as long as its bytes are used: it is asked for its keys, its costs and its level.
+  // Caches the last decoded transaction while its bytes are alive. It is needed for the keys, the costs and the level.
   let last: WeakMap<Uint8Array, Transaction> = new WeakMap();
   const decodeMaybe = (args: readonly Uint8Array[]): Transaction | undefined => {
     const bytes = args[0] as Uint8Array;
@@ -59,7 +59,7 @@ export function transactionCommands(commandOf: CommandOf): TransactionCommands {
   };
   const decode = (args: readonly Uint8Array[]): Transaction => {
     const transaction = decodeMaybe(args);
-    // It was checked before it was replicated, by a node that knew its commands.
+    // The transaction was validated before it was replicated, by a node that knew all its commands.
     if (transaction === undefined) throw new SherdError("SHERD_ENTRY_UNREADABLE", "A transaction cannot be decoded.");
     return transaction;
   };
@@ -75,7 +75,7 @@ export function transactionCommands(commandOf: CommandOf): TransactionCommands {
       commandsIn: (args) => decode(args).commands,
       check: (args) => check(decodeMaybe(args), flags.includes("write")),
       run: (context, slot, args) =>
-        context.level === LEVEL_FIRST ? runAtFirst(context, slot, decode(args)) : run(context, slot, decode(args)),
+        context.level === LEVEL_FIRST ? runAtLevel1(context, slot, decode(args)) : run(context, slot, decode(args)),
     });
   return {
     read: internal(200, ["readonly"]),
@@ -97,7 +97,7 @@ function keysIn({ watched, commands }: Transaction): Uint8Array[] {
   return [...watched.map(({ key }) => key), ...commands.keys()];
 }
 
-/** As each command was checked when it was queued; here for what another node forwards. */
+/** Validates a transaction that another node has forwarded, as each command was validated when it was queued. */
 function check(transaction: Transaction | undefined, writes: boolean): Reply | undefined {
   if (transaction === undefined) return MALFORMED;
   const { watched, commands } = transaction;
@@ -116,8 +116,9 @@ function check(transaction: Transaction | undefined, writes: boolean): Reply | u
 }
 
 /**
- * One command's error is its reply; the others have their effect, as in Redis. When a row is missing it goes on, without any effect:
- * so all that is missing is read together.
+ * Runs a transaction. As in Redis, a failing command contributes its error as its reply, and the other commands still
+ * take effect. After a row is missed, execution continues without committing, so that all missing rows can be fetched
+ * together.
  */
 function run(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof NOT_RESIDENT {
   const { parts } = context;
@@ -135,10 +136,10 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
       return NOT_RESIDENT;
     }
     const { spec, args, database } = progress.next.value;
-    assert(spec.run !== undefined, "what is queued runs on a shard");
+    assert(spec.run !== undefined, "every queued command has a handler");
     if (!rows.walk(args.length * WORK_PER_ARGUMENT_BYTES)) return NOT_RESIDENT;
     const reply = spec.run(rows, database === undefined ? slot : context.slotIn(database, slot), args);
-    // It has met a limit, perhaps with what it wrote.
+    // The command has exceeded the work limit, possibly through its writes.
     if (!rows.walk(0)) return NOT_RESIDENT;
     if (reply === NOT_RESIDENT) progress.isComplete = false;
     if (reply === NOT_RESIDENT || !progress.isComplete) continue;

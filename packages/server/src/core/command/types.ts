@@ -3,7 +3,7 @@ import type { FoundKey, Row, RowHead, RowKind } from "../store/index.ts";
 import type { CutPage, PageEdit } from "../tree/index.ts";
 import type { FamilyName } from "./families.ts";
 
-/** An answer, before any protocol: RESP2, RESP3 and gRPC each write it in their way. */
+/** A reply, independent of the protocol. RESP2, RESP3 and gRPC each have their own encoding of it. */
 export type Reply =
   | { readonly type: "simple"; readonly text: string }
   | { readonly type: "bulk"; readonly bytes: Uint8Array }
@@ -11,27 +11,27 @@ export type Reply =
   | { readonly type: "nil" }
   /** A null where an array is expected: `*-1` in RESP2, `_` in RESP3. */
   | { readonly type: "nilArray" }
-  /** A bigint only where a number would round: a counter has 64 bits. */
+  /** `value` is a bigint only if a number would lose precision. Counters have 64 bits. */
   | { readonly type: "integer"; readonly value: number | bigint }
   /** `kind` is the first word that clients parse (ERR, MOVED, CLUSTERDOWN, INDETERMINATE, ...). */
   | { readonly type: "error"; readonly kind: string; readonly text: string }
   | { readonly type: "array"; readonly items: readonly Reply[] }
-  /** A flat array of pairs in RESP2. */
+  /** A map in RESP3, and a flat array of keys and values in RESP2. */
   | { readonly type: "map"; readonly entries: readonly (readonly [Reply, Reply])[] }
-  /** An array of pairs; a flat array in RESP2. */
+  /** An array of pairs in RESP3, and a flat array in RESP2. */
   | { readonly type: "pairs"; readonly entries: readonly (readonly [Reply, Reply])[] }
-  /** A map; an array of pairs in RESP2. */
+  /** A map in RESP3, and an array of pairs in RESP2. */
   | { readonly type: "named"; readonly entries: readonly (readonly [Reply, Reply])[] }
   | { readonly type: "set"; readonly items: readonly Reply[] }
   | { readonly type: "double"; readonly value: number }
   | { readonly type: "boolean"; readonly value: boolean }
-  /** `format`: three letters. */
+  /** `format` has three letters, such as `txt`. */
   | { readonly type: "verbatim"; readonly format: string; readonly text: string }
-  /** Digits beyond 64 bits, as scripts may give them; a bulk in RESP2. */
+  /** An integer beyond 64 bits, which only scripts return. RESP2 encodes it as a bulk string. */
   | { readonly type: "bigNumber"; readonly text: string }
-  /** Beside the replies in RESP3; an array in RESP2. Of the connection only, as the next one. */
+  /** An out-of-band message in RESP3, and an array in RESP2. Shards never return this type. */
   | { readonly type: "push"; readonly items: readonly Reply[] }
-  /** One command's replies, where each channel gets one of its own. */
+  /** Several replies to one command, such as one for each channel of SUBSCRIBE. Shards never return this type. */
   | { readonly type: "several"; readonly replies: readonly Reply[] };
 
 export const OK: Reply = { type: "simple", text: "OK" };
@@ -40,7 +40,10 @@ export const NIL_ARRAY: Reply = { type: "nilArray" };
 export const ZERO: Reply = { type: "integer", value: 0 };
 export const ONE: Reply = { type: "integer", value: 1 };
 
-/** Positions as in Redis: the name is 0; last may be negative (from the end). All 0: none. */
+/**
+ * The positions of a command's keys, as in Redis: the command name is at 0, and a negative `last` counts from the end.
+ * All three are 0 for a command without keys.
+ */
 export interface KeyPositions {
   readonly first: number;
   readonly last: number;
@@ -54,169 +57,186 @@ export const ALL_KEYS = { first: 1, last: -1, step: 1 } as const;
 export const SUBCOMMAND_KEY = { first: 2, last: 2, step: 1 } as const;
 export const NO_KEYS = { first: 0, last: 0, step: 0 } as const;
 
-/** A row that the command needs is not in memory. The command has had no effect; it is run again when it is there. */
+/**
+ * A handler returns this if it needs a row that is not in memory, or if it has exceeded its work limit. The handler
+ * must not have changed anything. The caller fetches the missing rows and runs the command again.
+ */
 export const NOT_RESIDENT: unique symbol = Symbol("not resident");
 
 export interface RowChange {
   readonly slot: Slot;
   readonly key: Uint8Array;
-  /** Null: deleted. */
+  /** Null if the key is deleted. */
   readonly row: Row | null;
 }
 
-/** The pages of values that are larger than a row (`tree/`), each a row of its own. */
+/** Access to the B+tree pages of large collections (see `tree/`). Each page is stored as a row of its own. */
 export interface ValueRows {
-  /** Undefined: it is not in memory, answer NOT_RESIDENT. */
+  /** Returns undefined if the page is not in memory. The handler must then return `NOT_RESIDENT`. */
   page(slot: Slot, value: number, page: number): Uint8Array | undefined;
   /** Like `page`, but the read is not charged to the command's limits, and a page that does not exist is returned as null. */
   unmeteredPage(slot: Slot, value: number, page: number): Uint8Array | null | undefined;
-  /** Null: there is none any more. As `CommandContext.put`: only when nothing can be missing any more. */
+  /**
+   * Writes a page, or deletes it if `bytes` is null. As with `CommandContext.put`, all reads must have succeeded first.
+   */
   putPage(slot: Slot, value: number, page: number, bytes: Uint8Array | null): void;
-  /** The same for a small change of a page. */
+  /** Works like `putPage`, for a small change to a page. */
   editPage(slot: Slot, value: number, edit: PageEdit): void;
-  /** These belong to no value any more. They are deleted in the background, with all that hangs on them. */
+  /** Unlinks pages from their collection. The garbage collector deletes them and their subtrees in the background. */
   cut(slot: Slot, value: number, pages: readonly CutPage[]): void;
-  /** An id that no value has had. */
+  /** Allocates an id that no collection has had before. */
   newValue(): number;
-  /** Below 1; of a write the same on every replica. */
+  /** Returns a random number in [0, 1). In a write, every replica gets the same number. */
   random(): number;
-  /** By which members are hashed, so that nobody can choose many that meet. */
+  /** The seeds for hashing members, which keep clients from choosing members that collide. */
   readonly seeds: readonly [number, number];
 }
 
-/** A change of a row's payload. */
+/** An in-place change to a row's payload. */
 export interface RowEdit {
-  /** How long the payload was, and how long it is with the change. */
+  /** The length of the payload before and after the change. */
   readonly before: number;
   readonly after: number;
-  /** What is written, as commands pay for it. */
+  /** The number of written bytes that the command is charged for. */
   readonly bytes: number;
-  /** `room` begins with the payload, and has room for what it becomes. */
+  /** Applies the change to a buffer that starts with the payload and is large enough for the result. */
   makeIn(room: Uint8Array): void;
 }
 
-/** What a command sees of a shard while it runs: synchronously, alone. */
+/** A handler's view of its shard. Handlers run synchronously, one at a time. */
 export interface CommandContext {
-  /** Log time: the same on every replica. Never the clock. */
+  /** The log time, which is the same on every replica. Handlers must never read a clock. */
   readonly nowMs: number;
-  /** What the rows get that it writes. */
+  /** The version to store in the rows that this command writes. */
   readonly version: number;
-  /** By whose rules it runs. */
+  /** The format level whose rules apply to this command. */
   readonly level: Level;
   /**
-   * The row; null: there is none (or it has expired); undefined: answer NOT_RESIDENT. `toChange`: the value is in no reply, and in no
-   * other row.
+   * Returns the key's row, null if the key is missing or expired, or undefined if the row is not in memory. With
+   * `toChange`, the caller promises that it will put the payload neither into a reply nor into another row.
    */
   get(slot: Slot, key: Uint8Array, toChange?: boolean): Row | null | undefined;
   /**
-   * Values that commands of the same transaction have made and nobody else has: they may be changed in place. Of others a copy is made,
-   * because rows never change.
+   * Payloads that earlier commands of the same transaction created and that nothing else refers to. These may be
+   * changed in place. All other payloads are immutable and must be copied.
    */
   readonly own?: Set<Uint8Array>;
-  /** The same for who does not look at the value: of keys that are not among the command's `valuesOf`. */
+  /** Works like `get`, but returns only the metadata, which can be in memory when the value is not. */
   head(slot: Slot, key: Uint8Array): RowHead | null | undefined;
-  /** About how often the key was used lately. Undefined where all replicas must answer the same. */
+  /**
+   * Estimates how often the key was accessed recently. Returns undefined in a write, whose reply must be deterministic.
+   */
   usesOf(key: Uint8Array): number | undefined;
-  /** Whether there is a row, for who only replaces or removes it: that is known of most keys without reading. */
+  /**
+   * Returns whether the key exists, or undefined if that is unknown. For most keys, the key index answers this without
+   * a disk read. Use it in commands that only replace or delete a key.
+   */
   exists(slot: Slot, key: Uint8Array): boolean | undefined;
   /**
-   * Writes only, and only after every row that it depends on was seen to be resident. The pages of the value that the key had
-   * go, unless the row is of the same value.
+   * Writes a row. Only write commands may call this, and only after every row that they depend on was found in memory.
+   * If the key held a different collection before, that collection's pages are freed.
    */
   put(slot: Slot, key: Uint8Array, row: Row): void;
   /**
-   * As `put`, for a small change of a value that `get` has just found, which is no string: it is made where the row stands. Not there: changes are
-   * gathered, and made later.
+   * Edits in place the row of a collection that `get` has just returned. This method is undefined inside transactions
+   * and scripts, which buffer their writes.
    */
   editRow?(slot: Slot, key: Uint8Array, edit: RowEdit): void;
-  /** True when there was such a row. It must be resident. */
+  /** Deletes a key and returns whether it existed. The caller must have looked the key up first. */
   delete(slot: Slot, key: Uint8Array): boolean;
-  /** As `put` and `delete` of each, but a value may move from one of the keys to another: its pages stay. */
+  /**
+   * Applies several puts and deletes together. A collection that moves from one of the keys to another keeps its pages.
+   */
   change(changes: readonly RowChange[]): void;
   /**
-   * Whether a member of a value that ends at this moment is still there: as with keys, by log time, and of a read also by its leader's
-   * clock. 0: it never ends.
+   * Returns true if a hash field with this expiry has not expired yet; 0 means no TTL. As for keys, expiry is decided
+   * by log time, and in a read also by the leader's clock.
    */
   lives(endsAtMs: number): boolean;
   readonly values: ValueRows;
   latin1(bytes: Uint8Array): string;
-  /** The slot that a command was given, in the database that clients know by this number. */
+  /** Translates the command's slot into the same slot of another database, given by the number that clients use. */
   slotIn(database: number, slot: Slot): Slot;
   /** The log position of the last SWAPDB that moved the slot's database, comparable with row versions. It is 0 below level 3. */
   lastSwapOf(slot: Slot): number;
   /**
-   * It is about to look at so many bytes, or to do what takes as long, beyond finding its rows. False: that is too much just now, answer
-   * NOT_RESIDENT.
+   * Charges the command for work that it is about to do, in bytes scanned or the equivalent. Row lookups are charged
+   * automatically. If this returns false, the work limit is exceeded and the handler must return `NOT_RESIDENT`.
    */
   walk(bytes: number): boolean;
-  /** Of a row's value; 0: there is none. Undefined: not even its head is in memory. Does not count as a look-up. */
+  /**
+   * Returns the length of a key's payload, 0 for a missing key, or undefined if its metadata is not in memory. This
+   * does not count as an access to the key.
+   */
   lengthOf(slot: Slot, key: Uint8Array): number | undefined;
-  /** What `walk` would still grant. */
+  /** The remaining budget of `walk`. */
   readonly workLeft: number;
   readonly scripts: Scripts;
   readonly parts?: TransactionParts | undefined;
   /**
-   * All keys of the slot's database in the shard, in an order that is the same on every replica. Of writes only. Undefined: not in memory,
-   * answer NOT_RESIDENT.
+   * Returns all keys that this shard has in the slot's database, in the same order on every replica. Only writes may
+   * call this. Returns undefined if the keys are not in memory.
    */
   keysOf(slot: Slot): readonly FoundKey[] | undefined;
-  /** How many these are, with those that have ended and are not removed yet. */
+  /** Returns the number of those keys, including expired keys that have not been deleted yet. */
   keyCount(slot: Slot): number | undefined;
 }
 
-/** The rows as the commands of a transaction have left them so far. */
+/** A context that buffers the writes of a transaction and shows them to its later commands. */
 export interface TransactionRows extends CommandContext {
   readonly changes: Iterable<RowChange>;
-  /** Makes them. */
+  /** Applies the buffered writes to the underlying context. */
   commit(): void;
 }
 
-/** How far a transaction is. */
+/** The state of a transaction between two time slices. */
 export interface TransactionProgress {
   readonly rows: TransactionRows;
   readonly items: Reply[];
-  /** Of these replies. */
+  /** The total size of the replies in `items`. */
   bytes: number;
-  /** Nothing was missing so far. */
+  /** True if no command has missed a row so far. */
   isComplete: boolean;
-  /** The command that is next, and those behind it. */
+  /** The next command to run. `left` yields the commands after it. */
   next: IteratorResult<CommandIn, void> | undefined;
   readonly left: Iterator<CommandIn, void>;
 }
 
-/** Of a transaction that may be done in several turns. */
+/** Lets a long transaction run in several time slices. */
 export interface TransactionParts {
-  /** Undefined: it has not begun. */
+  /** Undefined until the transaction has been suspended for the first time. */
   progress: TransactionProgress | undefined;
-  /** The last turn ended before the transaction did. */
+  /** True if the last time slice ended before the transaction did. */
   readonly isStopped: boolean;
-  /** Before each command. True: the turn is over, answer NOT_RESIDENT. */
+  /**
+   * Call before each command. If it returns true, the time slice is over and the handler must return `NOT_RESIDENT`.
+   */
   stop(workLeft: number): boolean;
-  /** Before the changes are made. False: rows are not in memory any more, answer NOT_RESIDENT. */
+  /** Call before committing. If it returns false, rows have been evicted and the handler must return `NOT_RESIDENT`. */
   mayChange(changes: Iterable<RowChange>): boolean;
 }
 
-/** A script with what it is run with. */
+/** A script and its inputs. */
 export interface ScriptCall {
-  /** Its text; or its SHA-1 in hex, if it is called by that. */
+  /** The source of the script or, if `bySha` is true, its SHA-1 in hex. */
   readonly script: Uint8Array;
   readonly bySha: boolean;
-  /** EVAL_RO and EVALSHA_RO: it may change nothing. */
+  /** True for EVAL_RO and EVALSHA_RO, whose scripts must not write. */
   readonly readOnly: boolean;
   readonly keys: readonly Uint8Array[];
   readonly args: readonly Uint8Array[];
-  /** The rules of the user who may not do everything, without passwords. */
+  /** The ACL rules of a restricted user, without passwords. Undefined if the user may do everything. */
   readonly rules: string | undefined;
 }
 
-/** The scripts of a shard: `script` runs them, for the commands that are about them. */
+/** The script engine and script cache of a shard. `script/` implements this interface. */
 export interface Scripts {
-  /** `context`: of the command that runs the script. */
+  /** Runs a script in the context of the command that carries it. */
   run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT;
-  /** Keeps the text until `clear`; answers with its SHA-1, or why it is no script. */
+  /** Caches a script until `clear` is called. Returns its SHA-1, or a compilation error. */
   load(text: Uint8Array): Reply;
   has(sha: Uint8Array): boolean;
-  /** Some of those that `load` brought, each behind its SHA-1: the first ones, or those behind one. */
+  /** Returns a batch of the scripts cached by `load`, each after its SHA-1. The batch starts after the given SHA-1. */
   kept(behind: Uint8Array | undefined): Reply;
   clear(): void;
 }
@@ -236,14 +256,16 @@ export type CommandFlag =
   | "blocking"
   | "pubsub";
 
-/** Where a command names channels, and what for; positions as of keys. */
+/**
+ * The positions of a command's channel arguments, counted as in `KeyPositions`, and what the command does with them.
+ */
 export interface ChannelSpec {
   readonly first: number;
   readonly last: number;
   readonly step: number;
-  /** `pattern`: what are named are patterns. Nobody needs a right to `unsubscribe`. */
+  /** `pattern` subscribes to patterns. `unsubscribe` needs no ACL permission. */
   readonly use: "publish" | "subscribe" | "pattern" | "unsubscribe";
-  /** Clients find the node by the channel's slot, as with a key. */
+  /** True for shard channels, which cluster clients route by hash slot like keys. */
   readonly sharded: boolean;
 }
 
@@ -256,19 +278,25 @@ export type ReplyType = Exclude<Reply["type"], "error">;
 export type KeyUse =
   `${"RO" | "RW" | "OW" | "RM"}${"" | " access"}${"" | " update" | " insert" | " delete"}${"" | " variable_flags"}`;
 
-/** What a command waits for when there is nothing to take. */
+/** Describes what a blocking command waits for. */
 export interface Blocking {
   readonly kind: RowKind;
   readonly keys: readonly Uint8Array[];
-  /** Of streams: what each key must have (`streams/waiting`). */
+  /** For streams, the condition that each key must meet (see `streams/waiting.ts`). */
   readonly marks?: readonly Uint8Array[];
-  /** 0: for ever. */
+  /** 0 means no timeout. */
   readonly timeoutMs: number;
-  /** How many members it takes, at most. */
+  /** The maximum number of elements that the command takes. */
   readonly most: number;
-  /** The arguments by which it takes so many, at most, of one of the keys: of the rest others were told. */
+  /**
+   * Returns the arguments with which the command takes up to `most` elements from `keys[at]` alone. The remaining
+   * elements have been promised to other blocked clients.
+   */
   readonly from: (at: number, most: number) => readonly Uint8Array[];
-  /** Asked first, at the moment at which the wait begins: its answer says what some of the arguments mean. */
+  /**
+   * A read that runs once before the command blocks. `then` uses its reply to rewrite the arguments, for example to
+   * replace `$` in XREAD by the stream's last ID.
+   */
   readonly before?: {
     readonly spec: CommandSpec;
     readonly args: readonly Uint8Array[];
@@ -276,41 +304,41 @@ export interface Blocking {
   };
 }
 
-/** A command of a transaction. */
+/** One command of a transaction. */
 export interface CommandIn {
-  /** Not given: that of the transaction. */
+  /** The default is the database of the transaction. */
   readonly database?: number;
   readonly spec: CommandSpec;
   readonly args: readonly Uint8Array[];
 }
 
-/** A key whose value commands of a transaction look at, one behind the other. */
+/** A key whose value is read by consecutive commands of a transaction. */
 export interface ValueLookedAt {
   readonly key: Uint8Array;
-  /** So often, ... */
+  /** The number of those commands. */
   times: number;
-  /** ... and they do so many times its length. */
+  /** Their total work, as a multiple of the value's length. */
   work: number;
 }
 
-/** What the commands of a transaction cost, but for the lengths of the values that they look at. */
+/** The estimated cost of a transaction, as a function of the lengths of its values. `workAtMost` evaluates it. */
 export interface TransactionCosts {
-  /** What values may grow by, beyond what was sent: all together, and the most that one command asks for. */
+  /** The sum of the commands' `CostEstimate.growth`. `growthMost` is the largest term of that sum. */
   readonly growth: number;
   readonly growthMost: number;
   readonly argumentBytes: number;
-  /** Of whatever length the values are. */
+  /** The work that does not depend on the lengths of values. */
   readonly work: number;
   readonly values: readonly ValueLookedAt[];
-  /** Work that is no multiple of the lengths: of values by their places. */
+  /** The work that is not proportional to the lengths. `at` has the indexes in `values` whose lengths `most` takes. */
   readonly others: readonly { readonly most: (lengths: readonly number[]) => number; readonly at: readonly number[] }[];
-  /** Keys may get what others have. */
+  /** True if a command may copy or move a value to another key. */
   readonly moves: boolean;
 }
 
 /** The commands of an EXEC, in order. */
 export interface CommandsIn extends Iterable<CommandIn> {
-  /** Of thousands it takes a while, and is asked several times. Not given: nobody has asked yet. */
+  /** Caches the result of `costsIn`, which is needed several times and is slow for thousands of commands. */
   costs?: TransactionCosts;
 }
 

@@ -7,15 +7,15 @@ import { type CommandContext, NOT_RESIDENT, type Reply } from "./types.ts";
 import { Hash } from "./values/hash-value.ts";
 
 /**
- * The version that WATCH remembers of a key, or 0 if the key does not exist. One script can write a key in two databases with the same
- * row version, so SWAPDB counts as a write of every key in both.
+ * Returns the version that WATCH records for a key, or 0 if the key does not exist. One script can write a key in two
+ * databases with the same row version, so SWAPDB counts as a write of every key in both.
  */
 const versionOf = (context: CommandContext, slot: Slot, row: RowHead | null): number =>
   row === null ? 0 : Math.max(row.version, context.lastSwapOf(slot));
 
 /**
- * When the next field of a hash expires, or 0 if none will. A field expires without a write, so the version does not show it.
- * Returns undefined if rows are not in memory.
+ * Returns the time at which the next field of a hash expires, or 0 if none will. A field expires without a write, so
+ * the version does not show it. Returns undefined if rows are not in memory.
  */
 function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): number | undefined {
   const row = context.get(slot, key);
@@ -31,8 +31,8 @@ function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): 
 }
 
 /**
- * The shard's part of WATCH. The reply has the version of each key. From level 3 on, if a field of one of the keys is going to expire,
- * one more item follows: the earliest such time.
+ * Runs WATCH on the shard. The reply has the version of each key. From level 3 on, if a field of one of the keys is
+ * going to expire, one more item follows: the earliest such time.
  */
 export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
   const items: Reply[] = [];
@@ -51,7 +51,7 @@ export function watch(context: CommandContext, slot: Slot, keys: readonly Uint8A
   return isComplete ? { type: "array", items } : NOT_RESIDENT;
 }
 
-/** Whether no watched key has changed. Returns undefined if that depends on rows that are not in memory. */
+/** Returns true if no watched key has changed, or undefined if that depends on rows that are not in memory. */
 export function isUnchanged(
   context: CommandContext,
   slot: Slot,

@@ -4,22 +4,23 @@ import { valueKeyPositions } from "./costs.ts";
 import { costsIn, movesValues, workAtMost } from "./transaction-costs.ts";
 import type { CommandSpec, CommandsIn } from "./types.ts";
 
-/** Of values in a state that is not there yet: the one in which a write that waits will be applied. */
+/** Predicts the lengths of values in the future state to which a pending write will be applied. */
 export interface LengthsAhead {
-  /** The value of this key is certainly not longer then. */
+  /** Returns an upper bound on the length that the key's value will have then. */
   longest(slot: Slot, key: Uint8Array): number;
-  /** The write may give keys what others have. */
+  /** Reports that the write may copy or move a value to another key. */
   moves(): void;
 }
 
 /**
- * What applying a write may cost every replica, of strings never less than it does cost: bytes of values that it brings into memory
- * and makes, beyond its arguments and its `growth`. Of a transaction also all that its commands look at or copy
- * (`workWith`), which may be much more; any other command does at most twice its weight, because it copies a value once.
+ * Estimates what applying a write costs each replica: the bytes of the values that it loads and creates, excluding its
+ * arguments and its `growth`. For strings this is an upper bound. The estimate of a transaction also includes
+ * everything that its commands scan or copy, which can be much more. Any other command copies a value at most once, so
+ * its work is at most twice the estimate.
  */
 export function weightOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], lengths: LengthsAhead): number {
   if (spec.commandsIn !== undefined) return weightOfTransaction(spec.commandsIn(args), slot, args, lengths);
-  // The row of a value with members is short, however many it has, and nobody can tell which pages will be touched.
+  // A collection's head row is short at any size, and the pages that the command will touch cannot be predicted.
   if (spec.isOnMembers === true) return 0;
   const values = valueKeyPositions(spec, args);
   if (values.first === 0) return 0;
@@ -37,7 +38,7 @@ function weightOfTransaction(
   lengths: LengthsAhead,
 ): number {
   const costs = costsIn(commands);
-  // All of its arguments, and what its commands ask for beyond them: no value of it grows by more.
+  // No value can grow by more than the size of the encoded transaction plus the `growth` of its commands.
   const growth = (args[0] as Uint8Array).length + costs.growth;
   let looked = 0;
   const longest = costs.values.map(({ key, times }) => {
@@ -45,7 +46,7 @@ function weightOfTransaction(
     looked += times * length;
     return length;
   });
-  /** `least`: every value may be so long before it grows. */
+  /** `least` is a length that any of the values may have before it grows, because values can move between keys. */
   const work = (least: number): number =>
     workAtMost(
       costs,

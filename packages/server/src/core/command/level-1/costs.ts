@@ -6,25 +6,25 @@ import { type CommandSpec, type KeyPositions, NO_KEYS, ONE_KEY } from "../types.
 import { word } from "../words.ts";
 
 /**
- * What a command costs in the measures of level 1. They decide which commands of an entry are refused, so the table must
- * stay as it is for as long as entries of level 1 are read: a change would make replicas differ.
+ * The cost model of format level 1. It decides which commands of a level-1 entry are rejected, so changing it would
+ * make replicas diverge. It is a frozen copy: the estimates that may be tuned are in the commands' declarations.
  */
 export interface Costs {
-  /** The keys whose values are looked at; not given: all. Of the others a head is enough. */
+  /** The keys whose values the command reads. The default is all keys. The other keys need only their metadata. */
   readonly values?: KeyPositions | ((args: readonly Uint8Array[]) => KeyPositions);
   /**
-   * Bytes that it looks at or copies (or what takes as long), from the lengths of the values that it looks at. Not given:
-   * all of them, and if it writes as much again. Arguments and `growth` come on top.
+   * The bytes scanned or copied, given the lengths of those values and excluding the arguments and `growth`. By
+   * default, a read costs the sum of the lengths, and a write twice that.
    */
   readonly work?: (lengths: readonly number[]) => number;
   /**
-   * Bytes that a row may have beyond those of the arguments, which the command's `check` has accepted: a few bytes of
-   * SETRANGE can ask for a value of the largest size. They count as if they had been sent.
+   * How many bytes the value may have beyond those in the arguments, which `check` has accepted. For example, a short
+   * SETRANGE can create a value of the maximum size. These bytes are charged as if they had been sent.
    */
   readonly growth?: (args: readonly Uint8Array[]) => number;
 }
 
-/** `Costs.work` of those that answer with a part of a value, or a view of it, and so do not walk over it. */
+/** The `work` of a command that returns a view of a value, or a small part of it, without scanning it. */
 export const NO_WORK = (): number => 0;
 
 const NO_VALUES: Costs = { values: NO_KEYS };
@@ -35,10 +35,10 @@ const ALL_VALUES: Costs = {};
 const LCS_CELL_BYTES = 4;
 const lcsCells = (left: number, right: number): number => (left + 1) * (right + 1);
 
-/** By opcode. Those that are not named look at the values of all their keys. */
+/** The costs by opcode. A command that is not listed reads the values of all its keys. */
 const TABLE: Readonly<Record<number, Costs>> = {
   1: VIEW, // GET
-  2: { values: (args) => (answersOldValue(args) ? ONE_KEY : NO_KEYS) }, // SET
+  2: { values: (args) => (hasGetOption(args) ? ONE_KEY : NO_KEYS) }, // SET
   3: NO_VALUES, // DEL
   4: NO_VALUES, // EXISTS
   5: NO_VALUES, // SETNX
@@ -52,7 +52,7 @@ const TABLE: Readonly<Record<number, Costs>> = {
   17: VIEW, // SUBSTR
   18: { growth: (args) => ((args[2] as Uint8Array).length === 0 ? 0 : Number(parseInt64(args[1] as Uint8Array))) }, // SETRANGE
   19: {
-    // LCS. Where the table would be too large nothing is done, but the values may turn out shorter.
+    // LCS. If its table would be too large, the command fails without doing any work.
     work([left = 0, right = 0]) {
       const cells = lcsCells(left, right);
       return cells * LCS_CELL_BYTES > VALUE_BYTES_MAX ? 0 : cells * LCS_CELL_WORK_BYTES;
@@ -77,11 +77,11 @@ const TABLE: Readonly<Record<number, Costs>> = {
   203: NO_VALUES, // WATCH
 };
 
-/** Whether SET has its option GET. */
-function answersOldValue(args: readonly Uint8Array[]): boolean {
+/** Returns true if SET has the option GET. */
+function hasGetOption(args: readonly Uint8Array[]): boolean {
   for (let at = 2; at < args.length; at += 1) {
     const option = args[at] as Uint8Array;
-    // Most SETs have one of EX and PX, which need no text to be told from it.
+    // The length check avoids allocating a string for the common options EX and PX.
     if (option.length === 3 && word(option) === "get") return true;
   }
   return false;
@@ -89,6 +89,6 @@ function answersOldValue(args: readonly Uint8Array[]): boolean {
 
 export const costsOf = ({ opcode }: CommandSpec): Costs => TABLE[opcode] ?? ALL_VALUES;
 
-/** `Costs.growth` of a command that is no transaction. */
+/** Returns the `growth` of a command that is not a transaction. */
 export const growthAlone = (spec: CommandSpec, args: readonly Uint8Array[]): number =>
   costsOf(spec).growth?.(args) ?? 0;

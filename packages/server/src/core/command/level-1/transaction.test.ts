@@ -21,7 +21,7 @@ import {
 } from "../index.ts";
 import { Rows, shown } from "../testing/rows.ts";
 
-/** What level 1 refuses must stay refused, and what it accepts accepted: entries of it are applied by later versions, too. */
+/** Level 1 must keep accepting and rejecting the same transactions, because later releases also apply its entries. */
 class OldRows extends Rows {
   override level = LEVEL_FIRST;
 }
@@ -38,7 +38,7 @@ function blob(lines: readonly string[]): Uint8Array {
 const exec = (rows: Rows, lines: readonly string[]): Reply | typeof NOT_RESIDENT | undefined =>
   transactions.grow.run?.(rows, slot(0), [blob(lines)]);
 
-test("replies that are too large together undo all of it", () => {
+test("replies that are too large in total abort the whole transaction", () => {
   const rows = new OldRows();
   rows.run("set", "large", new Uint8Array(VALUE_BYTES_MAX / 2));
   rows.ask("set kept 1");
@@ -78,7 +78,7 @@ test.each(["setrange k 0 x", "bitop not d k", "bitcount k", "copy k e replace", 
   },
 );
 
-test("work counts values as the commands before made them", () => {
+test("work is measured on values as earlier commands left them", () => {
   const rows = new OldRows();
   const far = `setrange k ${VALUE_BYTES_MAX - 1} x`;
   refusedAsTooCostly(rows, [far, ...Array.from({ length: 40 }, () => "bitcount k")]);
@@ -103,7 +103,7 @@ test("work: ordinary transactions of the largest size are allowed", () => {
   }
 });
 
-test("what an EXEC that reads costs is known before it runs, by what its commands look at", () => {
+test("the cost of a read-only EXEC is known in advance, from the values that it reads", () => {
   const rows = new OldRows();
   rows.run("set", "large", new Uint8Array(VALUE_BYTES_MAX));
   rows.run("set", "a", new Uint8Array(1_000));
@@ -116,7 +116,7 @@ test("what an EXEC that reads costs is known before it runs, by what its command
   expect(work("bitcount a", "bitcount gone")).toBe(undefined);
 });
 
-test("what it may add to values is limited, however few bytes ask for it", () => {
+test("the growth of values is limited, however short the commands are", () => {
   const rows = new OldRows();
   const lines = Array.from({ length: 9 }, (_, n) => `setrange k${n} 8388607 x`);
   expect(shown(exec(rows, lines) as Reply)).toMatch(/^\(error\) ERR the transaction's values may grow by more than/);

@@ -25,7 +25,7 @@ const WRITES_TOO_MUCH = err(
     "nothing was done. Write less at once.",
 );
 
-/** One command's error is its reply; the others have their effect, as in Redis. */
+/** As in Redis, a failing command contributes its error as its reply, and the other commands still take effect. */
 function runCommands(
   context: CommandContext,
   slot: Slot,
@@ -42,7 +42,7 @@ function runCommands(
   let work = 0;
   for (const { spec, args } of transaction.commands) {
     assert(spec.run !== undefined, "what is queued runs on a shard");
-    // Before each command and not all at once: those before it change the lengths.
+    // The work is measured just before each command, because earlier commands change the lengths.
     const next = workOf(context, slot, spec, args);
     if (next === undefined) return NOT_RESIDENT;
     work += next;
@@ -57,8 +57,14 @@ function runCommands(
   return { type: "array", items };
 }
 
-/** A transaction that writes, by the rules of level 1. They stay as they are, because they decide what its entries mean. */
-export function runAtFirst(context: CommandContext, slot: Slot, transaction: Transaction): Reply | typeof NOT_RESIDENT {
+/**
+ * Runs a transaction by the rules of format level 1. These rules are frozen, because they decide what its entries mean.
+ */
+export function runAtLevel1(
+  context: CommandContext,
+  slot: Slot,
+  transaction: Transaction,
+): Reply | typeof NOT_RESIDENT {
   let growth = 0;
   for (const { spec, args } of transaction.commands) growth += growthAlone(spec, args);
   if (growth > TRANSACTION_GROWTH_BYTES_MAX) return GROWS_TOO_MUCH;

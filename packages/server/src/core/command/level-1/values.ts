@@ -3,27 +3,28 @@ import { keysAt } from "../admit.ts";
 import type { CommandContext, CommandSpec, KeyPositions } from "../types.ts";
 import { costsOf } from "./costs.ts";
 
-/** Of a command that is no transaction: where the keys are whose values it looks at. */
+/** Returns the positions of the keys whose values a command reads. The command must not be a transaction. */
 export function valuePositions(spec: CommandSpec, args: readonly Uint8Array[]): KeyPositions {
   const { values } = costsOf(spec);
   return typeof values === "function" ? values(args) : (values ?? spec.keys);
 }
 
-/** The keys whose values a command looks at. */
+/** Returns the keys whose values a command or transaction reads. */
 export const valuesOf = (spec: CommandSpec, args: readonly Uint8Array[]): readonly Uint8Array[] =>
   spec.commandsIn === undefined
     ? keysAt(valuePositions(spec, args), args)
     : [...spec.commandsIn(args)].flatMap((command) => valuesOf(command.spec, command.args));
 
-/** A command that may look at any number of values: they are counted before it runs. */
+/** Returns true if the command can read any number of values, whose total size must be checked before it runs. */
 export function needsSeveralValues(spec: CommandSpec): boolean {
   const { values = spec.keys } = costsOf(spec);
   return spec.commandsIn !== undefined || (typeof values !== "function" && values.last < 0);
 }
 
 /**
- * Whether the values of these keys are more than a command may need in memory; one that is named twice counts once. By the
- * rows' heads, so the answer is the same whatever is in memory. Undefined: a head is not.
+ * Returns true if the values of these keys together exceed what one command may load. A repeated key counts once. Only
+ * metadata is used, so the result does not depend on which values are cached. Returns undefined if metadata is not in
+ * memory.
  */
 export function exceedsValues(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): boolean | undefined {
   let bytes = 0;

@@ -4,11 +4,12 @@ import { costsOf, growthAlone, NO_WORK } from "./costs.ts";
 import { valuesOf } from "./values.ts";
 
 /**
- * What running a command costs, in bytes looked at or copied: a measure of time that is the same on every replica, because
- * it comes from lengths, and they are state. What is in memory or how fast a machine is must not decide what a write does.
+ * Measures the work of a command at format level 1, in bytes scanned or copied. The measure depends only on the lengths
+ * of values, so it is the same on every replica. The outcome of a write must not depend on what is cached or on a
+ * host's speed.
  */
 
-/** Of a command over values of these lengths, those of `valuesOf` in order. `growth`: what `growthAlone` says of it. */
+/** Returns the work of a command, given the lengths of the values that `valuesOf` lists. */
 export function workWith(
   spec: CommandSpec,
   args: readonly Uint8Array[],
@@ -20,7 +21,7 @@ export function workWith(
   if (work !== undefined) return bytes + work(lengths);
   let looked = 0;
   for (const length of lengths) looked += length;
-  // A value is never changed in place: who writes makes another one.
+  // A write reads the value and then creates a new copy of it.
   return bytes + (spec.flags.includes("write") ? 2 * looked : looked);
 }
 
@@ -30,7 +31,10 @@ export function workOfArguments(args: readonly Uint8Array[]): number {
   return bytes;
 }
 
-/** Of a command that runs next, or of a transaction's commands, by the state as it is. Undefined: a head is not in memory. */
+/**
+ * Returns the work that a command of a transaction will do in the current state, or undefined if the metadata of a key
+ * is not in memory.
+ */
 export function workOf(
   context: CommandContext,
   slot: Slot,

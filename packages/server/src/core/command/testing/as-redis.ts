@@ -11,7 +11,7 @@ export function ours(rows: Rows, [name, ...args]: Command): string {
   return inRedisWords(shown(reply));
 }
 
-/** Of how many words each item is whose order Redis leaves open. */
+/** The commands whose reply order is unspecified, with the number of strings that make up one item. */
 const UNORDERED: Readonly<Record<string, number>> = {
   hgetall: 2,
   hkeys: 1,
@@ -39,7 +39,10 @@ export function inAnyOrder([name]: Command, answer: string): string {
   return items.sort().join(" ");
 }
 
-/** What cannot be compared: times, because the two clocks differ, and the numbers of radix tree nodes, which sherd does not have. */
+/**
+ * Patterns for what cannot be compared: times, because the clocks differ, and counts of radix tree nodes, which sherd
+ * does not have.
+ */
 const LEFT_OPEN: Readonly<Record<string, readonly (readonly [RegExp, string])[]>> = {
   xpending: [
     [/(["$]c\d"?) :?\d{7,} /g, "$1 long "],
@@ -53,10 +56,10 @@ const LEFT_OPEN: Readonly<Record<string, readonly (readonly [RegExp, string])[]>
   ],
 };
 
-/** Scores that Redis writes in another way than we do, with the same value: -0, with an exponent, or with 17 digits. */
+/** Matches scores that Redis formats differently although they are equal: -0, exponents, and 17 significant digits. */
 const OTHER_NOTATION = /(?<=["$,])-?(?:0|[\d.]+e[-+]\d+|[\d.]{17,})(?=["\] ]|$)/g;
 
-/** A shown answer without what may differ. */
+/** Removes from a formatted reply the parts that are allowed to differ. */
 function masked([name = ""]: Command, answer: string): string {
   if (/^b?z/.test(name)) return answer.replace(OTHER_NOTATION, (score) => String(Number(score)));
   return (LEFT_OPEN[name] ?? []).reduce((text, [what, word]) => text.replace(what, word), answer);
@@ -75,7 +78,10 @@ async function askAll<T>(commands: readonly Command[], ask: (command: Command) =
   return Promise.all(answers);
 }
 
-/** The same commands to Redis and to ours: every answer and error text. No page is left that belongs to no value. */
+/**
+ * Sends the same commands to Redis and sherd and compares every reply and error text. Also checks that no page has
+ * leaked.
+ */
 export async function compareValues(redis: RedisOracle, commands: readonly Command[]): Promise<void> {
   const rows = new Rows();
   rows.nowMs = Date.now();
@@ -89,7 +95,7 @@ export async function compareValues(redis: RedisOracle, commands: readonly Comma
   expect(rows.values.pages.size, "pages without a value").toBe(0);
 }
 
-/** The same in RESP3, where maps, sets, pairs, doubles and nulls have types of their own. */
+/** Works like `compareValues` in RESP3, where maps, sets, pairs, doubles and nulls have their own types. */
 export async function compareOnWire(redis: WireAsker, commands: readonly Command[]): Promise<void> {
   const rows = new Rows();
   rows.nowMs = Date.now();

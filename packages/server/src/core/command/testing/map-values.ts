@@ -2,10 +2,13 @@ import type { Slot } from "../../base/index.ts";
 import { type CutPage, type PageEdit, pagesBelow } from "../../tree/index.ts";
 import type { ValueRows } from "../index.ts";
 
-/** Pages of values in a map. What is cut is cleared at once, so that what is left belongs to a value. */
+/**
+ * Stores collection pages in a map. Unlinked pages are collected at once, so every remaining page must belong to a
+ * collection.
+ */
 export class MapValues implements ValueRows {
   readonly pages: Map<string, Uint8Array> = new Map();
-  /** Pages that are not in memory. */
+  /** The pages that the test treats as not in memory. */
   readonly absent: Set<string> = new Set();
   readonly seeds: readonly [number, number] = [3, 4];
   #values = 0;

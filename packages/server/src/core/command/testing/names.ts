@@ -2,7 +2,7 @@ import { databaseOf, latin1, latin1Bytes, type Slot } from "../../base/index.ts"
 import type { FoundKey, Row } from "../../store/index.ts";
 import { slotOfKey } from "../index.ts";
 
-/** Names of rows in a Map: keys, those of another database than 0 behind a character that no key has. */
+/** Returns the name of a row in a test's map. Outside database 0, a character above 0xff is prepended to the key. */
 export const nameIn = (database: number, key: string): string =>
   database === 0 ? key : String.fromCharCode(0x100 + database) + key;
 
@@ -12,7 +12,7 @@ export const databaseIn = (name: string): number => (name.charCodeAt(0) > 0xff ?
 
 export const keyIn = (name: string): string => (databaseIn(name) === 0 ? name : name.slice(1));
 
-/** All keys of the slot's database, for who has rows in a Map. */
+/** Implements `CommandContext.keysOf` for rows that are stored in a map. */
 export function keysInMap(rows: ReadonlyMap<string, Row>, slot: Slot): FoundKey[] {
   const keys: FoundKey[] = [];
   for (const [name, { expiresAtMs }] of rows) {

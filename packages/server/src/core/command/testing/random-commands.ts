@@ -1,6 +1,9 @@
 import fc from "fast-check";
 
-/** Random commands of each family, valid and not: name and arguments, every character a byte. */
+/**
+ * A command name and its arguments, with one character per byte. The generators below produce valid and invalid
+ * commands.
+ */
 export type Command = readonly string[];
 type Part = fc.Arbitrary<string | readonly string[]>;
 
@@ -19,7 +22,10 @@ const value = fc.oneof(
   integer,
 );
 
-/** Far from now on either side: the clocks of what is compared differ. Nothing between 2^53 ms, our end, and 2^63. */
+/**
+ * These times are far from the present, because the two servers' clocks differ. None lies between sherd's limit (2^53
+ * ms) and Redis' (2^63 ms).
+ */
 const span = fc.constantFrom(..."1000000|1000000000|0|-1|01|1.5||x|9223372036854775807".split("|"));
 const date = fc.constantFrom(..."1|5000000000|6000000000|0|-1||x".split("|"));
 const end = fc.oneof(
@@ -68,7 +74,7 @@ export const counters: fc.Arbitrary<Command> = fc.oneof(
   call("get", key),
 );
 
-/** The sum of eight is below 64: there Redis' 64 bits of mantissa show 17 digits behind the point without an error. */
+/** Eight of these sum to less than 64. In that range, Redis' 64-bit mantissa is exact to 17 decimal places. */
 const fraction = fc.oneof(
   fc.tuple(fc.integer({ min: -5, max: 5 }), fc.nat(99_999)).map(([whole, rest]) => `${whole}.${rest}`),
   words("0 -0 +1 .5 5. 1e-3 25E-1 3.0e0 0.2e1 -1e0 00.10 1e-20"),
@@ -85,7 +91,8 @@ export const keys: fc.Arbitrary<Command> = fc.oneof(
   call("set", key, value, end),
   call("expire", key, span, many(words("nx XX y"), 2)),
   call("pexpire", key, span, many(words("nx XX y"), 2)),
-  // Only dates are compared: of two equal spans Redis' second one ends a millisecond later, or not.
+  // GT and LT are tested only with absolute times. With two equal TTLs, Redis' second expiry may be a millisecond
+  // later.
   call("expireat", key, date, many(words("nx XX gt LT"), 2)),
   call("pexpireat", key, date, many(words("nx XX gt LT"), 2)),
   call("persist", key),
@@ -109,7 +116,7 @@ const bits = fc.oneof(
   fc.nat(9).map((length) => "\xff".repeat(length)),
   fc.nat(9).map((length) => "\0".repeat(length)),
 );
-/** What Redis before 7.2 does not look at when there is no key is always valid here. */
+/** The range is always valid, because Redis before 7.2 does not validate it for a missing key. */
 const range = fc.oneof(
   fc.constant([]),
   fc.tuple(position, position),
@@ -141,8 +148,8 @@ const fieldOffset = fc.oneof(
   words("-1 # #x x 67108864 #67108864"),
 );
 /**
- * Redis computes how far a value is from the field's bounds in 64 bits. SET of one near -2^63 overflows there, and with
- * SAT the field gets its largest value instead of its smallest: not compared.
+ * Redis computes a value's distance from the field's bounds in 64 bits. That overflows for a SET near -2^63, and SAT
+ * then stores the maximum instead of the minimum. Such values are not compared.
  */
 const aboveRedisOverflow = (text: string): boolean => !/^-\d+$/.test(text) || BigInt(text) >= -(2n ** 62n);
 

@@ -2,10 +2,10 @@ import fc from "fast-check";
 import { type Command, call, KEYS, many, sequenceOf, words } from "./random-commands.ts";
 import { others } from "./random-values.ts";
 
-/** Random commands on streams. Clocks differ, so ids are given. */
+/** Generators of stream commands. They use explicit IDs, because the two servers' clocks differ. */
 
 const key = fc.constantFrom(...KEYS);
-/** In a sequence each becomes a higher id than those before. */
+/** A placeholder that `withGrowingIds` replaces with an increasing ID. */
 const NEXT = "@";
 const field = fc.nat(5).map((n) => `f${n}`);
 const value = fc.oneof(
@@ -33,7 +33,7 @@ const trimming = fc.oneof(
   inLine(words("minid"), many(words("="), 1), id),
 );
 const addition = call("xadd", key, words(NEXT), pairs);
-/** Of one stream, so that it grows. */
+/** Several additions to the same stream, so that it grows. */
 const additions = fc
   .tuple(key, fc.array(pairs, { minLength: 20, maxLength: 40 }))
   .map(([at, entries]) => entries.map((one) => ["xadd", at, NEXT, ...one]));
@@ -123,7 +123,7 @@ const grouped: fc.Arbitrary<Command> = fc.oneof(
   others,
 );
 
-/** Gives each NEXT a higher id than the one before it. */
+/** Replaces each `NEXT` with an ID that is higher than the previous one. */
 function withGrowingIds(commands: readonly Command[]): Command[] {
   let last = 0;
   return commands.map((command) =>
@@ -140,7 +140,7 @@ const inOrder = (command: fc.Arbitrary<Command>): fc.Arbitrary<readonly Command[
     withGrowingIds(parts.flat()),
   );
 
-/** One by one, with ids of log time. */
+/** Independent commands, whose IDs are generated from log time. */
 export const anyOnStreams: fc.Arbitrary<Command> = fc
   .oneof({ weight: 1, arbitrary: plain }, { weight: 3, arbitrary: grouped })
   .map((line) => line.map((one) => (one === NEXT ? "*" : one)));
@@ -148,10 +148,10 @@ export const anyOnStreams: fc.Arbitrary<Command> = fc
 export const streams: fc.Arbitrary<readonly Command[]> = inOrder(plain);
 export const groupsOfConsumers: fc.Arbitrary<readonly Command[]> = inOrder(grouped);
 
-/** The one stream of `readingAndRemoving`, which has the one group `g`. */
+/** The stream that `readingAndRemoving` uses. It has a single group, `g`. */
 export const LAGGING_KEY = KEYS[0];
 const lagging = words(LAGGING_KEY);
-/** Most of these are the id of an entry. */
+/** Most of these IDs belong to an existing entry. */
 const nearId = fc.tuple(fc.nat(5), fc.nat(2)).map(([ms, at]) => `${ms}-${at}`);
 const nearTrimming = fc.oneof(inLine(words("maxlen"), words("0 1 2 4")), inLine(words("minid"), nearId));
 const readOrRemove: fc.Arbitrary<Command> = fc.oneof(
@@ -172,7 +172,7 @@ const readOrRemove: fc.Arbitrary<Command> = fc.oneof(
   call("xtrim", lagging, nearTrimming),
   call("xgroup", words("setid"), lagging, words("g"), fc.oneof(nearId, words("0 $"))),
 );
-/** These make the counters say what the client claims, true or not. */
+/** These commands set the stream's counters to whatever the client claims, even if it is wrong. */
 const setCounters: fc.Arbitrary<Command> = fc.oneof(
   call("xgroup", words("setid"), lagging, words("g"), nearId, words("entriesread"), words("-1 0 3 50")),
   call(

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import type { Command } from "./random-commands.ts";
 import { call, KEYS, many, words } from "./random-commands.ts";
 
-/** Random commands on hashes, lists, sets, sorted sets and streams: small values, and such that take several pages. */
+/** Generators of commands on collections, both small ones and ones that span several pages. */
 
 const key = fc.constantFrom(...KEYS);
 const few = fc.nat(9).map((n) => `m${n}`);
@@ -10,19 +10,19 @@ const lots = fc.nat(600).map((n) => `member-${n}`);
 const long = fc.nat(5).map((n) => `${"long".repeat(100)}${n}`);
 export const member = fc.oneof({ weight: 4, arbitrary: few }, { weight: 4, arbitrary: lots }, long);
 const whole = fc.oneof(fc.integer({ min: -9, max: 9 }).map(String), fc.constantFrom(..."1.0|x||01".split("|")));
-/** For a field that HINCRBYFLOAT leaves alone: near 2^63 Redis rounds a fraction away, and our sum is exact. */
+/** For a field that HINCRBYFLOAT never touches. Near 2^63, Redis rounds a fraction away while sherd's sum is exact. */
 const extreme = words("9223372036854775807 -9223372036854775808 9223372036854775808 1 -1");
 const value = fc.oneof(
   { weight: 3, arbitrary: fc.nat(99).map((n) => `${"v".repeat(n)}${n}`) },
   { weight: 3, arbitrary: fc.integer({ min: -9, max: 9 }).map(String) },
   long,
 );
-/** Exact in every notation. */
+/** Quarters are exact in both binary and decimal notation. */
 const quarter = fc.integer({ min: -40, max: 40 }).map((n) => String(n / 4));
 const scan = (name: string): fc.Arbitrary<Command> =>
   call(name, key, fc.constant(["0", "count", "100000"]), many(fc.tuple(words("match"), words("* m? *1* *[2-4] x")), 1));
 
-/** One that fills pages. */
+/** Generates a command with enough elements to fill pages. */
 const bulk = (name: string, one: fc.Arbitrary<readonly string[]>): fc.Arbitrary<Command> =>
   fc.tuple(key, fc.array(one, { minLength: 30, maxLength: 80 })).map(([at, given]) => [name, at, ...given.flat()]);
 
@@ -177,7 +177,7 @@ export const sortedSets: fc.Arbitrary<Command> = fc.oneof(
   plus(keyCount("zunionstore", 2), many(fc.tuple(words("aggregate"), words("sum min MAX")), 1)),
   plus(keyCount("zinterstore", 2), many(fc.tuple(words("aggregate"), words("sum min max")), 1)),
   keyCount("zdiffstore", 2),
-  // A wrong type and a wrong option at once: Redis tells of the one, and we of the other.
+  // With both a wrong type and a wrong option, Redis and sherd report different errors.
   plus(keyCount("zintercard"), many(fc.tuple(words("limit"), words("0 2")), 1)),
   call("zunionstore", words("{k}d"), words("1"), key, words("weights"), finite),
   call("zinterstore", words("{k}d"), words("2"), key, key, words("weights"), finite, finite),
@@ -211,12 +211,15 @@ function withLexRanges(scoreOf: (member: string) => number): fc.Arbitrary<Comman
 
 export const sortedNames: fc.Arbitrary<Command> = withLexRanges(() => 0);
 
-/** Scores differ, but never against the members' order. Only then does Redis' result not depend on its encoding and on chance. */
+/**
+ * Scores differ, but never contradict the members' order. Otherwise Redis' result depends on its encoding and on
+ * chance.
+ */
 export const sortedNamesWithScores: fc.Arbitrary<Command> = withLexRanges(
   (name) => ["m0", "m5", "member-2", "member-30", "member-31", "member-5"].filter((step) => name >= step).length,
 );
 
-/** What Redis 7.0 does not have, or does differently: WITHSCORE, and the shortest text for a score. */
+/** What Redis 7.0 lacks or does differently: WITHSCORE, and the shortest representation of a score. */
 export const sortedSetsSince72: fc.Arbitrary<Command> = fc.oneof(
   call("zrank", key, member, words("withscore x")),
   call("zrevrank", key, member, words("WITHSCORE")),
@@ -227,7 +230,7 @@ export const sortedSetsSince72: fc.Arbitrary<Command> = fc.oneof(
   { weight: 6, arbitrary: sortedSets.filter((command) => !command.join(" ").includes("limit -1")) },
 );
 
-/** Long ago, or so late that no test comes to it. */
+/** These times are long past, or so far ahead that no test reaches them. */
 const dates = ["1", "0", "5000000000", "5000000001", "-1", "x", "9223372036854775807"] as const;
 const date = fc.oneof({ weight: 3, arbitrary: fc.constantFrom(dates[2], dates[3]) }, fc.constantFrom(...dates));
 const dateMs = date.map((text) => (text.startsWith("5") ? `${text}000` : text.slice(0, 2)));
@@ -253,7 +256,7 @@ const end = (...more: string[]): fc.Arbitrary<readonly string[]> =>
     fc.constantFrom(["exat", "1", "pxat", "1"], ["exat", "1", "exat", "5000000000"], ["keepttl", "exat", "1"]),
   );
 
-/** Of Valkey 9. */
+/** Commands on field TTLs, which are compared with Valkey 9. */
 export const hashesWithEnds: fc.Arbitrary<Command> = fc.oneof(
   { weight: 3, arbitrary: call("hexpireat", key, date, conditions, someFields) },
   { weight: 3, arbitrary: call("hpexpireat", key, dateMs, conditions, someFields) },

@@ -6,13 +6,15 @@ import { join } from "node:path";
 import { encodeCommand, RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import { latin1, latin1Bytes, VALUE_BYTES_MAX } from "../../base/index.ts";
 
-/** Redis 7 on this machine, or undefined. */
+/** Returns the version of the installed Redis 7, or undefined if there is none. */
 export function redisVersion(): string | undefined {
   const { error, stdout } = spawnSync("redis-server", ["--version"], { encoding: "utf8" });
   return error === undefined ? /v=(7\.[\d.]+)/.exec(stdout)?.[1] : undefined;
 }
 
-/** Valkey 9 on this machine, which has commands that Redis 7 has not, or undefined. */
+/**
+ * Returns the version of the installed Valkey 9, which has commands that Redis 7 lacks, or undefined if there is none.
+ */
 export function valkeyVersion(): string | undefined {
   const { error, stdout } = spawnSync("valkey-server", ["--version"], { encoding: "utf8" });
   return error === undefined ? /v=(9\.[\d.]+)/.exec(stdout)?.[1] : undefined;
@@ -52,7 +54,7 @@ export class Asker {
     });
   }
 
-  /** The answer as `shown` writes ours. Every character of a word is a byte. */
+  /** Sends a command and formats the reply as `shown` does. Each character of an argument is one byte. */
   async ask(words: readonly string[]): Promise<string> {
     return shownValue(await this.value(words.map(latin1Bytes)));
   }
@@ -62,10 +64,10 @@ export class Asker {
   }
 }
 
-/** A Redis of our own on a unix socket, without persistence, and with our limit of a value. */
+/** A private Redis server on a Unix socket, without persistence and with sherd's limit on the size of a value. */
 export class RedisOracle {
   readonly asker: Asker;
-  /** Of its socket. */
+  /** The path of the socket. */
   readonly path: string;
   readonly #folder: string;
   readonly #process: ChildProcess;
@@ -108,7 +110,7 @@ export class RedisOracle {
   }
 }
 
-/** An answer of ours with Redis' name of its setting, where we name the number of bytes. */
+/** Rewrites an error in which sherd names a number of bytes into Redis' wording, which names its setting. */
 export const inRedisWords = (answer: string): string =>
   answer.replace(/(exceeds (?:maximum allowed size \()?)8388608 bytes(?:;.*)?/, "$1proto-max-bulk-len");
 

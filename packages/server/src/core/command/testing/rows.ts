@@ -28,7 +28,7 @@ import {
 import { MapValues } from "./map-values.ts";
 import { keysInMap, nameOf } from "./names.ts";
 
-/** Rows in a map, with log time that a test moves; what is named in `absent` is not in memory. */
+/** A `CommandContext` over a map, whose log time the test controls. Keys in `absent` are treated as not in memory. */
 export class Rows implements CommandContext {
   nowMs = 0;
   version = 7;
@@ -40,11 +40,11 @@ export class Rows implements CommandContext {
   readonly rows: Map<string, Row> = new Map();
   readonly absent: Set<string> = new Set();
   readonly uses: Map<string, number> = new Map();
-  /** What the running command's spec says of the values that it looks at: a row of another key may be a head. */
+  /** The keys whose values the running command declares that it reads. For other keys it may read only the metadata. */
   #values: ReadonlySet<string> | undefined;
 
   get(at: Slot, key: Uint8Array): Row | null | undefined {
-    // What is no string is a short row and pages, which no spec tells of.
+    // Cost estimates cover only strings. A collection is a short row plus pages.
     if (this.#values?.has(latin1(key)) === false && this.head(at, key)?.kind === RowKind.string)
       throw new Error(`the command's spec does not say that it looks at the value of ${latin1(key)}`);
     return this.head(at, key);
@@ -126,7 +126,7 @@ export class Rows implements CommandContext {
     return true;
   }
 
-  /** As a node does: admitted first, then run. All keys count as of one slot. */
+  /** Validates and runs a command as a node does, except that all keys count as being in one slot. */
   run(name: string, ...args: readonly (string | Uint8Array)[]): Reply | typeof NOT_RESIDENT {
     const bytes = args.map((arg) => (typeof arg === "string" ? latin1Bytes(arg) : arg));
     const spec = shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, bytes);
@@ -144,7 +144,7 @@ export class Rows implements CommandContext {
     return reply;
   }
 
-  /** The answer as redis-cli would show it, in one line. */
+  /** Runs a command and formats its reply on one line, in the style of redis-cli. */
   ask(line: string): string {
     const [name, ...args] = line.split(" ");
     const reply = this.run(name as string, ...args);

@@ -5,10 +5,10 @@ import { ReplyWriter } from "../../resp/index.ts";
 import type { Reply } from "../index.ts";
 import type { Command } from "./random-commands.ts";
 
-/** A reply as it is on the wire, with the type that RESP3 gives each part: its first byte. */
+/** A parsed RESP3 reply. The type of each part is its first byte on the wire. */
 export interface WireReply {
   readonly type: string;
-  /** Of parts that have none below them. */
+  /** The content of a part without children. */
   readonly text: string;
   readonly items: readonly WireReply[];
 }
@@ -16,7 +16,7 @@ export interface WireReply {
 const HAS_BYTES = "$=!";
 const HAS_ITEMS = "*~>";
 
-/** The reply that begins at this character, and where it ends; undefined: it is not whole. */
+/** Parses the reply that starts at `from`, and returns it with its end. Returns undefined if it is incomplete. */
 function readReply(wire: string, from: number): { readonly reply: WireReply; readonly end: number } | undefined {
   const line = wire.indexOf("\r\n", from);
   if (line < 0) return undefined;
@@ -41,7 +41,7 @@ function readReply(wire: string, from: number): { readonly reply: WireReply; rea
   return { reply: { type, text: "", items }, end };
 }
 
-/** Ours, as a connection with RESP3 gets it. */
+/** Converts a reply of sherd to what a RESP3 connection would receive. */
 export function onWire(reply: Reply): WireReply {
   const writer = new ReplyWriter();
   writer.resp = 3;
@@ -94,7 +94,7 @@ export class WireAsker {
   }
 }
 
-/** Of how many parts each item is whose order Redis leaves open. */
+/** The commands whose reply order is unspecified, with the number of parts that make up one item. */
 const UNORDERED: Readonly<Record<string, number>> = {
   hgetall: 2,
   hkeys: 1,
@@ -112,7 +112,7 @@ const UNORDERED: Readonly<Record<string, number>> = {
   zscan: 2,
 };
 
-/** A reply for people, the same whatever the order of what has none. */
+/** Formats a reply readably, and sorts the items whose order is unspecified. */
 export function shownInOrder([name = ""]: Command, reply: WireReply): string {
   const size = UNORDERED[name];
   if (size === undefined || reply.items.length === 0) return shownWire(reply);
