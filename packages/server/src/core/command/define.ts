@@ -130,6 +130,3 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     isOnMembers: fields.isOnMembers,
   } satisfies Record<keyof CommandSpec, unknown> as CommandSpec;
 }
-
-/** The former name of `createSpec`, which only the state machine's internal commands still use. */
-export const alike: typeof createSpec = createSpec;

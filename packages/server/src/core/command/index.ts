@@ -29,7 +29,7 @@ export { type Answer, type Answers, Later } from "./answer.ts";
 export { readsValues, valueKeysOf } from "./costs.ts";
 export { databaseNamed } from "./databases.ts";
 export { NUMBER_BYTES_MAX } from "./decimal.ts";
-export { alike, defineInternalCommand, type FixedLevel } from "./define.ts";
+export { defineInternalCommand, type FixedLevel } from "./define.ts";
 export { categoriesOf, commandDocs, commandEntry, keysAndFlags } from "./describe.ts";
 export {
   crossShard,
@@ -54,8 +54,7 @@ export { restrictedScript, scripts } from "./eval.ts";
 export { FAMILIES, type Family, type FamilyName } from "./families.ts";
 export { INT64_TEXT_BYTES_MAX, parseInt64 } from "./integer-text.ts";
 export { levelOf } from "./level.ts";
-export { exceedsValues, needsSeveralValues, valuePositions, valuesOf } from "./level-1/values.ts";
-export { workOf } from "./level-1/work.ts";
+export * as level1 from "./level-1/index.ts";
 export { monitorLine, ScriptCalls, scriptCallsOf, withScriptCalls } from "./monitor-lines.ts";
 export { movedReply } from "./moved-reply.ts";
 export { Overlay } from "./overlay.ts";

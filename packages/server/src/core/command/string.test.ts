@@ -12,7 +12,7 @@ function rowsAt(nowMs: number): Rows {
   return rows;
 }
 
-/** The rows as a command finds them in Redis' own words: name, answer. */
+/** Runs each command line in order and checks its reply. */
 function expectAll(rows: Rows, table: readonly (readonly [string, string])[]): void {
   for (const [line, answer] of table) expect(rows.ask(line), line).toBe(answer);
 }

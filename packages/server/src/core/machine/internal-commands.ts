@@ -1,20 +1,16 @@
-import { ByteWriter, DATABASES, LEVEL_FIRST, type Level } from "../base/index.ts";
-import { alike, type CommandSpec } from "../command/index.ts";
+import { ByteWriter, DATABASES } from "../base/index.ts";
+import { type CommandSpec, defineInternalCommand, type FixedLevel, NO_KEYS, ONE_KEY } from "../command/index.ts";
 import { isSessionNumbers } from "./client-sessions.ts";
 import { FIRST_INTERNAL_OPCODE, Opcode, ShardOpcode, type ShardOperation } from "./opcodes.ts";
 
-function internal(name: string, opcode: number, keys: 0 | 1 = 0, level: Level = LEVEL_FIRST): CommandSpec {
-  const positions = { first: keys, last: keys, step: keys };
-  return alike({
+function internal(name: string, opcode: number, keys: 0 | 1 = 0, level: FixedLevel = 1): CommandSpec {
+  return defineInternalCommand({
     name,
     opcode,
+    level,
     arity: -1,
     flags: ["write"],
-    level,
-    keys: positions,
-    since: "",
-    family: "internal",
-    summary: "",
+    keys: keys === 1 ? ONE_KEY : NO_KEYS,
   });
 }
 
@@ -27,7 +23,14 @@ export const REFUSE: CommandSpec = internal("refuse", Opcode.refuse);
 export const ANNOUNCE: CommandSpec = internal("announce", Opcode.announce);
 export const USERS: CommandSpec = internal("users", Opcode.users);
 export const MEMBERS: CommandSpec = internal("members", Opcode.members, 0, 2);
-export const MAP_VERSION: CommandSpec = alike({ ...internal("map.version", Opcode.mapVersion), flags: ["readonly"] });
+export const MAP_VERSION: CommandSpec = defineInternalCommand({
+  name: "map.version",
+  opcode: Opcode.mapVersion,
+  level: 1,
+  arity: -1,
+  flags: ["readonly"],
+  keys: NO_KEYS,
+});
 export const TIME: CommandSpec = internal("time.entry", Opcode.time);
 export const EXPIRE_KEY: CommandSpec = internal("key.end", Opcode.expireKey, 1);
 export const EXPIRE_FIELDS: CommandSpec = internal("members.end", Opcode.expireFields, 1, 2);

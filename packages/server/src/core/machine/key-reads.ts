@@ -1,5 +1,15 @@
 import { ByteReader, ByteWriter, KEY_PAGE_KEYS_MAX, PATTERN_BYTES_MAX, SLOT_COUNT, type Slot } from "../base/index.ts";
-import { alike, array, type Blocking, bulk, type CommandSpec, integer, type Reply, slotFor } from "../command/index.ts";
+import {
+  array,
+  type Blocking,
+  bulk,
+  type CommandSpec,
+  defineInternalCommand,
+  integer,
+  NO_KEYS,
+  type Reply,
+  slotFor,
+} from "../command/index.ts";
 import { RowKind } from "../store/index.ts";
 import { Opcode } from "./opcodes.ts";
 
@@ -8,8 +18,7 @@ import { Opcode } from "./opcodes.ts";
  * GETKEYSINSLOT and the blocking commands send them, and `replica/key-reads.ts` answers them.
  */
 function read(name: string, opcode: number): CommandSpec {
-  const keys = { first: 0, last: 0, step: 0 };
-  return alike({ name, opcode, arity: -1, flags: ["readonly"], keys, since: "", family: "internal", summary: "" });
+  return defineInternalCommand({ name, opcode, level: 1, arity: -1, flags: ["readonly"], keys: NO_KEYS });
 }
 
 /** Returns a page of keys from a range of slots that begins at the request's slot. */

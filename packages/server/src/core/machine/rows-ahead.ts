@@ -1,5 +1,5 @@
 import { APPLY_AHEAD_ROWS_MAX, type Slot } from "../base/index.ts";
-import { type CommandSpec, keysOf, slotFor, valuePositions } from "../command/index.ts";
+import { type CommandSpec, keysOf, readsValues, slotFor } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
 import { type RowNeed, type Space, WARMED_KEYS_MAX } from "../store/index.ts";
 import type { Databases } from "./databases.ts";
@@ -93,7 +93,7 @@ export class RowsAhead implements FirstArguments {
     const isOperation = operationTraits(opcode)?.hasKey === true;
     const keys = isOperation ? args.slice(0, 1) : spec === undefined ? [] : keysOf(spec, args);
     // A command that reads no value only overwrites or deletes, and for that the key index is enough.
-    const blind = spec !== undefined && spec.keysIn === undefined && valuePositions(spec, args).first === 0;
+    const blind = spec !== undefined && spec.keysIn === undefined && !readsValues(spec, args);
     for (const key of keys) {
       // The slot of an expiry operation already has the store's number of the database.
       const slot = isOperation ? given : slotFor(this.#databases.placeOf(given), key);

@@ -22,11 +22,10 @@ import {
   type CommandSpec,
   commandByName,
   commandByOpcode,
+  level1,
   type Reply,
   TransactionEncoder,
   transactions,
-  valuesOf,
-  workOf,
 } from "../command/index.ts";
 import { Overlay } from "../command/overlay.ts";
 import { initialSystemRows, ShardMachine } from "../machine/index.ts";
@@ -128,7 +127,7 @@ function workDone(context: CommandContext, at: Slot, commands: Iterable<CommandI
   const overlay = new Overlay(context);
   let work = 0;
   for (const { spec, args } of commands) {
-    const next = workOf(overlay, at, spec, args) as number;
+    const next = level1.workOf(overlay, at, spec, args) as number;
     if (work + next > TRANSACTION_WORK_MAX) break;
     work += next;
     spec.run?.(overlay, at, args);
@@ -186,8 +185,8 @@ class Leader {
         // All rows of the entry are in memory, and nothing of it is done.
         if (this.machine.applied.done === 0) this.cost.held = this.#held(this.#applying as Batch);
         if (known.commandsIn === undefined) {
-          for (const key of valuesOf(known, args)) this.cost.looked += context.lengthOf(at, key) as number;
-          this.cost.plainWork += workOf(context, at, known, args) as number;
+          for (const key of level1.valuesOf(known, args)) this.cost.looked += context.lengthOf(at, key) as number;
+          this.cost.plainWork += level1.workOf(context, at, known, args) as number;
           this.cost.argumentWork += args.length * WORK_PER_ARGUMENT_BYTES;
         } else this.cost.work += workDone(context, at, known.commandsIn(args));
         return run(new Counting(context, this.cost), at, args);
@@ -244,7 +243,7 @@ class Leader {
 
   #held({ requests }: Batch): number {
     const keys = new Set(
-      requests.flatMap(({ spec, args, slot: at }) => valuesOf(spec, args).map((key) => `${at} ${latin1(key)}`)),
+      requests.flatMap(({ spec, args, slot: at }) => level1.valuesOf(spec, args).map((key) => `${at} ${latin1(key)}`)),
     );
     let bytes = 0;
     for (const name of keys) {
@@ -272,7 +271,7 @@ class Leader {
     const applied = this.apply();
     if (applied === undefined) return undefined;
     const { batch, cost } = applied;
-    const weighed = batch.requests.filter(({ spec, args }) => valuesOf(spec, args).length > 0).length;
+    const weighed = batch.requests.filter(({ spec, args }) => level1.valuesOf(spec, args).length > 0).length;
     if (weighed > 1) expect(batch.weight).toBeLessThanOrEqual(this.weightMax);
     expect(cost.held).toBeLessThanOrEqual(batch.weight);
     expect(cost.looked).toBeLessThanOrEqual(batch.weight);

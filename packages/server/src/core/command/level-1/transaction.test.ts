@@ -1,6 +1,5 @@
 import { expect, test } from "vitest";
 import {
-  LCS_CELL_WORK_BYTES,
   LEVEL_FIRST,
   latin1Bytes,
   slot,
@@ -8,7 +7,6 @@ import {
   TRANSACTION_WORK_MAX,
   VALUE_BYTES_MAX,
 } from "../../base/index.ts";
-import { GATE_LIMITS } from "../../gate/index.ts";
 import { COMMAND_ARGS_MAX } from "../../resp/request-parser.ts";
 import {
   type CommandSpec,
@@ -17,7 +15,6 @@ import {
   type Reply,
   TransactionEncoder,
   transactions,
-  workOf,
 } from "../index.ts";
 import { Rows, shown } from "../testing/rows.ts";
 
@@ -101,19 +98,6 @@ test("work: ordinary transactions of the largest size are allowed", () => {
   for (const lines of [[`mset ${keys(0)}`, `mset ${keys(10_000)}`], sets]) {
     expect((exec(new OldRows(), lines) as Reply).type).toBe("array");
   }
-});
-
-test("the cost of a read-only EXEC is known in advance, from the values that it reads", () => {
-  const rows = new OldRows();
-  rows.run("set", "large", new Uint8Array(VALUE_BYTES_MAX));
-  rows.run("set", "a", new Uint8Array(1_000));
-  const work = (...lines: string[]): number | undefined => workOf(rows, slot(0), transactions.read, [blob(lines)]);
-  expect(work("get large", "getrange large 0 5", "mget a b")).toBeLessThan(GATE_LIMITS.freeReadBytes);
-  expect(work("bitcount large", "bitcount large")).toBeGreaterThan(2 * VALUE_BYTES_MAX);
-  expect(work("lcs a a")).toBeGreaterThan(1_000 * 1_000 * LCS_CELL_WORK_BYTES);
-  expect(work(...Array.from({ length: 100 }, () => "bitcount large"))).toBe(TRANSACTION_WORK_MAX);
-  rows.absent.add("gone");
-  expect(work("bitcount a", "bitcount gone")).toBe(undefined);
 });
 
 test("the growth of values is limited, however short the commands are", () => {

@@ -1,5 +1,5 @@
-import { type Slot, TRANSACTION_WORK_MAX, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
-import type { CommandContext, CommandIn, CommandSpec } from "../types.ts";
+import { type Slot, WORK_PER_ARGUMENT_BYTES } from "../../base/index.ts";
+import type { CommandContext, CommandSpec } from "../types.ts";
 import { costsOf, growthAlone, NO_WORK } from "./costs.ts";
 import { valuesOf } from "./values.ts";
 
@@ -10,13 +10,8 @@ import { valuesOf } from "./values.ts";
  */
 
 /** Returns the work of a command, given the lengths of the values that `valuesOf` lists. */
-export function workWith(
-  spec: CommandSpec,
-  args: readonly Uint8Array[],
-  lengths: readonly number[],
-  growth: number = growthAlone(spec, args),
-): number {
-  const bytes = workOfArguments(args) + growth;
+function workWith(spec: CommandSpec, args: readonly Uint8Array[], lengths: readonly number[]): number {
+  const bytes = workOfArguments(args) + growthAlone(spec, args);
   const { work } = costsOf(spec);
   if (work !== undefined) return bytes + work(lengths);
   let looked = 0;
@@ -25,7 +20,7 @@ export function workWith(
   return bytes + (spec.flags.includes("write") ? 2 * looked : looked);
 }
 
-export function workOfArguments(args: readonly Uint8Array[]): number {
+function workOfArguments(args: readonly Uint8Array[]): number {
   let bytes = args.length * WORK_PER_ARGUMENT_BYTES;
   for (const arg of args) bytes += arg.length;
   return bytes;
@@ -41,7 +36,6 @@ export function workOf(
   spec: CommandSpec,
   args: readonly Uint8Array[],
 ): number | undefined {
-  if (spec.commandsIn !== undefined) return workOfTransaction(context, slot, spec.commandsIn(args));
   const lengths: number[] = [];
   if (costsOf(spec).work !== NO_WORK) {
     for (const key of valuesOf(spec, args)) {
@@ -51,16 +45,4 @@ export function workOf(
     }
   }
   return workWith(spec, args, lengths);
-}
-
-function workOfTransaction(context: CommandContext, slot: Slot, commands: Iterable<CommandIn>): number | undefined {
-  let work = 0;
-  for (const { spec, args } of commands) {
-    const next = workOf(context, slot, spec, args);
-    if (next === undefined) return undefined;
-    work += next;
-    // It ends there.
-    if (work > TRANSACTION_WORK_MAX) return TRANSACTION_WORK_MAX;
-  }
-  return work;
 }

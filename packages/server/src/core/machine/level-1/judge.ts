@@ -1,13 +1,5 @@
 import type { Slot } from "../../base/index.ts";
-import {
-  type CommandSpec,
-  exceedsValues,
-  keysOf,
-  lastKey,
-  needsSeveralValues,
-  valuePositions,
-  valuesOf,
-} from "../../command/index.ts";
+import { type CommandSpec, keysOf, lastKey, level1 } from "../../command/index.ts";
 import { EntryDecoder } from "../entry.ts";
 import { operationTraits } from "../internal-commands.ts";
 import { decodeLevel } from "../level-state.ts";
@@ -57,10 +49,10 @@ export class FirstLevelJudge {
  * too many values. Returns false if this command does.
  */
 function lookForRows(context: RowContext, spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): boolean {
-  if (needsSeveralValues(spec)) return lookForSeveral(context, spec, slot, args);
+  if (level1.needsSeveralValues(spec)) return lookForSeveral(context, spec, slot, args);
   const { keys } = spec;
   if (keys.first === 0) return true;
-  const values = valuePositions(spec, args);
+  const values = level1.valuePositions(spec, args);
   const lastValue = values.first === 0 ? -1 : lastKey(values, args.length);
   for (let at = keys.first - 1, last = lastKey(keys, args.length); at <= last; at += keys.step) {
     const key = args[at] as Uint8Array;
@@ -74,8 +66,8 @@ function lookForSeveral(context: RowContext, spec: CommandSpec, slot: Slot, args
   let known = true;
   for (const key of keysOf(spec, args)) if (context.head(slot, key) === undefined) known = false;
   if (!known) return true;
-  const values = valuesOf(spec, args);
-  if (exceedsValues(context, slot, values) === true) return false;
+  const values = level1.valuesOf(spec, args);
+  if (level1.exceedsValues(context, slot, values) === true) return false;
   for (const key of values) context.get(slot, key);
   return true;
 }
