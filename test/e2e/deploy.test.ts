@@ -134,7 +134,7 @@ test("the machine daemon of its unit is there for whoever has a node's certifica
   onTestFinished(async () => {
     await daemon.signal("SIGKILL");
   });
-  await eventually("the daemon", 60_000, () => daemon.output.includes("Listens on") || undefined);
+  await eventually("the daemon", 60_000, () => daemon.output.includes("Listening on") || undefined);
   const ask = ["machine", "list", "--json", "--machines", `127.0.0.1:${port}`, "--ca", ca];
   const listed = await sherd(...ask, "--cert", cert, "--key", key);
   expect(listed.code).toBe(0);

@@ -55,7 +55,7 @@ class OldDirectory {
 
   async finishUpgrade(): Promise<void> {
     const finished = await sherd("cluster", "upgrade", "--finish", "--http-port", `${this.#httpPort}`);
-    expect(finished).toMatchObject({ code: 0, output: expect.stringMatching(/Level 3 is in force/) });
+    expect(finished).toMatchObject({ code: 0, output: expect.stringMatching(/Format level 3 is enabled/) });
   }
 
   check(): Promise<{ code: number | null; output: string }> {

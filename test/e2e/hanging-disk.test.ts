@@ -43,5 +43,5 @@ test("a second signal ends it at once, also when its disk hangs", async () => {
   const signals = setInterval(() => void process.signal("SIGTERM"), 100);
   expect(await process.ended).toEqual({ code: null, signal: "SIGKILL" });
   clearInterval(signals);
-  expect(process.output).toContain("ended at once by a second SIGTERM");
+  expect(process.output).toContain("stopped immediately by a second SIGTERM");
 });

@@ -36,7 +36,7 @@ test("a node is drained and removed: wait --ready waits for the moves, and nothi
   await ask("wait", "--ready");
   expect(await ask("status")).not.toContain("node-4");
   await expect.poll(() => launcher.output).toContain("node-4 was removed from the cluster and stays stopped");
-  expect(launcher.output).not.toMatch(/error|put right/);
+  expect(launcher.output).not.toMatch(/error|will not be restarted/);
 });
 
 test("without a quorum, each command says so and none blames the version or the data", async () => {
@@ -62,7 +62,7 @@ test("without a quorum, each command says so and none blames the version or the 
   const noQuorum = /^Nothing was changed: the cluster map has no quorum.*\(node-2, node-3\)\.\n$/;
   expect(replace).toEqual({ code: 1, output: expect.stringMatching(noQuorum) });
   expect(token).toEqual({ code: 1, output: expect.stringMatching(noQuorum) });
-  expect(upgrade).toEqual({ code: 0, output: expect.stringContaining("is in force") });
+  expect(upgrade).toEqual({ code: 0, output: expect.stringContaining("is enabled") });
   expect(status).toEqual({ code: 1, output: expect.not.stringContaining("upgrade") });
   expect(check).toEqual({ code: 1, output: expect.stringContaining("found the store unavailable") });
 });

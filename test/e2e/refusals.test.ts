@@ -66,7 +66,7 @@ test("a data directory of another cluster, of another node or of another format 
   const identity = readFileSync(identityPath, "utf8");
   writeFileSync(identityPath, identity.replace(/"format": \d+/, '"format": 99'));
   const otherFormat = await refusalOf(cluster.begin("node-1"));
-  expect(otherFormat).toMatch(/SHERD_DATA_FORMAT: .*identity\.json says format 99; this version reads formats/);
+  expect(otherFormat).toMatch(/SHERD_DATA_FORMAT: .*identity\.json has format 99; this version reads formats/);
   writeFileSync(identityPath, identity);
 
   await cluster.startAll();
@@ -107,7 +107,7 @@ test("files of another user are refused by the names of both users", (context) =
   );
   chmodSync(join(parent, "a"), 0o555);
   expect(start("a", join(parent, "a")).stderr).toMatch(
-    /^a: SHERD_DATA_OWNER: \S+\/a\/a cannot be made: \S+\/a belongs to \S+ \(mode 0555\)/,
+    /^a: SHERD_DATA_OWNER: \S+\/a\/a cannot be created: \S+\/a belongs to \S+ \(mode 0555\)/,
   );
 });
 

@@ -53,5 +53,5 @@ test("one node alone keeps what it acknowledged", async () => {
   // Nobody is there to take over, so nothing is waited for.
   expect(await cluster.terminate("node-1")).toEqual({ code: 0, signal: null });
   expect(cluster.log("node-1")).toContain("node-1 has stopped");
-  expect(cluster.log("node-1")).not.toContain("not all handed over");
+  expect(cluster.log("node-1")).not.toContain("leadership transfer did not finish");
 });

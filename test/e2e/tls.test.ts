@@ -182,7 +182,7 @@ test("a node that strangers could reach refuses to start, and says what to do; s
   );
   const { cert, key } = await authority.issue("alone");
   expect(await refused("--listen", "0.0.0.0", "--tls-cert", cert, "--tls-key", key)).toMatch(
-    /SHERD_INSECURE: .*the port for nodes has no TLS/,
+    /SHERD_INSECURE: .*the peer port has no TLS/,
   );
   const expired = await authority.issue("expired", { notAfterMs: Date.now() - 1_000 });
   expect(await refused(...flagsOf(expired))).toMatch(

@@ -52,5 +52,5 @@ test("a cluster file that says that the cluster has begun founds nothing", async
   const begun = cluster.names.map((name) => cluster.begin(name));
   // Another start may find the cluster.
   expect((await Promise.all(begun.map(({ ended }) => ended))).map(({ code }) => code)).toEqual([1, 1, 1]);
-  expect(cluster.output("node-1")).toMatch(/SHERD_UNREACHABLE: .*could let node-1 in/);
+  expect(cluster.output("node-1")).toMatch(/SHERD_UNREACHABLE: .*could admit node-1/);
 }, 300_000);

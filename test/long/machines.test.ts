@@ -53,7 +53,7 @@ class Machines {
     await eventually(
       `the daemon of ${this.#hosts[at]}`,
       60_000,
-      () => daemon.output.includes("Listens on") || undefined,
+      () => daemon.output.includes("Listening on") || undefined,
     );
   }
 
@@ -111,7 +111,7 @@ async function loaded(
   const shape = ["--shards", `${SHARDS.length}`, "--replicas", "3", "--storage-loc", "demo"];
   const create = async (): Promise<void> => {
     const made = await sherd("cluster", "create", "--machines", machines.addresses(3), ...shape, ...flags);
-    expect(made).toMatchObject({ code: 0, output: expect.stringContaining("Any one machine may fail.") });
+    expect(made).toMatchObject({ code: 0, output: expect.stringContaining("tolerates the failure of any one host.") });
   };
   await create();
   const file = (await machines.reports())[0]?.clusters[0]?.file;
@@ -169,7 +169,7 @@ test("a fourth machine joins, one that is lost for ever is replaced, and one goe
   const [first] = file.nodes as [ClusterFileNode];
   const known = ["--host", first.host, "--http-port", `${first.httpPort}`];
   const grown = await sherd("cluster", "grow", "--machines", machines.addresses(), "--storage-loc", "demo");
-  expect(grown).toEqual({ code: 0, output: "Added, and ready: demo/node-4\n" });
+  expect(grown).toEqual({ code: 0, output: "Added and ready: demo/node-4\n" });
 
   await machines.lose(1);
   await machines.startDaemon(1);

@@ -163,7 +163,9 @@ test(
       return first.map((name) => cluster.begin(name, "--cluster", old));
     };
     await end(beginAnew(), 1);
-    expect(cluster.output(first[0] as string)).toMatch(/SHERD_UNREACHABLE: .*founds no cluster: .*had other members/);
+    expect(cluster.output(first[0] as string)).toMatch(
+      /SHERD_UNREACHABLE: .*cannot bootstrap a cluster: .*membership has changed/,
+    );
     // On new disks they take themselves for a new cluster.
     const marks = readdirSync(cluster.data).filter((name) => name.startsWith("changed-"));
     expect(marks).toHaveLength(1);

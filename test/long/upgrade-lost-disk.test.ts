@@ -53,7 +53,7 @@ test("a cluster of the first release that has lost a disk is upgraded, and then 
   await load.everyShardWrites(SHARDS);
   await cluster.start("node-1");
   await becomesWhole(cluster);
-  expect(await say(cluster, "upgrade")).toMatch(/Level 3 is in force/);
+  expect(await say(cluster, "upgrade")).toMatch(/Format level 3 is enabled/);
   await load.stop();
   await load.verify(cluster.connect());
   expect(load.violations).toEqual([]);

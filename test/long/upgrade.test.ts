@@ -116,7 +116,7 @@ test.for(RELEASES)(
     });
     expect(await upgrade.ask("--finish", "--without", "node-3")).toMatchObject({
       code: 0,
-      output: expect.stringMatching(/Level 3 is in force/),
+      output: expect.stringMatching(/Format level 3 is enabled/),
     });
     await upgrade.serves();
 

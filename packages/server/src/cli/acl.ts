@@ -5,15 +5,17 @@ import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { addRespOptions, type RespOptions, respAddress } from "./options.ts";
 
 export function register(program: Command): void {
-  const acl = program.command("acl").description("users of a running cluster (the rest: ACL over RESP)");
+  const acl = program
+    .command("acl")
+    .description("manage the users of a running cluster (for other tasks, use the ACL command over RESP)");
   addRespOptions(acl.command("load"))
-    .description("make the users of an ACL file as they are there; others stay as they are")
-    .argument("<file>", "a line `user NAME RULE ...` each, as in Redis' ACL files")
+    .description("create or replace the users listed in an ACL file; other users are not changed")
+    .argument("<file>", "a Redis ACL file, with one `user NAME RULE ...` line per user")
     .action((file: string, options: RespOptions) => runSubcommand(() => load(file, options)));
   acl
     .command("rescue")
-    .description("when nobody knows an administrator's password: make a user who may do everything")
-    .argument("<directory>", "data directory of a node that runs on this machine, as in /var/lib/sherd/a")
+    .description("create a user with all permissions, if all administrator passwords are lost")
+    .argument("<directory>", "data directory of a node running on this host, such as /var/lib/sherd/a")
     .action((directory: string) => runSubcommand(() => rescue(directory)));
 }
 
@@ -23,7 +25,7 @@ async function rescue(directory: string): Promise<ExitCode> {
   const redis = `redis-cli -h ${addresses.host} -p ${addresses.respPort} --user ${RESCUE_USER}`;
   process.stdout.write(
     [
-      `User ${RESCUE_USER} may do everything now, at every node. Set the passwords that you need, then delete it:`,
+      `User ${RESCUE_USER} now has all permissions on every node. Set the passwords that you need, then delete the user:`,
       `  export REDISCLI_AUTH=${password}`,
       `  ${redis} acl setuser default resetpass '>NEW-PASSWORD'`,
       `  ${redis} acl deluser ${RESCUE_USER}`,
@@ -33,7 +35,7 @@ async function rescue(directory: string): Promise<ExitCode> {
   return EXIT.ok;
 }
 
-/** Passwords are hashed here: the cluster sees hashes only. */
+/** Passwords are hashed in this process, so the cluster receives only hashes. */
 async function load(file: string, options: RespOptions): Promise<ExitCode> {
   const { readAclFile } = await import("../daemon/acl-file.ts");
   const { openConnection } = await import("./target/resp.ts");
@@ -48,12 +50,12 @@ async function load(file: string, options: RespOptions): Promise<ExitCode> {
   } finally {
     connection.destroy();
   }
-  process.stdout.write(`${users.length} ${users.length === 1 ? "user is" : "users are"} in force\n`);
+  process.stdout.write(`Loaded ${users.length} ${users.length === 1 ? "user" : "users"}.\n`);
   return EXIT.ok;
 }
 
 function mustBeOk(name: string, reply: RespValue): void {
   if (reply === "OK") return;
-  const why = reply instanceof RespError ? reply.message : "the answer is not OK";
+  const why = reply instanceof RespError ? reply.message : "the reply is not OK";
   throw new SherdError("SHERD_OPERATION_FAILED", `user ${utf8(latin1Bytes(name))}: ${why}.`);
 }

@@ -92,7 +92,7 @@ test("a port that redirects: the report says that it routes by slots", async () 
   );
   const { code, out } = await bench("--port", `${other.port}`);
   await Promise.all([owner.stop(), other.stop()]);
-  expect(out).toContain("by slots, since the port redirects");
+  expect(out).toContain("routed by slot, because the port redirects");
   expect(out).toContain("errors: none");
   expect(code).toBe(0);
 });

@@ -18,17 +18,19 @@ import {
 } from "./options.ts";
 import { clientTls } from "./tls-options.ts";
 
-/** Every worker has connections of its own (to each node, when it routes); beyond this, ports and memory run out first. */
+/**
+ * Each worker has its own connections, one per node if it routes by slot. More workers would exhaust ports and memory.
+ */
 const WORKERS_MAX = 4_096;
 const ITERATIONS_MAX = 1_000_000_000;
 const ITERATIONS_DEFAULT = 10_000;
-/** On a disk that takes long to sync, so many operations would take minutes, and nobody has asked for them. */
+/** Bounds a run without options. On a disk with slow syncs, the default number of operations would take minutes. */
 const SECONDS_DEFAULT = 15;
 const SECONDS_MAX = 86_400;
-/** As many commands as one connection may have in flight. */
+/** The number of commands that one connection may have in flight. */
 const PIPELINE_MAX = 1_024;
 const LOADED_KEYS_MAX = 100_000_000;
-/** Shorter random keys would repeat, and "fresh" would not be fresh. */
+/** Shorter random keys would collide, so "fresh" keys would not be new. */
 const KEY_BYTES_MIN = 8;
 
 interface BenchOptions extends TargetOptions {
@@ -51,37 +53,48 @@ interface BenchOptions extends TargetOptions {
 
 export function register(program: Command): void {
   addTargetOptions(program.command("bench"))
-    .description(
-      "measure operations per second and latencies, or (--failover) how long failovers take; on keys of its own",
+    .description("measure throughput and latency, or failover time with --failover; existing keys are not touched")
+    .option(
+      "--workers <number>",
+      "number of concurrent clients; each waits for its reply before it sends again",
+      integerIn(1, WORKERS_MAX),
+      5,
     )
-    .option("--workers <number>", "loops that send, wait for the answer and send again", integerIn(1, WORKERS_MAX), 5)
     .option(
       "--iterations <number>",
-      `measured operations of each worker (default: ${ITERATIONS_DEFAULT}, as far as they are done in ${SECONDS_DEFAULT} s)`,
+      `measured operations per worker (default: ${ITERATIONS_DEFAULT}, limited to ${SECONDS_DEFAULT} s)`,
       integerIn(1, ITERATIONS_MAX),
     )
-    .option("--seconds <number>", "measure for so long, or until --iterations are done", integerIn(1, SECONDS_MAX))
-    .addOption(new Option("--preset <name>", "mix and choice of keys").choices(Object.keys(PRESETS)).default("hits"))
-    .option("--mix <weights>", "instead of the preset's: put=.5,get=.25,delete=.25", parseMix)
-    .option("--keys <number>", "keys to put before measuring, instead of the preset's", integerIn(0, LOADED_KEYS_MAX))
-    .addOption(rangeOption("--key-bytes <range>", "length of keys", KEY_BYTES_MIN, KEY_BYTES_MAX, { min: 30, max: 50 }))
-    .addOption(rangeOption("--value-bytes <range>", "length of values", 0, VALUE_BYTES_MAX, { min: 60, max: 100 }))
-    .option("--pipeline <number>", "operations that a worker sends at once", integerIn(1, PIPELINE_MAX), 1)
+    .option("--seconds <number>", "measure for this long, or until --iterations are done", integerIn(1, SECONDS_MAX))
+    .addOption(
+      new Option("--preset <name>", "mix of operations and choice of keys")
+        .choices(Object.keys(PRESETS))
+        .default("hits"),
+    )
+    .option("--mix <weights>", "override the preset's mix, as in put=.5,get=.25,delete=.25", parseMix)
+    .option(
+      "--keys <number>",
+      "override the preset's number of keys to load before measuring",
+      integerIn(0, LOADED_KEYS_MAX),
+    )
+    .addOption(rangeOption("--key-bytes <range>", "key length", KEY_BYTES_MIN, KEY_BYTES_MAX, { min: 30, max: 50 }))
+    .addOption(rangeOption("--value-bytes <range>", "value length", 0, VALUE_BYTES_MAX, { min: 60, max: 100 }))
+    .option("--pipeline <number>", "number of operations that a worker sends at once", integerIn(1, PIPELINE_MAX), 1)
     .option(
       "--warmup <number>",
-      "operations of each worker before measuring (default: a tenth, 1,000 at most)",
+      "operations per worker before measuring (default: a tenth of the iterations, at most 1,000)",
       integerIn(0, ITERATIONS_MAX),
     )
-    .option("--seed <number>", "repeats the operations of an earlier run (default: random)", parseSeed)
+    .option("--seed <number>", "repeat the operations of an earlier run (default: random)", parseSeed)
     .option("--json", "print the report as JSON")
-    .option("--failover", "kill leaders of a local cluster under load and report the gaps")
+    .option("--failover", "kill the leaders of a local cluster under load, and report how long writes stall")
     .option("--data <directory>", "with --failover: the data directory of a running `sherd start`")
-    .option("--kills <number>", "with --failover: how many", integerIn(1, 10_000), 20)
+    .option("--kills <number>", "with --failover: the number of leaders to kill", integerIn(1, 10_000), 20)
     .action((options: BenchOptions, command: Command) => runSubcommand(() => bench(options, command)));
 }
 
 async function bench(options: BenchOptions, command: Command): Promise<ExitCode> {
-  // What measures is loaded late: wrong usage is told, and `--help` printed, without it.
+  // The benchmark code is loaded lazily, so `--help` and usage errors do not wait for it.
   const { benchFailover, benchLoad } = await import("./bench/index.ts");
   if (options.failover === true) {
     if (options.data === undefined)

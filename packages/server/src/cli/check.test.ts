@@ -25,7 +25,7 @@ const check = (...args: readonly string[]): Promise<CliResult> =>
 
 test("over RESP, a right store passes", async () => {
   const { code, out, err } = await check("--port", `${resp.port}`, "--seed", "5");
-  expect(out).toMatch(/^ok: 400 answers agree with the dictionary \(.*seed 5\)\n$/);
+  expect(out).toMatch(/^ok: 400 replies match the reference model \(.*seed 5\)\n$/);
   expect(err).toContain("check: 100 % (400 of 400)");
   expect(code).toBe(0);
 });
@@ -40,7 +40,7 @@ test("over gRPC too; options that scripts gave to have the keys counted change n
     "1",
     "--assume-empty",
   );
-  expect(out).toContain("ok: 400 answers");
+  expect(out).toContain("ok: 400 replies");
   expect(code).toBe(0);
 });
 
@@ -66,7 +66,9 @@ test("a killed check with the same seed left keys behind: the next one does not 
   others.push(forgetful);
   deletes = false;
   const first = await check("--port", `${forgetful.port}`, "--seed", "5");
-  expect(first.err).toMatch(/Keys that begin with sherd-check:\w+: could not all be removed: an error: ERR going down/);
+  expect(first.err).toMatch(
+    /Some keys with the prefix sherd-check:\w+: could not be removed: an error: ERR going down/,
+  );
   expect(map.size).toBeGreaterThan(100);
   deletes = true;
   expect(await check("--port", `${forgetful.port}`, "--seed", "5")).toMatchObject({ code: 0 });
@@ -84,7 +86,7 @@ test("where users have passwords every connection says whose it is, also the fir
   others.push(guarded);
   const { code, out, err } = await check("--port", `${guarded.port}`, "--user", "me", "--password", "secret");
   expect(err).not.toContain("NOAUTH");
-  expect(out).toContain("ok: 400 answers");
+  expect(out).toContain("ok: 400 replies");
   expect(code).toBe(0);
 });
 
@@ -97,7 +99,7 @@ test("the first difference is printed, with all that repeats it", async () => {
   const { code, out } = await check("--port", `${wrong.port}`, "--seed", "5");
   expect(code).toBe(1);
   // A PING came before the operations.
-  expect(out).toContain("SHERD_CHECK_FAILED: Operation 299 of 400 was answered wrongly.");
+  expect(out).toContain("SHERD_CHECK_FAILED: Operation 299 of 400 got a wrong reply.");
   expect(out).toMatch(/\n {2}key {8}sherd-check:\w+:\{[A-Z0-9]{30,50}\}\n/);
   expect(out).toContain("\n  got        an error: ERR broken\n");
   expect(out).toContain(
@@ -121,7 +123,7 @@ test("a directory without a node's data is told", async () => {
 
 test("wrong options name themselves", async () => {
   const { code, err } = await check("--iterations", "none");
-  expect(err).toContain("option '--iterations <number>' argument 'none' is invalid. A whole number from 1");
+  expect(err).toContain("option '--iterations <number>' argument 'none' is invalid. Expected an integer from 1");
   expect(code).toBe(2);
   expect((await check("--protocol", "http")).err).toContain("Allowed choices are resp, grpc");
 });

@@ -16,7 +16,7 @@ import {
 import { startProgress } from "./progress.ts";
 import { describeAnswer, openTarget } from "./target/index.ts";
 
-/** The dictionary lives in this process: about 300 bytes a key. */
+/** Bounds memory: the reference model is kept in this process and takes about 300 bytes per key. */
 const ITERATIONS_MAX = 10_000_000;
 
 interface CheckOptions extends TargetOptions {
@@ -27,16 +27,18 @@ interface CheckOptions extends TargetOptions {
 
 export function register(program: Command): void {
   addTargetOptions(program.command("check"))
-    .description("compare every answer with a dictionary, on keys of its own; exit code 1 at the first difference")
+    .description(
+      "compare every reply with a reference model, without touching existing keys; exits with 1 at the first difference",
+    )
     .option(
       "--iterations <number>",
-      "puts at first, and then as many random operations",
+      "number of initial puts, and of the random operations that follow",
       integerIn(1, ITERATIONS_MAX),
       10_000,
     )
-    .option("--seed <number>", "repeats the operations of an earlier check (default: random)", parseSeed)
-    .option("--data <directory>", "looks instead through the values on the disk of a node that does not run")
-    // Accepted because scripts give them; the store may hold what it likes.
+    .option("--seed <number>", "repeat the operations of an earlier check (default: random)", parseSeed)
+    .option("--data <directory>", "instead, verify the values in the data directory of a stopped node")
+    // These two options have no effect. They are accepted so that existing scripts keep working.
     .addOption(new Option("--resp-port <number>").argParser(parsePort).hideHelp())
     .addOption(new Option("--assume-empty").hideHelp())
     .action((options: CheckOptions) => runSubcommand(() => run(options)));
@@ -50,7 +52,7 @@ async function run(options: CheckOptions): Promise<ExitCode> {
 async function check(options: CheckOptions): Promise<ExitCode> {
   const address = targetAddress(options);
   const plan: CheckPlan = { iterations: options.iterations, seed: options.seed ?? freshSeed() };
-  // Not of the seed: an earlier check with the same one may have been killed before it removed its keys.
+  // The prefix does not depend on the seed, because a killed run with the same seed may have left its keys behind.
   const prefix = `sherd-check:${freshSeed().toString(36)}:`;
   const store = new OwnKeys(await openTarget(address), prefix);
   try {
@@ -78,11 +80,11 @@ async function check(options: CheckOptions): Promise<ExitCode> {
       process.stdout.write(describeDifference(difference, store, address, plan));
       return EXIT.no;
     }
-    if (stopped) throw new SherdError("SHERD_INTERRUPTED", "The check was stopped; no difference until then.");
+    if (stopped) throw new SherdError("SHERD_INTERRUPTED", "The check was stopped, and had found no difference.");
     const seconds = (performance.now() - startedMs) / 1000;
     const rate = Math.round(total / seconds).toLocaleString("en");
     process.stdout.write(
-      `ok: ${total.toLocaleString("en")} answers agree with the dictionary (${seconds.toFixed(1)} s, ${rate} ops/s, one at a time, seed ${plan.seed})\n`,
+      `ok: ${total.toLocaleString("en")} replies match the reference model (${seconds.toFixed(1)} s, ${rate} ops/s, one at a time, seed ${plan.seed})\n`,
     );
     return EXIT.ok;
   } finally {
@@ -90,11 +92,11 @@ async function check(options: CheckOptions): Promise<ExitCode> {
   }
 }
 
-/** What cannot be removed is told: it takes room, and harms nobody. */
+/** A failure is only reported, because leftover keys take space but do no other harm. */
 async function removeKeys(store: OwnKeys, prefix: string): Promise<void> {
   const failure = await store.removeAll();
   if (failure === undefined) return;
-  process.stderr.write(`Keys that begin with ${prefix} could not all be removed: ${describeAnswer(failure)}\n`);
+  process.stderr.write(`Some keys with the prefix ${prefix} could not be removed: ${describeAnswer(failure)}\n`);
 }
 
 function describeDifference(difference: Difference, store: OwnKeys, address: TargetAddress, plan: CheckPlan): string {
@@ -102,7 +104,7 @@ function describeDifference(difference: Difference, store: OwnKeys, address: Tar
   const which = `Operation ${operation} of ${plan.iterations * 2}`;
   const error = difference.unavailable
     ? new SherdError("SHERD_OPERATION_FAILED", `${which} found the store unavailable; \`sherd status\` shows why.`)
-    : new SherdError("SHERD_CHECK_FAILED", `${which} was answered wrongly.`);
+    : new SherdError("SHERD_CHECK_FAILED", `${which} got a wrong reply.`);
   return `${error.message}
   operation  ${action}
   key        ${store.nameOf(key)}

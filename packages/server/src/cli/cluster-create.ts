@@ -18,16 +18,20 @@ interface CreateOptions extends TlsOptions, Partial<Record<PortName, number>> {
   readonly replicas: number;
 }
 
-/** `sherd cluster create` */
+/** Registers `sherd cluster create`. */
 export function registerCreate(cluster: Command): void {
   const command = addTlsOptions(cluster.command("create"))
-    .description("make a cluster over machines that run `sherd machine`; repeated, it goes on where it was interrupted")
+    .description("create a cluster on hosts that run `sherd machine`; run it again to resume after an interruption")
     .addOption(machinesOption().makeOptionMandatory())
-    .requiredOption("--storage-loc <name>", "its folder below each machine's storage, and its name there", parseName)
-    .option("--shards <number>", "shards", integerIn(1, SLOT_COUNT), SHARDS_DEFAULT)
+    .requiredOption(
+      "--storage-loc <name>",
+      "name of the cluster, and of its directory in each host's storage directory",
+      parseName,
+    )
+    .option("--shards <number>", "number of shards", integerIn(1, SLOT_COUNT), SHARDS_DEFAULT)
     .option(
       "--replicas <number>",
-      "replicas of each shard, on as many machines if there are enough",
+      "number of replicas per shard, placed on different hosts if there are enough",
       integerIn(1, REPLICAS_PER_GROUP_MAX),
       REPLICAS_DEFAULT,
     );
@@ -35,7 +39,7 @@ export function registerCreate(cluster: Command): void {
     const flag = `--${which.replace("Port", "-port")} <number>`;
     command.option(
       flag,
-      `of each machine's first node; the next free ones (default: ${DEFAULT_PORTS[which]})`,
+      `port of the first node on each host; further nodes get the next free ports (default: ${DEFAULT_PORTS[which]})`,
       parsePort,
     );
   }
@@ -45,7 +49,7 @@ export function registerCreate(cluster: Command): void {
 export function parseName(text: string): string {
   const judged = nameSchema.safeParse(text);
   if (judged.success) return judged.data;
-  throw new InvalidArgumentError(`${judged.error.issues[0]?.message} are wanted.`);
+  throw new InvalidArgumentError(`Expected ${judged.error.issues[0]?.message}.`);
 }
 
 async function create(options: CreateOptions, ask: Ask): Promise<ExitCode> {
@@ -72,21 +76,21 @@ async function create(options: CreateOptions, ask: Ask): Promise<ExitCode> {
 
 const count = (number: number, word: string): string => `${number} ${word}${number === 1 ? "" : "s"}`;
 
-/** What the user gets, and which machines may fail. */
+/** Describes the planned cluster and which host failures it tolerates. */
 export function describePlan(location: string, file: ClusterFile, machines: number): string {
-  const shape = `${count(file.nodes.length, "node")} on ${count(machines, "machine")}, ${count(file.shards, "shard")}, ${count(file.replicas, "replica")} of each`;
+  const shape = `${count(file.nodes.length, "node")} on ${count(machines, "host")}, ${count(file.shards, "shard")}, ${count(file.replicas, "replica")} per shard`;
   const stopped = shardsStoppedBy(file);
   const risks =
     stopped.size === 0
-      ? ["Any one machine may fail."]
+      ? ["The cluster tolerates the failure of any one host."]
       : [
           ...[...stopped].map(
             ([host, shards]) =>
-              `When ${host} fails, ${shards} of ${count(file.shards, "shard")} stop until it is back.`,
+              `If ${host} fails, ${shards} of ${count(file.shards, "shard")} will be unavailable until it is back.`,
           ),
-          `${REPLICAS_DEFAULT} replicas on as many machines avoid that.`,
+          `To avoid that, use ${REPLICAS_DEFAULT} replicas on at least ${REPLICAS_DEFAULT} hosts.`,
         ];
-  return `Making ${location}: ${shape}.\n${risks.join("\n")}\n`;
+  return `Creating ${location}: ${shape}.\n${risks.join("\n")}\n`;
 }
 
 function describeNodes(file: ClusterFile): string {

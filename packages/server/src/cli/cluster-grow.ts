@@ -14,11 +14,13 @@ interface GrowOptions extends MachineOptions, CredentialOptions {
   readonly storageLoc: string;
 }
 
-/** `sherd cluster grow` */
+/** Registers `sherd cluster grow`. */
 export function registerGrow(cluster: Command): void {
   addCredentialOptions(addMachineOptions(cluster.command("grow")))
-    .description("add a node on each machine that has none of a running cluster; name one that has, too")
-    .requiredOption("--storage-loc <name>", "the name that the cluster was made with", parseName)
+    .description(
+      "add a node to a running cluster on each host that has none; --machines must also list a host that has one",
+    )
+    .requiredOption("--storage-loc <name>", "name that the cluster was created with", parseName)
     .action((options: GrowOptions) => runSubcommand(() => run(options)));
 }
 
@@ -26,7 +28,7 @@ async function run(options: GrowOptions): Promise<ExitCode> {
   const { machines, storageLoc: location } = options;
   const added = await grow(asking(options), { machines, location, cluster: (node) => askNode(node, options) });
   const names = added.map(labelOf).join(", ");
-  process.stdout.write(`${names === "" ? "Every machine has a node already." : `Added, and ready: ${names}`}\n`);
+  process.stdout.write(`${names === "" ? "Every host already has a node." : `Added and ready: ${names}`}\n`);
   return EXIT.ok;
 }
 

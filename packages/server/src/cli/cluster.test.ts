@@ -62,14 +62,16 @@ test("shows what each node speaks, and what is missing", async () => {
   expect(code).toBe(0);
   expect(out).toMatch(/^node-1 +ready +3 +1$/m);
   expect(out).toMatch(/^node-2 +ready +1 +1$/m);
-  expect(out).toMatch(/\nnode-2: runs an older version of sherd: start this one there\nnode-3: runs an older version/);
+  expect(out).toMatch(
+    /\nnode-2: runs an older version of sherd: restart it with this version\nnode-3: runs an older version/,
+  );
 });
 
 test("--finish tells one node, with those that are dead, and waits until the level is in force", async () => {
   const { flags, asked } = await cluster([2, 3, 3]);
   const { code, out } = await runCli(register, [...flags, "--finish", "--without", "x", "--without", "y"]);
   expect(asked).toEqual(["CLUSTER FINISH-UPGRADE x y"]);
-  expect([code, out.split("\n").at(-2)]).toEqual([0, "Level 3 is in force. No node can go back to an older version."]);
+  expect([code, out.split("\n").at(-2)]).toEqual([0, "Format level 3 is enabled. No node can be downgraded."]);
   expect((await runCli(register, [...flags, "--finish"])).code).toBe(0);
   expect(asked).toHaveLength(1);
 });

@@ -14,22 +14,22 @@ interface UpgradeOptions extends StatusOptions {
   readonly without: readonly string[];
 }
 
-/** Between two looks. */
+/** The interval between status requests. */
 const POLL_MS = 200;
-/** Nodes tell each other once a second, and each of the two steps needs that. */
+/** The upgrade has two steps. Each step waits for the nodes to exchange their state, which they do once a second. */
 const FINISH_MS_MAX = 30_000;
-const LATER = "It goes on by itself: `sherd cluster upgrade` shows how far it is.";
+const LATER = "The upgrade continues in the background; `sherd cluster upgrade` shows its progress.";
 
 export function register(program: Command): void {
-  const cluster = program.command("cluster").description("what concerns all nodes of a cluster");
+  const cluster = program.command("cluster").description("create, resize and upgrade a cluster");
   registerCreate(cluster);
   registerGrow(cluster);
   addStatusOptions(cluster.command("upgrade"))
-    .description("show which versions run, and what is missing until the newest formats are in force")
-    .option("--finish", "put them in force: from then on no node can go back to an older version")
+    .description("show the format level of each node, and what is needed to finish an upgrade")
+    .option("--finish", "enable the newest formats; after that, no node can be downgraded")
     .option(
       "--without <name>",
-      "with --finish: do not wait for this node, it will never come back (may be repeated)",
+      "with --finish: do not wait for this node, which is permanently lost (repeatable)",
       (name: string, names: readonly string[]) => [...names, name],
       [],
     )
@@ -39,7 +39,7 @@ export function register(program: Command): void {
 
 async function upgrade(options: UpgradeOptions): Promise<ExitCode> {
   if (options.finish !== true && options.without.length > 0) {
-    throw new SherdError("SHERD_CONFIG_INVALID", "--without is only of use with --finish.");
+    throw new SherdError("SHERD_CONFIG_INVALID", "--without requires --finish.");
   }
   const status = await clusterStatus(options);
   if (options.finish !== true || isFinished(status)) {
@@ -60,16 +60,16 @@ async function upgrade(options: UpgradeOptions): Promise<ExitCode> {
     }
     await sleep(POLL_MS);
   }
-  process.stderr.write(`Not within ${FINISH_MS_MAX / 1_000} s. ${LATER}\n`);
+  process.stderr.write(`The upgrade did not finish within ${FINISH_MS_MAX / 1_000} s. ${LATER}\n`);
   return EXIT.no;
 }
 
 const isFinished = ({ groups }: ClusterStatus): boolean => groups.every(({ level }) => level === LEVEL_NEWEST);
 
-/** Tells one node, which tells the others. Returns why it does not do it, if so. */
+/** Sends the request to one node, which informs the others. Returns the reason if the node rejects it. */
 async function finish({ nodes }: ClusterStatus, options: UpgradeOptions): Promise<string | undefined> {
   const node = nodes.find(({ levels }) => levels !== undefined && levels.newest >= LEVEL_NEWEST);
-  if (node === undefined) return "no node that answers runs this version of sherd: start it on all of them";
+  if (node === undefined) return "no reachable node runs this version of sherd: start it on all nodes";
   const reply = await tellNode(node, options, ["FINISH-UPGRADE", ...options.without]);
   return "refusal" in reply ? reply.refusal : undefined;
 }
@@ -79,28 +79,33 @@ function describe(status: ClusterStatus): string {
     if (state === "unreachable") return [name, state, "?", "?"];
     return [name, state, `${levels?.newest ?? LEVEL_FIRST}`, `${levels?.marked ?? LEVEL_FIRST}`];
   });
-  return [...table([["NODE", "STATE", "SPEAKS LEVEL", "DIRECTORY"], ...rows]), "", ...verdict(status), ""].join("\n");
+  return [
+    ...table([["NODE", "STATE", "SUPPORTED LEVEL", "DIRECTORY LEVEL"], ...rows]),
+    "",
+    ...verdict(status),
+    "",
+  ].join("\n");
 }
 
 function verdict(status: ClusterStatus): string[] {
-  if (isFinished(status)) return [`Level ${LEVEL_NEWEST} is in force. No node can go back to an older version.`];
+  if (isFinished(status)) return [`Format level ${LEVEL_NEWEST} is enabled. No node can be downgraded.`];
   const missing = status.nodes.flatMap(({ name, ...node }) => {
     const why = whatIsMissing(node);
     return why === undefined ? [] : [`${name}: ${why}`];
   });
-  if (missing.length > 0) return [`Missing until level ${LEVEL_NEWEST} can be in force:`, ...missing];
+  if (missing.length > 0) return [`Format level ${LEVEL_NEWEST} cannot be enabled yet:`, ...missing];
   const begun = status.nodes.some(({ levels }) => levels?.least === LEVEL_NEWEST);
   if (begun || status.nodes.every(({ levels }) => levels?.marked === LEVEL_NEWEST)) {
-    return [`Level ${LEVEL_NEWEST} is about to be in force. ${LATER}`];
+    return [`Format level ${LEVEL_NEWEST} is being enabled. ${LATER}`];
   }
   return [
-    "Every node runs this version, and each can still go back to the one before.",
-    "`sherd cluster upgrade --finish` ends that, and puts the newest formats in force.",
+    "Every node runs this version, and can still be downgraded to the previous one.",
+    "`sherd cluster upgrade --finish` enables the newest formats and rules out a downgrade.",
   ];
 }
 
 function whatIsMissing({ state, levels }: Pick<NodeSummary, "state" | "levels">): string | undefined {
-  if (state === "unreachable") return "does not answer: start it, or finish with --without, if it will never come back";
+  if (state === "unreachable") return "unreachable: start it or, if it is permanently lost, finish with --without";
   if ((levels?.newest ?? LEVEL_FIRST) >= LEVEL_NEWEST) return undefined;
-  return "runs an older version of sherd: start this one there";
+  return "runs an older version of sherd: restart it with this version";
 }

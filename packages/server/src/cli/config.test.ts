@@ -21,7 +21,7 @@ test("a person sees every setting, its value and where it comes from", () => {
   expect(lines[0]).toMatch(/^SETTING +VALUE +FROM$/);
   expect(lines.find((line) => line.startsWith("cacheMib "))).toMatch(/^cacheMib +3 +--cache-mib$/);
   expect(lines.find((line) => line.startsWith("name "))).toMatch(/^name +a +SHERD_NAME$/);
-  expect(lines.find((line) => line.startsWith("respPort "))).toMatch(/\(as the cluster file says\) +default$/);
+  expect(lines.find((line) => line.startsWith("respPort "))).toMatch(/\(from the cluster file\) +default$/);
   expect(lines).toHaveLength(settingNames("node").length + 2);
 });
 
@@ -53,6 +53,6 @@ test("flags are checked as they are read; what was not given is not there", () =
     seeds: ["a:1", "b:2"],
   });
   expect(parsed("--no-log-requests")).toEqual({ logRequests: false });
-  expect(() => parsed("--cache-mib", "0")).toThrow("A whole number from 1 to 65536 is wanted, not 0.");
+  expect(() => parsed("--cache-mib", "0")).toThrow("Expected an integer from 1 to 65536, not 0.");
   expect(() => parsed("--cach-mib", "1")).toThrow("unknown option '--cach-mib'");
 });

@@ -22,8 +22,12 @@ interface ConfigOptions extends SettingFlags {
 export function register(program: Command): void {
   const config = program
     .command("config")
-    .description("print the settings that are in force, and where each comes from; takes the flags of the command")
-    .addArgument(new Argument("[command]", "whose settings").choices(["node", "start", "machine"]).default("node"));
+    .description("print the effective settings of a command and their sources; accepts that command's flags")
+    .addArgument(
+      new Argument("[command]", "the command whose settings to print")
+        .choices(["node", "start", "machine"])
+        .default("node"),
+    );
   addSettingFlags(config, settingNames(), "node")
     .option("--json", "print JSON")
     .action((command: CommandName, options: ConfigOptions) =>
@@ -40,13 +44,16 @@ export function register(program: Command): void {
     );
 }
 
-/** `sherd config` for a person. */
+/** Formats the output of `sherd config` as a table. */
 export function asText(resolved: Resolved): string {
   const rows = resolved.all.map((one) => [one.name, shown(one, resolved.command), sourceText(one.source)]);
   return `${table([["SETTING", "VALUE", "FROM"], ...rows]).join("\n")}\n`;
 }
 
-/** `sherd config --json`: by name, `value` (null: not set; absent: secret) and `from`. */
+/**
+ * Formats the output of `sherd config --json`. Each setting has `from` and `value`. The value is null if the setting is
+ * not set, and absent if it is a secret.
+ */
 export function asJson(resolved: Resolved): string {
   const byName: Partial<Record<SettingName, object>> = {};
   for (const { name, value, source } of resolved.all) {

@@ -49,7 +49,7 @@ test("a wrong password is told as such", async () => {
   // As a shell takes it from a file with the line ends of Windows.
   vi.stubEnv("SHERD_PASSWORD", "pw\r");
   expect((await runCli(registerKv, ["get", "k", "--port", `${server.port}`])).err).toMatch(
-    /may not be what it looks like: its character 3 is U\+000D, which cannot be seen\./,
+    /may contain an unintended character: its character 3 is U\+000D, which cannot be seen\./,
   );
 });
 
@@ -61,7 +61,7 @@ test("acl load sends the users of a file, with hashes for passwords", async () =
   writeFileSync(file, "user alice on >secret ~a* +get\nuser default off\n");
   expect(await runCli(registerAcl, ["acl", "load", file, "--port", `${server.port}`])).toEqual({
     code: 0,
-    out: "2 users are in force\n",
+    out: "Loaded 2 users.\n",
     err: "",
   });
   expect(server.commands).toEqual([

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { SherdError } from "../core/base/index.ts";
 import { PASSWORD_VARIABLE, SIDE_VARIABLES, USER_VARIABLE } from "../daemon/credential-variables.ts";
 
-/** Who a subcommand is for the store. */
+/** The options with which a subcommand authenticates. */
 export interface CredentialOptions {
   readonly user?: string;
   readonly password?: string;
@@ -15,10 +15,10 @@ export interface Credentials {
 
 const USER_DEFAULT = "default";
 
-/** One of two stores that a subcommand speaks to. */
+/** The source or the target of `sherd copy`. */
 export type Side = keyof typeof SIDE_VARIABLES;
 
-/** What stands in front of an option's name when there is one for each side. */
+/** Returns the prefix of an option that exists once for each side, such as `from-`. */
 export const sidePrefix = (side: Side | undefined): string => (side === undefined ? "" : `${side}-`);
 
 const variablesOf = (side: Side | undefined): { readonly user: string; readonly password: string } =>
@@ -28,14 +28,14 @@ export function addCredentialOptions(command: Command, side?: Side): Command {
   const variables = variablesOf(side);
   const prefix = sidePrefix(side);
   return command
-    .option(`--${prefix}user <name>`, `whose password it is (default: ${variables.user}, else ${USER_DEFAULT})`)
+    .option(`--${prefix}user <name>`, `user name (default: ${variables.user}, otherwise ${USER_DEFAULT})`)
     .option(
       `--${prefix}password <text>`,
-      `where the store wants one (default: ${variables.password}, which other users of this machine cannot see in \`ps\`)`,
+      `password (default: ${variables.password}, which is safer because flags are visible in \`ps\`)`,
     );
 }
 
-/** Undefined: as nobody in particular. Throws SHERD_CONFIG_INVALID for a user without a password. */
+/** Returns undefined if no password is set. Throws SHERD_CONFIG_INVALID if a user is given without a password. */
 export function credentialsOf(
   { user, password }: CredentialOptions,
   environment: Readonly<Record<string, string | undefined>> = process.env,
@@ -50,10 +50,10 @@ export function credentialsOf(
   const prefix = sidePrefix(side);
   throw new SherdError(
     "SHERD_CONFIG_INVALID",
-    `--${prefix}user needs a password: set ${variables.password}, or give --${prefix}password.`,
+    `--${prefix}user needs a password: set ${variables.password}, or pass --${prefix}password.`,
   );
 }
 
-/** As HTTP and gRPC carry it. */
+/** Returns the value of the `authorization` header for HTTP and gRPC. */
 export const basicAuthorization = ({ username, password }: Credentials): string =>
   `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;

@@ -1,7 +1,7 @@
 import { SherdError } from "../core/base/index.ts";
 import { RESP_PORT_DEFAULT } from "./options.ts";
 
-/** What an address or a URL on the command line says about a store. */
+/** A server address or URL from the command line, parsed. */
 export interface Endpoint {
   readonly host: string;
   readonly port: number;

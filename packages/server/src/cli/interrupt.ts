@@ -2,8 +2,8 @@ import { onStopSignals } from "../daemon/stop-signals.ts";
 import { EXIT } from "./exit.ts";
 
 /**
- * Runs a body that has something to put in order at its end. Ctrl-C, or SIGTERM, calls `stop`, which lets it end early; a second
- * one ends the process at once.
+ * Runs a `body` that must clean up before the process exits. The first SIGINT or SIGTERM calls `stop`, which should
+ * make `body` return early. A second signal exits the process immediately.
  */
 export async function stoppable<T>(stop: () => void, body: () => Promise<T>): Promise<T> {
   const listeners: [NodeJS.Signals, (signal: NodeJS.Signals) => void][] = [];

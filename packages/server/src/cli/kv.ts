@@ -8,13 +8,13 @@ import { describeBytes, sentence } from "./target/types.ts";
 
 export function register(program: Command): void {
   addTargetOptions(program.command("get"))
-    .description("print a value, byte for byte; exit code 1 when there is none")
+    .description("print the value of a key, byte for byte; exits with 1 if the key does not exist")
     .argument("<key>")
     .action((key: string, options: TargetOptions) =>
       runSubcommand(() => withTarget(options, (target) => get(target, key))),
     );
   addTargetOptions(program.command("put").alias("set"))
-    .description("store a value; it is on a majority's disks when this returns")
+    .description("set the value of a key; returns once a majority of replicas has it on disk")
     .argument("<key>")
     .argument("<value>", "the value, or - to read it from standard input")
     .action((key: string, value: string, options: TargetOptions) =>
@@ -24,7 +24,7 @@ export function register(program: Command): void {
       }),
     );
   addTargetOptions(program.command("delete").alias("del"))
-    .description("delete a key, whether it is there or not")
+    .description("delete a key; succeeds even if the key does not exist")
     .argument("<key>")
     .action((key: string, options: TargetOptions) =>
       runSubcommand(() => withTarget(options, (target) => remove(target, key))),
@@ -48,7 +48,7 @@ async function get(target: KeyValueTarget, key: string): Promise<ExitCode> {
   if (answer.type === "missing") return EXIT.no;
   if (answer.type !== "value") throw failed("get", key, answer);
   await write(answer.bytes);
-  // On a terminal the prompt should not stick to the value; anywhere else the value is all there is.
+  // A newline separates the value from the prompt on a terminal. A pipe or file gets exactly the value.
   if (process.stdout.isTTY) await write(utf8Bytes("\n"));
   return EXIT.ok;
 }
@@ -66,11 +66,11 @@ async function remove(target: KeyValueTarget, key: string): Promise<ExitCode> {
 }
 
 function failed(action: string, key: string, answer: Answer): SherdError {
-  const text = answer.type === "failed" ? answer.text : `the answer was "${answer.type}"`;
+  const text = answer.type === "failed" ? answer.text : `the reply was "${answer.type}"`;
   return new SherdError("SHERD_OPERATION_FAILED", `${action} of ${describeBytes(utf8Bytes(key))}: ${sentence(text)}`);
 }
 
-/** A value of any bytes. Stops reading where no value may be longer. */
+/** Reads a binary value from the stream. Throws as soon as the value exceeds `VALUE_BYTES_MAX`. */
 export async function readValue(input: Readable): Promise<Uint8Array> {
   const parts: Buffer[] = [];
   let length = 0;
@@ -88,7 +88,7 @@ export async function readValue(input: Readable): Promise<Uint8Array> {
   return Buffer.concat(parts, length);
 }
 
-/** Resolves when the bytes are handed over: the process may end right afterwards. */
+/** Resolves once the bytes are flushed, so the process can exit right afterwards. */
 function write(bytes: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     process.stdout.write(bytes, (error) => (error ? reject(error) : resolve()));

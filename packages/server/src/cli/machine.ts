@@ -15,18 +15,19 @@ interface MachineCommandOptions extends Omit<SettingFlags, "host">, Omit<DaemonO
 export function register(program: Command): void {
   const machine = program
     .command("machine")
-    .description("run the daemon that keeps this machine's nodes running, or ask such daemons")
-    // Else what stands behind a subcommand would be taken for options of the daemon.
+    .description("run the host agent, which keeps the nodes on this host running, or send a request to host agents")
+    // Without this, commander would parse the options after a subcommand as options of the agent.
     .enablePositionalOptions()
-    .option("--storage <path>", "where the nodes' data is, or will be: a folder for each cluster (required)")
-    .option("--host <host>", "where to listen; on all addresses: 0.0.0.0", "127.0.0.1")
-    .option("--port <number>", "where to listen; 0 picks a free port", integerIn(0, 65_535), MACHINE_PORT)
-    .option("--stop-nodes", "stop the nodes when a signal ends the daemon (default: they go on without it)");
+    .option("--storage <path>", "directory for the nodes' data, with a subdirectory per cluster (required)")
+    .option("--host <host>", "address to listen on; 0.0.0.0 for all addresses", "127.0.0.1")
+    .option("--port <number>", "port to listen on; 0 picks a free port", integerIn(0, 65_535), MACHINE_PORT)
+    .option("--stop-nodes", "stop the nodes when a signal stops the agent (default: they keep running)");
   addSettingFlags(machine, settingNames("machine"), "machine").action((options: MachineCommandOptions) =>
     runSubcommand(async () => {
       const { storage } = options;
       if (storage === undefined) {
-        const detail = "`sherd machine` needs --storage DIR to run the daemon, or a subcommand to ask one.";
+        const detail =
+          "`sherd machine` needs --storage DIR to run the host agent, or a subcommand to send a request to one.";
         throw new SherdError("SHERD_CONFIG_INVALID", detail);
       }
       const { runDaemon } = await import("./machine/daemon.ts");

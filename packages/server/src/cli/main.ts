@@ -7,7 +7,7 @@ interface Subcommand {
   register(program: Command): void;
 }
 
-/** Loaded only when asked for: `sherd get` must not pay for what `sherd start` needs. */
+/** Subcommands are loaded on demand, so that `sherd get` does not pay for loading what `sherd start` needs. */
 const SUBCOMMANDS: readonly { readonly names: readonly string[]; load(): Promise<Subcommand> }[] = [
   { names: ["start"], load: () => import("./start.ts") },
   { names: ["node"], load: () => import("./node.ts") },
@@ -26,12 +26,12 @@ const SUBCOMMANDS: readonly { readonly names: readonly string[]; load(): Promise
   { names: ["bench"], load: () => import("./bench.ts") },
 ];
 
-/** As commander names them. */
+/** Commander's flags for printing the version. */
 const VERSION_FLAGS: ReadonlySet<string> = new Set(["-V", "--version"]);
 
 async function main(argv: readonly string[]): Promise<void> {
   const program = new Command("sherd")
-    .description("a sharded key/value store that keeps what it acknowledged")
+    .description("a sharded, replicated, durable key/value store that speaks the Redis protocol")
     .version(VERSION)
     .exitOverride()
     .showHelpAfterError("(--help shows the options)");
@@ -39,7 +39,7 @@ async function main(argv: readonly string[]): Promise<void> {
   const asked = SUBCOMMANDS.filter((subcommand) => subcommand.names.includes(first));
   const wanted = asked.length > 0 || VERSION_FLAGS.has(first) ? asked : SUBCOMMANDS;
   for (const subcommand of wanted) (await subcommand.load()).register(program);
-  // Commander copies settings to subcommands when they are made by `command()`, exitOverride included.
+  // Subcommands created with `command()` inherit the program's settings, including `exitOverride`.
   await program.parseAsync(argv, { from: "user" });
 }
 
@@ -47,7 +47,7 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   if (error.code !== "EPIPE") throw error;
   const [first = "", second = "-"] = process.argv.slice(2);
   const serves = ["start", "node"].includes(first) || (first === "machine" && second.startsWith("-"));
-  // Whoever reads has had enough, as in `sherd status | head`. What others rely on goes on without a reader.
+  // The reader has closed the pipe, as in `sherd status | head`. Servers keep running, and other commands exit.
   if (!serves) process.exit(EXIT.error);
 });
 
@@ -55,6 +55,6 @@ try {
   await main(process.argv.slice(2));
 } catch (error) {
   if (!(error instanceof CommanderError)) throw error;
-  // Commander has printed what is wrong. 1 means "no" here (see EXIT), so wrong usage must be something else.
+  // Commander has printed the error. Its exit code 1 is replaced, because 1 means a negative result here (see `EXIT`).
   process.exitCode = error.exitCode === 0 ? EXIT.ok : EXIT.error;
 }

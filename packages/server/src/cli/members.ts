@@ -7,67 +7,69 @@ import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
 import { clientTls } from "./tls-options.ts";
 
-/** What an operator says about one node. */
+/** A subcommand that changes the membership of one node. */
 interface Verb {
   readonly name: string;
   readonly description: string;
   readonly command: string;
-  /** What happens next, and what is left to do. */
+  /** Returns the success message, which says what happens next and what the operator still has to do. */
   readonly done: (node: string) => string;
   readonly undo?: Pick<Verb, "command" | "done">;
 }
 
-const FOLLOW = "`sherd status` shows how far it is.";
+const FOLLOW = "`sherd status` shows the progress.";
 const VERBS: readonly Verb[] = [
   {
     name: "replace",
-    description: "a node's data directory is lost or damaged: let it come back under its name with an empty one",
+    description: "let a node whose data directory is lost or corrupt rejoin under its name with an empty directory",
     command: "REPLACE-NODE",
     done: (node) =>
-      `${node} may come back with an empty directory. One that \`sherd start\` or a machine daemon runs does so now; start any other as before. It gets its data from the other nodes; ${FOLLOW}`,
+      `${node} can now rejoin with an empty directory. If \`sherd start\` or a host agent runs it, it rejoins automatically; otherwise start it as before. It copies its data from the other nodes; ${FOLLOW}`,
   },
   {
     name: "remove",
-    description: "take a node out for good: others get its data first",
+    description: "move a node's replicas to other nodes, then remove the node from the cluster",
     command: "REMOVE-NODE",
-    done: (node) => `${node} leaves. It ends by itself when other nodes have its data; ${FOLLOW}`,
+    done: (node) => `${node} is being removed. It exits once other nodes have its data; ${FOLLOW}`,
   },
   {
     name: "drain",
-    description: "move all data off a node, which stays a member",
+    description: "move a node's replicas to other nodes, but keep the node in the cluster",
     command: "DRAIN-NODE",
-    done: (node) => `Other nodes get the data of ${node}; ${FOLLOW}`,
-    undo: { command: "FILL-NODE", done: (node) => `${node} is given data again; ${FOLLOW}` },
+    done: (node) => `The replicas of ${node} are being moved to other nodes; ${FOLLOW}`,
+    undo: { command: "FILL-NODE", done: (node) => `${node} receives replicas again; ${FOLLOW}` },
   },
 ];
 
 export function registerMembers(cluster: Command): void {
   for (const verb of VERBS) {
-    const command = addStatusOptions(cluster.command(verb.name).argument("<name>", "as `sherd status` shows it"));
-    if (verb.undo !== undefined) command.option("--undo", "give it data again");
+    const command = addStatusOptions(
+      cluster.command(verb.name).argument("<name>", "node name, as shown by `sherd status`"),
+    );
+    if (verb.undo !== undefined) command.option("--undo", "let the node receive replicas again");
     command.description(verb.description).action((node: string, options: StatusOptions & { readonly undo?: true }) => {
       const { command: word, done } = options.undo === true && verb.undo !== undefined ? verb.undo : verb;
       return runSubcommand(() => tell(options, [word, node], () => done(node)));
     });
   }
   addStatusOptions(cluster.command("heal"))
-    .description("say once what is to happen to nodes that do not come back")
+    .description("configure the automatic replacement of replicas on nodes that stay down")
     .requiredOption(
       "--replace-after <duration>",
-      "other nodes get what a node had that is gone for so long, as in 90s, 30m, 2h or 1d; off: only when an operator says so",
+      "move a node's replicas to other nodes after it has been down this long, such as 90s, 30m, 2h or 1d; off disables this",
       parseDuration,
     )
     .action((options: StatusOptions & { readonly replaceAfter: number | "off" }) =>
       runSubcommand(() =>
         tell(options, ["REPLACE-AFTER", `${options.replaceAfter}`], () =>
           options.replaceAfter === "off"
-            ? "From now on nodes that are gone keep their places until an operator says otherwise."
-            : `From now on other nodes get what a node had that is gone for ${options.replaceAfter} seconds.`,
+            ? "The replicas of a node that is down are now moved only on an operator's command."
+            : `The replicas of a node are now moved to other nodes after it has been down for ${options.replaceAfter} seconds.`,
         ),
       ),
     );
   addStatusOptions(cluster.command("token"))
-    .description("print a token with which new nodes can join for a day (`sherd node --join`)")
+    .description("print a token that lets new nodes join for one day (`sherd node --join`)")
     .action((options: StatusOptions) => runSubcommand(() => tell(options, ["JOIN-TOKEN"], (token) => token)));
 }
 
@@ -77,18 +79,23 @@ function parseDuration(text: string): number | "off" {
   if (text === "off") return text;
   const [, count, unit] = /^(\d{1,6})([smhd])$/.exec(text) ?? [];
   if (count === undefined || unit === undefined) {
-    throw new InvalidArgumentError("A number with its unit is wanted, as in 90s, 30m, 2h or 1d; or off.");
+    throw new InvalidArgumentError("Expected a number with a unit, such as 90s, 30m, 2h or 1d, or off.");
   }
   return Number(count) * (SECONDS_OF[unit] as number);
 }
 
-/** Older versions know no changes of members. A node that is to be replaced cannot be upgraded. */
+/**
+ * Explains that membership changes need format level 2. A node that is being replaced cannot be upgraded, so the advice
+ * excludes it with `--without`.
+ */
 function finishFirst([word, node]: readonly string[]): string {
   const without = word === "REPLACE-NODE" ? ` --without ${node}` : "";
-  return `the cluster was begun by an older version, and its upgrade has to be finished first: \`sherd cluster upgrade --finish${without}\``;
+  return `the cluster was created by an older version, and its upgrade has to be finished first: \`sherd cluster upgrade --finish${without}\``;
 }
 
-/** Sends the command to the leader of the cluster map if there is one: another node may be cut off from it. */
+/**
+ * Sends the command to the leader of the meta group if there is one, because other nodes may be partitioned from it.
+ */
 async function tell(
   options: StatusOptions,
   words: readonly string[],
@@ -99,7 +106,7 @@ async function tell(
   const node = able.find(({ name }) => name === mapLeader(status)) ?? able[0];
   const reply =
     node === undefined
-      ? { refusal: "no node that answers runs this version of sherd" }
+      ? { refusal: "no reachable node runs this version of sherd" }
       : await tellNode(node, options, words);
   if ("refusal" in reply) {
     process.stderr.write(`${describeRefusal(reply.refusal, status, words)}.\n`);
@@ -125,12 +132,12 @@ function noQuorum({ nodes }: ClusterStatus): string {
   const silent = nodes.filter(({ state }) => state === "unreachable").map(({ name }) => name);
   const advice =
     silent.length === 0
-      ? "Check the network between the nodes; `sherd status` shows more"
-      : `Start the nodes that do not answer and still have their data (${silent.join(", ")})`;
-  return `the cluster map has no quorum, and members change only with a majority of its replicas. ${advice}`;
+      ? "Check the network between the nodes, and see `sherd status`"
+      : `Start the unreachable nodes that still have their data (${silent.join(", ")})`;
+  return `the cluster map has no quorum, and a membership change needs a majority of its replicas. ${advice}`;
 }
 
-/** A subcommand of CLUSTER, at one node. */
+/** Sends a CLUSTER subcommand to one node. Returns the text of the reply, or the text of the error as `refusal`. */
 export async function tellNode(
   { name, addresses }: Pick<NodeSummary, "name" | "addresses">,
   options: StatusOptions,
@@ -143,7 +150,7 @@ export async function tellNode(
     const reply = await connection.call(["CLUSTER", ...words]);
     if (reply instanceof RespError) return { refusal: reply.message.replace(/^ERR /, "") };
     if (reply instanceof Uint8Array) return { text: Buffer.from(reply).toString() };
-    return typeof reply === "string" ? { text: reply } : { refusal: `${name} gave no answer to it` };
+    return typeof reply === "string" ? { text: reply } : { refusal: `${name} sent an unexpected reply` };
   } finally {
     connection.destroy();
   }

@@ -12,7 +12,7 @@ interface NodeCommandOptions extends SettingFlags {
 export function register(program: Command): void {
   const node = program
     .command("node")
-    .description("run one node of a cluster in the foreground (exit code 3: refused, starting again changes nothing)");
+    .description("run one node in the foreground; exits with 3 if a restart would not help");
   addSettingFlags(node, settingNames("node"), "node")
     .addOption(new Option("--supervised").hideHelp())
     .addOption(new Option("--patient").hideHelp())

@@ -2,18 +2,18 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { addCredentialOptions, type CredentialOptions, type Credentials, credentialsOf } from "./credentials.ts";
 import { addTlsOptions, type ClientTls, clientTls, type TlsOptions } from "./tls-options.ts";
 
-/** A port of the store that speaks RESP. */
+/** The address of a RESP port, and how to connect to it. */
 export interface RespAddress {
   readonly host: string;
   readonly port: number;
-  /** Undefined: plain text. */
+  /** Undefined for a connection without TLS. */
   readonly tls?: ClientTls | undefined;
   readonly credentials?: Credentials | undefined;
-  /** Not given: 0. */
+  /** The default is 0. */
   readonly database?: number | undefined;
 }
 
-/** Where a subcommand finds the store. */
+/** The address and protocol that a subcommand connects to. */
 export interface TargetAddress extends RespAddress {
   readonly protocol: "resp" | "grpc";
 }
@@ -21,7 +21,7 @@ export interface TargetAddress extends RespAddress {
 export interface TargetOptions extends TlsOptions, CredentialOptions {
   readonly protocol: "resp" | "grpc";
   readonly host: string;
-  /** Undefined: the protocol's default. */
+  /** Undefined for the protocol's default port. */
   readonly port?: number;
 }
 
@@ -30,7 +30,7 @@ export const GRPC_PORT_DEFAULT = 7000;
 
 export function addTargetOptions(command: Command): Command {
   command
-    .addOption(new Option("--protocol <name>", "how to talk to the store").choices(["resp", "grpc"]).default("resp"))
+    .addOption(new Option("--protocol <name>", "protocol to connect with").choices(["resp", "grpc"]).default("resp"))
     .option("--host <name>", "host of any node", "127.0.0.1")
     .option(
       "--port <number>",
@@ -52,7 +52,7 @@ export function targetAddress(options: TargetOptions): TargetAddress {
   };
 }
 
-/** The same for subcommands that speak RESP alone. */
+/** The options of subcommands that support only RESP. */
 export interface RespOptions extends TlsOptions, CredentialOptions {
   readonly host: string;
   readonly port: number;
@@ -61,7 +61,7 @@ export interface RespOptions extends TlsOptions, CredentialOptions {
 export function addRespOptions(command: Command): Command {
   command
     .option("--host <name>", "host of any node", "127.0.0.1")
-    .option("--port <number>", "a RESP port of it", parsePort, RESP_PORT_DEFAULT);
+    .option("--port <number>", "RESP port of that node", parsePort, RESP_PORT_DEFAULT);
   return addTlsOptions(addCredentialOptions(command));
 }
 
@@ -73,12 +73,12 @@ export const respAddress = (options: RespOptions): RespAddress => ({
   credentials: credentialsOf(options),
 });
 
-/** A parser for commander: whole numbers from `min` to `max`. Commander puts the option's name in front of the message. */
+/** Returns a commander parser for integers from `min` to `max`. Commander adds the option's name to the error. */
 export function integerIn(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
     if (!(value >= min && value <= max)) {
-      throw new InvalidArgumentError(`A whole number from ${min} to ${max} is wanted.`);
+      throw new InvalidArgumentError(`Expected an integer from ${min} to ${max}.`);
     }
     return value;
   };
@@ -86,31 +86,31 @@ export function integerIn(min: number, max: number): (text: string) => number {
 
 export const parsePort: (text: string) => number = integerIn(1, 65_535);
 
-/** Seeds are 32 bits, so that they can be typed. */
+/** Seeds have 32 bits, which is short enough to type. */
 const SEED_MAX = 0xffff_ffff;
 export const parseSeed: (text: string) => number = integerIn(0, SEED_MAX);
 export const freshSeed = (): number => Math.floor(Math.random() * (SEED_MAX + 1));
 
-/** Both ends are included. */
+/** An inclusive range. */
 export interface IntegerRange {
   readonly min: number;
   readonly max: number;
 }
 
-/** `30-50`, or `40` for exactly 40. */
+/** Returns a commander parser for a range such as `30-50`, or `40` for exactly 40. */
 export function rangeIn(min: number, max: number): (text: string) => IntegerRange {
   return (text) => {
     const match = /^(\d{1,15})(?:-(\d{1,15}))?$/.exec(text);
     const from = Number(match?.[1]);
     const to = Number(match?.[2] ?? match?.[1]);
     if (!(from >= min && from <= to && to <= max)) {
-      throw new InvalidArgumentError(`A range such as ${min}-${max} is wanted, within these bounds.`);
+      throw new InvalidArgumentError(`Expected a number or a range within ${min}-${max}.`);
     }
     return { min: from, max: to };
   };
 }
 
-/** An option that takes a range; the help shows the default as it would be given. */
+/** Creates an option that takes a range. The help shows the default in the syntax of the option. */
 export function rangeOption(flags: string, help: string, min: number, max: number, byDefault: IntegerRange): Option {
   return new Option(flags, help).argParser(rangeIn(min, max)).default(byDefault, `${byDefault.min}-${byDefault.max}`);
 }
@@ -121,7 +121,7 @@ export interface Mix {
   readonly delete: number;
 }
 
-/** `put=.5,get=.25,delete=.25`: weights, so they need not add up to one; what is not named is 0. */
+/** Parses weights such as `put=.5,get=.25,delete=.25` and normalizes them to sum to 1. A missing weight is 0. */
 export function parseMix(text: string): Mix {
   const weights: { -readonly [Name in keyof Mix]: number } = { put: 0, get: 0, delete: 0 };
   const seen = new Set<string>();
@@ -129,7 +129,9 @@ export function parseMix(text: string): Mix {
     const match = /^(put|get|delete)=(\d+(?:\.\d+)?|\.\d+)$/.exec(part.trim());
     const name = match?.[1] as keyof Mix | undefined;
     if (name === undefined || seen.has(name)) {
-      throw new InvalidArgumentError(`Weights such as put=.5,get=.25,delete=.25 are wanted, each once.`);
+      throw new InvalidArgumentError(
+        "Expected weights such as put=.5,get=.25,delete=.25, with each name at most once.",
+      );
     }
     seen.add(name);
     weights[name] = Number(match?.[2]);

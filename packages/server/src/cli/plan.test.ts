@@ -19,5 +19,5 @@ test("plan: a node a machine, or several, whose ports follow one another", async
 test("plan: a name that is there twice is refused", async () => {
   const { code, err } = await runCli(register, ["plan", "--nodes", "a=127.0.0.1,a=127.0.0.1"]);
   expect(code).toBe(2);
-  expect(err).toContain("a second node is called a");
+  expect(err).toContain("the node name a is used twice");
 });

@@ -15,16 +15,16 @@ const REPLICAS = 3;
 export function register(program: Command): void {
   program
     .command("plan")
-    .description("print a cluster file: give every machine the same one, then run `sherd node` there")
+    .description("print a cluster file; copy it to every host, then run `sherd node` on each")
     .requiredOption(
       "--nodes <name=host,...>",
-      "the nodes, as in a=10.0.0.1,b=10.0.0.2,c=10.0.0.3; of those with one host each has the next ports",
+      "the nodes, such as a=10.0.0.1,b=10.0.0.2,c=10.0.0.3; nodes on the same host get consecutive ports",
       parseNodes,
     )
-    .option("--shards <number>", "shards", integerIn(1, SLOT_COUNT), 5)
+    .option("--shards <number>", "number of shards", integerIn(1, SLOT_COUNT), 5)
     .option(
       "--replicas <number>",
-      "replicas of each shard (default: 3, or all nodes)",
+      "number of replicas per shard (default: 3, or the number of nodes if that is lower)",
       integerIn(1, REPLICAS_PER_GROUP_MAX),
     )
     .action((options: PlanOptions) =>
@@ -47,7 +47,7 @@ function parseNodes(text: string): { name: string; host: string }[] {
   return text.split(",").map((part) => {
     const [name, host, ...rest] = part.trim().split("=");
     if (!name || !host || rest.length > 0)
-      throw new InvalidArgumentError("A list such as a=10.0.0.1,b=10.0.0.2 is wanted.");
+      throw new InvalidArgumentError("Expected a list such as a=10.0.0.1,b=10.0.0.2.");
     return { name, host };
   });
 }

@@ -2,20 +2,21 @@ import type { WriteStream } from "node:tty";
 import { SingleBar } from "cli-progress";
 
 export interface Progress {
-  /** `done` only grows. Cheap: call it as often as is convenient. */
+  /** Reports progress. `done` must not decrease. The call is cheap enough to make for every operation. */
   update(done: number): void;
   stop(): void;
 }
 
-/** The rate is that of the last such interval, not of the whole run: a stall must be seen. */
+/** The displayed rate covers the last interval instead of the whole run, so that a stall is visible. */
 const RATE_INTERVAL_MS = 500;
 const LINES = 10;
 
 export type ProgressOutput = Pick<NodeJS.WriteStream, "write"> & { readonly isTTY?: boolean };
 
 /**
- * A bar on a terminal, a plain line every tenth of the way elsewhere. Goes to standard error: standard output is for results.
- * Where nobody knows the total there is a count on a terminal, and nothing elsewhere.
+ * Displays progress on standard error, because standard output is for results. A terminal gets a progress bar, and
+ * other outputs get a line for every 10 %. If the total is unknown, a terminal gets a counter and other outputs get
+ * nothing.
  */
 export function startProgress(
   label: string,
@@ -63,7 +64,7 @@ function lines(label: string, total: number | undefined, output: ProgressOutput)
   return {
     update(done, rate) {
       if (total === undefined) return;
-      // What was counted beforehand may have grown.
+      // `done` can exceed `total`, which was counted before the work started.
       const tenth = total === 0 ? LINES : Math.min(LINES, Math.floor((done / total) * LINES));
       if (tenth <= printed) return;
       printed = tenth;

@@ -1,15 +1,18 @@
 const ALPHABET = Buffer.from("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789", "latin1");
-/** 36^5 fits into 32 bits with room to spare, so that five characters cost one draw. */
+/** 36^5 is far below 2^32, so one draw yields five characters. */
 const CHARACTERS_PER_DRAW = 5;
 
-/** xoshiro128** by Blackman and Vigna: small, fast, and the same everywhere, so that a seed repeats a run. Not for secrets. */
+/**
+ * The xoshiro128** generator by Blackman and Vigna. It is fast and gives the same sequence on every platform, so a seed
+ * reproduces a run. It is not cryptographically secure.
+ */
 export class SeededRandom {
   #a: number;
   #b: number;
   #c: number;
   #d: number;
 
-  /** `stream` tells the workers of one run apart. */
+  /** Each `stream` gives a different sequence for the same seed, such as one for each worker. */
   constructor(seed: number, stream = 0) {
     // splitmix32 spreads the seed over the state, which must not be all zero.
     let state = (seed ^ Math.imul(stream + 1, 0x9e37_79b9)) >>> 0;
@@ -39,22 +42,22 @@ export class SeededRandom {
     return result;
   }
 
-  /** 0 <= result < 1. */
+  /** Returns a number in [0, 1). */
   unit(): number {
     return this.u32() / 0x1_0000_0000;
   }
 
-  /** A whole number, 0 <= result < bound. */
+  /** Returns an integer in [0, bound). */
   below(bound: number): number {
     return Math.floor(this.unit() * bound);
   }
 
-  /** Both ends included. */
+  /** Returns an integer in the inclusive range. */
   between(range: { readonly min: number; readonly max: number }): number {
     return range.min + this.below(range.max - range.min + 1);
   }
 
-  /** Capital letters and digits: valid in every protocol, and what the original system's tools wrote. */
+  /** Returns random capital letters and digits, which are valid in every protocol. */
   text(length: number): Buffer {
     const out = Buffer.allocUnsafe(length);
     let rest = 0;

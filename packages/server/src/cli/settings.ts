@@ -17,17 +17,17 @@ import {
   settingNames,
 } from "../daemon/settings/index.ts";
 
-/** What commander makes of the flags of the table: only what was given is there. */
+/** The setting flags as parsed by commander. Only the flags that were passed are present. */
 export interface SettingFlags extends SettingValues {
   readonly config?: string;
 }
 
 /** Adds a flag for each of the settings, and `--config`. */
 export function addSettingFlags(command: Command, names: readonly SettingName[], meant: CommandName): Command {
-  command.option("--config <path>", `a file with settings (environment: ${CONFIG_VARIABLE}); flags weigh more`);
+  command.option("--config <path>", `configuration file (environment: ${CONFIG_VARIABLE}); flags take precedence`);
   for (const name of names) {
     const setting: Setting = SETTINGS[name];
-    // The default is not given to commander: what it knows would be taken for what was said.
+    // The default is not passed to commander, because it would then look like a flag and override the other sources.
     const option = new Option(flagUsage(name), withDefault(helpOf(name, meant), name, meant));
     if (setting.type === "boolean") {
       command.addOption(option);
@@ -51,14 +51,14 @@ function parse(name: SettingName, text: string): unknown {
   throw new InvalidArgumentError(`${judged.problem[0]?.toUpperCase()}${judged.problem.slice(1)}.`);
 }
 
-/** What is in force. Throws SHERD_CONFIG_INVALID. */
+/** Returns the effective settings. Throws SHERD_CONFIG_INVALID. */
 export function settingsOf(command: CommandName, options: SettingFlags): Resolved {
   const known = settingNames(command);
   const flags = Object.fromEntries(Object.entries(options).filter(([name]) => known.includes(name as SettingName)));
   return resolveSettings({ command, flags, environment: process.env, file: options.config });
 }
 
-/** Of a command that has no log. */
+/** Prints the warnings on standard error, for commands that have no diagnostic log. */
 export function printWarnings({ warnings }: Resolved): void {
   for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
 }

@@ -39,7 +39,7 @@ test("a ready cluster says where it listens and what to try", () => {
 
 test("with a node missing, the others are shown and used", () => {
   const text = describeReady(file, new Set(["node-2", "node-3"]), 1_000, "sherd");
-  expect(text.split("\n")[0]).toBe("2 nodes of 3 serve.");
+  expect(text.split("\n")[0]).toBe("2 of 3 nodes ready.");
   expect(text).toContain("redis-cli -h 127.0.0.2");
-  expect(describeReady(file, new Set(), 1_000, "sherd")).toBe("No node serves.");
+  expect(describeReady(file, new Set(), 1_000, "sherd")).toBe("No node is ready.");
 });

@@ -12,7 +12,7 @@ import { addSettingFlags, printWarnings, type SettingFlags, settingsOf } from ".
 export function register(program: Command): void {
   const command = program
     .command("start")
-    .description("start a cluster on this machine and keep its nodes running, until Ctrl-C");
+    .description("start a cluster on this host and keep its nodes running until Ctrl-C");
   addSettingFlags(command, settingNames("start"), "start").action((options: SettingFlags) =>
     runSubcommand(() => start(settingsOf("start", options))),
   );
@@ -44,7 +44,7 @@ async function start(resolved: Resolved): Promise<ExitCode> {
       data,
       nodeCommand: [process.execPath, fileURLToPath(new URL("../../bin/sherd.cjs", import.meta.url)), "node"],
       environment: {
-        // First: what was said takes its place.
+        // The default comes first, so that an explicit setting overrides it.
         [variableName("cacheMib")]: String(cacheMibFor(cluster.file.nodes.length)),
         ...handedOn(resolved, process.env),
       },
@@ -69,7 +69,7 @@ async function start(resolved: Resolved): Promise<ExitCode> {
       }
     });
     await launcher.ended;
-    print(asked ? "Stopped." : "No node runs any more.");
+    print(asked ? "Stopped." : "No node is running any more.");
     return asked ? EXIT.ok : EXIT.error;
   } finally {
     await cluster.release();
@@ -78,19 +78,23 @@ async function start(resolved: Resolved): Promise<ExitCode> {
 
 function describeBeginning({ created, file }: LocalCluster, data: string): string {
   const size = `${count(file.nodes.length, "node")}, ${count(file.shards, "shard")}`;
-  // How many replicas there are by now, the cluster knows.
+  // After nodes have joined, the replica count in the file may be out of date, so it is not printed.
   if (file.nodes.some(({ joined }) => joined)) return `Starting the cluster in ${data}: ${size}.`;
-  const shape = `${size}, ${count(file.replicas, "replica")} of each`;
-  const risk = file.replicas < 3 ? ` With ${count(file.replicas, "replica")} no node may fail.` : "";
+  const shape = `${size}, ${count(file.replicas, "replica")} per shard`;
+  const risk =
+    file.replicas < 3 ? ` With ${count(file.replicas, "replica")}, the cluster does not tolerate a node failure.` : "";
   return `Starting ${created ? "a new cluster" : "the cluster"} in ${data}: ${shape}.${risk}`;
 }
 
-/** How this program was called, so that what is printed can be pasted: from a checkout, by npx, or installed. */
+/**
+ * Returns the command that runs this program, for hints that the user can paste. The command depends on whether sherd
+ * runs from a checkout, through npx or from a global installation.
+ */
 export function selfCommand(program: string, workingDirectory: string): string {
   const path = relative(workingDirectory, program);
   const linked = join("node_modules", ".bin", "sherd");
   if (existsSync(join(workingDirectory, linked))) {
-    // In the checkout itself npx would install it anew.
+    // Inside the checkout, npx would install the package again.
     return path.startsWith("packages") ? linked : "npx sherd";
   }
   if (!/\.c?js$/.test(program)) return "sherd";
@@ -106,12 +110,12 @@ export function describeReady(
 ): string {
   const nodes = file.nodes.filter((node) => serving.has(node.name));
   const first = nodes[0];
-  if (first === undefined) return "No node serves.";
+  if (first === undefined) return "No node is ready.";
   const missing = file.nodes.length - nodes.length;
   return [
     missing === 0
       ? `Ready after ${(tookMs / 1000).toFixed(1)} s.`
-      : `${count(nodes.length, "node")} of ${file.nodes.length} serve.`,
+      : `${nodes.length} of ${count(file.nodes.length, "node")} ready.`,
     ...nodes.map(
       (node) =>
         `  ${node.name}  RESP ${node.host}:${node.respPort}  cluster ${node.host}:${node.clusterPort}  gRPC ${node.host}:${node.grpcPort}  HTTP ${tls === undefined ? "http" : "https"}://${node.host}:${node.httpPort}`,
@@ -120,11 +124,11 @@ export function describeReady(
     `  redis-cli -h ${first.host} -p ${first.respPort}${tlsFlags(tls, "--cacert")} set greeting hello`,
     `  ${self} get greeting --host ${first.host} --port ${first.respPort}${tlsFlags(tls, "--ca")}`,
     `  ${self} status --host ${first.host} --http-port ${first.httpPort}${tlsFlags(tls, "--ca")}`,
-    "Ctrl-C stops it; the data stays.",
+    "Press Ctrl-C to stop the cluster. Its data is kept.",
   ].join("\n");
 }
 
-/** Whose certificate a client shows, only its owner knows. */
+/** The paths of the client's certificate and key are not known here, so they are placeholders. */
 function tlsFlags(tls: TlsSettings["clients"], caFlag: string): string {
   if (tls === undefined) return "";
   const ca = tls.files.ca === undefined ? "" : ` ${caFlag} ${tls.files.ca}`;

@@ -20,7 +20,7 @@ export interface StatusOptions extends TlsOptions, CredentialOptions {
 
 export function register(program: Command): void {
   addStatusOptions(program.command("status"))
-    .description("show nodes, shards, leaders, lag and what is wrong; exit code 1 when a shard has no leader")
+    .description("show nodes, shards, leaders, lag and problems; exits with 1 if a shard has no leader")
     .option("--json", "print JSON")
     .action((options: StatusOptions & { readonly json?: boolean }) =>
       runSubcommand(async () => {
@@ -33,11 +33,11 @@ export function register(program: Command): void {
     );
 }
 
-/** For subcommands that ask every node for its status. */
+/** Adds the options of subcommands that request the status of every node. */
 export function addStatusOptions(command: Command): Command {
   return addTlsOptions(addCredentialOptions(command))
     .option("--host <name>", "host of any node", "127.0.0.1")
-    .option("--http-port <number>", "its HTTP port", parsePort, 7080);
+    .option("--http-port <number>", "HTTP port of that node", parsePort, 7080);
 }
 
 /** Throws what `askCluster`, `clientTls` and `credentialsOf` throw. */
@@ -74,7 +74,7 @@ export function formatStatus(status: ClusterStatus): string {
     group.term === undefined ? "?" : `${group.term}`,
     group.replicas.map(describeReplica).join(", "),
   ]);
-  // What several nodes say is printed once.
+  // A problem that several nodes report is printed once.
   const sayers = new Map<string, string[]>();
   for (const { name, problems } of status.nodes) {
     for (const { text } of problems) sayers.set(text, [...(sayers.get(text) ?? []), name]);
@@ -83,7 +83,7 @@ export function formatStatus(status: ClusterStatus): string {
   const leaderless = status.groups.filter((group) => group.leader === undefined).length;
   const verdict = status.ok
     ? "Every shard has a leader."
-    : `${leaderless} of ${status.groups.length} groups have no leader among the nodes that answered.`;
+    : `${leaderless} of ${status.groups.length} groups have no leader among the reachable nodes.`;
   return [
     `cluster ${status.clusterId}, map version ${status.mapVersion}${levelOf(status)}`,
     "",
@@ -99,10 +99,10 @@ export function formatStatus(status: ClusterStatus): string {
   ].join("\n");
 }
 
-/** Of the formats in force: only said while there is a higher one that could be. */
+/** Describes the cluster's format level, but only if it is below the newest level. */
 function levelOf({ groups }: ClusterStatus): string {
   const lowest = Math.min(...groups.map(({ level }) => level ?? LEVEL_NEWEST));
-  return lowest < LEVEL_NEWEST ? `, formats of level ${lowest} (see \`sherd cluster upgrade\`)` : "";
+  return lowest < LEVEL_NEWEST ? `, format level ${lowest} (see \`sherd cluster upgrade\`)` : "";
 }
 
 function describeSlots(group: GroupSummary): string {

@@ -1,4 +1,4 @@
-/** Columns for a terminal: each as wide as its widest cell, two spaces between them. */
+/** Formats rows as aligned columns. Each column is as wide as its widest cell, with two spaces between columns. */
 export function table(rows: readonly (readonly string[])[]): string[] {
   const widths: number[] = [];
   for (const row of rows) {

@@ -9,16 +9,16 @@ export interface PortAddress {
   readonly tls?: ClientTls | undefined;
 }
 
-/** For a port that was reached a moment ago, or not at all. */
+/** The probe timeout can be short: the port either responded a moment ago or is unreachable. */
 const PROBE_MS = 2_000;
-/** RESP answers it, HTTP refuses it, HTTP/2 sends its settings before it has read it. */
+/** Every plaintext port responds to this: RESP with a reply, HTTP with an error, and HTTP/2 with its SETTINGS frame. */
 const PLAIN_PROBE = "PING\r\n";
-/** First bytes of TLS: a handshake, an alert. */
+/** The first byte of a TLS handshake record and of a TLS alert record. */
 const TLS_RECORDS: readonly number[] = [0x16, 0x15];
 
 /**
- * Runs what opens a connection. If that fails because one side speaks TLS and the other does not, the error says so: what
- * libraries say of it is a lost connection, a time-out, or OpenSSL's words for bytes that it does not know.
+ * Runs `open`. If it fails, probes the port and throws SHERD_TLS_MISMATCH if only one side uses TLS. Libraries report
+ * that mistake only as a closed connection, a timeout or an obscure OpenSSL error.
  */
 export async function tellingTlsMismatch<T>(address: PortAddress, open: () => Promise<T>): Promise<T> {
   try {
@@ -27,23 +27,27 @@ export async function tellingTlsMismatch<T>(address: PortAddress, open: () => Pr
     if (!(error instanceof SherdError)) throw error;
     const { host, port, tls } = address;
     if (tls === undefined && (await speaksTls(host, port))) {
-      throw new SherdError("SHERD_TLS_MISMATCH", `${host}:${port} speaks TLS, and plain text was sent.`, {
+      throw new SherdError("SHERD_TLS_MISMATCH", `${host}:${port} uses TLS, but the connection was made without TLS.`, {
         cause: error,
       });
     }
     if (tls !== undefined && (await speaksPlainText(host, port))) {
-      throw new SherdError("SHERD_TLS_MISMATCH", `${host}:${port} speaks plain text, and TLS was asked for.`, {
-        cause: error,
-      });
+      throw new SherdError(
+        "SHERD_TLS_MISMATCH",
+        `${host}:${port} does not use TLS, but the connection was made with TLS.`,
+        {
+          cause: error,
+        },
+      );
     }
     throw error;
   }
 }
 
-/** False also when nothing is known: nobody there, no answer. */
+/** Returns whether the port uses TLS. Returns false if the port is closed or does not respond. */
 function speaksTls(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
-    // Nothing is sent after the handshake, so it does not matter who it is.
+    // Nothing is sent after the handshake, so the server's certificate need not be verified.
     const socket = connectTls({ host, port, rejectUnauthorized: false });
     const done = (found: boolean): void => {
       socket.destroy();
@@ -51,13 +55,13 @@ function speaksTls(host: string, port: number): Promise<boolean> {
     };
     socket.setTimeout(PROBE_MS, () => done(false));
     socket.on("secureConnect", () => done(true));
-    // An alert is TLS, too: no certificate of ours, no common version.
+    // An alert also proves TLS. The server may require a client certificate or another protocol version.
     socket.on("error", (error: NodeJS.ErrnoException) => done(error.code?.includes("ALERT") === true));
     socket.on("close", () => done(false));
   });
 }
 
-/** False also when nothing is known. */
+/** Returns whether the port responds without TLS. Returns false if the port is closed or does not respond. */
 function speaksPlainText(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host, port });

@@ -6,7 +6,7 @@ import { pemOf } from "../platform/tls/index.ts";
 import { userPath } from "../platform/user-path.ts";
 import { type Side, sidePrefix } from "./credentials.ts";
 
-/** How a subcommand speaks to ports that speak TLS. */
+/** The TLS options of a client subcommand. */
 export interface TlsOptions {
   readonly tls?: true;
   readonly ca?: string;
@@ -14,7 +14,7 @@ export interface TlsOptions {
   readonly key?: string;
 }
 
-/** The same, read from the files. Without `ca` the server is verified by the authorities that Node brings. */
+/** The contents of the files in `TlsOptions`. Without `ca`, the server is verified against Node's bundled CAs. */
 export interface ClientTls {
   readonly ca?: Buffer;
   readonly cert?: Buffer;
@@ -24,18 +24,18 @@ export interface ClientTls {
 export function addTlsOptions(command: Command, side?: Side): Command {
   const prefix = sidePrefix(side);
   return command
-    .option(`--${prefix}tls`, "speak TLS (also when a file is given below)")
-    .option(`--${prefix}ca <file>`, "PEM file of the authorities that the server's certificate is verified by")
-    .option(`--${prefix}cert <file>`, "PEM file of this client's certificate, where the server wants one")
-    .option(`--${prefix}key <file>`, "PEM file of its private key");
+    .option(`--${prefix}tls`, "connect with TLS (implied by the three options below)")
+    .option(`--${prefix}ca <file>`, "PEM file with the CA certificates for verifying the server")
+    .option(`--${prefix}cert <file>`, "PEM file with the client certificate, if the server requires one")
+    .option(`--${prefix}key <file>`, "PEM file with the private key of the client certificate");
 }
 
-/** Undefined: plain text. Throws SHERD_CONFIG_INVALID and SHERD_TLS_CERTIFICATE. */
+/** Returns undefined if TLS is not requested. Throws SHERD_CONFIG_INVALID or SHERD_TLS_CERTIFICATE. */
 export function clientTls({ tls, ca, cert, key }: TlsOptions, side?: Side): ClientTls | undefined {
   if (tls !== true && ca === undefined && cert === undefined && key === undefined) return undefined;
   if ((cert === undefined) !== (key === undefined)) {
     const [certOption, keyOption] = ["cert", "key"].map((name) => `--${sidePrefix(side)}${name}`);
-    const detail = `${certOption} and ${keyOption} belong together, and one of them is missing.`;
+    const detail = `${certOption} and ${keyOption} must be used together.`;
     throw new SherdError("SHERD_CONFIG_INVALID", detail);
   }
   const files: ClientTls = {

@@ -63,7 +63,7 @@ test.each(["resp", "grpc"] as const)(
     const plain = await runCli(registerKv, ["get", "k", ...where]);
     expect(plain).toMatchObject({ code: 2, out: "" });
     expect(plain.err).toBe(
-      `${new SherdError("SHERD_TLS_MISMATCH", `127.0.0.1:${ports[protocol]} speaks TLS, and plain text was sent.`).message}\n`,
+      `${new SherdError("SHERD_TLS_MISMATCH", `127.0.0.1:${ports[protocol]} uses TLS, but the connection was made without TLS.`).message}\n`,
     );
   },
 );
@@ -79,7 +79,7 @@ test.each(["resp", "grpc", "http"] as const)(
     const { code, err } = await runCli(port === "http" ? registerStatus : registerKv, [...where, "--tls"]);
     expect(code).toBe(2);
     expect(err).toBe(
-      `${new SherdError("SHERD_TLS_MISMATCH", `127.0.0.1:${ports[port]} speaks plain text, and TLS was asked for.`).message}\n`,
+      `${new SherdError("SHERD_TLS_MISMATCH", `127.0.0.1:${ports[port]} does not use TLS, but the connection was made with TLS.`).message}\n`,
     );
   },
 );
@@ -90,7 +90,7 @@ test("status and check over TLS", async () => {
   expect(status.err).toBe("");
   expect(JSON.parse(status.out)).toMatchObject({ nodes: [{ state: "ready" }] });
   const plain = await runCli(registerStatus, ["status", "--http-port", `${ports.http}`]);
-  expect(plain).toMatchObject({ code: 2, err: expect.stringContaining(`127.0.0.1:${ports.http} speaks TLS`) });
+  expect(plain).toMatchObject({ code: 2, err: expect.stringContaining(`127.0.0.1:${ports.http} uses TLS`) });
   const check = await runCli(registerCheck, [
     "check",
     "--port",
@@ -100,7 +100,7 @@ test("status and check over TLS", async () => {
     "--assume-empty",
     ...ports.flags,
   ]);
-  expect(check).toMatchObject({ code: 0, out: expect.stringContaining("40 answers agree") });
+  expect(check).toMatchObject({ code: 0, out: expect.stringContaining("40 replies match") });
 });
 
 test("files that do not fit are told before anything is sent", async () => {
@@ -108,7 +108,9 @@ test("files that do not fit are told before anything is sent", async () => {
   const other = await (await TestAuthority.create()).issue("other");
   expect(clientTls({})).toBeUndefined();
   expect(clientTls({ tls: true })).toEqual({});
-  expect(() => clientTls({ cert: client.cert })).toThrow("SHERD_CONFIG_INVALID: --cert and --key belong together");
+  expect(() => clientTls({ cert: client.cert })).toThrow(
+    "SHERD_CONFIG_INVALID: --cert and --key must be used together",
+  );
   expect(() => clientTls({ ca: "/no/such.pem" })).toThrow("SHERD_TLS_CERTIFICATE: /no/such.pem: ENOENT");
   expect(() => clientTls({ cert: client.cert, key: other.key })).toThrow(
     /SHERD_TLS_CERTIFICATE: .*other\.key: .*mismatch/,

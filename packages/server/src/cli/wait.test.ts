@@ -50,7 +50,7 @@ test("wait --ready: when it takes too long, says why", async () => {
   expect(await runCli(register, [...flags, "--ready", "--timeout", "1"])).toEqual({
     code: 1,
     out: "",
-    err: "Waiting for node-3\nNot within 1 s:\nnode-3: catching up in shard 1: 900 entries behind\n",
+    err: "Waiting for node-3\nTimed out after 1 s:\nnode-3: catching up in shard 1: 900 entries behind\n",
   });
 });
 
@@ -71,6 +71,6 @@ test("a node that does not answer yet is waited for", async () => {
   await new Promise((resolve) => server.close(resolve));
   const { code, err } = await runCli(register, ["wait", "--http-port", `${port}`, "--timeout", "1"]);
   expect(code).toBe(1);
-  expect(err).toContain(`Waiting for 127.0.0.1:${port}\nNot within 1 s:\n`);
+  expect(err).toContain(`Waiting for 127.0.0.1:${port}\nTimed out after 1 s:\n`);
   expect(err).toContain("ECONNREFUSED");
 });

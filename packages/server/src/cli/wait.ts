@@ -11,16 +11,19 @@ interface WaitOptions extends StatusOptions {
   readonly timeout: number;
 }
 
-/** Between two looks. */
+/** The interval between status requests. */
 const POLL_MS = 500;
 const TIMEOUT_S = 300;
 const TIMEOUT_S_MAX = 86_400;
 
 export function register(program: Command): void {
   addStatusOptions(program.command("wait"))
-    .description("wait until every shard has a leader; exit code 1 when that takes too long")
-    .option("--ready", "and until every node is ready and no replica moves: then the next node may be restarted")
-    .option("--timeout <seconds>", "wait at most so long", integerIn(1, TIMEOUT_S_MAX), TIMEOUT_S)
+    .description("wait until every shard has a leader; exits with 1 on timeout")
+    .option(
+      "--ready",
+      "also wait until every node is ready and no replica is moving, so that the next node can be restarted",
+    )
+    .option("--timeout <seconds>", "maximum time to wait", integerIn(1, TIMEOUT_S_MAX), TIMEOUT_S)
     .action((options: WaitOptions) => runSubcommand(() => wait(options)));
 }
 
@@ -35,11 +38,11 @@ async function wait(options: WaitOptions): Promise<ExitCode> {
     }
     if (performance.now() >= untilMs) {
       process.stderr.write(
-        `Not within ${options.timeout} s:\n${missing.map(({ who, why }) => `${who}: ${why}\n`).join("")}`,
+        `Timed out after ${options.timeout} s:\n${missing.map(({ who, why }) => `${who}: ${why}\n`).join("")}`,
       );
       return EXIT.no;
     }
-    // The reasons hold numbers that change at every look.
+    // Only the names are printed, because the reasons contain numbers that change with every poll.
     const names = [...new Set(missing.map(({ who }) => who))].join(", ");
     if (names !== waitedFor) process.stderr.write(`Waiting for ${names}\n`);
     waitedFor = names;
@@ -57,7 +60,7 @@ async function whatIsMissing(options: WaitOptions): Promise<Missing[]> {
   try {
     status = await clusterStatus(options);
   } catch (error) {
-    // It may be the node that has just been restarted. What else is wrong, time does not mend.
+    // An unreachable node may be restarting, so keep waiting. Other errors do not go away by waiting.
     if (!(error instanceof SherdError) || error.code !== "SHERD_UNREACHABLE") throw error;
     return [{ who: `${options.host}:${options.httpPort}`, why: error.detail }];
   }
@@ -74,6 +77,6 @@ async function whatIsMissing(options: WaitOptions): Promise<Missing[]> {
     .filter(({ leader }) => leader === undefined)
     .map(({ group, slots }) => ({
       who: slots.length === 0 ? "the cluster map" : `shard ${group}`,
-      why: "has no leader among the nodes that answer",
+      why: "has no leader among the reachable nodes",
     }));
 }

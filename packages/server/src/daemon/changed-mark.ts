@@ -6,19 +6,21 @@ import type { Env } from "../core/env/index.ts";
 import { syncDirectory } from "./durable-file.ts";
 
 const BEGINS = "changed-";
-const TEXT = `The cluster whose id is in the name of this file has had other members since it began. A new data directory here
-waits until one of its nodes lets it in. Remove this file only to begin the cluster anew, without any data.
+const TEXT = `The membership of the cluster named in this file's name has changed since its bootstrap. A new data directory here
+waits until a node of that cluster admits it. Delete this file only to bootstrap the cluster again, without any data.
 `;
 
-/** Whether a file of this name beside the data directories is such a mark. */
+/** Returns whether a file next to the data directories is a membership marker. */
 export const isChangedMark = (name: string): boolean => name.startsWith(BEGINS);
 
-/** `data`: parent of the nodes' directories. `cluster`: the id that the cluster began with. */
+/** `data` is the parent of the nodes' directories. `cluster` is the id that the cluster was bootstrapped with. */
 export const changedMark = (data: string, cluster: ClusterId): string => join(data, BEGINS + cluster);
 
 /**
- * Notes beside a node's data directory that the cluster has had other members since it began. When all of its first nodes have been replaced,
- * their emptied machines know nobody but each other, and nothing else would tell them that the cluster lives on.
+ * Records, next to a node's data directory, that the cluster's membership has changed since its bootstrap.
+ *
+ * After all original nodes have been replaced, their wiped hosts know only each other from the cluster file. Without
+ * the marker they would bootstrap a second cluster, although the first one is still running.
  */
 export class ChangedMark {
   readonly #data: string;
@@ -35,12 +37,13 @@ export class ChangedMark {
     this.#done = true;
     const path = changedMark(this.#data, firstIdOf(map));
     try {
-      // Other nodes of the machine may do the same at this moment. That the file is there says all.
+      // Other nodes on this host may write the file concurrently. That is harmless, because only its existence matters.
       if (!existsSync(path)) writeFileSync(path, TEXT, { flush: true });
       syncDirectory(this.#data);
     } catch (error) {
-      // The node may have no right to its parent, and goes on without: the file says what a person can say as well.
-      const advice = `add "begun": true to the cluster file, so that an emptied machine cannot begin the cluster anew`;
+      // The node may lack write permission in the parent. It continues, because an operator can achieve the same
+      // effect.
+      const advice = 'add "begun": true to the cluster file, so that a wiped host cannot bootstrap the cluster again';
       this.#log("warn", `${path} could not be written: ${advice}`, { error: (error as Error).message });
     }
   }

@@ -51,12 +51,12 @@ test("what is written is read back", () => {
 });
 
 test.each([
-  ["not JSON", "{", /cluster\.json:1:2: not JSON/],
+  ["not JSON", "{", /cluster\.json:1:2: invalid JSON/],
   ["no cluster id", { ...three, cluster: "x" }, /cluster: 40 lower-case hex digits/],
   ["a typing error", { ...three, shard: 5 }, /shard/],
   ["no shards", { ...three, shards: 0 }, /shards: /],
-  ["more shards than a node may hold", { ...three, shards: 16_384 }, /shards: 16385 replicas on one node/],
-  ["too few nodes", { ...three, replicas: 4 }, /replicas: 4 replicas need as many nodes, and there are 3/],
+  ["more shards than a node may hold", { ...three, shards: 16_384 }, /shards: a node would hold 16385 replicas/],
+  ["too few nodes", { ...three, replicas: 4 }, /replicas: 4 replicas need 4 nodes, but there are only 3/],
   ["no nodes", { ...three, nodes: [] }, /nodes: /],
   ["a bad port", { ...three, nodes: [{ name: "a", host: "h", grpcPort: 70_000 }] }, /nodes\[0\]\.grpcPort: /],
   ["a name with a slash", { ...three, nodes: [{ name: "../a", host: "h" }] }, /nodes\[0\]\.name: 1 to 63 letters/],
@@ -73,7 +73,7 @@ test.each([
   [
     "two nodes of one name",
     { ...three, nodes: [...three.nodes, { name: "a", host: "10.0.0.9" }] },
-    /nodes\[3\]\.name: a second node is called a/,
+    /nodes\[3\]\.name: the node name a is used twice/,
   ],
   [
     "two nodes on one address",
@@ -114,15 +114,18 @@ test("property: what JSON reads is read as JSON reads it", () => {
 });
 
 test.each([
-  ["", "1:1: not JSON: it does not begin with {."],
-  ["// ours\n{}", "1:1: not JSON: it does not begin with {."],
-  ['{\n  // ours\n  "shards": 5\n}', "2:3: not JSON: this is not finished on its line, and JSON has no comments."],
+  ["", "1:1: invalid JSON: it does not begin with {."],
+  ["// ours\n{}", "1:1: invalid JSON: it does not begin with {."],
+  [
+    '{\n  // ours\n  "shards": 5\n}',
+    "2:3: invalid JSON: this value continues past the end of its line; note that JSON has no comments.",
+  ],
   [
     '{\n  "cluster": "a,\n  "shards": 5\n}',
-    "2:14: not JSON: this is not finished on its line, and JSON has no comments.",
+    "2:14: invalid JSON: this value continues past the end of its line; note that JSON has no comments.",
   ],
-  ['{\n  "cluster": "a', "2:14: not JSON: the closing quotation mark is missing."],
-  ['{ "shards": 5', "1:14: not JSON: Flow map must end with a }."],
+  ['{\n  "cluster": "a', "2:14: invalid JSON: the closing quotation mark is missing."],
+  ['{ "shards": 5', "1:14: invalid JSON: Flow map must end with a }."],
 ])("%j is refused with its place", (text, message) => {
   expect(refusal(() => parseClusterFile(text, "cluster.json")).detail).toBe(`cluster.json:${message}`);
 });

@@ -18,7 +18,7 @@ import { readTextFile } from "../platform/text-file.ts";
 import { oddityOf } from "../platform/unseen.ts";
 import { YamlText } from "./yaml-text.ts";
 
-/** Ports of a node whose file names none: those of `sherd start` for its first node. */
+/** The default ports of a node in a cluster file. `sherd start` uses them for its first node. */
 export const DEFAULT_PORTS = {
   respPort: 6379,
   clusterPort: 7379,
@@ -30,41 +30,41 @@ export const DEFAULT_PORTS = {
 export type PortName = keyof typeof DEFAULT_PORTS;
 export const PORT_NAMES: readonly PortName[] = ["respPort", "clusterPort", "grpcPort", "peerPort", "httpPort"];
 
-/** A node of the file: its name, and where it can be reached. */
+/** A node in the cluster file: its name and addresses. */
 export interface ClusterFileNode extends NodeAddresses {
   readonly name: string;
-  /** It came later, and has no part in how the cluster began. */
+  /** True if the node joined later and took no part in the bootstrap. */
   readonly joined?: true | undefined;
 }
 
-/** What all nodes of a cluster are started from. Addresses may change later; the rest is the bootstrap, done once. */
+/** The file that all nodes of a cluster start from. Only the addresses may change after the bootstrap. */
 export interface ClusterFile {
-  /** 40 lower-case hex digits, drawn when the file was made. */
+  /** 40 lower-case hex digits, chosen at random when the file is created. */
   readonly cluster: string;
   readonly shards: number;
   readonly replicas: number;
   readonly nodes: readonly ClusterFileNode[];
-  /** The cluster is there: an empty directory waits to be let in, and founds nothing. */
+  /** True if the cluster is already bootstrapped. A node with an empty directory then waits to be admitted. */
   readonly begun?: true | undefined;
 }
 
-/** Of a node; and of whatever else becomes the name of a directory. */
+/** A name that is safe as a directory name, such as the name of a node or cluster. */
 export const nameSchema: z.ZodType<string> = z
   .string()
   .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, "1 to 63 letters, digits, dots, dashes or underscores");
 const port = z.int().min(1).max(65_535);
-/** The longest name that DNS knows; less than NODE_HOST_BYTES_MAX. */
+/** The maximum length of a DNS name. It is below NODE_HOST_BYTES_MAX. */
 const HOST_BYTES_MAX = 253;
-/** A host that this node listens on: all addresses, perhaps. */
+/** An address to listen on. It may be a wildcard address. */
 export const listenSchema: z.ZodType<string> = z
   .string()
   .max(HOST_BYTES_MAX, `at most ${HOST_BYTES_MAX} characters`)
   .regex(/^[A-Za-z0-9:._-]+$/, "a host name or an IP address")
   .refine((text) => !text.includes(":") || isIPv6(text), "a host name or an IP address, without a port");
-/** A host that others find this node at. */
+/** An address that other nodes and clients connect to. */
 export const hostSchema: z.ZodType<string> = listenSchema.refine(
   (text) => text !== "0.0.0.0" && text !== "::",
-  "an address that other machines can reach",
+  "an address that other hosts can reach",
 );
 
 export const nodeSchema: z.ZodType<ClusterFileNode> = z.strictObject({
@@ -91,17 +91,20 @@ export const clusterFileSchema: z.ZodType<ClusterFile> = z
       context.addIssue({ code: "custom", path, message });
     };
     if (file.replicas > file.nodes.length) {
-      complain(["replicas"], `${file.replicas} replicas need as many nodes, and there are ${file.nodes.length}`);
+      complain(
+        ["replicas"],
+        `${file.replicas} replicas need ${file.replicas} nodes, but there are only ${file.nodes.length}`,
+      );
     }
-    // The meta group may add one to each node.
+    // The meta group can add one replica to each node.
     const groupsPerNode = Math.ceil((file.shards * file.replicas) / file.nodes.length) + 1;
     if (groupsPerNode > GROUPS_PER_NODE_MAX) {
-      complain(["shards"], `${groupsPerNode} replicas on one node are more than ${GROUPS_PER_NODE_MAX}`);
+      complain(["shards"], `a node would hold ${groupsPerNode} replicas, but the limit is ${GROUPS_PER_NODE_MAX}`);
     }
     const names = new Set<string>();
     const sockets = new Map<string, string>();
     for (const [at, node] of file.nodes.entries()) {
-      if (names.has(node.name)) complain(["nodes", at, "name"], `a second node is called ${node.name}`);
+      if (names.has(node.name)) complain(["nodes", at, "name"], `the node name ${node.name} is used twice`);
       names.add(node.name);
       for (const which of PORT_NAMES) {
         const socket = `${node.host}:${node[which]}`;
@@ -112,7 +115,7 @@ export const clusterFileSchema: z.ZodType<ClusterFile> = z
     }
   });
 
-/** `nodes[1].respPort`: how a person finds the place in the file. */
+/** Formats a path within the file, such as `nodes[1].respPort`. */
 function place(path: readonly PropertyKey[]): string {
   let text = "";
   for (const step of path) {
@@ -125,10 +128,10 @@ function place(path: readonly PropertyKey[]): string {
 const described = ({ path, message }: z.core.$ZodIssue): string =>
   path.length === 0 ? message : `${place(path)}: ${message}`;
 
-/** One line for each thing that is wrong, with its place. */
+/** Lists every validation problem with its path. */
 export const describeIssues = ({ issues }: z.ZodError): string => issues.map(described).join("; ");
 
-/** `from` names the source in errors. */
+/** Validates a cluster file. `from` names its source in errors. */
 export function checkClusterFile(value: unknown, from: string): ClusterFile {
   const result = clusterFileSchema.safeParse(value);
   if (result.success) return result.data;
@@ -136,8 +139,8 @@ export function checkClusterFile(value: unknown, from: string): ClusterFile {
 }
 
 /**
- * A host that comes from an option, which errors name. `listen`: where this node listens, which may be on all addresses;
- * `reach`: where others find it. Throws SHERD_CONFIG_INVALID.
+ * Validates a host given in `option`. A `listen` host may be a wildcard address, and a `reach` host may not. Throws
+ * SHERD_CONFIG_INVALID.
  */
 export function checkHost(text: string, option: string, use: "reach" | "listen"): void {
   const result = (use === "listen" ? listenSchema : hostSchema).safeParse(text);
@@ -149,7 +152,7 @@ const SHOWN_MAX = 64;
 const quoted = (text: string): string =>
   JSON.stringify(text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text);
 
-/** Throws SHERD_CLUSTER_FILE, with the place of all that is wrong. */
+/** Throws SHERD_CLUSTER_FILE with the line and column of every problem. */
 export function parseClusterFile(text: string, from: string): ClusterFile {
   const json = new YamlText(text, from, "JSON");
   if (json.problems.length > 0) throw refused(json.problems);
@@ -171,7 +174,7 @@ export function readClusterFile(path: string): ClusterFile {
   return parseClusterFile(readTextFile(path, { code: "SHERD_CLUSTER_FILE" }), path);
 }
 
-/** One node a line, so that people can read and edit it. */
+/** Formats the file with one node per line, so that it is easy to read and edit. */
 export function formatClusterFile(file: ClusterFile): string {
   const nodes = file.nodes.map((node) => `    ${JSON.stringify(node)}`).join(",\n");
   const begun = file.begun === true ? '  "begun": true,\n' : "";
@@ -192,21 +195,21 @@ export function addressesOf(node: ClusterFileNode): NodeAddresses {
 
 const hexDigest = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 40);
 
-/** The nodes that the cluster began with. */
+/** Returns the nodes that bootstrapped the cluster. */
 export const foundersOf = ({ nodes }: Pick<ClusterFile, "nodes">): readonly ClusterFileNode[] =>
   nodes.filter(({ joined }) => joined === undefined);
 
-/** Lets nodes in that know the cluster file, which nobody shows to others. */
+/** Returns a join token derived from the cluster file. It proves that a node has the file, which is kept private. */
 export const proofOf = (cluster: string): string => hexDigest(`join ${cluster}`);
 
-/** Permanent: the same name in the same cluster is the same node, wherever it runs. */
+/** Returns the id of an original node. It depends only on the cluster and the name, so it survives address changes. */
 export const nodeIdOf = (file: Pick<ClusterFile, "cluster">, nodeName: string): NodeId =>
   nodeId(hexDigest(`${file.cluster} ${nodeName}`));
 
 /**
- * The id that nodes show each other. It covers all that the bootstrap plan depends on: nodes started from files that
- * would make different plans (another number of shards, another list of nodes) take each other for strangers, instead
- * of electing leaders in groups whose members they do not agree on. Addresses are not part of it.
+ * Returns the cluster id that nodes compare in their handshake. It covers every input of the bootstrap plan, but no
+ * addresses. Nodes whose files differ in the number of shards or the list of nodes therefore reject each other, instead
+ * of electing leaders in groups whose membership they disagree on.
  */
 export function clusterIdOf(file: ClusterFile): ClusterId {
   const names = foundersOf(file)

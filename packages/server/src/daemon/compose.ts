@@ -40,10 +40,10 @@ import { within } from "./within.ts";
 
 const WASM = new URL("../../wasm/raft-core.wasm", import.meta.url);
 const LUA = new URL("../../wasm/lua.wasm", import.meta.url);
-/** How often a handing-over node looks whether others lead by now. */
+/** The interval at which a stopping node checks whether its leadership transfers are complete. */
 const HAND_OVER_POLL_MS = TICK_MS;
 
-/** What the parts of a node stand on, in the order in which they are opened. */
+/** The components of a node, in the order in which they are opened. */
 interface Parts {
   readonly config: NodeConfig;
   readonly env: Env;
@@ -58,17 +58,17 @@ interface Parts {
   readonly node: Node;
 }
 
-/** Builds a node out of core, host and front. Rejects with a coded error; nothing listens, or is held, then. */
+/** Assembles a node from core, platform and front. On failure it releases everything that it opened, and rejects. */
 export const startNode: StartNode = async (config) => {
   checkPlatform();
   const opened = new Opened((what, ms) => {
-    if (ms >= CLOSE_SLOW_MS) config.logger.info({ component: "node", ms: Math.round(ms) }, `slow: closing ${what}`);
+    if (ms >= CLOSE_SLOW_MS) config.logger.info({ component: "node", ms: Math.round(ms) }, `closing ${what} was slow`);
   });
   try {
     const parts = await openParts(config, opened);
     const node = new ComposedNode(parts, opened);
     const fronts = await openFronts(config, parts.node, parts.tls);
-    opened.add("the ports for clients", () => fronts.close());
+    opened.add("the client ports", () => fronts.close());
     return node;
   } catch (error) {
     await giveUp(opened, config.logger);
@@ -76,24 +76,26 @@ export const startNode: StartNode = async (config) => {
   }
 };
 
-/** Why the start failed is what matters: a part that then does not close either is only noted. */
+/**
+ * Cleans up after a failed start. Cleanup errors are only logged, so that they do not hide the cause of the failure.
+ */
 async function giveUp(opened: Opened, logger: NodeConfig["logger"]): Promise<void> {
   try {
     const closed = await within(CLOSE_MS_MAX, opened.close());
     if (closed === "late")
       logger.warn(
         { component: "node" },
-        `after a failed start: not all closed within ${CLOSE_MS_MAX} ms; ${opened.closing}`,
+        `cleanup after a failed start timed out after ${CLOSE_MS_MAX} ms; ${opened.closing}`,
       );
   } catch (error) {
-    logger.warn({ component: "node", error: String(error) }, "after a failed start: a part did not close");
+    logger.warn({ component: "node", error: String(error) }, "cleanup after a failed start failed");
   }
 }
 
 async function openParts(given: NodeConfig, opened: Opened): Promise<Parts> {
   const { logger, fatal } = given;
   const scheduler = new PassScheduler();
-  opened.add("the loop", () => scheduler.stop());
+  opened.add("the event loop scheduler", () => scheduler.stop());
   const env = platformEnv({
     fatal,
     log: logTo(logger),
@@ -106,31 +108,34 @@ async function openParts(given: NodeConfig, opened: Opened): Promise<Parts> {
   await checkExposure({ ...given, passwords: hasPasswords(usersOf(given.plan).users?.list ?? []) });
   const tls = await NodeTls.open(given.tls ?? {}, envOf("tls", env).log);
   opened.add("the certificates", () => tls.close());
-  // Before anything else: an address that is in use is found out while nothing has begun.
+  // Bind early, so that an address in use is detected before the log and the store are opened.
   const network = await bindNetwork({
     host: given.listenHost,
     port: given.addresses.peerPort,
     log: envOf("peer", env).log,
     tls: tls.peers,
   });
-  opened.add("the port for nodes", () => network.close());
+  opened.add("the peer port", () => network.close());
   const config = await findPlace(given, envOf("peer", env), network);
   const map = usersOf(config.plan);
   const events = new LateEvents(fatal, config, disk);
   const engine = await openLevelEngine(env, { path: join(config.dataDirectory, "store") });
-  // Once there is a store, it has closed it already.
+  // This is a no-op if the store was opened, because the store closes the engine.
   opened.add("the storage engine", () => new Promise<void>((resolve) => engine.close(resolve)));
   const log = await new Promise<Log>((resolve) =>
     openLog(envOf("log", env), disk, { directory: "log" }, events, resolve),
   );
-  opened.add("the log", () => new Promise<void>((resolve) => log.close(resolve)));
+  opened.add("the write-ahead log", () => new Promise<void>((resolve) => log.close(resolve)));
   const store = await openStoreOn(envOf("store", env), engine, config.cacheBytes, scheduler);
   opened.add("the store", () => new Promise<void>((resolve) => store.close(resolve)));
-  // What was applied need not be replayed at the next start; what was not is in the log.
+  // A final flush saves replaying the applied entries at the next start. Unapplied entries stay in the log.
   opened.add("the store's last batch", () => flushStore(store, scheduler));
   const bootstrapped = disk.readFile(BOOTSTRAPPED) !== undefined;
   if (bootstrapped && log.created) {
-    throw new SherdError("SHERD_LOG_GAP", `The log of ${config.name} is gone: ${join(config.dataDirectory, "log")}.`);
+    throw new SherdError(
+      "SHERD_LOG_GAP",
+      `The write-ahead log of ${config.name} is missing: ${join(config.dataDirectory, "log")}.`,
+    );
   }
   const raft = createRaftCore(readFileSync(WASM), RAFT_CORE_OPTIONS, {
     random: () => env.random32(),
@@ -156,10 +161,16 @@ async function openParts(given: NodeConfig, opened: Opened): Promise<Parts> {
   return { config, env, scheduler, tls, disk, network, log, store, raft, peers, node };
 }
 
-/** By then a node that was killed has usually caught up with its log, for which it needs the engine. */
+/**
+ * Delays the scan that builds the key index. By then a node that was killed has usually replayed its write-ahead log,
+ * which competes with the scan for the engine.
+ */
 const SCAN_AFTER_MS = 10_000;
 
-/** The store asks for passes while it opens and while first replicas are made; there is no node yet to take them. */
+/**
+ * Opens the store and runs its event-loop iterations. The store needs them before the node exists, while the first
+ * replicas are created.
+ */
 async function openStoreOn(env: Env, engine: Engine, cacheBytesMax: number, scheduler: PassScheduler): Promise<Store> {
   const options = { cacheBytesMax, scanAfterMs: SCAN_AFTER_MS };
   const store = await new Promise<Store>((resolve) => openStore(env, engine, options, resolve));
@@ -168,7 +179,7 @@ async function openStoreOn(env: Env, engine: Engine, cacheBytesMax: number, sche
   return store;
 }
 
-/** From now on the store alone has passes. */
+/** Flushes the store. From now on, event-loop iterations run only the store and not the node. */
 function flushStore(store: Store, scheduler: PassScheduler): Promise<void> {
   scheduler.start(() => store.pass());
   return new Promise((resolve) => store.flush(resolve));
@@ -204,7 +215,7 @@ async function openNodeOn(
   changedMark.onMap(parts.map);
   const options = { self: identity, map: parts.map, seeds: config.seeds, levels: config.levels };
   const peers = openPeers(envOf("peer", env), parts.network, parts.disk, options, events);
-  parts.opened.add("the connections with nodes", () => peers.close());
+  parts.opened.add("the peer connections", () => peers.close());
   const node = await new Promise<Node>((resolve, reject) =>
     openNode(
       {
@@ -241,12 +252,15 @@ async function openNodeOn(
   return { peers, node };
 }
 
-/** Log and links are opened before the node that they report to. What comes earlier, the node asks for itself. */
+/**
+ * Forwards the events of the write-ahead log and the peer transport, which are opened before the node. Events that
+ * occur before `attach` are dropped, and the node queries that state when it opens.
+ */
 class LateEvents implements LogHandler, PeersHandler {
   readonly #fatal: (error: Error) => never;
   readonly #config: NodeConfig;
   readonly #disk: Disk;
-  /** At an earlier start. */
+  /** True if the node bootstrapped during an earlier start. */
   readonly #bootstrapped: boolean;
   #components: Node["components"] | undefined;
 
@@ -273,7 +287,7 @@ class LateEvents implements LogHandler, PeersHandler {
   readonly onKnock: NonNullable<PeersHandler["onKnock"]> = (knock, answer) => {
     const { token } = knock;
     const tokenHash = token === undefined ? undefined : platformSecrets.sha256Hex(utf8Bytes(token));
-    // With TLS, whoever gets as far as to speak here has a certificate of the cluster's authority.
+    // With peer TLS, the sender has already presented a certificate signed by the cluster's CA.
     const certified = this.#config.tls?.peers !== undefined || (token !== undefined && token === this.#config.proof);
     const claim = { certified, tokenHash, nowMs: Date.now() };
     this.#components?.mapChanges.onJoinRequest(knock, claim, this.hasBegun(), answer);
@@ -291,7 +305,7 @@ class ComposedNode implements RunningNode {
   #isReady = false;
   #closing = false;
 
-  /** The clock starts. `opened` is closed with the node. */
+  /** Starts the node's clock. `cleanup` runs when the node is closed. */
   constructor(parts: Parts, opened: Opened) {
     this.#parts = parts;
     this.#opened = opened;
@@ -304,7 +318,7 @@ class ComposedNode implements RunningNode {
     let lookedMs = env.monotonicMs();
     const timer = new LoopTimer(() => {
       clock.onTimer();
-      // With the ticks, so that an idle process is not woken for it.
+      // These checks run with the ticks, so that they cause no extra wakeups in an idle process.
       if (env.monotonicMs() - lookedMs >= DISK_CHECK_MS) {
         lookedMs = env.monotonicMs();
         this.#checkDisk();
@@ -358,12 +372,12 @@ class ComposedNode implements RunningNode {
     return this.#opened.closing;
   }
 
-  /** Users of the settings begin a cluster. Later they are passed over, which whoever gave them has to know. */
+  /** Warns if the configured users differ from the cluster's. The settings provide only the initial users. */
   #checkUsers(): void {
     const { config, node, env } = this.#parts;
     const { users } = node.map;
     const names = users === undefined ? [] : notInForce(config.users ?? [], users.list);
-    const text = `requirePass or aclFile is not in force for ${names.join(", ")}: the cluster has users of its own. Change them with ACL SETUSER or \`sherd acl load\`, or leave the setting out`;
+    const text = `requirePass or aclFile is ignored for ${names.join(", ")}, because the cluster has stored users. Change them with ACL SETUSER or \`sherd acl load\`, or remove the setting`;
     const { collector } = node.components;
     const before = collector.daemonProblems.length;
     collector.daemonProblems = names.length === 0 ? [] : [{ kind: "setting-ignored", unready: false, text }];
@@ -375,7 +389,7 @@ class ComposedNode implements RunningNode {
     disk.freeBytes((free) => {
       const full = free < DISK_RESERVE_BYTES;
       if (full !== node.diskFull)
-        env.log("warn", full ? "the disk is nearly full" : "the disk has room again", { free });
+        env.log("warn", full ? "the disk is nearly full" : "the disk has free space again", { free });
       node.diskFull = full;
       node.components.collector.diskFreeBytes = free;
     });

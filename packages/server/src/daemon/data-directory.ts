@@ -18,36 +18,39 @@ import {
   writeIdentity,
 } from "./identity.ts";
 
-/** Everybody's values and hashes of passwords lie there: other users of the machine have no business in it. */
+/** The directory holds all values and password hashes, so other users of the host must not read it. */
 const PRIVATE = 0o700;
 
-/** What `run.json` says. */
+/** The contents of `run.json`. */
 export interface RunFile {
   readonly pid: number;
   readonly startedAtMs: number;
-  /** Undefined: the node is not ready yet. */
+  /** Undefined until the node is ready. */
   readonly readyAtMs?: number | undefined;
-  /** What an operator has to do before it can be. */
+  /** What an operator must do before the node can become ready. */
   readonly waitsFor?: string | undefined;
   readonly addresses: NodeAddresses;
 }
 
-/** A data directory that this process, and no other, may use. */
+/** A data directory that is locked for this process. */
 export interface DataDirectory {
   readonly path: string;
   readonly identity: Identity;
-  /** Of which the identity has the state at the start. */
+  /** The current format levels. `identity.levels` keeps their values from the start. */
   readonly levels: DirectoryLevels;
-  /** It has had no part in any cluster yet. */
+  /** True if the directory has never been part of a cluster. */
   readonly isNew: boolean;
-  /** A cluster that was there before has let it in. Durable when it returns; the identity is the new one. */
+  /** Durably records that an existing cluster has admitted the node, and returns the new identity. */
   enter(cluster: ClusterId): Identity;
-  /** For people and scripts: which process serves this directory, and where. */
+  /** Updates `run.json`, which tells operators and scripts which process serves this directory, and on which ports. */
   writeRunFile(news: Partial<RunFile>): void;
   release(): Promise<void>;
 }
 
-/** Locks the directory, then makes or checks it and counts this start. Throws coded errors; see `identity.ts`. */
+/**
+ * Locks the directory, creates or validates it, and increments its boot counter. Throws coded errors (see
+ * `identity.ts`).
+ */
 export async function openDataDirectory(
   directory: string,
   file: ClusterFile | undefined,
@@ -93,15 +96,16 @@ export async function openDataDirectory(
 }
 
 /**
- * Throws the file system's error for the first part that this process may not use. Found out here, because a log or an engine
- * that is refused a file takes it for a fault of the disk. What is only read, or replaced as a whole, has to be readable.
+ * Throws the file system's error for the first file or directory that this process may not use. Permissions are checked
+ * up front, because the write-ahead log and the engine would report them as disk failures. A file that is only read, or
+ * replaced by a rename, needs only read permission.
  */
 function checkAccess(path: string): void {
   if (!existsSync(path)) return;
   accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
   for (const entry of readdirSync(path, { withFileTypes: true, recursive: true })) {
     const folder = relative(path, entry.parentPath);
-    // Sockets that dead processes left are removed, whosever they are.
+    // Stale lock sockets are deleted regardless of their owner.
     if (folder === LOCK_DIRECTORY) continue;
     const written = folder === "log" || folder === "logs" || entry.name === "LOCK";
     const wanted = entry.isDirectory() ? constants.W_OK | constants.X_OK : written ? constants.W_OK : 0;
@@ -109,7 +113,7 @@ function checkAccess(path: string): void {
   }
 }
 
-/** Gives the file system's own errors (no permission, no space, not a directory) a code and the directory's name. */
+/** Runs `action` and converts file system errors (EACCES, ENOSPC, ENOTDIR) to coded errors that name the directory. */
 export async function usingDirectory<T>(path: string, action: () => T | Promise<T>): Promise<T> {
   try {
     return await action();
@@ -126,7 +130,7 @@ function directoryError(path: string, error: unknown): unknown {
   }
   const owners = ownersBehind(error, path);
   if (owners !== undefined) {
-    const missing = existsSync(path) ? "" : `${path} cannot be made: `;
+    const missing = existsSync(path) ? "" : `${path} cannot be created: `;
     return new SherdError("SHERD_DATA_OWNER", `${missing}${owners}.`, { cause: error });
   }
   return new SherdError("SHERD_CONFIG_INVALID", `The data directory ${path} cannot be used: ${message}.`, {

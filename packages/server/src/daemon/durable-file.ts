@@ -1,7 +1,7 @@
 import * as nodeFs from "node:fs";
 import { dirname } from "node:path";
 
-/** What is used of `node:fs`: replaceable, so that a test can end the process between any two calls. */
+/** The subset of `node:fs` in use. Tests replace it to simulate a crash between any two calls. */
 export type FileSystem = Pick<
   typeof nodeFs,
   | "closeSync"
@@ -15,12 +15,12 @@ export type FileSystem = Pick<
   | "writeSync"
 >;
 
-/** Suffix of the file that is written beside; what an interrupted write leaves behind. */
+/** The suffix of the temporary file. An interrupted write can leave such a file behind. */
 export const BESIDE = ".new";
 
 /**
- * Replaces a small file. After a crash there is the old content or the new, never a part and never neither: the new
- * content is synced before it gets the name, and the name is synced before this returns.
+ * Atomically replaces a small file. After a crash the file has either its old or its new content, because the temporary
+ * file is synced before the rename, and the directory is synced before this function returns.
  */
 export function writeFileDurably(path: string, text: string, fs: FileSystem = nodeFs): void {
   const beside = path + BESIDE;
@@ -35,16 +35,16 @@ export function writeFileDurably(path: string, text: string, fs: FileSystem = no
   renameDurably(beside, path, fs);
 }
 
-/** Gives a file that is synced its name, in the same directory, and syncs that. */
+/** Renames an already synced file within its directory, and syncs the directory. */
 export function renameDurably(from: string, to: string, fs: FileSystem = nodeFs): void {
   fs.renameSync(from, to);
   syncDirectory(dirname(to), fs);
 }
 
 /**
- * Makes the directory and its parents, each synced in the directory above it. One that is there is synced too: a start
- * that was killed may have made it without, and what can be read from the page cache may still be lost with the power.
- * `mode`: of the directory itself if it has to be made; one that is there keeps what its administrator gave it.
+ * Creates a directory and its parents, and syncs the parent of each. The parent of an existing directory is synced too,
+ * because a killed process may have created it without a sync, and a power failure could still undo that. `mode`
+ * applies only if the directory itself is created.
  */
 export function ensureDirectory(
   path: string,
@@ -55,7 +55,7 @@ export function ensureDirectory(
     try {
       syncDirectory(parent, fs);
     } catch (error) {
-      // Above a mount point or a directory that an administrator made, this process may not be allowed to look.
+      // This process may not be allowed to read the parent of a mount point or of a directory that root created.
       const { code } = error as NodeJS.ErrnoException;
       if (code !== "EACCES" && code !== "EPERM") throw error;
     }
@@ -65,14 +65,14 @@ export function ensureDirectory(
   try {
     fs.mkdirSync(path, { mode });
   } catch (error) {
-    // Several nodes of one machine make their common parent at the same moment.
+    // Several nodes on one host may create their common parent concurrently.
     if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
   }
   syncDirectory(parent, fs);
 }
 
 export function syncDirectory(path: string, fs: FileSystem = nodeFs): void {
-  // Windows cannot open a directory; its file system journals names by itself.
+  // Windows cannot open a directory. Its file system journals directory changes instead.
   if (process.platform === "win32") return;
   const directory = fs.openSync(path, "r");
   try {

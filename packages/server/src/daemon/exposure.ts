@@ -10,31 +10,30 @@ loopback.addAddress("::1", "ipv6");
 export interface Exposure {
   readonly listenHost: string;
   readonly tls?: TlsSettings | undefined;
-  /** Clients must name themselves with a password. */
+  /** True if clients must authenticate with a password. */
   readonly passwords?: boolean | undefined;
-  /** Whoever started the node answers for the network. */
+  /** True if the operator has declared the network trusted. */
   readonly insecure?: boolean | undefined;
 }
 
 /**
- * Refuses to listen where strangers may come, without anything that keeps them out. Between nodes only certificates do: who
- * gets through there reads and writes everything, past all users. Throws SHERD_INSECURE.
+ * Throws SHERD_INSECURE if the node would listen on a non-loopback address without protection. Client ports need TLS or
+ * passwords. The peer port needs certificates, because a peer can read and write all data regardless of ACLs.
  */
 export async function checkExposure({ listenHost, tls, passwords, insecure }: Exposure): Promise<void> {
   const clientsOpen = tls?.clients === undefined && passwords !== true;
   const peersOpen = tls?.peers === undefined;
   if (insecure === true || (!clientsOpen && !peersOpen) || (await isLoopback(listenHost))) return;
   const open: string[] = [];
-  if (clientsOpen) open.push("the ports for clients have neither TLS nor users with passwords");
-  if (peersOpen)
-    open.push("the port for nodes has no TLS (peerTlsCert, peerTlsKey and peerTlsCa, or tlsCa with tlsCert)");
+  if (clientsOpen) open.push("the client ports have neither TLS nor users with passwords");
+  if (peersOpen) open.push("the peer port has no TLS (peerTlsCert, peerTlsKey and peerTlsCa, or tlsCa with tlsCert)");
   throw new SherdError(
     "SHERD_INSECURE",
-    `This node would listen on ${listenHost}, beyond this machine, and ${open.join(", and ")}.`,
+    `This node would listen on ${listenHost}, which other hosts can reach, but ${open.join(", and ")}.`,
   );
 }
 
-/** Whether only this machine reaches the host. A name that does not resolve cannot be listened on either. */
+/** Returns whether all addresses of `host` are loopback addresses. Returns false if the name does not resolve. */
 export async function isLoopback(host: string): Promise<boolean> {
   const addresses = isIP(host) === 0 ? await lookup(host, { all: true }).catch(() => []) : [{ address: host }];
   return (

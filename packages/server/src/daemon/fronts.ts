@@ -16,7 +16,7 @@ import type { NodeConfig } from "./node-config.ts";
 import type { NodeTls } from "./tls.ts";
 import { VERSION } from "./version.ts";
 
-/** Everything of a node that clients and operators talk to. */
+/** The servers of a node that clients and operators connect to: RESP, gRPC and HTTP. */
 export interface Fronts {
   close(): Promise<void>;
 }
@@ -34,7 +34,7 @@ function grpcOptions({ grpc, logger }: NodeConfig, statistics: GrpcStatistics): 
   };
 }
 
-/** Opens all ports, or none: what was opened before one that fails is closed again. */
+/** Opens all ports or none. If one port fails, the ports opened before it are closed again. */
 export async function openFronts(config: NodeConfig, node: NodeApi, tls: NodeTls): Promise<Fronts> {
   const { addresses, logger } = config;
   const onError = (error: Error): void =>

@@ -7,10 +7,10 @@ export interface HttpRequest {
   readonly port: number;
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Undefined: GET. */
+  /** The body of a POST request. Undefined for a GET request. */
   readonly post?: string;
   readonly tls?: SecureContextOptions | undefined;
-  /** For all of it. */
+  /** The timeout for the whole exchange. */
   readonly timeoutMs: number;
   readonly answerBytesMax: number;
 }
@@ -20,7 +20,7 @@ export interface HttpAnswer {
   readonly text: string;
 }
 
-/** Asks once, on a connection of its own. Not `fetch`, which cannot be given the authorities to trust. */
+/** Sends one request on a new connection, without retries. `fetch` is not used because it takes no custom CAs. */
 export async function askHttp(asked: HttpRequest): Promise<HttpAnswer> {
   const { post, tls, timeoutMs, answerBytesMax, ...address } = asked;
   const signal = AbortSignal.timeout(timeoutMs);
@@ -28,8 +28,8 @@ export async function askHttp(asked: HttpRequest): Promise<HttpAnswer> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     const sent = (tls === undefined ? request : requestTls)(options, resolve);
     sent.on("error", (error: NodeJS.ErrnoException) => {
-      // A name with several addresses has an error for each, and no text of its own.
-      const text = error.name === "AbortError" ? `no answer within ${timeoutMs} ms` : error.message;
+      // If a name has several addresses, the error is an AggregateError with an empty message.
+      const text = error.name === "AbortError" ? `no reply within ${timeoutMs} ms` : error.message;
       reject(new Error(text === "" ? error.code : text, { cause: error }));
     });
     sent.end(post);
@@ -39,7 +39,7 @@ export async function askHttp(asked: HttpRequest): Promise<HttpAnswer> {
   for await (const part of response) {
     parts.push(part as Buffer);
     length += (part as Buffer).length;
-    if (length > answerBytesMax) throw new Error(`the answer is longer than ${answerBytesMax} bytes`);
+    if (length > answerBytesMax) throw new Error(`the reply is longer than ${answerBytesMax} bytes`);
   }
   return { status: response.statusCode ?? 0, text: Buffer.concat(parts, length).toString("utf8") };
 }

@@ -131,7 +131,7 @@ test("another node's directory is refused", () => {
 });
 
 test.each([
-  ["shards", { ...file, shards: 6 }, /began with 5 shards with 3 replicas .* now says 6 with 3/],
+  ["shards", { ...file, shards: 6 }, /bootstrapped with 5 shards with 3 replicas .* now says 6 with 3/],
   ["replicas", { ...file, replicas: 1 }, /now says 5 with 1/],
   ["nodes", { ...file, replicas: 3, nodes: [...file.nodes, { ...file.nodes[0], name: "node-4" }] }, /node-4/],
 ])("changed %s in the file are refused", (_, changed, message) => {
@@ -154,12 +154,12 @@ test("another format is refused with both numbers, a damaged identity by its pat
   writeFileSync(identityPath, JSON.stringify({ format: 4, anything: true }));
   const other = refusal(open);
   expect(other.code).toBe("SHERD_DATA_FORMAT");
-  expect(other.detail).toBe(`${identityPath} says format 4; this version reads formats 1 to 3.`);
+  expect(other.detail).toBe(`${identityPath} has format 4; this version reads formats 1 to 3.`);
   for (const damaged of ["", text.slice(0, 200), "{}", text.replace('"bootCounter": 1', '"bootCounter": -1')]) {
     writeFileSync(identityPath, damaged);
     const error = refusal(open);
     expect(error.code).toBe("SHERD_DATA_FORMAT");
-    expect(error.detail).toContain(`${identityPath} is damaged`);
+    expect(error.detail).toContain(`${identityPath} is corrupt`);
     expect(readFileSync(identityPath, "utf8")).toBe(damaged);
   }
 });

@@ -22,27 +22,31 @@ import { BESIDE, ensureDirectory, type FileSystem, writeFileDurably } from "./du
 import { bootstrapPlan } from "./plan.ts";
 import { clusterMapSchema, clusterMapToJson } from "./plan-json.ts";
 
-/** The lock of `platform/disk`. */
+/** The subdirectory that holds the lock (see `platform/disk`). */
 export const LOCK_DIRECTORY = "lock";
-/** Says that all replicas of the plan were made and have begun: one that is missing later was lost. */
+/** This file marks that all replicas of the plan were created and started. A replica that is missing later was lost. */
 export const BOOTSTRAPPED = "bootstrapped";
-/** Says that the cluster goes on without the node, which need not be started again. */
+/** This file marks that the node was removed from its cluster and should not be restarted. */
 export const REMOVED = "removed";
 const IDENTITY_FILE = "identity.json";
 
-/** What a data directory is, for as long as it exists. */
+/** The identity of a data directory, stored in `identity.json`. */
 export interface Identity {
-  /** The `cluster` of the file that it was made from. */
+  /** The `cluster` field of the cluster file that the directory was created from. */
   readonly cluster: string;
   readonly node: NodeId;
   readonly name: string;
-  /** Drawn when the directory was made: tells it from an emptied one under the same name. */
+  /** A random id chosen at creation. It distinguishes this directory from a wiped one with the same node name. */
   readonly directory: DirectoryId;
-  /** Of this start; durable before it is returned. */
+  /** The number of this start. It is durable before the identity is returned. */
   readonly bootCounter: BootCounter;
-  /** What the directory may hold; the file's `format` is `marked`, so versions that do not know the level refuse it. */
+  /**
+   * The directory's format levels. `marked` is stored as `format`, so older versions reject a level they do not know.
+   */
   readonly levels: LevelMarks;
-  /** What the node's groups began from. Stored, so that a later version or file cannot begin them differently. */
+  /**
+   * The bootstrap plan. It is stored so that a later version or an edited file cannot bootstrap the groups differently.
+   */
   readonly plan: ClusterMap;
 }
 
@@ -60,7 +64,7 @@ const identitySchema = z.object({
   plan: clusterMapSchema,
 });
 
-/** The parts of a data directory, for other code. */
+/** Returns the paths inside a data directory. */
 export const dataPaths = (
   path: string,
 ): { identity: string; log: string; store: string; logs: string; runFile: string; rescue: string } => ({
@@ -74,46 +78,48 @@ export const dataPaths = (
 
 export const wasRemoved = (path: string): boolean => nodeFs.existsSync(join(path, REMOVED));
 
-/** Whether the node of this directory has met the others and may hold data. */
+/** Returns whether the directory's node has completed the bootstrap, and so may hold data. */
 export const hasBegun = (path: string): boolean => nodeFs.existsSync(join(path, BOOTSTRAPPED));
 
-/** Refuses, before anything is written, a directory that is somebody else's. */
+/** Rejects a directory that contains files of another program. Call it before writing anything. */
 export function checkForeign(path: string, fs: FileSystem = nodeFs): void {
   if (!fs.existsSync(path) || fs.existsSync(join(path, IDENTITY_FILE))) return;
   const ours = new Set(["log", "store", "logs", LOCK_DIRECTORY, IDENTITY_FILE + BESIDE]);
   const foreign = fs.readdirSync(path).filter((name) => !ours.has(name));
   if (foreign.length > 0) {
-    throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${path} has no ${IDENTITY_FILE}, but holds ${foreign[0]}.`);
+    throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${path} has no ${IDENTITY_FILE}, but contains ${foreign[0]}.`);
   }
-  // The identity is written before anything else, so data without one has lost it (or was copied without it).
+  // The identity is written first, so data without it means that the file was lost or was not copied.
   for (const part of ["log", "store"]) {
     const inside = join(path, part);
     if (fs.existsSync(inside) && fs.readdirSync(inside).length > 0) {
-      throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${inside} holds files, but ${path} has no ${IDENTITY_FILE}.`);
+      throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${inside} contains files, but ${path} has no ${IDENTITY_FILE}.`);
     }
   }
 }
 
-/** Of a directory that was made without a cluster file, until a cluster lets it in. */
+/** The cluster id of a directory that was created without a cluster file, until a cluster admits its node. */
 const NO_CLUSTER = clusterId("0".repeat(40));
 
-/** Who a node is that is let into a cluster: no other directory ever has its id, also if this one is lost. */
+/**
+ * Returns the id of a node that joins an existing cluster. No other directory gets this id, even if this one is lost.
+ */
 export const memberIdOf = (directory: DirectoryId): NodeId => nodeId(directory);
 
-/** What a directory becomes that a cluster lets in: its map says the rest. */
+/** Returns the identity after admission to a cluster. The plan is empty, because the cluster map describes the node. */
 export function asMember(identity: Identity, cluster: ClusterId): Identity {
   const file = identity.cluster === NO_CLUSTER ? cluster : identity.cluster;
   return { ...identity, cluster: file, node: memberIdOf(identity.directory), plan: emptyMap(cluster) };
 }
 
-/** It has a place of its own in a cluster that was there before it. */
+/** Returns whether the node was admitted to an existing cluster, as opposed to bootstrapping it. */
 export const isMember = ({ node, directory, plan }: Identity): boolean =>
   node === memberIdOf(directory) && plan.clusterId !== NO_CLUSTER;
 
 /**
- * Opens the directory as the node `name` of the cluster `file`, and counts this start. Without a file it is a member of a cluster that
- * let it in, or will be. A directory that is new or whose
- * making was interrupted is made; the caller holds its lock. Throws coded errors for a directory that is another's.
+ * Opens the directory as the node `name` of the cluster in `file`, and increments the boot counter. Without a file, the
+ * node has joined or will join an existing cluster. A new or partly created directory is initialized. The caller must
+ * hold the directory's lock. Throws a coded error if the directory belongs to another node or cluster.
  */
 export function openIdentity(
   path: string,
@@ -142,10 +148,10 @@ function newIdentity(file: ClusterFile | undefined, name: string): Identity {
   return { ...made, cluster: file.cluster, node: nodeIdOf(file, name), plan: bootstrapPlan(file) };
 }
 
-/** Durable when it returns. */
+/** The identity is durable when this function returns. */
 export function writeIdentity(path: string, { levels, ...identity }: Identity, fs: FileSystem = nodeFs): void {
   const { marked: format, least, without } = levels;
-  // As version 8043f34 writes it, as long as that may open the directory.
+  // Keep the layout of release 0.1.0 for as long as that release may open the directory.
   const marks = format === LEVEL_FIRST ? { format } : { format, least, without };
   const json = { ...marks, ...identity, plan: clusterMapToJson(identity.plan) };
   writeFileDurably(dataPaths(path).identity, `${JSON.stringify(json, undefined, 2)}\n`, fs);
@@ -157,16 +163,16 @@ function readIdentity(path: string, fs: FileSystem): Identity {
   try {
     json = JSON.parse(text);
   } catch (cause) {
-    throw new SherdError("SHERD_DATA_FORMAT", `${path} is damaged: ${(cause as Error).message}.`, { cause });
+    throw new SherdError("SHERD_DATA_FORMAT", `${path} is corrupt: ${(cause as Error).message}.`, { cause });
   }
   const format = z.object({ format: z.number() }).safeParse(json);
   if (format.success && !level.safeParse(format.data.format).success) {
-    const detail = `${path} says format ${format.data.format}; this version reads formats ${LEVEL_FIRST} to ${LEVEL_NEWEST}.`;
+    const detail = `${path} has format ${format.data.format}; this version reads formats ${LEVEL_FIRST} to ${LEVEL_NEWEST}.`;
     throw new SherdError("SHERD_DATA_FORMAT", detail);
   }
   const result = identitySchema.safeParse(json);
   if (!result.success) {
-    throw new SherdError("SHERD_DATA_FORMAT", `${path} is damaged: ${describeIssues(result.error)}.`);
+    throw new SherdError("SHERD_DATA_FORMAT", `${path} is corrupt: ${describeIssues(result.error)}.`);
   }
   const { format: marked, least, without, ...identity } = result.data;
   return { ...identity, levels: { marked, least, without } };
@@ -181,14 +187,14 @@ function checkOwner(identity: Identity, path: string, file: ClusterFile | undefi
     throw new SherdError("SHERD_DATA_OTHER_NODE", `${path} belongs to ${identity.name}, not to ${name}.`);
   }
   const { clusterId: began } = identity.plan;
-  // Who was let in later has no part in how the cluster began.
+  // A node that joined later has no bootstrap plan to compare.
   if (file === undefined || identity.plan.nodes.size === 0 || began === clusterIdOf(file)) return;
-  // The file's shape is the bootstrap's, and that is over: to follow a changed file would begin other groups.
+  // Shards, replicas and nodes in the file describe the bootstrap. Following an edited file would create other groups.
   const { shards, nodes } = identity.plan;
   const was = `${shards.length} shards with ${shards[0]?.replicas.length} replicas on ${[...nodes.values()].map((node) => node.name).join(", ")}`;
   const is = `${file.shards} with ${file.replicas} on ${file.nodes.map((node) => node.name).join(", ")}`;
   throw new SherdError(
     "SHERD_CLUSTER_FILE",
-    `The cluster began with ${was}; the file now says ${is}. Shards, replicas and nodes cannot be changed in the file (addresses can): put the first values back.`,
+    `The cluster was bootstrapped with ${was}; the file now says ${is}. Only addresses can be changed in the file: restore the original shards, replicas and nodes.`,
   );
 }

@@ -1,20 +1,20 @@
 /**
  * daemon: the lifecycle of processes.
  *
- * The cluster file and the bootstrap plan made from it, the identity of a data directory, one node's process from its
- * start to its end, and the launcher that keeps the nodes of a local cluster running. `compose.ts` builds a node out
- * of core, host and front; nothing else here knows what is inside a node.
+ * This module contains the cluster file and its bootstrap plan, the identity of a data directory, the process of one
+ * node from start to exit, and the launcher that supervises the nodes of a local cluster. `compose.ts` assembles a node
+ * from core, platform and front. No other file here knows the internals of a node.
  *
  * Invariants
- * - The bootstrap plan is a function of the cluster file without its addresses. Nodes whose files would make different
+ * - The bootstrap plan is a function of the cluster file without its addresses. Nodes whose files would give different
  *   plans have different cluster ids, so they never form a group together.
- * - A data directory is used by one process, and by the node and the cluster that it was made for. Its boot counter is
- *   durable before the node speaks to anyone, and never used twice.
- * - Nothing is written to a directory that is refused.
- * - An error nobody handled ends the process in the same step; it never runs on.
- * - Nodes end with their launcher, however that ends.
+ * - A data directory is used by one process at a time, and only by the node and cluster that it was created for. Its
+ *   boot counter is durable before the node contacts any peer, and no value is used twice.
+ * - Nothing is written to a directory that is rejected.
+ * - An unhandled error exits the process before any other code runs.
+ * - Nodes exit when their launcher exits, even if the launcher is killed.
  *
- * It does not: decide who leads, move replicas, or change a cluster after its bootstrap.
+ * This module does not choose leaders, move replicas, or change a cluster after its bootstrap.
  */
 export {
   type ClusterFile,

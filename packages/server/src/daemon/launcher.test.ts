@@ -76,7 +76,7 @@ test("a node that is killed comes back while the others go on", async () => {
     20_000,
   );
   expect(pidOf("node-2")).not.toBe(before);
-  expect(said).toEqual(["node-2 ended by SIGKILL; starting it again now"]);
+  expect(said).toEqual(["node-2 was killed by SIGKILL; restarting it now"]);
   expect(eventNames("node-1")).toEqual(["start-serve", "ready"]);
 });
 
@@ -87,7 +87,7 @@ test("a node that refuses is named with its reason and not started again; the ot
   expect(launcher.serving).toEqual(["node-1", "node-2"]);
   expect(said).toEqual([
     "node-3: SHERD_LOG_DAMAGED: the fake log is damaged.",
-    "node-3 is not started again until that is put right",
+    "node-3 will not be restarted until the problem is fixed",
   ]);
   await launcher.stop();
   expect(eventNames("node-3")).toEqual(["start-refuse"]);
@@ -107,8 +107,8 @@ test("a node that crashes at its start is tried again, later each time", async (
   behave({});
   await launcher.settled;
   expect(said.slice(0, 2)).toEqual([
-    "node-1 ended with code 1; starting it again now",
-    "node-1 ended with code 1; starting it again in 0.5 s",
+    "node-1 exited with code 1; restarting it now",
+    "node-1 exited with code 1; restarting it in 0.5 s",
   ]);
 });
 
@@ -119,7 +119,7 @@ test("a node whose event loop stands still is killed and comes back", async () =
   behave({});
   await vi.waitFor(() => expect(eventNames("node-1").at(-1)).toBe("ready"), 20_000);
   await vi.waitFor(() => expect(eventNames("node-1").filter((event) => event === "ready")).toHaveLength(2), 20_000);
-  expect(said[0]).toMatch(/^node-1 has not moved for \d+ s; killing it$/);
+  expect(said[0]).toMatch(/^node-1 has not responded for \d+ s; killing it$/);
 });
 
 test("a stopped process (SIGSTOP) is killed and comes back", async () => {
@@ -127,7 +127,7 @@ test("a stopped process (SIGSTOP) is killed and comes back", async () => {
   await launcher.settled;
   process.kill(pidOf("node-2"), "SIGSTOP");
   await vi.waitFor(() => expect(eventNames("node-2").filter((event) => event === "ready")).toHaveLength(2), 20_000);
-  expect(said[1]).toBe("node-2 ended by SIGKILL; starting it again now");
+  expect(said[1]).toBe("node-2 was killed by SIGKILL; restarting it now");
 });
 
 test("nodes that do not hear are ended by kill", async () => {

@@ -12,17 +12,17 @@ export interface LauncherOptions {
   readonly file: ClusterFile;
   readonly clusterFile: string;
   readonly data: string;
-  /** Program and first arguments of a node; what the launcher adds are the options of `sherd node`. */
+  /** The program and leading arguments that run a node. The launcher appends the options of `sherd node`. */
   readonly nodeCommand: readonly [program: string, ...args: string[]];
-  /** Of the nodes, if not this process's. */
+  /** The nodes' environment. The default is the environment of this process. */
   readonly environment?: NodeJS.ProcessEnv;
-  /** One line for the person at the terminal. */
+  /** Prints one line for the user. */
   readonly say: (line: string) => void;
   readonly limits?: SupervisionLimits;
   readonly watchMs?: number;
 }
 
-/** Runs the nodes of a cluster as child processes of this one, and keeps them running. */
+/** Runs the nodes of a cluster as child processes, and restarts them when they exit or hang. */
 export class Launcher {
   readonly #nodes: SupervisedNode[];
   readonly #say: (line: string) => void;
@@ -31,11 +31,11 @@ export class Launcher {
   #watch: NodeJS.Timeout | undefined;
   #resolveSettled: () => void = () => {};
   #resolveEnded: () => void = () => {};
-  /** Every node serves, was refused, or waits for an operator. */
+  /** Resolves when every node is ready, has refused to start, or is waiting for an operator. */
   readonly settled: Promise<void> = new Promise((resolve) => {
     this.#resolveSettled = resolve;
   });
-  /** No node runs any more, nor will. */
+  /** Resolves when no node is running and none will be restarted. */
   readonly ended: Promise<void> = new Promise((resolve) => {
     this.#resolveEnded = resolve;
   });
@@ -54,12 +54,12 @@ export class Launcher {
     }, this.#watchMs);
   }
 
-  /** Names of the nodes that serve. */
+  /** The names of the nodes that are ready. */
   get serving(): string[] {
     return this.#nodes.filter((node) => node.supervision.state === "serving").map((node) => node.name);
   }
 
-  /** Lets every node close; kills what has not within a bounded time. Resolves when all processes are gone. */
+  /** Stops all nodes gracefully, and kills those that exceed `STOP_MS_MAX`. Resolves when all processes have exited. */
   async stop(): Promise<void> {
     for (const node of this.#nodes) node.stop();
     if ((await within(STOP_MS_MAX, this.ended)) === "done") return;
@@ -70,12 +70,12 @@ export class Launcher {
     await this.ended;
   }
 
-  /** Ends every node at once; what they acknowledged is on their disks. */
+  /** Kills all nodes immediately. Acknowledged writes are already on disk. */
   kill(): void {
     for (const node of this.#nodes) node.kill();
   }
 
-  /** The nodes have their settings from one place: what is to be said of these, is said once. */
+  /** Prints each distinct warning once. All nodes share their settings, and so report the same warnings. */
   #warn(text: string): void {
     if (this.#warnings.has(text)) return;
     this.#warnings.add(text);
@@ -99,7 +99,7 @@ interface NodeWatcher {
   warn(text: string): void;
 }
 
-/** One node: its process, and the supervision that decides about it. */
+/** The process of one node, and the `Supervision` that decides when to restart or kill it. */
 class SupervisedNode {
   readonly name: string;
   readonly supervision: Supervision;
@@ -129,10 +129,10 @@ class SupervisedNode {
     child.on("message", (message: NodeMessage) => this.#heard(message));
     child.on("error", (error) => {
       this.#options.say(`${this.name}: ${error.message}`);
-      // A process that was never there does not close.
+      // A process that failed to spawn may emit no "close" event.
       if (child.pid === undefined) this.#exited(1, null);
     });
-    // Not "exit": what it said last should be read first.
+    // "close" is used instead of "exit", so that the node's last output is printed first.
     child.on("close", (code, signal) => this.#exited(code, signal));
     if (child.stderr !== null) createInterface({ input: child.stderr }).on("line", (line) => this.#options.say(line));
   }
@@ -148,7 +148,7 @@ class SupervisedNode {
       this.#watcher.changed();
     } else if (this.#process.connected) {
       const message: LauncherMessage = { kind: "stop" };
-      // Failing means that the process ends already; its exit is what `Launcher.stop` waits for.
+      // A failed send means that the process is already exiting, which is what `Launcher.stop` waits for.
       this.#process.send(message, () => {});
     } else {
       this.#process.kill("SIGTERM");
@@ -167,7 +167,7 @@ class SupervisedNode {
       this.#watcher.changed();
     }
     if (message.kind !== "ready") return;
-    if (this.supervision.state === "waiting") this.#options.say(`${this.name} serves`);
+    if (this.supervision.state === "waiting") this.#options.say(`${this.name} is ready`);
     for (const warning of message.warnings) this.#watcher.warn(warning);
     this.supervision.ready(performance.now());
     this.#watcher.changed();

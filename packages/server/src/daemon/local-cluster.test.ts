@@ -47,7 +47,7 @@ test("a later start may choose other ports, which stay until others are chosen",
 
 test("one node alone gets one replica; more replicas than nodes are refused when asked for", async () => {
   await expect(open({ nodes: 1, replicas: 3 })).rejects.toThrow(
-    /replicas: 3 replicas need as many nodes, and there are 1/,
+    /replicas: 3 replicas need 3 nodes, but there are only 1/,
   );
   expect((await begin({ nodes: 1 })).file).toMatchObject({ replicas: 1, shards: 5 });
 });
@@ -62,8 +62,8 @@ test("a host that is none is refused under the name of its option, and no direct
 
 test.each([
   ["nodes", { nodes: 2 }, "has 3 nodes, not 2"],
-  ["shards", { shards: 6 }, "began with --shards 5, so it cannot start with --shards 6"],
-  ["replicas", { replicas: 1 }, "began with --replicas 3, so it cannot start with --replicas 1"],
+  ["shards", { shards: 6 }, "was created with --shards 5, so it cannot start with --shards 6"],
+  ["replicas", { replicas: 1 }, "was created with --replicas 3, so it cannot start with --replicas 1"],
 ])("other %s than it began with are refused", async (_, options, message) => {
   await begin();
   await expect(open(options)).rejects.toThrow(message);
@@ -79,7 +79,7 @@ test("a second start on the same data is refused while the first runs", async ()
 
 test("a directory with other files is refused and left alone", async () => {
   writeFileSync(join(root, "letter.txt"), "dear sir");
-  await expect(open({ data: root })).rejects.toThrow(/SHERD_DATA_FOREIGN_FILE: .* holds letter\.txt/);
+  await expect(open({ data: root })).rejects.toThrow(/SHERD_DATA_FOREIGN_FILE: .* contains letter\.txt/);
   expect(readdirSync(root)).toEqual(["letter.txt"]);
 });
 

@@ -26,33 +26,34 @@ export const REPLICAS_DEFAULT = 3;
 const CLUSTER_FILE = "cluster.json";
 const LOOPBACK = "127.0.0.1";
 
-/** What `sherd start` was asked for; undefined: as it was, or the default. */
+/** The options of `sherd start`. An undefined option keeps its previous value, or gets its default in a new cluster. */
 export interface LocalClusterOptions {
   readonly data: string;
   readonly nodes?: number | undefined;
   readonly shards?: number | undefined;
   readonly replicas?: number | undefined;
   readonly host?: string | undefined;
-  /** Where the nodes listen, if not on `host`. */
+  /** The address that the nodes listen on, if it differs from `host`. */
   readonly listen?: string | undefined;
-  /** Of the first node; node i adds i. With 0, each node gets a free port. */
+  /** The ports of the first node. Each further node adds 1. With 0, each node gets a free port. */
   readonly ports: Partial<Record<PortName, number>>;
 }
 
 export interface LocalCluster {
-  /** Without the nodes that were removed. */
+  /** The cluster file without the removed nodes. */
   readonly file: ClusterFile;
   readonly path: string;
-  /** False: its data was there. */
+  /** False if the cluster already existed. */
   readonly created: boolean;
-  /** Makes the file durable. Called when nothing speaks against a start any more. */
+  /** Durably writes the cluster file. Call it after all checks for the start have passed. */
   save(): Promise<void>;
   release(): Promise<void>;
 }
 
 /**
- * The cluster whose data lies in `options.data`, locked for this process: made, or found and given the addresses that
- * were asked for. Throws coded errors: in use, foreign files, a shape other than it began with.
+ * Locks `options.data` and returns the cluster in it. It plans a new cluster, or applies the requested addresses to the
+ * existing one. Throws a coded error if the directory is in use, contains foreign files, or holds a cluster with other
+ * numbers of shards or replicas.
  */
 export async function openLocalCluster(options: LocalClusterOptions): Promise<LocalCluster> {
   if (options.host !== undefined) checkHost(options.host, "--host", "reach");
@@ -83,7 +84,7 @@ function checkForeign(data: string): void {
     name === LOCK_DIRECTORY || name === CLUSTER_FILE + BESIDE || isChangedMark(name);
   const foreign = readdirSync(data).filter((name) => !ours(name));
   if (foreign.length === 0) return;
-  throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${data} has no ${CLUSTER_FILE}, but holds ${foreign[0]}.`);
+  throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${data} has no ${CLUSTER_FILE}, but contains ${foreign[0]}.`);
 }
 
 function newCluster(options: LocalClusterOptions): ClusterFile {
@@ -91,7 +92,7 @@ function newCluster(options: LocalClusterOptions): ClusterFile {
   return {
     cluster: randomBytes(20).toString("hex"),
     shards: options.shards ?? SHARDS_DEFAULT,
-    // Who asks for more replicas than nodes is told; who only asks for fewer nodes gets what they can hold.
+    // The default is capped at the number of nodes. An explicit value above that number is an error.
     replicas: options.replicas ?? Math.min(REPLICAS_DEFAULT, count),
     nodes: Array.from({ length: count }, (_, at) => ({
       name: `node-${at + 1}`,
@@ -110,7 +111,7 @@ function sameCluster(found: ClusterFile, options: LocalClusterOptions, path: str
     if (asked === undefined || asked === has) continue;
     throw new SherdError(
       "SHERD_CONFIG_INVALID",
-      `The cluster in ${path} began with ${flag} ${has}, so it cannot start with ${flag} ${asked}: leave the option out, or choose another --data.`,
+      `The cluster in ${path} was created with ${flag} ${has}, so it cannot start with ${flag} ${asked}: omit the option, or choose another --data.`,
     );
   }
   const running = runningOf(found, options.data).length;
@@ -118,7 +119,7 @@ function sameCluster(found: ClusterFile, options: LocalClusterOptions, path: str
   if (wanted < running) {
     throw new SherdError(
       "SHERD_CONFIG_INVALID",
-      `The cluster in ${path} has ${running} nodes, not ${wanted}: take nodes out with \`sherd cluster remove\` while it runs, or leave --nodes out.`,
+      `The cluster in ${path} has ${running} nodes, not ${wanted}: remove nodes with \`sherd cluster remove\` while it runs, or omit --nodes.`,
     );
   }
   const nodes = found.nodes.map((node, at) => ({
@@ -130,18 +131,22 @@ function sameCluster(found: ClusterFile, options: LocalClusterOptions, path: str
   return { ...found, nodes };
 }
 
-/** One more node of a cluster that is there. Its directory must not be that of one that was removed. */
+/**
+ * Returns a new node for an existing cluster. Its name, and so its directory, differs from that of any removed node.
+ */
 function newNode(nodes: readonly ClusterFileNode[]): ClusterFileNode {
   const first = nodes[0] as ClusterFileNode;
   const ports = Object.fromEntries(PORT_NAMES.map((which) => [which, first[which]])) as Record<PortName, number>;
   return { name: `node-${nodes.length + 1}`, host: first.host, ...portsFrom(ports, nodes.length), joined: true };
 }
 
-/** Removed ones stay in the file: their names and ports are not given again. */
+/**
+ * Returns the nodes that were not removed. Removed nodes stay in the file so that their names and ports are not reused.
+ */
 const runningOf = ({ nodes }: ClusterFile, data: string): readonly ClusterFileNode[] =>
   nodes.filter(({ name }) => !wasRemoved(join(data, name)));
 
-/** Ports of the node that stands `at` places behind the first one on its host. */
+/** Returns the ports of the node at index `at` on its host, given the ports of the first node. */
 export function portsFrom<Ports extends Partial<Record<PortName, number>>>(ports: Ports, at: number): Ports {
   const moved: Partial<Record<PortName, number>> = {};
   for (const which of PORT_NAMES) {

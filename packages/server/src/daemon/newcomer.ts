@@ -6,17 +6,20 @@ import { Knocking } from "../core/peer/index.ts";
 import { memberIdOf } from "./identity.ts";
 import type { Newcomer, NodeConfig } from "./node-config.ts";
 
-/** Between two times that a new directory asks for its place. */
+/** The interval between the join requests of a new node. */
 const KNOCK_AGAIN_MS = 1_000;
-/** The node that is asked first may not have heard yet what an operator said to another. */
+/** The first rejection is retried, because the contacted node may not have seen an operator's latest command yet. */
 const REFUSALS_MIN = 2;
-/** Without a cluster file nobody but the node that is asked can say where this one belongs. */
+/** The number of rounds after which a node that cannot bootstrap reports that it reached no member of the cluster. */
 const ATTEMPTS_MAX = 30;
 
 /**
- * What the node is started as. A new directory asks the nodes that it can reach: its name may be that of a node whose directory was
- * lost, and then it comes back as another node, which promised nothing yet. Where nobody knows better it begins as its cluster file
- * says, together with the others. Throws SHERD_DATA_EMPTIED or SHERD_JOIN_REFUSED.
+ * Decides whether a node with a new directory joins or bootstraps, and returns its final configuration.
+ *
+ * The node sends a join request to every seed. Its name may belong to a node whose directory was lost. In that case it
+ * rejoins under a new id, which has cast no votes and acknowledged no entries. If no seed knows of an existing cluster,
+ * the node bootstraps together with the others in its cluster file. Throws SHERD_DATA_EMPTIED or SHERD_JOIN_REFUSED if
+ * the cluster rejects the node.
  */
 export async function findPlace(config: NodeConfig, env: Env, network: Pick<Network, "dial">): Promise<NodeConfig> {
   const { newcomer } = config;
@@ -35,14 +38,14 @@ export async function findPlace(config: NodeConfig, env: Env, network: Pick<Netw
         throw new SherdError(newcomer.plan === undefined ? "SHERD_JOIN_REFUSED" : "SHERD_DATA_EMPTIED", why);
       }
     } else if (other !== undefined) {
-      const detail = `${other.detail}, a node of cluster ${other.cluster}, has an address that the cluster file of ${config.name} gives.`;
+      const detail = `${other.detail}, a node of cluster ${other.cluster}, uses an address listed in the cluster file of ${config.name}.`;
       throw new SherdError("SHERD_PEER_OTHER_CLUSTER", detail);
     } else if (newcomer.plan !== undefined && mayFound(verdicts, newcomer.begun !== undefined)) return config;
     else if (alone || attempts >= ATTEMPTS_MAX) {
       const asked = alone
-        ? `${config.name} was given no other node's address (--seeds)`
-        : `Nobody at ${config.seeds.join(", ")} could let ${config.name} in`;
-      const why = `${asked}${newcomer.begun === undefined ? "" : `, and it founds no cluster: ${newcomer.begun}`}.`;
+        ? `${config.name} has no address of another node (--seeds)`
+        : `No node at ${config.seeds.join(", ")} could admit ${config.name}`;
+      const why = `${asked}${newcomer.begun === undefined ? "" : `, and it cannot bootstrap a cluster: ${newcomer.begun}`}.`;
       if (!newcomer.waits(why)) throw new SherdError("SHERD_UNREACHABLE", why);
     }
     await sleep(KNOCK_AGAIN_MS);

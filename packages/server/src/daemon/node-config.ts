@@ -7,92 +7,96 @@ import type { CertificateFacts } from "../platform/tls/index.ts";
 import type { TlsSettings } from "./tls.ts";
 
 export interface GrpcSettings {
-  /** For calls that bring no deadline of their own. */
+  /** The deadline for calls that do not set one. */
   readonly deadlineMs?: number | undefined;
-  /** Calls worked on at once. */
+  /** The maximum number of calls that are processed at once. */
   readonly inflightMax?: number | undefined;
-  /** A line in the node's log for each call: method, length of the key, result, time taken. */
+  /** Logs each call with its method, key length, result and duration. */
   readonly logRequests?: boolean | undefined;
 }
 
-/** Settings that are used as they were given. */
+/** The settings that pass unchanged from the options to the node. */
 export interface GivenSettings {
-  /** Undefined: plain text everywhere. */
+  /** Undefined if no port uses TLS. */
   readonly tls?: TlsSettings;
-  /** Listens beyond loopback even where anybody may come in; else that is SHERD_INSECURE. */
+  /** Allows unprotected ports on a non-loopback address, which otherwise fails with SHERD_INSECURE. */
   readonly insecure?: boolean;
-  /** Whose DEBUG is run; undefined: nobody's. */
+  /** The clients that may run DEBUG. The default is none. */
   readonly debugCommand?: DebugCommand;
-  /** What was chosen for the gRPC port; the rest is its defaults. */
+  /** Overrides the defaults of the gRPC server. */
   readonly grpc?: GrpcSettings;
 }
 
-/** A directory that has no part in its cluster yet. */
+/** The state of a node whose directory is not part of a cluster yet. */
 export interface Newcomer {
-  /** Of its cluster file, if it has one. */
+  /** The ids from the node's cluster file, if it has one. */
   readonly plan: Knock["plan"];
   readonly token: string | undefined;
-  /** What says that the cluster has begun, so that this directory cannot be one of its first. Undefined: nothing does. */
+  /** The evidence that the cluster is already bootstrapped, so this node must join it. Undefined if there is none. */
   readonly begun: string | undefined;
-  /** If the cluster knows another directory under its name, it waits for the operator's word; else it ends. */
+  /** Called when the node needs an operator's action to join. Returns true to keep waiting, or false to fail. */
   readonly waits: (why: string) => boolean;
-  /** Makes the directory one of a new member, durably. */
+  /** Durably records that the node was admitted as a new member. */
   readonly enter: (cluster: ClusterId) => Pick<NodeConfig, "nodeId" | "clusterId" | "plan">;
 }
 
-/** Everything a node is started with. */
+/** The complete configuration of a node. */
 export interface NodeConfig extends GivenSettings {
   readonly name: string;
   readonly nodeId: NodeId;
-  /** What handshakes compare: covers the bootstrap plan (`clusterIdOf`). */
+  /** The id that handshakes compare. It covers the bootstrap plan (see `clusterIdOf`). */
   readonly clusterId: ClusterId;
-  /** What nodes bring that are let in because they have the cluster file. */
+  /** The join token of nodes that have the cluster file (see `proofOf`). */
   readonly proof?: string;
   readonly directoryId: DirectoryId;
-  /** Of this start; already durable. */
+  /** The number of this start. It is already durable. */
   readonly bootCounter: BootCounter;
-  /** Of the data directory. */
+  /** The format levels of the data directory. */
   readonly levels: DirectoryLevels;
-  /** Absolute; holds `log`, `store` and `logs`, which exist, and is locked for this process. */
+  /** An absolute path that is locked for this process. Its subdirectories `log`, `store` and `logs` exist. */
   readonly dataDirectory: string;
-  /** Where others reach this node, from this start on. */
+  /** The addresses that this node advertises from this start on. */
   readonly addresses: NodeAddresses;
-  /** Where it listens, with the ports of `addresses`. */
+  /** The address to listen on. The ports are those of `addresses`. */
   readonly listenHost: string;
-  /** The map that the groups began from. Its addresses are those of the first start: the last resort. */
+  /** The bootstrap plan. Its addresses date from the first start, and are used only if no newer ones are known. */
   readonly plan: ClusterMap;
-  /** Peer addresses, `host:port` (`[host]:port` for IPv6), where other nodes may be. */
+  /** The peer addresses at which other nodes may be found, as `host:port` or `[host]:port`. */
   readonly seeds: readonly string[];
-  /** The directory is new: it asks for its place before anything else. */
+  /** Set if the directory is new. The node then sends join requests before it opens its storage. */
   readonly newcomer?: Newcomer | undefined;
   readonly logger: Logger;
-  /** Of the row cache. */
+  /** The size of the row cache. */
   readonly cacheBytes: number;
-  /** Users to begin with: in force until the cluster map has some, and offered to it. */
+  /** The initial users. They apply until the cluster map has users, and are proposed as the map's first users. */
   readonly users?: readonly UserInfo[];
-  /** Writes the error to the log and to stderr, and ends the process before anything else runs. */
+  /** Writes the error to the diagnostic log and to stderr, and exits the process before any other code runs. */
   readonly fatal: (error: Error) => never;
 }
 
-/** A node that listens. */
+/** A node whose ports are open. */
 export interface RunningNode {
   status(): NodeStatus;
-  /** Every shard has a leader that this node knows, and this node serves. */
+  /** Resolves when this node serves requests and knows a leader for every shard. */
   readonly ready: Promise<void>;
-  /** Gives its leaderships to other replicas; resolves when it leads nothing, or nothing that another could lead. */
+  /** Transfers leadership to other replicas. Resolves when the node leads no group that another replica could lead. */
   handOver(): Promise<void>;
-  /** Reads certificates and keys again; those that cannot be used are logged, and the old ones stay in force. */
+  /**
+   * Reloads the certificates and keys. If a file is invalid, the error is logged and the old certificate stays in use.
+   */
   reloadCertificates(): Promise<void>;
-  /** What is in force. */
+  /** The certificates in use. */
   readonly certificates: {
     readonly clients?: CertificateFacts | undefined;
     readonly peers?: CertificateFacts | undefined;
   };
-  /** Stops listening, flushes, seals the log. */
+  /** Closes the ports, flushes the store and seals the write-ahead log. */
   close(): Promise<void>;
-  /** Which part is being closed, and for how long: for people. */
+  /** Describes which component is being closed and for how long, for error messages. */
   readonly closing?: string | undefined;
-  /** A write of the log has been running for so long that it may never end: the process cannot wait for it. */
+  /**
+   * True if a write to the write-ahead log has run so long that it may never finish, so an exit must not wait for it.
+   */
   readonly diskHangs?: boolean;
 }
 

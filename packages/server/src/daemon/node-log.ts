@@ -10,31 +10,31 @@ import { within } from "./within.ts";
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
 export interface NodeLog {
-  /** Whoever writes to it says which component it is. */
+  /** The root logger. Callers must add a `component` field. */
   readonly logger: Logger;
-  /** The same, for what concerns the process as a whole. */
+  /** The logger for messages about the process as a whole. */
   readonly process: Logger;
   /**
-   * Synchronous, so that it can be the last thing a process does: to stderr and to the file. `diskHangs`: to the file only
-   * if that takes no longer than LAST_WORDS_MS_MAX.
+   * Writes a fatal error to stderr and to the file synchronously, so the process can exit right afterwards. If
+   * `diskHangs` is true, it waits at most FATAL_LOG_MS_MAX for the file.
    */
   lastWords(message: string, error: unknown, diskHangs?: boolean): void;
-  /** Resolves when what was logged is in the file, or after a bounded time. */
+  /** Resolves when all lines are in the file, or after LOG_DRAIN_MS_MAX. */
   close(): Promise<void>;
 }
 
 const LOG_FILE = "node.log";
 
-/** How warnings and errors look on stderr. */
+/** The format of warnings and errors on stderr. */
 export type LogFormat = "text" | "json";
 
-/** Of lines about the process as a whole. */
+/** The fields of lines about the process as a whole. */
 const PROCESS = { component: "process" } as const;
 
 /**
- * JSON lines in `directory`/node.log, appended to at every start and rotated by size to node.log.1, .2, ...
- * Each has level, time, node, id (the node's), component, msg; code and shard where there are any (docs/run/watch.md).
- * With `echo`, warnings and errors also appear on stderr.
+ * Opens the diagnostic log, which appends JSON lines to `directory`/node.log and rotates by size to node.log.1,
+ * node.log.2 and so on. Each line has level, time, node, id (of the node), component and msg, plus code and shard where
+ * they apply (docs/run/watch.md). With `echo`, warnings and errors also go to stderr.
  */
 export function openNodeLog(options: {
   readonly directory: string;
@@ -43,7 +43,7 @@ export function openNodeLog(options: {
   readonly level: LogLevel;
   readonly echo: boolean;
   readonly format?: LogFormat;
-  /** Last words are in the file only: whoever runs the node tells them. */
+  /** Fatal errors go only to the file, because the embedding program reports them. */
   readonly quiet?: boolean;
 }): NodeLog {
   const path = join(options.directory, LOG_FILE);
@@ -52,7 +52,7 @@ export function openNodeLog(options: {
     size: `${LOG_FILE_BYTES_MAX}B`,
     rotate: LOG_FILES_MAX,
   });
-  // A log that cannot be written must not take the node's data down with it; it says so once and goes on without.
+  // A failure of the diagnostic log must not stop the node. It is reported once, and the node continues without a log.
   file.on("error", (error) => say(`${options.name}: the log ${path} cannot be written any more: ${error.message}`));
   file.on("warning", (error) => say(`${options.name}: rotating ${path}: ${error.message}`));
   const streams = [{ level: options.level, stream: file as NodeJS.WritableStream }];
@@ -72,15 +72,15 @@ export function openNodeLog(options: {
     process: logger.child(PROCESS),
     lastWords: (message, error, diskHangs = false) => {
       const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      // The stack is for the log; a person needs what happened and, of a coded error, what to do.
+      // The stack trace goes to the file. The user needs only the message, which includes the advice of a coded error.
       const short = error instanceof Error ? error.message : detail;
       const time = new Date().toISOString();
       const code = error instanceof SherdError ? error.code : undefined;
       const line = JSON.stringify({ level: "fatal", time, ...base, ...PROCESS, code, err: detail, msg: message });
       const isText = options.format !== "json" || !options.echo;
-      if (options.quiet !== true) say(isText ? `${options.name}: ${message}: ${short} (more in ${path})` : line);
+      if (options.quiet !== true) say(isText ? `${options.name}: ${message}: ${short} (details in ${path})` : line);
       if (diskHangs) {
-        // A thread of the pool writes it, or is kept by the disk in the place of this one.
+        // Write through the thread pool, so that the hung disk blocks a pool thread instead of this one.
         file.write(`${line}\n`);
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LAST_WORDS_MS_MAX);
         return;
@@ -97,17 +97,19 @@ export function openNodeLog(options: {
   };
 }
 
-/** One line on stderr, at once: `process.stderr` may be asynchronous, and the next thing may be the end. */
+/**
+ * Writes a line to stderr synchronously. `process.stderr` can be asynchronous, and the process may be about to exit.
+ */
 export function say(line: string): void {
   try {
     writeSync(2, `${line}\n`);
   } catch {
-    // Nobody reads stderr any more (the launcher was killed, the terminal closed) or its pipe is full: there is no
-    // other place to say it than the log, which has it.
+    // stderr is closed (the launcher was killed or the terminal is gone) or its pipe is full. The line is in the log
+    // file, and there is no other place to report this.
   }
 }
 
-/** `a: WARN message {"field":1}` for each JSON line, or the line itself. */
+/** Returns a stream that prints each JSON line unchanged, or as text such as `a: WARN message {"field":1}`. */
 function errorStream(format: LogFormat): NodeJS.WritableStream {
   const stream = {
     write(line: string): boolean {
@@ -126,7 +128,7 @@ function textOf(line: string): string {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** What core says: about a part of the node, `part` if it says so itself, and about a shard where it names a group. */
+/** Adapts the logger to core's `Env.log`. The component defaults to "node", and a `group` field becomes `shard`. */
 export function logTo(logger: Logger): Env["log"] {
   return (level, message, fields) => {
     if (!logger.isLevelEnabled(level)) return;
@@ -136,7 +138,7 @@ export function logTo(logger: Logger): Env["log"] {
   };
 }
 
-/** The same environment for one part of the node, whose lines name it. */
+/** Returns a copy of `env` whose log lines name the given component. */
 export const envOf = (component: string, env: Env): Env => ({
   ...env,
   log: (level, message, fields) => env.log(level, message, { component, ...fields }),

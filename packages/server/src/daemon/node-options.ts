@@ -6,7 +6,7 @@ import { tlsSettings } from "./tls.ts";
 
 const MIB = 1024 * 1024;
 
-/** Settings as a node takes them; those that are required are there. */
+/** Converts settings to node options. The caller must have checked that the required settings are present. */
 export function nodeOptions(values: SettingValues, supervised: boolean): NodeOptions {
   return {
     clusterFile: values.cluster,
@@ -32,7 +32,7 @@ export function nodeOptions(values: SettingValues, supervised: boolean): NodeOpt
   };
 }
 
-/** Only what was given: the rest is the cluster file's. */
+/** Returns only the addresses that are set. The others come from the cluster file. */
 function addressesFrom(values: SettingValues): Partial<NodeAddresses> {
   const { host, respPort, clusterPort, grpcPort, peerPort, httpPort } = values;
   return {

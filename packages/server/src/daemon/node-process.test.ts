@@ -138,7 +138,7 @@ test("a node gets its own addresses from the options before the file, and the ot
 
 test.each<[string, Partial<NodeOptions>, RegExp]>([
   ["a host with a space", { addresses: { host: "a b" } }, /^--host "a b": a host name or an IP address\.$/],
-  ["a host that nobody can reach", { addresses: { host: "::" } }, /^--host "::": an address that other machines/],
+  ["a host that nobody can reach", { addresses: { host: "::" } }, /^--host "::": an address that other hosts/],
   [
     "a host that is too long",
     { addresses: { host: "h".repeat(254) } },
@@ -146,7 +146,11 @@ test.each<[string, Partial<NodeOptions>, RegExp]>([
   ],
   ["an address to listen on that is none", { listenHost: "eth0/1" }, /^--listen "eth0\/1": a host name/],
   ["a seed that is none", { seeds: ["10.0.0.1:7100", "ho st:7100"] }, /^--seeds "ho st": a host name/],
-  ["too many seeds", { seeds: Array.from({ length: 65 }, (_, at) => `h${at}:1`) }, /^--seeds: 65 are given, 64 are/],
+  [
+    "too many seeds",
+    { seeds: Array.from({ length: 65 }, (_, at) => `h${at}:1`) },
+    /^--seeds lists 65 addresses, but the limit is 64/,
+  ],
 ])("%s is refused under the name of its option", (_, given, detail) => {
   try {
     checkNodeOptions(options(given));

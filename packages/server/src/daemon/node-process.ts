@@ -27,66 +27,69 @@ import { EXIT_CLEAN, EXIT_FAILED, EXIT_REFUSED } from "./supervision.ts";
 import { type UserSettings, usersOfSettings } from "./users.ts";
 import { within } from "./within.ts";
 
-/** The command line of one node, parsed. */
+/** The parsed command line of one node. */
 export interface NodeOptions extends GivenSettings {
-  /** Undefined: `join` says where the cluster is. */
+  /** Undefined if the node finds its cluster through `join`. */
   readonly clusterFile: string | undefined;
-  /** A node of the cluster that this one is to be let into, and the token for it. */
+  /** The address of a node of the cluster to join, and the join token. */
   readonly join?: { readonly address: string; readonly token: string | undefined } | undefined;
   readonly name: string;
-  /** Parent of the node's directory. */
+  /** The parent of the node's data directory. */
   readonly data: string;
-  /** What replaces the node's own addresses in the file. */
+  /** Overrides the node's addresses in the cluster file. */
   readonly addresses: Partial<NodeAddresses>;
-  /** Where to listen, if not on the host that others use. */
+  /** The address to listen on, if it differs from the advertised host. */
   readonly listenHost: string | undefined;
   readonly seeds: readonly string[];
   readonly cacheBytes: number | undefined;
   readonly users?: UserSettings;
   readonly logLevel: LogLevel;
-  /** Of what appears on stderr. */
+  /** The format of the lines on stderr. */
   readonly logFormat?: LogFormat | undefined;
-  /** Of what it was told, for its log. */
+  /** Warnings about the settings, to be logged once the diagnostic log is open. */
   readonly warnings?: readonly string[];
-  /** Started by the launcher: says how it is over IPC, stops when the launcher is gone, leaves Ctrl-C to it. */
+  /**
+   * True if a supervisor started the node. The node then reports its state over IPC, stops when the IPC channel closes,
+   * and leaves Ctrl-C to the supervisor.
+   */
   readonly supervised: boolean;
-  /** Where only an operator can let the node in, it waits for that, and says so over IPC; else it ends. */
+  /** If the node needs an operator's action to join, it reports that and waits instead of exiting. */
   readonly patient?: boolean;
 }
 
-/** What the node says to the launcher. */
+/** A message from the node to the launcher. */
 export type NodeMessage =
   | { readonly kind: "heartbeat" | "listening" }
-  /** It does not serve before an operator says what `text` asks for. */
+  /** The node cannot become ready until an operator does what `text` describes. */
   | { readonly kind: "waiting"; readonly text: string }
-  /** With what whoever started it should know. */
+  /** `warnings` are for the user who started the node. */
   | { readonly kind: "ready"; readonly warnings: readonly string[] }
   | { readonly kind: "status"; readonly id: number; readonly status: NodeStatus };
 /**
- * What the launcher says to the node. When all nodes stop, handing leaderships over would only pass them round: then
- * `handOver` is not set.
+ * A message from the launcher to the node. `handOver` requests a leadership transfer before the stop. It is not set
+ * when all nodes stop, because leadership would only move between stopping nodes.
  */
 export type LauncherMessage =
   | { readonly kind: "stop"; readonly handOver?: boolean }
   | { readonly kind: "status"; readonly id: number };
 
-/** The parts of `process` that a node lives by; replaced in tests. */
+/** The subset of `process` that a node uses. Tests and embedded nodes replace it. */
 export interface HostProcess {
-  /** What comes with an event depends on the event. */
+  /** The type of the argument depends on the event. */
   on(event: string, listener: (argument: unknown) => void): unknown;
-  /** False: there was a launcher, and it is gone already. */
+  /** False if the node had a launcher that has already exited. */
   readonly connected?: boolean | undefined;
   readonly send?: ((message: NodeMessage, callback: (error: Error | null) => void) => unknown) | undefined;
-  /** Told why, before `exit`, and nothing is written to stderr. Undefined: it is. */
+  /** If set, it receives a fatal error before `exit`, and the error is not written to stderr. */
   readonly failed?: (error: unknown) => void;
-  /** Waits for every request that is with the disk, and so for ever if one hangs. */
+  /** Waits for all disk requests in flight, so it never returns if the disk hangs. */
   exit(code: number): never;
   readonly pid?: number;
-  /** Waits for nothing. A thread has none: its program must live on. */
+  /** Exits without waiting. It is undefined in a worker thread, which must not kill the embedding program. */
   readonly kill?: (pid: number, signal: NodeJS.Signals) => unknown;
 }
 
-/** Runs one node until it is told to stop, and ends the process with the exit codes of `supervision.ts`. */
+/** Runs one node until it is told to stop, and then exits the process with a code from `supervision.ts`. */
 export async function runNode(
   options: NodeOptions,
   startNode: StartNode,
@@ -96,7 +99,7 @@ export async function runNode(
   try {
     await run(options, startNode, host, openLog);
   } catch (error) {
-    // There is no log yet: a directory that is refused is not written to.
+    // There is no diagnostic log yet, because nothing may be written to a directory that is rejected.
     if (host.failed !== undefined) host.failed(error);
     else
       say(
@@ -191,25 +194,28 @@ function newcomer(
 }
 
 function whyBegun(file: ClusterFile, { clusterFile, data }: NodeOptions): string | undefined {
-  if (file.begun === true) return `${clusterFile} says that the cluster has begun`;
+  if (file.begun === true) return `${clusterFile} says that the cluster is already bootstrapped`;
   const later = file.nodes.find(({ joined }) => joined === true);
-  if (later !== undefined) return `${clusterFile} says that ${later.name} has joined the cluster since it began`;
+  if (later !== undefined) return `${clusterFile} says that ${later.name} joined the cluster after its bootstrap`;
   const mark = changedMark(data, clusterIdOf(file));
-  return existsSync(mark) ? `${mark} says that the cluster has had other members since it began` : undefined;
+  return existsSync(mark) ? `${mark} says that the cluster's membership has changed since its bootstrap` : undefined;
 }
 
-/** Of a node that no cluster file speaks of. Throws SHERD_CONFIG_INVALID. */
+/** Returns the default addresses of a node that has no cluster file. Throws SHERD_CONFIG_INVALID. */
 function addressesToJoin({ name, addresses, join }: NodeOptions): ClusterFileNode {
   const host = addresses.host ?? (isLoopback(join?.address ?? "") ? LOOPBACK : undefined);
   if (host === undefined)
-    throw new SherdError("SHERD_CONFIG_INVALID", "--host: where other machines reach this node is wanted.");
+    throw new SherdError(
+      "SHERD_CONFIG_INVALID",
+      "--host is required: the address at which other hosts reach this node.",
+    );
   return { name, host, ...DEFAULT_PORTS };
 }
 
 const LOOPBACK = "127.0.0.1";
 const isLoopback = (address: string): boolean => /^(localhost|127\.|\[::1\])/.test(address);
 
-/** Refusals are told from failures that may pass: a port or a lock that is not free yet, a disk that is full for now. */
+/** Distinguishes permanent errors from transient ones, such as a port or lock that is still held, or a full disk. */
 function exitCodeOf(error: unknown): number {
   if (!(error instanceof SherdError)) return EXIT_FAILED;
   const mayPass = [
@@ -222,21 +228,28 @@ function exitCodeOf(error: unknown): number {
   return mayPass.includes(error.code) ? EXIT_FAILED : EXIT_REFUSED;
 }
 
-/** What the command line may say of hosts; the same rules as in the file. Throws SHERD_CONFIG_INVALID, naming the option. */
+/**
+ * Validates the hosts in the options by the rules of the cluster file. Throws SHERD_CONFIG_INVALID, naming the option.
+ */
 export function checkNodeOptions(options: NodeOptions): void {
   if (options.addresses.host !== undefined) checkHost(options.addresses.host, "--host", "reach");
   if (options.listenHost !== undefined) checkHost(options.listenHost, "--listen", "listen");
   const { seeds } = options;
   if (seeds.length > SEEDS_MAX) {
-    throw new SherdError("SHERD_CONFIG_INVALID", `--seeds: ${seeds.length} are given, ${SEEDS_MAX} are allowed.`);
+    throw new SherdError(
+      "SHERD_CONFIG_INVALID",
+      `--seeds lists ${seeds.length} addresses, but the limit is ${SEEDS_MAX}.`,
+    );
   }
   for (const seed of seeds) {
-    // Without the port, and without the brackets of an IPv6 address.
+    // Strip the port, and the brackets of an IPv6 address.
     checkHost(seed.replace(/:\d*$/, "").replace(/^\[|\]$/g, ""), "--seeds", "reach");
   }
 }
 
-/** Those of the file come after those that were given, as many as there is room for: nodes tell each other the rest. */
+/**
+ * Returns the explicit seeds followed by those of the cluster file, up to SEEDS_MAX. Gossip supplies the other nodes.
+ */
 function seedsOf(file: ClusterFile | undefined, options: NodeOptions): string[] {
   const others = file?.nodes.filter((node) => node.name !== options.name) ?? [];
   const joined = options.join === undefined ? [] : [options.join.address];
@@ -250,7 +263,7 @@ function describe(addresses: NodeAddresses): string {
   );
 }
 
-/** Stopping, crashing and reporting of one node process. */
+/** Handles the signals, shutdown, fatal errors and state reports of one node process. */
 class NodeLifecycle {
   readonly #options: NodeOptions;
   readonly #log: NodeLog;
@@ -267,13 +280,14 @@ class NodeLifecycle {
     this.#host = host;
   }
 
-  /** The process must not take one more step: whatever is broken could acknowledge what is not safe. */
+  /** Exits immediately. If any more code ran, the broken component could acknowledge a write that is not durable. */
   readonly fatal = (error: unknown): never => {
     const diskHangs = error instanceof SherdError && error.code === "SHERD_DISK_HANGS";
     const removed = error instanceof SherdError && error.code === "SHERD_NODE_REMOVED";
     this.#log.lastWords(removed ? "has left the cluster" : "stopped by an error", error, diskHangs);
     this.#host.failed?.(error);
-    // It began while nobody was there who knew better; the next start finds them, and waits for an operator.
+    // The node bootstrapped while no existing member was reachable. After a restart it finds them and waits for an
+    // operator, so the exit code must allow a restart.
     const emptied = error instanceof SherdError && error.code === "SHERD_DATA_EMPTIED";
     return this.#end(emptied && this.#options.patient === true ? EXIT_FAILED : exitCodeOf(error), diskHangs);
   };
@@ -289,7 +303,11 @@ class NodeLifecycle {
     this.#host.on("unhandledRejection", this.fatal);
     const stopNow = (signal: NodeJS.Signals): void => {
       const diskHangs = this.#node?.diskHangs === true;
-      this.#log.lastWords(`ended at once by a second ${signal}`, "not closed; the next start recovers", diskHangs);
+      this.#log.lastWords(
+        `stopped immediately by a second ${signal}`,
+        "the node will recover at its next start",
+        diskHangs,
+      );
       this.#end(EXIT_FAILED, diskHangs);
     };
     const source = {
@@ -304,17 +322,17 @@ class NodeLifecycle {
       return;
     }
     onStopSignals(source, ["SIGTERM"], stop, stopNow);
-    // A terminal sends Ctrl-C, and its own end, to every process of its group; the launcher decides what follows.
+    // A terminal sends SIGINT and SIGHUP to its whole process group. Only the launcher acts on them.
     for (const signal of reloads ? ["SIGINT"] : ["SIGINT", "SIGHUP"]) {
-      this.#host.on(signal, () => this.#log.process.debug(`${signal} is left to the launcher`));
+      this.#host.on(signal, () => this.#log.process.debug(`ignoring ${signal}, which the launcher handles`));
     }
     this.#host.on("message", (message) => {
       const order = message as LauncherMessage;
-      if (order.kind === "stop") this.stop("the launcher's order", order.handOver === true);
+      if (order.kind === "stop") this.stop("a request from the launcher", order.handOver === true);
       else if (this.#node !== undefined) this.#tell({ ...order, status: this.#node.status() });
     });
-    this.#host.on("disconnect", () => this.stop("the end of the launcher", false));
-    if (this.#host.connected === false) this.stop("the end of the launcher", false);
+    this.#host.on("disconnect", () => this.stop("the launcher's exit", false));
+    if (this.#host.connected === false) this.stop("the launcher's exit", false);
     setInterval(() => this.#tell({ kind: "heartbeat" }), HEARTBEAT_MS);
   }
 
@@ -323,9 +341,9 @@ class NodeLifecycle {
     this.#tell({ kind: "listening" });
   }
 
-  /** Said once: it may last for days. */
+  /** Reports why the node waits. Each reason is reported once, because the wait can last for days. */
   waits(why: string): void {
-    const text = `${this.#options.name} waits to be let in: ${why}`;
+    const text = `${this.#options.name} is waiting to join: ${why}`;
     if (text === this.#waitsFor) return;
     this.#waitsFor = text;
     this.#log.process.warn(text);
@@ -344,7 +362,7 @@ class NodeLifecycle {
     try {
       this.#directory.writeRunFile(news);
     } catch (error) {
-      // Whoever reads the file knows less of the node; that is no reason to end it.
+      // The file is only informational, so the failure does not stop the node.
       this.#log.process.warn({ error: (error as Error).message }, "run.json could not be written");
     }
   }
@@ -357,25 +375,25 @@ class NodeLifecycle {
   stop(why: string, handOver: boolean): void {
     if (this.#stopping) return;
     this.#stopping = true;
-    this.inform(`${this.#options.name} stops because of ${why}`);
-    // Before the node runs it has promised nothing: ending here is the crash that recovery is made for.
+    this.inform(`${this.#options.name} is stopping because of ${why}`);
+    // The node is still starting and has acknowledged nothing. Exiting here is a crash that recovery handles.
     if (this.#node === undefined) return this.#host.exit(EXIT_CLEAN);
     void this.#close(this.#node, handOver).catch(this.fatal);
   }
 
-  /** While the node starts there is nothing to replace yet. */
+  /** Does nothing while the node is starting, because no certificates are in use yet. */
   #reload(): void {
-    this.#log.process.info("SIGHUP: reading the certificates again");
+    this.#log.process.info("SIGHUP: reloading the certificates");
     void this.#node?.reloadCertificates().catch(this.fatal);
   }
 
   async #close(node: RunningNode, handOver: boolean): Promise<void> {
     if (handOver && (await within(HAND_OVER_MS_MAX, node.handOver())) === "late") {
-      this.#log.process.warn(`leaderships were not all handed over within ${HAND_OVER_MS_MAX} ms`);
+      this.#log.process.warn(`leadership transfer did not finish within ${HAND_OVER_MS_MAX} ms`);
     }
     if ((await within(CLOSE_MS_MAX, node.close())) === "late") {
       const what = node.closing === undefined ? "" : `: ${node.closing}`;
-      throw new SherdError("SHERD_DISK_HANGS", `Closing did not end within ${CLOSE_MS_MAX} ms${what}.`);
+      throw new SherdError("SHERD_DISK_HANGS", `Closing did not finish within ${CLOSE_MS_MAX} ms${what}.`);
     }
     this.inform(`${this.#options.name} has stopped`);
     await this.#log.close();
@@ -384,7 +402,7 @@ class NodeLifecycle {
   }
 
   #tell(message: NodeMessage): void {
-    // An error means that the launcher is gone: `disconnect` says so too, and is what is acted on.
+    // A failed send means that the launcher is gone, which the `disconnect` handler deals with.
     this.#host.send?.(message, () => {});
   }
 }

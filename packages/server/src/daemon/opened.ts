@@ -1,4 +1,4 @@
-/** `ms`: what closing it took. */
+/** Receives the name of a closed resource and the time that closing it took. */
 export type OnClosed = (what: string, ms: number) => void;
 
 interface Closer {
@@ -6,7 +6,7 @@ interface Closer {
   readonly close: () => Promise<void> | void;
 }
 
-/** What has been opened so far, to be closed in reverse order: when a node ends, and when its start fails half way. */
+/** Collects opened resources and closes them in reverse order, when a node stops or when its start fails partway. */
 export class Opened {
   readonly #closers: Closer[] = [];
   readonly #onClosed: OnClosed;
@@ -16,19 +16,19 @@ export class Opened {
     this.#onClosed = onClosed;
   }
 
-  /** `close` is called once, after what is added later has closed. `what` names the part for people. */
+  /** `close` is called once, after all resources added later have closed. `what` names the resource in messages. */
   add(what: string, close: Closer["close"]): void {
     this.#closers.push({ what, close });
   }
 
-  /** For whoever waits in vain: `the log has been closing for 9204 ms`. Undefined: nothing is being closed. */
+  /** Describes the resource that is being closed, for timeout messages: `the store has been closing for 9204 ms`. */
   get closing(): string | undefined {
     if (this.#closing === undefined) return undefined;
     const { what, sinceMs } = this.#closing;
     return `${what} has been closing for ${Math.round(performance.now() - sinceMs)} ms`;
   }
 
-  /** Closes everything, also behind a part that fails to close; then throws the first such failure. */
+  /** Closes all resources even if some fail, and then throws the first failure. */
   async close(): Promise<void> {
     const failures: unknown[] = [];
     for (let closer = this.#closers.pop(); closer !== undefined; closer = this.#closers.pop()) {

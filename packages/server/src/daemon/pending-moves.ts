@@ -2,10 +2,11 @@ import { type GroupId, type NodeId, type ReplicaId, term } from "../core/base/in
 import { type ClusterMap, type GroupReport, nextSteps, placementsOf } from "../core/cluster/index.ts";
 
 /**
- * Whether the cluster has yet to add, move or remove a replica, or to forget a removed node.
+ * Returns whether the cluster still has to add, move or remove a replica, or to forget a removed node.
  *
- * The controller makes one move at a time, and between two moves every node is ready. So this asks the controller itself what
- * it would do next if every replica of the map were a voter that has caught up.
+ * The controller makes one move at a time, and every node is ready between two moves. Readiness therefore does not show
+ * that rebalancing is complete. Instead, this function asks the controller what it would do next if every replica in
+ * the map were a voter that has caught up.
  */
 export function hasPendingMoves(map: ClusterMap, isUp: (node: NodeId) => boolean): boolean {
   const reports = new Map<GroupId, GroupReport>();

@@ -22,7 +22,7 @@ const slotNumber = z
   .max(SLOT_COUNT - 1);
 const replicas = z.array(z.object({ replica: z.int().min(1).transform(replicaId), node }));
 
-/** A cluster map as JSON: the same fields, `nodes` as a list. */
+/** The JSON form of a cluster map. It has the same fields, but `nodes` is an array. */
 export interface ClusterMapJson {
   readonly clusterId: string;
   readonly version: number;

@@ -25,9 +25,9 @@ interface Load {
 }
 
 /**
- * The cluster map that a new cluster starts from, version 0. A function of the file alone, and not of the order of its
- * nodes: machines with the same file make the same plan without talking. The first replica of a group is the one that
- * should lead it.
+ * Returns version 0 of the cluster map, which a new cluster starts from. It depends only on the file, and not on the
+ * order of its nodes, so hosts with the same file compute the same plan without communicating. The first replica of
+ * each group is its preferred leader.
  */
 export function bootstrapPlan(file: ClusterFile): ClusterMap {
   const sorted = [...foundersOf(file)].sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -60,14 +60,14 @@ export function bootstrapPlan(file: ClusterFile): ClusterMap {
     replicas: members(file.replicas),
     epoch: 1,
   }));
-  // Last, so that the meta group's leader lands where the fewest shards are led.
+  // The meta group is placed last, so that its leader is on the node that leads the fewest shards.
   const metaReplicas = members(metaReplicaCount(sorted.length));
   return { clusterId: clusterIdOf(file), version: 0, nodes, metaReplicas, shards };
 }
 
 const shardGroup = (at: number): GroupId => groupId(META_GROUP + 1 + at);
 
-/** Contiguous and even, with the borders that Redis draws for as many masters. */
+/** Divides the slots into contiguous, even ranges, with the boundaries that Redis uses for as many masters. */
 export function slotRanges(shards: number): SlotRange[] {
   const ranges: SlotRange[] = [];
   let from = 0;
@@ -80,9 +80,9 @@ export function slotRanges(shards: number): SlotRange[] {
 }
 
 /**
- * The leader goes where the fewest groups are led, the others where the fewest replicas are (of equals to those that
- * lead the most: the rest must stay free to lead). Ties go to the order of the names. So both counts differ between
- * nodes by one at most.
+ * Chooses the nodes for one group. The leader goes to the node that leads the fewest groups. Followers go to the nodes
+ * with the fewest replicas, preferring those that lead the most, so that the others stay available as leaders.
+ * Remaining ties are broken by name. Both counts then differ between nodes by at most one.
  */
 function place(loads: readonly Load[], count: number): NodeId[] {
   const leader = [...loads].sort((a, b) => a.leads - b.leads || a.replicas - b.replicas)[0];

@@ -3,7 +3,7 @@ import { type AddressInfo, createServer, type Server } from "node:net";
 import { SherdError } from "../core/base/index.ts";
 import { type ClusterFile, PORT_NAMES, type PortName } from "./cluster-file.ts";
 
-/** `host:port`, with the brackets that an IPv6 address needs. */
+/** Formats `host:port`, with brackets around an IPv6 address. */
 export const socketText = (host: string, port: number): string =>
   host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
 
@@ -11,8 +11,8 @@ export const socketText = (host: string, port: number): string =>
 const flagOf = (portName: string): string => `--${portName.replace("Port", "-port")}`;
 
 /**
- * Tries every address of the file before any node is started, so that a busy port is one clear message and not a
- * half-started cluster. Another process may still take a port in between; then the node itself says so.
+ * Tries to bind every address in the file before any node starts, so that a port in use gives one clear error instead
+ * of a half-started cluster. If another process takes a port after this check, the node reports it.
  */
 export async function checkPortsFree(file: Pick<ClusterFile, "nodes">): Promise<void> {
   for (const node of file.nodes) {
@@ -26,18 +26,18 @@ export async function checkPortsFree(file: Pick<ClusterFile, "nodes">): Promise<
   }
 }
 
-/** As a port: the system picks a free one. */
+/** The port number that lets the operating system pick a free port. */
 export const ANY_PORT = 0;
 
 type Ports = { readonly host: string } & Readonly<Partial<Record<PortName, number>>>;
 
 /**
- * Replaces each port that is ANY_PORT with a free one. A node has to know its ports before it listens, because it announces
- * them; so another process may take one in between, and the node then fails with SHERD_ADDRESS_IN_USE.
+ * Replaces each ANY_PORT with a free port. A node must know its ports before it listens, because it advertises them.
+ * Another process may take a port in between, and the node then fails with SHERD_ADDRESS_IN_USE.
  */
 export async function withFreePorts<Node extends Ports>(nodes: readonly Node[], listenHost?: string): Promise<Node[]> {
   const fixed = new Set(nodes.flatMap((node) => PORT_NAMES.map((which) => node[which])));
-  // All stay open until the end, so that the system gives none twice.
+  // Keep all ports open until the end, so that the system does not return the same port twice.
   const held: Server[] = [];
   const pick = async (host: string): Promise<number> => {
     for (;;) {

@@ -61,13 +61,13 @@ test("a file that holds something else makes no user; one that cannot be served 
   }
   expect(said).toEqual([
     `${path} was not written by \`sherd acl rescue\``,
-    "user rescue could not be made: CLUSTERDOWN not now",
+    "user rescue could not be created: CLUSTERDOWN not now",
   ]);
 });
 
 test("without a running node, or in another directory, nothing is left behind", async () => {
   const before = readdirSync(config.dataDirectory);
-  await expect(askForRescue(config.dataDirectory, 200)).rejects.toThrow(/did not make the user within 0\.2 s/);
+  await expect(askForRescue(config.dataDirectory, 200)).rejects.toThrow(/did not create the user within 0\.2 s/);
   expect(readdirSync(config.dataDirectory)).toEqual(before);
   const parent = join(config.dataDirectory, "..");
   await expect(askForRescue(parent)).rejects.toThrow(/is not the data directory of a node/);

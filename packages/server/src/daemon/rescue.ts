@@ -14,19 +14,21 @@ import { writeFileDurably } from "./durable-file.ts";
 import { dataPaths } from "./identity.ts";
 
 /**
- * The way back in when nobody knows an administrator's password. Whoever may write in a node's data directory can read and
- * change everything anyway, so a file there may ask for a user who may do everything. The running node makes that user in
- * the cluster map, as ACL SETUSER would, and removes the file. No other user changes, and nobody gets in without a password.
+ * The user that restores access when all administrator passwords are lost.
+ *
+ * Write access to a node's data directory already gives full control over the data, so a file there may request a user
+ * with all permissions. The running node adds that user to the cluster map, like ACL SETUSER, and deletes the file.
+ * Other users are unchanged, and authentication stays required.
  */
 export const RESCUE_USER = "rescue";
 
-/** What the file holds: the hash of the password. */
+/** The request file contains the SHA-256 hash of the password. */
 const REQUEST = /^[0-9a-f]{64}$/;
 const POLL_MS = 100;
-/** A change of users takes REQUEST_MS_MAX at most, and the node looks once a second. */
+/** A change of users takes at most REQUEST_MS_MAX, and the node polls for the file once a second. */
 const TAKEN_MS_MAX: number = REQUEST_MS_MAX + 5_000;
 
-/** Of a node that runs. */
+/** Polls for a rescue request on behalf of a running node. */
 export class RescueWatch {
   readonly #path: string;
   readonly #node: Pick<NodeApi, "changeUsers" | "complain">;
@@ -37,7 +39,7 @@ export class RescueWatch {
     this.#node = node;
   }
 
-  /** Whatever is wrong with the file is said in the log, and looked at again the next time. */
+  /** Handles the request file, if there is one. Problems are logged, and the next poll tries again. */
   async look(): Promise<void> {
     if (this.#looking) return;
     this.#looking = true;
@@ -60,9 +62,9 @@ export class RescueWatch {
       user,
     ];
     const reply = await new Promise<Reply>((resolve) => this.#node.changeUsers(change, resolve));
-    if (reply !== OK) return this.#complain(`user ${RESCUE_USER} could not be made: ${textOf(reply)}`);
+    if (reply !== OK) return this.#complain(`user ${RESCUE_USER} could not be created: ${textOf(reply)}`);
     await rm(this.#path, { force: true });
-    this.#complain(`by \`sherd acl rescue\` there is a user ${RESCUE_USER} who may do everything: delete it after use`);
+    this.#complain(`\`sherd acl rescue\` created the user ${RESCUE_USER} with all permissions: delete it after use`);
   }
 
   #complain(message: string): void {
@@ -72,20 +74,21 @@ export class RescueWatch {
 
 export interface Rescued {
   readonly password: string;
-  /** Of the node, as its run file says. */
+  /** The node's addresses, from its `run.json`. */
   readonly addresses: NodeAddresses;
 }
 
 /**
- * Asks the running node of this directory for the user, and returns the user's new password. Throws SHERD_CONFIG_INVALID
- * where no node has its data, SHERD_OPERATION_FAILED when the node does not do it in time; nothing is left behind then.
+ * Asks the running node of this directory to create the rescue user, and returns the user's new password. Throws
+ * SHERD_CONFIG_INVALID if the directory is not a data directory. Throws SHERD_OPERATION_FAILED on a timeout, after it
+ * has deleted the request file.
  */
 export async function askForRescue(dataDirectory: string, withinMs: number = TAKEN_MS_MAX): Promise<Rescued> {
   const { identity, runFile, rescue: path } = dataPaths(dataDirectory);
   return usingDirectory(dataDirectory, async () => {
     if (!existsSync(identity)) {
       const example = join(dataDirectory, "node-1");
-      const detail = `${dataDirectory} is not the data directory of a node: name one, such as ${example}.`;
+      const detail = `${dataDirectory} is not the data directory of a node: pass one such as ${example}.`;
       throw new SherdError("SHERD_CONFIG_INVALID", detail);
     }
     const password = randomBytes(32).toString("hex");
@@ -94,7 +97,7 @@ export async function askForRescue(dataDirectory: string, withinMs: number = TAK
     while (existsSync(path)) {
       if (performance.now() >= untilMs) {
         await rm(path, { force: true });
-        const detail = `The node of ${dataDirectory} did not make the user within ${withinMs / 1_000} s. It has to run, and a majority of the cluster's nodes with it; its log may say more.`;
+        const detail = `The node of ${dataDirectory} did not create the user within ${withinMs / 1_000} s. The node and a majority of the cluster must be running. See the node's log for details.`;
         throw new SherdError("SHERD_OPERATION_FAILED", detail);
       }
       await sleep(POLL_MS);

@@ -5,8 +5,9 @@ import { NodeTls, tlsSettings } from "./tls.ts";
 import { usersOfSettings } from "./users.ts";
 
 /**
- * Refuses what every node of a launcher would refuse: so it is said once, and before anything is written. `newOn`: the host of
- * a cluster that begins; one that is there may have users of its own, which only its nodes know.
+ * Validates the settings that all nodes of a supervisor share, so that an error is reported once and before anything is
+ * written. `newOn` is the host of a new cluster. It is undefined for an existing cluster, whose exposure cannot be
+ * checked here because only its nodes know its stored users.
  */
 export async function checkSharedSettings(
   values: SettingValues,

@@ -1,13 +1,13 @@
 import { SAME_SIGNAL_MS } from "./limits.ts";
 
-/** The part of `process` that delivers signals. */
+/** The subset of `process` that delivers signals. */
 export interface SignalSource {
   on(signal: NodeJS.Signals, listener: (signal: NodeJS.Signals) => void): unknown;
 }
 
 /**
- * Calls `stop` at the first signal that asks the process to end and `stopNow` at a later one. Signals that follow the
- * first one at once are the same wish: npm and scripts pass a Ctrl-C on that the terminal has delivered already.
+ * Calls `stop` on the first of the given signals, and `stopNow` on a later one. Signals within SAME_SIGNAL_MS of the
+ * first are ignored, because npm and scripts forward a Ctrl-C that the terminal has already delivered.
  */
 export function onStopSignals(
   source: SignalSource,

@@ -12,7 +12,7 @@ test("a node that served well and crashed is started again at once", () => {
   node.ready(1_000);
   expect(node.state).toBe("serving");
   expect(node.exited(1_000 + SERVED_WELL_MS, null, "SIGKILL")).toEqual([
-    { kind: "say", text: "node-1 ended by SIGKILL; starting it again now" },
+    { kind: "say", text: "node-1 was killed by SIGKILL; restarting it now" },
     { kind: "start", afterMs: 0 },
   ]);
   expect(node.state).toBe("starting");
@@ -52,7 +52,7 @@ test("an end with code 0 that nobody asked for is a crash too", () => {
 test("a node that refuses to start is left alone", () => {
   const node = started();
   expect(node.exited(0, EXIT_REFUSED, null)).toEqual([
-    { kind: "say", text: "node-1 is not started again until that is put right" },
+    { kind: "say", text: "node-1 will not be restarted until the problem is fixed" },
   ]);
   expect(node.state).toBe("refused");
   expect(node.look()).toEqual([]);

@@ -7,27 +7,27 @@ import {
   WATCH_MS,
 } from "./limits.ts";
 
-/** What the launcher shall do about a node. */
+/** An action that the supervisor must take for a node. */
 export type Order =
   | { readonly kind: "start"; readonly afterMs: number }
   | { readonly kind: "kill" }
   | { readonly kind: "say"; readonly text: string };
 
 export type NodeState =
-  /** Its process runs, or will in a moment; it does not serve yet. */
+  /** The process is running or about to start, and the node is not ready yet. */
   | "starting"
-  /** An operator has to say something before it serves; its process runs. */
+  /** The process is running, but the node needs an operator's action to become ready. */
   | "waiting"
   | "serving"
-  /** It refused to start, or was removed from its cluster. Starting it again would change nothing. */
+  /** The node refused to start or was removed from its cluster. A restart would not help. */
   | "refused"
-  /** Told to stop, or not running any more. */
+  /** The node was told to stop, or is no longer running. */
   | "stopped";
 
-/** Exit codes of `sherd node`; also for service units (systemd: `RestartPreventExitStatus=3`). */
+/** The exit codes of `sherd node`. Service units rely on them (systemd: `RestartPreventExitStatus=3`). */
 export const EXIT_CLEAN = 0;
 export const EXIT_FAILED = 1;
-/** It refused to start, and would refuse again until somebody changes something. */
+/** The node refused to start, and will refuse again until an operator fixes the cause. */
 export const EXIT_REFUSED = 3;
 
 export interface SupervisionLimits {
@@ -41,18 +41,18 @@ const DEFAULTS: SupervisionLimits = {
 };
 
 /**
- * Decides, for one node, when it is started again and when it counts as hanging. Only decides: the launcher, or the
- * machine daemon, has the processes and the timers.
+ * The restart policy for one node: it decides when to restart the node and when to kill it as hung. The launcher or the
+ * host agent owns the processes and timers, and carries out the decisions.
  *
- * Silence is counted in looks of the launcher, not in time: when the launcher itself was stopped (a suspended laptop),
- * no look happened and no node is blamed for it.
+ * Missing heartbeats are counted in polls instead of time. If the supervisor itself is suspended, as on a sleeping
+ * laptop, no polls happen and no node is wrongly considered hung.
  */
 export class Supervision {
   readonly #name: string;
   readonly #limits: SupervisionLimits;
   #state: NodeState = "starting";
   #silentLooks = 0;
-  /** Ends in a row that came before the node had served well. */
+  /** The number of consecutive exits before the node had been ready for STABLE_MS. */
   #failures = 0;
   #servingSinceMs = 0;
   #killed = false;
@@ -66,7 +66,7 @@ export class Supervision {
     return this.#state;
   }
 
-  /** Ends in a row that came before it had served well; none once it serves well. */
+  /** Returns the number of consecutive early exits, or 0 once the node has been ready for STABLE_MS. */
   failures(nowMs: number): number {
     return this.#servedWell(nowMs) ? 0 : this.#failures;
   }
@@ -89,7 +89,7 @@ export class Supervision {
     this.#state = "stopped";
   }
 
-  /** Called every `WATCH_MS`. */
+  /** The supervisor must call this every `WATCH_MS`. */
   look(): Order[] {
     if (this.#killed || this.#state === "refused" || this.#state === "stopped") return [];
     this.#silentLooks += 1;
@@ -97,22 +97,22 @@ export class Supervision {
     if (this.#silentLooks <= max) return [];
     this.#killed = true;
     const seconds = Math.round((max * WATCH_MS) / 1000);
-    return [{ kind: "say", text: `${this.#name} has not moved for ${seconds} s; killing it` }, { kind: "kill" }];
+    return [{ kind: "say", text: `${this.#name} has not responded for ${seconds} s; killing it` }, { kind: "kill" }];
   }
 
-  /** The process has ended because the node was removed from its cluster. */
+  /** Records that the process exited because the node was removed from its cluster. */
   removed(): Order[] {
     if (this.#state === "stopped") return [];
     this.#state = "refused";
     return [{ kind: "say", text: `${this.#name} was removed from the cluster and stays stopped` }];
   }
 
-  /** Neither code nor signal: it was not a child of this process, so nobody was told. */
+  /** Records an exit. Code and signal are both null if the process was not a child of the supervisor. */
   exited(nowMs: number, code: number | null, signal: NodeJS.Signals | null): Order[] {
     if (this.#state === "stopped") return [];
     if (code === EXIT_REFUSED) {
       this.#state = "refused";
-      return [{ kind: "say", text: `${this.#name} is not started again until that is put right` }];
+      return [{ kind: "say", text: `${this.#name} will not be restarted until the problem is fixed` }];
     }
     const servedWell = this.#servedWell(nowMs);
     const waits = RESTART_BACKOFF_MS;
@@ -125,7 +125,7 @@ export class Supervision {
     this.#killed = false;
     const when = afterMs === 0 ? "now" : `in ${afterMs / 1000} s`;
     return [
-      { kind: "say", text: `${this.#name} ${endText(code, signal)}; starting it again ${when}` },
+      { kind: "say", text: `${this.#name} ${endText(code, signal)}; restarting it ${when}` },
       { kind: "start", afterMs },
     ];
   }
@@ -136,6 +136,6 @@ export class Supervision {
 }
 
 export function endText(code: number | null, signal: NodeJS.Signals | null): string {
-  if (signal !== null) return `ended by ${signal}`;
-  return code === null ? "ended" : `ended with code ${code}`;
+  if (signal !== null) return `was killed by ${signal}`;
+  return code === null ? "exited" : `exited with code ${code}`;
 }

@@ -74,14 +74,12 @@ test.each(["0.0.0.0", "::", "10.0.0.1", "2001:db8::1", "::ffff:10.0.0.1", "no..h
   async (listenHost) => {
     const refused = (detail: RegExp): unknown =>
       expect.objectContaining({ code: "SHERD_INSECURE", detail: expect.stringMatching(detail) });
-    await expect(checkExposure({ listenHost })).rejects.toEqual(
-      refused(/neither TLS nor users.*port for nodes has no TLS/),
-    );
+    await expect(checkExposure({ listenHost })).rejects.toEqual(refused(/neither TLS nor users.*peer port has no TLS/));
     await expect(checkExposure({ listenHost, passwords: true })).rejects.toEqual(
-      refused(/and the port for nodes has no TLS/),
+      refused(/but the peer port has no TLS/),
     );
     const clientsOnly = { clients: both.clients, peers: undefined };
-    await expect(checkExposure({ listenHost, tls: clientsOnly })).rejects.toEqual(refused(/and the port for nodes/));
+    await expect(checkExposure({ listenHost, tls: clientsOnly })).rejects.toEqual(refused(/but the peer port/));
     await expect(checkExposure({ listenHost, tls: { peers: files } })).rejects.toEqual(
       refused(/neither TLS nor users/),
     );

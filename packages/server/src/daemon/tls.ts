@@ -9,11 +9,11 @@ import {
 } from "../platform/tls/index.ts";
 import { flagName, type SettingName, type SettingValues } from "./settings/index.ts";
 
-/** What a node is told of TLS. */
+/** The TLS configuration of a node. */
 export interface TlsSettings {
-  /** Of the ports for clients: RESP, gRPC and HTTP. Undefined: they speak plain text. */
+  /** TLS for the client ports: RESP, gRPC and HTTP. Undefined if they do not use TLS. */
   readonly clients?: { readonly files: TlsFiles; readonly clientAuth: Exclude<ClientAuth, "peer"> } | undefined;
-  /** Between nodes. Undefined: they speak plain text. */
+  /** TLS between nodes. Undefined if the peer port does not use TLS. */
   readonly peers?: TlsFiles | undefined;
 }
 
@@ -22,7 +22,7 @@ type Values = Pick<
   "tlsCert" | "tlsKey" | "tlsCa" | "tlsClientAuth" | "peerTlsCert" | "peerTlsKey" | "peerTlsCa"
 >;
 
-/** Throws SHERD_CONFIG_INVALID when a part is missing: half of it would be taken for the whole. */
+/** Throws SHERD_CONFIG_INVALID if the settings are incomplete, so that a partial setup never silently disables TLS. */
 export function tlsSettings(values: Values): TlsSettings {
   const clients = clientSettings(values);
   const own = together(values, ["peerTlsCert", "peerTlsKey", "peerTlsCa"]);
@@ -30,7 +30,7 @@ export function tlsSettings(values: Values): TlsSettings {
   if (own && peerTlsCert !== undefined && peerTlsKey !== undefined) {
     return { clients, peers: { cert: peerTlsCert, key: peerTlsKey, ca: peerTlsCa } };
   }
-  // Nodes verify each other, so without an authority there is nothing that they could share with the clients' ports.
+  // Nodes verify each other, so they can reuse the certificate of the client ports only if a CA is configured.
   return { clients, peers: clients?.files.ca === undefined ? undefined : clients.files };
 }
 
@@ -49,7 +49,7 @@ function clientSettings(values: Values): TlsSettings["clients"] {
   return { files: { cert: tlsCert, key: tlsKey, ca: tlsCa }, clientAuth };
 }
 
-/** Whether they are given: all, or none. */
+/** Returns whether the settings are all set. Throws if only some of them are. */
 function together(values: Values, names: readonly (keyof Values)[]): boolean {
   const missing = names.filter((name) => values[name] === undefined);
   const given = names.find((name) => values[name] !== undefined);
@@ -62,7 +62,7 @@ function incomplete(given: SettingName, missing: readonly SettingName[]): SherdE
   return new SherdError("SHERD_CONFIG_INVALID", `${given} is set, but not ${wanted}.`);
 }
 
-/** The certificates of a node while it runs. */
+/** The certificates of a running node. */
 export class NodeTls {
   readonly clients: TlsPort | undefined;
   readonly peers: TlsIdentity | undefined;
@@ -93,12 +93,12 @@ export class NodeTls {
     this.peers = peers;
   }
 
-  /** For metrics: what is in force. */
+  /** The certificates in use, for metrics. */
   get facts(): Readonly<Record<"clients" | "peers", CertificateFacts | undefined>> {
     return { clients: this.clients?.identity.facts, peers: this.peers?.facts };
   }
 
-  /** Reads all files again. What cannot be used is logged and changes nothing. */
+  /** Reloads all files. An invalid file is logged, and the old certificate stays in use. */
   async reload(): Promise<void> {
     await Promise.all([this.clients?.identity.reload(), this.peers?.reload()]);
   }

@@ -45,7 +45,7 @@ test("what is wrong is named with its line, without a password", () => {
     }
   };
   expect(refused("user a on >secret\nuser b >secret +nosuch\n")).toMatch(/users\.acl:2: Unknown command or category/);
-  expect(refused("user default on >secret\n")).toMatch(/only one may be/);
+  expect(refused("user default on >secret\n")).toMatch(/use only one of them/);
   for (const text of ["user b >secret +nosuch", "user default >secret"]) expect(refused(text)).not.toContain("secret");
   expect(() => usersOf({ aclFile: "/nowhere" })).toThrow(/\/nowhere cannot be read/);
 });
@@ -65,14 +65,14 @@ test("what nobody sees in a password is taken, and told; where it makes a line w
   const warnings: string[] = [];
   expect(usersOfSettings({ aclFile }, (warning) => warnings.push(warning))).toHaveLength(2);
   expect(warnings).toEqual([
-    `${aclFile}:2:12: this may not be what it looks like: its character 3 is U+00A0, which cannot be seen`,
-    `${aclFile}:3:12: this may not be what it looks like: the quotation marks around it are part of it`,
-    `${aclFile}:3:22: this may not be what it looks like: some of its accents are characters of their own`,
+    `${aclFile}:2:12: this word may contain an unintended character: its character 3 is U+00A0, which cannot be seen`,
+    `${aclFile}:3:12: this word may contain an unintended character: the quotation marks around it are part of it`,
+    `${aclFile}:3:22: this word may contain an unintended character: some of its accents are characters of their own`,
   ]);
   const empty = fileWith("");
-  expect(() => usersOf({ aclFile: empty })).toThrow(`${empty}: there is no user in it`);
+  expect(() => usersOf({ aclFile: empty })).toThrow(`${empty}: the file defines no users`);
   expect(() => usersOf({ aclFile: fileWith("user a on\u00a0>pw\n") })).toThrow(
-    /users\.acl:1: Syntax error \(word 3 of the line\); what begins at column 8 may not be what it looks like: its character 3 is U\+00A0/,
+    /users\.acl:1: Syntax error \(word 3 of the line\); the word at column 8 may contain an unintended character: its character 3 is U\+00A0/,
   );
 });
 

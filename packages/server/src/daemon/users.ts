@@ -5,17 +5,17 @@ import type { Disk } from "../core/env/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
 import { readAclFile } from "./acl-file.ts";
 
-/** Who may come in until the cluster has users of its own. */
+/** The settings that define the initial users, which apply until the cluster has stored users. */
 export interface UserSettings {
-  /** In the format of Redis' ACL files. */
+  /** The path of a Redis ACL file. */
   readonly aclFile?: string | undefined;
-  /** Password of the default user. */
+  /** The password of the default user. */
   readonly requirePass?: string | undefined;
 }
 
 /**
- * The users that settings speak of; undefined: they speak of none. `warn` gets what looks like a mistake and may be none.
- * Throws SHERD_CONFIG_INVALID. None of it shows a password.
+ * Returns the users that the settings define, or undefined if they define none. `warn` receives messages about input
+ * that looks like a mistake. Throws SHERD_CONFIG_INVALID. No message contains a password.
  */
 export function usersOfSettings(
   { aclFile, requirePass }: UserSettings,
@@ -28,7 +28,7 @@ export function usersOfSettings(
   if (users?.some(({ name }) => name === DEFAULT_USER) === true) {
     throw new SherdError(
       "SHERD_CONFIG_INVALID",
-      `requirePass is set, and ${aclFile} has a line for the default user: only one may be.`,
+      `requirePass is set, and ${aclFile} also defines the default user: use only one of them.`,
     );
   }
   const words = ["resetpass", hidePassword(utf8Bytes(`>${requirePass}`), platformSecrets)];
@@ -38,8 +38,8 @@ export function usersOfSettings(
 }
 
 /**
- * Names of the users of whom settings say something else than what is in force. Passwords that came to those given do not
- * count: they let in whom the settings let in.
+ * Returns the names of the configured users that differ from the effective users. Additional passwords are not a
+ * difference, because the configured passwords still work.
  */
 export function notInForce(given: readonly UserInfo[], inForce: readonly UserInfo[]): string[] {
   const differs = ({ name, rules }: UserInfo): boolean => {
@@ -64,27 +64,27 @@ const FILE = "users";
 const FORMAT = 1;
 
 /**
- * The users that the node knew last, in its data directory: at a start they are in force before it has heard from the
- * others, so that nobody gets in through a node that does not hold the cluster map itself.
+ * Stores the last known users in the data directory. They apply from the start, before the node has heard from its
+ * peers, so that a node without a replica of the cluster map never admits clients that it should reject.
  */
 export class SavedUsers {
   readonly #disk: Disk;
   #saved: UserList | undefined;
 
-  /** Throws SHERD_DATA_FORMAT for a file that cannot be read: to pass it over would let everybody in. */
+  /** Throws SHERD_DATA_FORMAT if the file is unreadable, because ignoring it would disable authentication. */
   constructor(disk: Disk) {
     this.#disk = disk;
     const bytes = disk.readFile(FILE);
     this.#saved = bytes === undefined ? undefined : decode(bytes);
   }
 
-  /** The map that a node starts from, with the users that are in force: those saved, else those `given`. */
+  /** Returns the map that a node starts from, with the saved users or, if there are none, the `given` users. */
   startFrom(plan: ClusterMap, given: readonly UserInfo[] | undefined): ClusterMap {
     if (this.#saved !== undefined) return { ...plan, users: this.#saved };
     return given === undefined ? plan : { ...plan, users: { version: 0, list: given } };
   }
 
-  /** Durable when it returns. Changes of users are rare. */
+  /** Saves the users if they changed. The synchronous, durable write is acceptable because changes are rare. */
   onMap({ users }: ClusterMap): void {
     if (users === undefined || users.version <= (this.#saved?.version ?? 0)) return;
     this.#disk.writeFile(FILE, utf8Bytes(`${JSON.stringify({ format: FORMAT, ...users })}\n`));

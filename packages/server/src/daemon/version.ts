@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 
-// By the package's own name: in the repository that is packages/server, and where it is installed the package that holds it.
+// The package's own name resolves to packages/server in the repository, and to the root package once it is installed.
 const { version } = createRequire(import.meta.url)("sherd/package.json") as { version: string };
 
-/** Of the published package. */
+/** The version of the published package. */
 export const VERSION: string = version;

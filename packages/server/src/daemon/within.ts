@@ -1,4 +1,4 @@
-/** Waits for `work`, but no longer than `ms`. The work goes on; a rejection within the time is passed on. */
+/** Waits for `work` for at most `ms`. The work is not cancelled. If it rejects in time, this function rejects too. */
 export async function within(ms: number, work: Promise<unknown>): Promise<"done" | "late"> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<"late">((resolve) => {

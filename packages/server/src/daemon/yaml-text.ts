@@ -6,10 +6,10 @@ interface Fault {
   readonly why: string;
 }
 
-/** A file in YAML, of which JSON is a part, and where in it everything stands. */
+/** A parsed YAML or JSON file, with the source position of every value. */
 export class YamlText {
   readonly document: Document.Parsed<ParsedNode>;
-  /** Why it cannot be used, with the place. They show nothing of the text, which may be a password. */
+  /** Syntax errors with their positions. They never quote the text, which may contain a password. */
   readonly problems: readonly string[];
   readonly #text: string;
   readonly #path: string;
@@ -18,24 +18,24 @@ export class YamlText {
   constructor(text: string, path: string, language: "YAML" | "JSON") {
     this.#text = text;
     this.#path = path;
-    // Of a name that stands twice JSON takes the last.
+    // JSON allows duplicate keys, and the last one wins.
     const options = { lineCounter: this.#lines, prettyErrors: false, uniqueKeys: language === "YAML" };
     this.document = parseDocument(text, options);
     const [first] = syntaxFaults(this.document, text, language).sort((left, right) => left.offset - right.offset);
-    // What comes behind the first is mostly its consequence.
+    // Only the first error is reported, because later ones usually follow from it.
     this.problems =
       first === undefined
         ? this.#secondTimes()
-        : [`${this.place(first.offset)}: not ${language}: ${first.why}${this.unseenAt(first.offset)}`];
+        : [`${this.place(first.offset)}: invalid ${language}: ${first.why}${this.unseenAt(first.offset)}`];
   }
 
-  /** `sherd.yaml:3:11` */
+  /** Formats an offset as file, line and column, such as `sherd.yaml:3:11`. */
   place(offset: number): string {
     const { line, col } = this.#lines.linePos(offset);
     return `${this.#path}:${line}:${col}`;
   }
 
-  /** Of the value that `keys` lead to, or of what it is missing in. */
+  /** Returns the position of the value at `keys` or, if it is missing, of its closest existing parent. */
   placeOf(keys: readonly PropertyKey[]): string {
     for (let count = keys.length; count > 0; count -= 1) {
       const found = this.document.getIn(keys.slice(0, count), true);
@@ -45,24 +45,24 @@ export class YamlText {
   }
 
   /**
-   * A blank that is none explains what is wrong in its line or the next, and nobody sees it. Empty: there is none; else what
-   * to add to a message.
+   * Looks for an invisible character, such as a no-break space, in the line of `offset` and the line before it. Such a
+   * character often explains a syntax error. Returns a suffix for the message, which is empty if there is none.
    */
   unseenAt(offset: number): string {
     const from = this.#text.lastIndexOf("\n", this.#text.lastIndexOf("\n", offset - 1) - 1) + 1;
     const end = this.#text.indexOf("\n", offset);
     const near = this.#text.slice(from, end < 0 ? undefined : end).replace(/[\n\t]/g, " ");
     const unseen = firstUnseen(near);
-    return unseen === undefined ? "" : `; ${unseen.name} at ${this.place(from + unseen.at)} is no plain blank`;
+    return unseen === undefined ? "" : `; ${unseen.name} at ${this.place(from + unseen.at)} is not an ordinary space`;
   }
 
   #secondTimes(): string[] {
     const twice = this.document.errors.filter(({ code }) => code === "DUPLICATE_KEY");
-    return twice.map(({ pos: [offset] }) => `${this.place(offset)}: this setting stands here a second time`);
+    return twice.map(({ pos: [offset] }) => `${this.place(offset)}: this setting is defined twice`);
   }
 }
 
-/** What the parser says of texts with signs of YAML's own, which passwords have. */
+/** The parser's errors for unquoted strings with special YAML characters, which passwords often contain. */
 const NEEDS_QUOTES: ReadonlySet<string> = new Set([
   "BAD_DQ_ESCAPE",
   "BAD_SCALAR_START",
@@ -70,7 +70,7 @@ const NEEDS_QUOTES: ReadonlySet<string> = new Set([
   "TAG_RESOLVE_FAILED",
   "UNEXPECTED_TOKEN",
 ]);
-const QUOTES = "a text with signs of YAML's own stands in single quotation marks";
+const QUOTES = "put a string with special YAML characters in single quotes";
 
 function syntaxFaults(document: Document.Parsed, text: string, language: "YAML" | "JSON"): Fault[] {
   const start = Math.max(text.search(/\S/), 0);
@@ -83,15 +83,18 @@ function syntaxFaults(document: Document.Parsed, text: string, language: "YAML" 
     Scalar: (_, { range }) => {
       if (range == null) return;
       const written = text.slice(range[0], range[1]);
-      // The parser notices at the end of the file, far from the cause.
+      // The parser reports an unclosed quote at the end of the file, far from the cause.
       if (/^(["'])(?!.*\1$)/s.test(written)) {
         faults.push({ offset: range[0], why: "the closing quotation mark is missing" });
       } else if (language === "JSON" && written.includes("\n")) {
-        faults.push({ offset: range[0], why: "this is not finished on its line, and JSON has no comments" });
+        faults.push({
+          offset: range[0],
+          why: "this value continues past the end of its line; note that JSON has no comments",
+        });
       }
     },
   });
-  // Of a text that begins like a tag, the beginning would be lost.
+  // An unknown tag is only a warning, but a string that starts with `!` would silently lose its first part.
   const tags = document.warnings.filter(({ code }) => code === "TAG_RESOLVE_FAILED");
   for (const { code, message, pos } of [...document.errors, ...tags]) {
     if (code === "DUPLICATE_KEY") continue;
@@ -101,5 +104,5 @@ function syntaxFaults(document: Document.Parsed, text: string, language: "YAML" 
   return faults;
 }
 
-/** The parser quotes what it did not understand. */
+/** Removes the source text that the parser quotes in its messages. */
 const withoutText = (message: string): string => message.replace(/(?<=\w): .*|(?<=escape sequence) .*/s, "");

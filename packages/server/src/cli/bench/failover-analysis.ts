@@ -1,12 +1,12 @@
-/** What a failover run concludes, as functions of what it saw: no clock and no network here. */
+/** The analysis of a failover benchmark, as pure functions of the recorded events, without a clock or network. */
 
-/** The longest time without an acknowledged write, of one shard, around one kill. */
+/** Measures the longest time without an acknowledged write on one shard, around one kill. */
 export class GapMeter {
   #lastMs: number | undefined;
   #longestMs = 0;
   #acks = 0;
 
-  /** Acknowledged writes since the beginning. */
+  /** The total number of acknowledged writes. */
   get acks(): number {
     return this.#acks;
   }
@@ -17,36 +17,37 @@ export class GapMeter {
     this.#acks += 1;
   }
 
-  /** Forgets earlier gaps. A gap that is open now counts from the last acknowledgement before. */
+  /** Resets the longest gap. The current gap still counts from the last acknowledgement. */
   begin(): void {
     this.#longestMs = 0;
   }
 
-  /** The longest gap since `begin`, the open one included. */
+  /** Returns the longest gap since `begin`, including the current gap. */
   longest(nowMs: number): number {
     return this.#lastMs === undefined ? this.#longestMs : Math.max(this.#longestMs, nowMs - this.#lastMs);
   }
 }
 
-/** One key of one writer, which writes 1, 2, 3, ... to it, one at a time. */
+/** A key to which one writer writes 1, 2, 3 and so on, one write at a time. */
 export interface WrittenKey {
   readonly key: string;
-  /** The last number that was acknowledged; 0: none. */
+  /** The last acknowledged number, or 0 if there is none. */
   acked: number;
-  /** The last number that was sent: `acked`, or one more if its outcome is unknown. */
+  /** The last number sent. It equals `acked`, or `acked + 1` if the outcome of that write is unknown. */
   attempted: number;
 }
 
 export interface LostWrite {
   readonly key: string;
   readonly acked: number;
-  /** What is there instead; null: nothing. */
+  /** The number that the key holds, or null if it holds none. */
   readonly found: number | null;
 }
 
 /**
- * A key must hold the last acknowledged number, or the one after it, whose outcome nobody knows. Because a writer leaves a
- * key for good after an unknown outcome, a write that takes effect late cannot be mistaken for a loss.
+ * Checks that a key holds the last acknowledged number, or the next number if the outcome of that write is unknown. A
+ * writer abandons a key after an unknown outcome, so a write that takes effect late cannot be mistaken for a lost
+ * write.
  */
 export function judge(written: WrittenKey, found: number | null): LostWrite | undefined {
   const kept = found === null ? written.acked === 0 : found >= written.acked && found <= written.attempted;
@@ -55,11 +56,11 @@ export function judge(written: WrittenKey, found: number | null): LostWrite | un
 
 export interface Kill {
   readonly node: string;
-  /** Longest gap of each shard that the node led when it was killed, in milliseconds. */
+  /** The longest gap of each shard that the node led when it was killed. */
   readonly ledGapsMs: Readonly<Record<string, number>>;
-  /** The same of all other shards: what a failover elsewhere costs them. */
+  /** The longest gap of each other shard, which shows how the failover affects unrelated shards. */
   readonly otherGapsMs: Readonly<Record<string, number>>;
-  /** From the kill until every node was ready and every shard had acknowledged a write again. */
+  /** The time from the kill until every node was ready and every shard had acknowledged a write again. */
   readonly wholeAfterMs: number;
 }
 
@@ -80,7 +81,7 @@ export function spread(values: readonly number[]): Spread | null {
 }
 
 export interface FailoverSummary {
-  /** Over every shard that lost its leader, in every kill. */
+  /** The gaps of all shards that lost their leader, over all kills. */
   readonly ledGapsMs: Spread | null;
   readonly otherGapsMs: Spread | null;
   readonly wholeAfterMs: Spread | null;

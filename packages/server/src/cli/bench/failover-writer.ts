@@ -2,19 +2,21 @@ import { ClientError, ClusterConnections, type ClusterOptions, keySlot, RespErro
 import { SherdError } from "../../core/base/index.ts";
 import type { GapMeter, WrittenKey } from "./failover-analysis.ts";
 
-/** Length of every value; the number stands in front. */
+/** The length of every value. A value is the number followed by padding. */
 const VALUE_BYTES = 80;
-/** Failures in a row after which a writer gives up: the cluster refuses writes for a reason that waiting does not cure. */
+/** A writer gives up after this many consecutive failures, because the cause is evidently not transient. */
 const FAILURES_MAX = 1_000;
 
-/** Slots `from` to `to`, whose leaders are followed through the run. */
+/** A shard, identified by its slots `from` to `to`. */
 export interface Shard {
   readonly name: string;
   readonly from: number;
   readonly to: number;
 }
 
-/** A hash tag whose slot lies in the shard, found by trying: a shard of n slots takes 16384 / n tries on average. */
+/**
+ * Finds a hash tag whose slot is in the shard, by brute force. A shard with n slots takes 16384 / n tries on average.
+ */
 export function tagOfShard(shard: Shard): string {
   for (let n = 0; ; n += 1) {
     const tag = n.toString(36);
@@ -25,15 +27,15 @@ export function tagOfShard(shard: Shard): string {
 
 export const encodeNumber = (value: number): string => `${value} `.padEnd(VALUE_BYTES, "x");
 
-/** Null for what no writer wrote. */
+/** Returns null for a value that no writer wrote. */
 export function decodeNumber(bytes: Uint8Array): number | null {
   const match = /^(\d{1,15}) x*$/.exec(Buffer.from(bytes).toString("latin1"));
   return match === null ? null : Number(match[1]);
 }
 
-/** Writes 1, 2, 3, ... to a key of its shard, one after the other, until told to stop. A client of its own. */
+/** Writes 1, 2, 3 and so on to a key of one shard until it is stopped. Each writer has its own connections. */
 export class FailoverWriter {
-  /** All that may be there. */
+  /** Every key that this writer may have created. */
   readonly keys: WrittenKey[] = [];
   readonly failures: Map<string, number> = new Map();
   readonly #prefix: string;
@@ -52,7 +54,7 @@ export class FailoverWriter {
     this.#stopped = true;
   }
 
-  /** Resolves after `stop`, when the last write is answered. */
+  /** Resolves after `stop`, once the last write has its reply. */
   async run(): Promise<void> {
     let key = this.#nextKey();
     let failuresInARow = 0;
@@ -70,7 +72,7 @@ export class FailoverWriter {
       if (failuresInARow > FAILURES_MAX) {
         throw new SherdError("SHERD_OPERATION_FAILED", `${FAILURES_MAX} writes in a row failed: ${failure.text}.`);
       }
-      // Its last write may yet take effect, so nothing more is written there; see `judge`.
+      // The failed write may still take effect, so the key is abandoned (see `findLostWrite`).
       key = this.#nextKey();
     }
     this.#connections.destroy();

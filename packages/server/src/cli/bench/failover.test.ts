@@ -150,7 +150,7 @@ test("a directory of another cluster is refused before anything is killed", asyn
     kill: () => expect.unreachable(),
     isReady: () => Promise.resolve(true),
   };
-  await expect(runFailover(nodes, 1, 2, () => {})).rejects.toThrow("No node of this data directory leads a shard");
+  await expect(runFailover(nodes, 1, 2, () => {})).rejects.toThrow("No node in this data directory leads a shard");
 });
 
 test("a tag's slot lies in its shard", () => {

@@ -16,13 +16,13 @@ import { decodeNumber, FailoverWriter, type Shard } from "./failover-writer.ts";
 import { type LocalNode, type LocalNodes, localNodes } from "./local-nodes.ts";
 import { type Machine, thisMachine } from "./report.ts";
 
-/** A restarted node replays its log first; longer than this and something is wrong. */
+/** The time that the cluster may take to recover, including the restarted node's replay of its write-ahead log. */
 const WHOLE_AGAIN_MS_MAX = 60_000;
-/** There is no event for another process' readiness. */
+/** Readiness is polled, because another process offers no event for it. */
 const LOOK_INTERVAL_MS = 50;
-/** Short, so that the gap is the cluster's and not the client's patience. */
+/** The delay is short, so that a gap measures the cluster and not the client's backoff. */
 const RETRY_DELAY_MS = 10;
-/** Keys read back, or removed, at once. */
+/** The number of keys that are read back or deleted concurrently. */
 const VERIFY_BATCH = 256;
 
 export interface FailoverOptions {
@@ -68,7 +68,10 @@ interface RunSettings extends Pick<FailoverOptions, "tls" | "credentials"> {
   readonly wholeMsMax: number;
 }
 
-/** Writes to every shard, kills a leader, waits until the cluster is whole, again and again; then reads everything back. */
+/**
+ * Writes to every shard while it repeatedly kills a leader and waits for the cluster to recover. Then reads all keys
+ * back to find lost writes.
+ */
 export async function runFailover(
   nodes: LocalNodes,
   kills: number,
@@ -88,7 +91,7 @@ export async function runFailover(
   const writers = startWriters(run, workers, clientOptions);
   try {
     const work = run.killAll(kills, say);
-    // A writer that gives up ends the run; otherwise they end when they are told.
+    // A writer finishes early only by failing, which aborts the run.
     await Promise.race([work, Promise.all(writers.map(({ ended }) => ended)).then(() => work)]);
     for (const { writer } of writers) writer.stop();
     await Promise.all(writers.map(({ ended }) => ended));
@@ -112,7 +115,7 @@ export async function runFailover(
   }
 }
 
-/** The ranges of the map at the beginning. */
+/** Returns the shards as they are at the start of the run. */
 async function shardsOf(watcher: ClusterConnections): Promise<Shard[]> {
   await watcher.refresh();
   return watcher.ranges.map(({ from, to }) => ({ name: `${from}-${to}`, from, to }));
@@ -123,7 +126,7 @@ function startWriters(
   workers: number,
   options: ClusterOptions,
 ): { writer: FailoverWriter; ended: Promise<void> }[] {
-  // Every run writes under names of its own: keys of an earlier one would look like losses.
+  // Each run uses its own key names, because values from an earlier run would look like lost writes.
   const name = `failover:${Date.now().toString(36)}`;
   return Array.from({ length: Math.max(workers, run.shards.length) }, (_, at) => {
     const shard = run.shards[at % run.shards.length] as Shard;
@@ -160,7 +163,7 @@ class FailoverRun {
       const gap = Math.max(...Object.values(kill.ledGapsMs)).toFixed(0);
       const led = Object.keys(kill.ledGapsMs).length;
       say(
-        `kill ${i} of ${kills}: ${kill.node}, leader of ${led} shards: longest gap ${gap} ms, whole after ${kill.wholeAfterMs.toFixed(0)} ms`,
+        `kill ${i} of ${kills}: ${kill.node}, leader of ${led} shards: longest gap ${gap} ms, healthy after ${kill.wholeAfterMs.toFixed(0)} ms`,
       );
     }
   }
@@ -182,7 +185,7 @@ class FailoverRun {
     };
   }
 
-  /** Of the nodes that lead, the one that has run longest: so that all take their turn. */
+  /** Picks the leader that has been running longest, so that every node is killed in turn. */
   async #chooseLeader(): Promise<{ node: LocalNode; led: Shard[] }> {
     await this.#watcher.refresh();
     const candidates = this.#nodes
@@ -194,7 +197,7 @@ class FailoverRun {
     if (chosen === undefined) {
       throw new SherdError(
         "SHERD_LOCAL_CLUSTER",
-        "No node of this data directory leads a shard of the cluster that answers.",
+        "No node in this data directory leads a shard of the cluster that replied.",
       );
     }
     return chosen;
@@ -205,7 +208,9 @@ class FailoverRun {
     return range?.leader.port === node.addresses.clusterPort && range.leader.host === node.addresses.host;
   }
 
-  /** Every node is ready, the killed one as a new process, and after that every shard has acknowledged a write. */
+  /**
+   * Waits until every node is ready, the killed node has a new process, and every shard has then acknowledged a write.
+   */
   async #untilWhole(when: string, killed?: LocalNode): Promise<void> {
     const deadlineMs = performance.now() + this.#wholeMsMax;
     const look = async (missing: () => Promise<string | undefined>): Promise<void> => {
@@ -222,13 +227,13 @@ class FailoverRun {
     const before = new Map([...this.#meters].map(([name, meter]) => [name, meter.acks]));
     await look(async () => {
       const silent = this.shards.find((shard) => this.meterOf(shard).acks === before.get(shard.name));
-      return silent === undefined ? undefined : `slots ${silent.name} acknowledge no write`;
+      return silent === undefined ? undefined : `no write to slots ${silent.name} was acknowledged`;
     });
   }
 
   async #notReady(killed: LocalNode | undefined): Promise<string | undefined> {
     for (const node of this.#nodes.list()) {
-      if (node.name === killed?.name && node.pid === killed.pid) return `${node.name} was not started again`;
+      if (node.name === killed?.name && node.pid === killed.pid) return `${node.name} was not restarted`;
       if (!(await this.#nodes.isReady(node))) return `${node.name} is not ready`;
     }
     return undefined;
@@ -247,7 +252,7 @@ async function readBack(watcher: ClusterConnections, keys: readonly WrittenKey[]
   return lost;
 }
 
-/** Those that lost writes stay, for whoever looks for the reason. */
+/** Deletes the run's keys, except those with lost writes, which are kept for debugging. */
 async function removeKeys(
   watcher: ClusterConnections,
   written: readonly WrittenKey[],
@@ -264,7 +269,7 @@ async function removeKey(watcher: ClusterConnections, key: string): Promise<void
   const bytes = Buffer.from(key);
   const reply = await watcher.call(bytes, ["DEL", bytes]);
   if (typeof reply === "number") return;
-  const reason = reply instanceof RespError ? reply.message : "the reply is no number";
+  const reason = reply instanceof RespError ? reply.message : "the reply is not a number";
   throw new SherdError("SHERD_OPERATION_FAILED", `Removing ${key} failed: ${reason}.`);
 }
 
@@ -275,7 +280,7 @@ async function readNumber(watcher: ClusterConnections, key: string): Promise<num
   if (reply instanceof Uint8Array) return decodeNumber(reply);
   throw new SherdError(
     "SHERD_OPERATION_FAILED",
-    `Reading ${key} back failed: ${reply instanceof RespError ? reply.message : "the reply is no value"}.`,
+    `Reading ${key} back failed: ${reply instanceof RespError ? reply.message : "the reply is not a string"}.`,
   );
 }
 
@@ -301,8 +306,8 @@ export function formatFailover(report: FailoverReport, machine: Machine): string
     `${machine.cores} x ${machine.cpu}, ${machine.platform}, Node ${machine.node}, load average ${machine.loadAverage}`,
     "",
     formatSpread("longest gap between acknowledged writes, shards that lost their leader", summary.ledGapsMs),
-    formatSpread("the same, all other shards", summary.otherGapsMs),
-    formatSpread("until the cluster was whole again", summary.wholeAfterMs),
+    formatSpread("longest gap between acknowledged writes, other shards", summary.otherGapsMs),
+    formatSpread("time until the cluster was healthy again", summary.wholeAfterMs),
     "",
     `writes that failed or whose outcome is unknown: ${failures.length === 0 ? "none" : failures.join(", ")}`,
     `${report.acknowledged} acknowledged writes in ${report.keysReadBack} keys read back: ${report.lost.length === 0 ? "none lost" : `${report.lost.length} KEYS LOST WRITES`}`,

@@ -1,13 +1,15 @@
 /**
- * bench: what `sherd bench` does: closed loops of puts, gets and deletes, and leaders killed under load.
+ * bench: the implementation of `sherd bench`. It runs closed loops of puts, gets and deletes, or kills leaders under
+ * load.
  *
  * Invariants
- * - A figure is a function of what was recorded: statistics and failover analysis have no clock and no network.
- * - Failed operations are in no latency and no rate; they are counted by kind and make the exit code tell.
- * - Only a process that holds the lock of a node's data directory is ever killed.
- * - docs/run/bench.md says what each figure means; a change of one changes the other.
+ * - Every result is a function of the recorded events. The statistics and the failover analysis use no clock or
+ *   network.
+ * - Failed operations are excluded from latencies and rates. They are counted by kind and affect the exit code.
+ * - A process is killed only if it holds the lock of a node's data directory.
+ * - docs/run/bench.md defines each reported number, and must be kept in sync with this code.
  *
- * It does not: start a store, or judge whether a figure is good.
+ * This module does not start a cluster or assess the results.
  */
 export { benchFailover } from "./failover.ts";
 export type { LoadPlan } from "./load.ts";

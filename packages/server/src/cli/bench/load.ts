@@ -3,33 +3,35 @@ import { type Answer, answerOf, describeAnswer, type KeyValueTarget } from "../t
 import { Statistics } from "./statistics.ts";
 import { OperationSource, type Workload } from "./workload.ts";
 
-/** A run in which nothing at all succeeds for so long is ended: every operation would only wait for its time-out. */
+/** A run is aborted if no operation succeeds for this long, instead of letting every operation time out. */
 const STALL_MS_MAX = 30_000;
 const WATCH_INTERVAL_MS = 250;
-/** Deletes that a worker has under way when the measuring is over. */
+/** The number of deletes that a worker has in flight during cleanup. */
 const REMOVED_AT_ONCE = 64;
 
 export interface LoadPlan {
   readonly workload: Workload;
-  /** Measured operations of each worker. */
+  /** The number of measured operations per worker. */
   readonly iterations: number;
-  /** Operations of each worker before the measurement, of the same mix. */
+  /** The number of operations per worker before the measurement, with the same mix. */
   readonly warmup: number;
-  /** Operations that a worker sends at once; it sends the next ones when all are answered. */
+  /** The number of operations that a worker sends at once. It sends the next batch after all replies have arrived. */
   readonly pipeline: number;
   readonly seed: number;
-  /** After so long the measuring ends, whatever is left to do; what comes before it together, too. Undefined: it is done to its end. */
+  /** The time limit of the measurement, and separately of loading and warm-up together. Undefined for no limit. */
   readonly limitMs?: number | undefined;
 }
 
 export interface LoadResult {
   readonly statistics: Statistics;
   readonly elapsedMs: number;
-  /** Share of the measured time in which this process was busy. Near 1 the load generator is what was measured. */
+  /**
+   * The fraction of the measured time in which this process was busy. Near 1, the load generator was the bottleneck.
+   */
   readonly generatorUtilization: number;
-  /** Keys that were there when the measuring began; fewer than planned when the time for it was over. */
+  /** The number of keys loaded before the measurement. It is lower than planned if loading hit the time limit. */
   readonly loadedKeys: number;
-  /** The time was over before the operations were done. */
+  /** True if the time limit was reached before all operations were done. */
   readonly cut: boolean;
 }
 
@@ -37,19 +39,22 @@ type Phase = "load" | "warm-up" | "measure" | "clean up";
 
 export interface LoadEvents {
   onPhase(phase: Phase, operations: number): void;
-  /** Every 250 ms, and at the end of a phase. */
+  /** Called every 250 ms and at the end of a phase. */
   onProgress(operations: number): void;
-  /** In the end keys stayed: the first answer that said so. */
+  /** Called with the first error if the cleanup could not delete all keys. */
   onKeysLeft(answer: string): void;
 }
 
-/** Workers look at it before they send: they end when it is said, or at a time. */
+/** The stop condition that workers check before each batch: an explicit request or a deadline. */
 export interface Stop {
   asked: boolean;
   atMs: number;
 }
 
-/** One worker per target, all in step: every phase begins when all have ended the one before. At last the keys are removed. */
+/**
+ * Runs one worker per target. A phase starts when all workers have finished the previous one. The keys are deleted at
+ * the end.
+ */
 export async function runLoad(
   targets: readonly KeyValueTarget[],
   plan: LoadPlan,
@@ -120,17 +125,17 @@ async function runPhase(
   }
   events.onProgress(statistics.answered);
   if (phase === "load" && statistics.firstError !== undefined) {
-    throw new SherdError("SHERD_OPERATION_FAILED", `Putting the first keys failed: ${statistics.firstError}.`);
+    throw new SherdError("SHERD_OPERATION_FAILED", `Loading the initial keys failed: ${statistics.firstError}.`);
   }
   return statistics;
 }
 
 function stallError(statistics: Statistics): SherdError {
-  const last = statistics.firstError === undefined ? "no answer at all" : `first error: ${statistics.firstError}`;
+  const last = statistics.firstError === undefined ? "no reply at all" : `first error: ${statistics.firstError}`;
   return new SherdError("SHERD_OPERATION_FAILED", `No operation succeeded for ${STALL_MS_MAX / 1000} s (${last}).`);
 }
 
-/** The next few; the generator goes on with those behind them. */
+/** Yields up to `count` items, and leaves the iterator open for the next call. */
 function* take<T>(items: Iterator<T>, count: number): Generator<T> {
   for (let n = 0; n < count; n += 1) {
     const next = items.next();
@@ -139,7 +144,7 @@ function* take<T>(items: Iterator<T>, count: number): Generator<T> {
   }
 }
 
-/** A closed loop: sends a batch, waits for all its answers, sends the next. */
+/** A closed-loop client: it sends a batch, waits for all replies, and then sends the next batch. */
 class LoadWorker {
   readonly #target: KeyValueTarget;
   readonly #source: OperationSource;
@@ -157,7 +162,7 @@ class LoadWorker {
     return this.#source.keysPut;
   }
 
-  /** Until an answer says that it does not go on: then that one. */
+  /** Deletes this worker's keys. Stops at the first failure and returns it. */
   async removeKeys(onRemoved: (count: number) => void): Promise<Answer | undefined> {
     const keys = this.#source.putKeys();
     for (;;) {

@@ -38,7 +38,7 @@ test("nodes are the directories with a run file", () => {
 });
 
 test("a directory without nodes, and a damaged run file, are told by name", () => {
-  expect(() => localNodes(data).list()).toThrow(`SHERD_LOCAL_CLUSTER: ${data} holds no node that was started.`);
+  expect(() => localNodes(data).list()).toThrow(`SHERD_LOCAL_CLUSTER: ${data} contains no node that has been started.`);
   writeRunFile("node-1", "{ damaged");
   expect(() => localNodes(data).list()).toThrow(`${join(data, "node-1", "run.json")} is not a node's run file`);
 });
@@ -48,7 +48,7 @@ test("a process that does not hold the node's lock is never killed, whatever the
   writeRunFile("node-1", runFile(process.pid));
   const nodes = localNodes(data);
   const [node] = nodes.list() as [LocalNode];
-  await expect(nodes.kill(node)).rejects.toThrow(`node-1 does not run as process ${process.pid} any more`);
+  await expect(nodes.kill(node)).rejects.toThrow(`node-1 is no longer running as process ${process.pid}`);
 });
 
 test("ready is what /readyz says; a node that is down is not", async () => {

@@ -8,15 +8,15 @@ import type { NodeAddresses } from "../../core/cluster/index.ts";
 import { lockHolder } from "../../platform/disk/index.ts";
 import type { ClientTls } from "../tls-options.ts";
 
-/** Asking a node on this machine whether it is ready. */
+/** The timeout of a readiness request to a local node. */
 const READY_TIMEOUT_MS = 1_000;
 
-/** One node of a local cluster, as its data directory tells. */
+/** A node of a local cluster, as described by its data directory. */
 export interface LocalNode extends RunFile {
   readonly name: string;
 }
 
-/** What a node writes into `run.json` at every start, as far as it is used here. */
+/** The fields of `run.json` that are used here. A node writes the file at every start. */
 interface RunFile {
   readonly pid: number;
   readonly startedAtMs: number;
@@ -30,10 +30,10 @@ const runSchema: z.ZodType<RunFile> = z.object({
   addresses: z.object({ host: z.string().min(1), clusterPort: port, httpPort: port }),
 });
 
-/** The local cluster, as the failover benchmark uses it; replaced in tests. */
+/** The operations that the failover benchmark needs on a local cluster. Tests replace them. */
 export interface LocalNodes {
   list(): LocalNode[];
-  /** Ends the node's process at once. Throws unless it is certain that the process is that node. */
+  /** Kills the node's process. Throws unless the process certainly is that node. */
   kill(node: LocalNode): Promise<void>;
   isReady(node: LocalNode): Promise<boolean>;
 }
@@ -42,10 +42,10 @@ export function localNodes(data: string, tls?: ClientTls): LocalNodes {
   return {
     list: () => listNodes(data),
     async kill(node) {
-      // run.json outlives its process and process ids are used again: only the lock's holder is certainly the node.
+      // run.json outlives its process and process ids are reused, so only the lock holder is certainly the node.
       const holder = await lockHolder(join(data, node.name));
       if (holder !== node.pid) {
-        throw new SherdError("SHERD_LOCAL_CLUSTER", `${node.name} does not run as process ${node.pid} any more.`);
+        throw new SherdError("SHERD_LOCAL_CLUSTER", `${node.name} is no longer running as process ${node.pid}.`);
       }
       process.kill(node.pid, "SIGKILL");
     },
@@ -63,7 +63,8 @@ function listNodes(data: string): LocalNode[] {
     if (!run.success) throw new SherdError("SHERD_LOCAL_CLUSTER", `${path} is not a node's run file.`);
     nodes.push({ name, ...run.data });
   }
-  if (nodes.length === 0) throw new SherdError("SHERD_LOCAL_CLUSTER", `${data} holds no node that was started.`);
+  if (nodes.length === 0)
+    throw new SherdError("SHERD_LOCAL_CLUSTER", `${data} contains no node that has been started.`);
   return nodes;
 }
 
@@ -89,7 +90,7 @@ function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
-    return undefined; // the schema refuses it, with the file's name
+    return undefined; // The schema rejects this, and the caller reports the file's name.
   }
 }
 
@@ -102,7 +103,7 @@ function isReady(node: LocalNode, tls: ClientTls | undefined): Promise<boolean> 
       resolve(response.statusCode === 200);
     });
     asked.on("timeout", () => asked.destroy());
-    // A node that is down or starting refuses: that is the answer "not ready".
+    // A node that is down or starting refuses the connection, which means that it is not ready.
     asked.on("error", () => resolve(false));
     asked.end();
   });

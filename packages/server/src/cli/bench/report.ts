@@ -3,14 +3,14 @@ import type { LoadPlan, LoadResult } from "./load.ts";
 import type { OperationSummary, Summary } from "./statistics.ts";
 import { OPERATIONS } from "./workload.ts";
 
-/** The machine of the load generator, which is the store's too unless `--host` says otherwise. */
+/** The host of the load generator. It also runs the store, unless `--host` names another host. */
 export interface Machine {
   readonly cores: number;
   readonly cpu: string;
   readonly memoryBytes: number;
   readonly platform: string;
   readonly node: string;
-  /** Load average over one minute when the run began: other work on the machine falsifies figures. */
+  /** The one-minute load average at the start of the run. Other work on the host distorts the results. */
   readonly loadAverage: number;
 }
 
@@ -25,7 +25,7 @@ export function thisMachine(): Machine {
   };
 }
 
-/** The whole of `--json`. */
+/** The report that `--json` prints. */
 export interface BenchReport extends Summary {
   readonly version: string;
   readonly startedAt: string;
@@ -40,9 +40,9 @@ export interface BenchReport extends Summary {
   readonly workers: number;
   readonly plan: LoadPlan;
   readonly generatorUtilization: number;
-  /** Fewer than the plan's when the time for loading them was over. */
+  /** Lower than planned if loading hit the time limit. */
   readonly loadedKeys: number;
-  /** The time was over before the operations were done. */
+  /** True if the time limit was reached before all operations were done. */
   readonly cut: boolean;
 }
 
@@ -66,7 +66,7 @@ export function formatReport(report: BenchReport): string {
     `${target.protocol}${target.tls ? " over TLS" : ""} at ${target.host}:${target.port}, ${target.route}`,
     `${count(report.workers)} workers x ${amount(report)}, pipeline ${plan.pipeline}; ${share}; ${keyChoice} keys; ` +
       `keys of ${range(keyBytes)} B, values of ${range(valueBytes)} B; seed ${plan.seed}`,
-    `before it, not measured: ${count(report.loadedKeys)} keys loaded, ${count(plan.warmup)} operations per worker to warm up`,
+    `before measuring: ${count(report.loadedKeys)} keys loaded, ${count(plan.warmup)} warm-up operations per worker`,
     `${machine.cores} x ${machine.cpu}, ${machine.platform}, Node ${machine.node}, load average ${machine.loadAverage}`,
     "",
     table(report),
@@ -75,12 +75,14 @@ export function formatReport(report: BenchReport): string {
     `load generator: ${(report.generatorUtilization * 100).toFixed(0)} % busy`,
   ];
   if (report.generatorUtilization > SATURATED) {
-    lines.push("  It was the bottleneck: the store can do more, and the latencies include waiting in the generator.");
+    lines.push(
+      "  The generator was the bottleneck: the store can do more, and the latencies include waiting in the generator.",
+    );
   }
   return `${lines.join("\n")}\n`;
 }
 
-/** What each worker did, or was to do until the time was over. */
+/** Describes the work of each worker: a duration if the time limit was reached, otherwise a number of operations. */
 function amount({ plan: { iterations, limitMs }, cut }: BenchReport): string {
   return cut && limitMs !== undefined ? `${limitMs / 1000} s` : `${count(iterations)} operations`;
 }

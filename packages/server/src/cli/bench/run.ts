@@ -8,7 +8,7 @@ import { type KeyValueTarget, openTarget } from "../target/index.ts";
 import { type LoadEvents, type LoadPlan, runLoad, type Stop } from "./load.ts";
 import { formatReport, makeReport, thisMachine } from "./report.ts";
 
-/** Opens a connection per worker, runs the load, prints the report. `no` when any operation failed. */
+/** Opens a connection per worker, runs the load and prints the report. Returns `EXIT.no` if any operation failed. */
 export async function benchLoad(
   address: TargetAddress,
   workers: number,
@@ -27,7 +27,8 @@ export async function benchLoad(
         progress = startProgress(phase, operations);
       },
       onProgress: (operations) => progress?.update(operations),
-      onKeysLeft: (answer) => void process.stderr.write(`Keys of this benchmark could not all be removed: ${answer}\n`),
+      onKeysLeft: (answer) =>
+        void process.stderr.write(`Some keys of this benchmark could not be removed: ${answer}\n`),
     };
     const stop: Stop = { asked: false, atMs: Number.POSITIVE_INFINITY };
     const ask = (): void => {

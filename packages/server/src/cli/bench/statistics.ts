@@ -2,7 +2,9 @@ import { build, type Histogram } from "hdr-histogram-js";
 import type { Answer } from "../target/index.ts";
 import { OPERATIONS, type OperationName } from "./workload.ts";
 
-/** Latencies are kept in microseconds with three significant digits, up to two minutes: longer than any time-out. */
+/**
+ * Latencies are recorded in microseconds with three significant digits, up to two minutes, which exceeds every timeout.
+ */
 const LATENCY_US_MAX = 120_000_000;
 
 export interface LatencySummary {
@@ -14,12 +16,12 @@ export interface LatencySummary {
 }
 
 export interface OperationSummary {
-  /** Answered without an error. */
+  /** The number of successful operations. */
   readonly count: number;
   readonly perSecond: number;
-  /** Gets that found a value, deletes that found a key. Null where it means nothing (puts) or the protocol does not tell. */
+  /** The number of gets or deletes that found their key. Null for puts, and if the protocol does not report it. */
   readonly found: number | null;
-  /** Milliseconds from sending to the answer, of the operations in `count`. Null when there are none. */
+  /** The latency of the successful operations, from request to reply. Null if there are none. */
   readonly latencyMs: LatencySummary | null;
 }
 
@@ -27,7 +29,7 @@ export interface Summary {
   readonly elapsedMs: number;
   readonly all: OperationSummary;
   readonly operations: Readonly<Record<OperationName, OperationSummary>>;
-  /** Failures by kind. They count in no figure above. */
+  /** The number of failures by kind. Failures are excluded from the statistics above. */
   readonly errors: Readonly<Record<string, number>>;
   readonly errorCount: number;
 }
@@ -41,7 +43,7 @@ interface Tally {
 const newHistogram = (): Histogram =>
   build({ lowestDiscernibleValue: 1, highestTrackableValue: LATENCY_US_MAX, numberOfSignificantValueDigits: 3 });
 
-/** What the workers of one run saw. */
+/** Collects the results of all workers of a run. */
 export class Statistics {
   readonly #tallies: Record<OperationName, Tally> = {
     put: { histogram: newHistogram(), found: 0, foundTold: false },
@@ -53,17 +55,17 @@ export class Statistics {
   #answered = 0;
   #lastSuccessMs = 0;
 
-  /** Operations with an answer, failures included. */
+  /** The number of completed operations, including failures. */
   get answered(): number {
     return this.#answered;
   }
 
-  /** When the last operation succeeded, on the clock of `record`'s caller; 0: none yet. */
+  /** The `nowMs` passed to `record` for the last successful operation, or 0 if there is none. */
   get lastSuccessMs(): number {
     return this.#lastSuccessMs;
   }
 
-  /** In the store's own words. */
+  /** The text of the first error. */
   get firstError(): string | undefined {
     return this.#firstError;
   }
@@ -109,7 +111,7 @@ export class Statistics {
 function summarize(histogram: Histogram, found: number | null, elapsedMs: number): OperationSummary {
   const count = histogram.totalCount;
   const max = histogram.maxValue / 1000;
-  // The histogram answers the upper end of a value's bucket, which may lie above the largest value itself.
+  // The histogram returns the upper bound of a bucket, which can exceed the largest recorded value.
   const at = (percentile: number): number => Math.min(histogram.getValueAtPercentile(percentile) / 1000, max);
   return {
     count,

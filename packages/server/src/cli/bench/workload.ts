@@ -5,15 +5,15 @@ export type OperationName = "put" | "get" | "delete";
 export const OPERATIONS: readonly OperationName[] = ["put", "get", "delete"];
 
 /**
- * Which keys gets and deletes take. `fresh`: a new random key each time, so they nearly always miss, as in the original
- * system's benchmark. `known`: one that this worker has put and not deleted, so they hit.
+ * How gets and deletes choose keys. `fresh` draws a new random key each time, so nearly all of them miss. `known` picks
+ * a key that this worker has put and not deleted, so all of them hit.
  */
 export type KeyChoice = "fresh" | "known";
 
 export interface Workload {
   readonly mix: Mix;
   readonly keyChoice: KeyChoice;
-  /** Keys put before anything is measured, over all workers. */
+  /** The number of keys loaded before the measurement, summed over all workers. */
   readonly loadedKeys: number;
   readonly keyBytes: IntegerRange;
   readonly valueBytes: IntegerRange;
@@ -30,31 +30,36 @@ export const PRESETS: Readonly<Record<PresetName, Pick<Workload, "mix" | "keyCho
   "original-thirds": { mix: THIRDS, keyChoice: "fresh", loadedKeys: 1_000 },
 };
 
-/** Keys that one worker remembers; beyond it its puts replace values. Bounds memory, and keeps a store of gets from growing. */
+/**
+ * The number of keys that a worker remembers. Beyond it, puts overwrite existing keys. This bounds both the worker's
+ * memory and the growth of the store.
+ */
 const KNOWN_KEYS_MAX = 100_000;
 
 /**
- * What every key begins with that is put, so that it is nobody else's: the longest that leaves room for enough random
- * characters behind it. None of them has a capital letter or a digit, of which those are.
+ * The prefixes that keep the benchmark's keys apart from user data. A key gets the longest prefix that leaves enough
+ * random characters. The prefixes contain no capital letters or digits, which the random part consists of.
  */
 const KEY_PREFIXES = ["sherd-bench:", "~"] as const;
 const RANDOM_CHARACTERS_MIN = 12;
 
-/** Random numbers of one worker that have nothing to do with each other have streams of their own. */
+/** The offset between a worker's two independent random streams. It exceeds every worker number. */
 const WORKERS_END = 2 ** 16;
 
-/** The operations of one worker: a function of the seed, the worker's number, and (for `known`) the answers. */
+/**
+ * Generates one worker's operations. They depend only on the seed, the worker's number and, for `known`, the replies.
+ */
 export class OperationSource {
   readonly #workload: Workload;
   readonly #random: SeededRandom;
-  /** Of keys that are put, and of nothing else: `keysPut` draws them again, so that none has to be remembered. */
+  /** Used only for the keys of puts. `putKeys` replays this stream, so the keys need not be stored for the cleanup. */
   readonly #keys: SeededRandom;
   readonly #newKeys: () => SeededRandom;
   #keysPut = 0;
   readonly #known: Uint8Array[] = [];
-  /** The operation that `next` chose. */
+  /** The key of the operation that `next` chose. */
   key: Uint8Array = new Uint8Array(0);
-  /** Of a put only. */
+  /** The value, if that operation is a put. */
   value: Uint8Array = new Uint8Array(0);
 
   constructor(workload: Workload, seed: number, worker: number) {
@@ -64,12 +69,12 @@ export class OperationSource {
     this.#keys = this.#newKeys();
   }
 
-  /** How many keys there may be. */
+  /** An upper bound on the number of keys that this worker has created. */
   get keysPut(): number {
     return this.#keysPut;
   }
 
-  /** All of them, again. */
+  /** Generates the keys of all puts again. */
   *putKeys(): Generator<Uint8Array> {
     const random = this.#newKeys();
     for (let n = 0; n < this.#keysPut; n += 1) yield this.#freshKey(random);
@@ -85,7 +90,8 @@ export class OperationSource {
       this.key = this.#freshKey(this.#random);
       return wanted;
     }
-    // Nothing known: everything this worker put is deleted or not yet acknowledged. A miss would falsify a figure of hits.
+    // All of this worker's keys are deleted or not yet acknowledged. Put instead, because a miss would distort the
+    // results.
     if (this.#known.length === 0) return this.nextPut();
     const place = this.#random.below(this.#known.length);
     this.key = this.#known[place] as Uint8Array;
@@ -104,7 +110,7 @@ export class OperationSource {
     return "put";
   }
 
-  /** The put was acknowledged: later gets and deletes may take the key. */
+  /** Records that a put was acknowledged, so later gets and deletes can use its key. */
   stored(key: Uint8Array): void {
     if (this.#workload.keyChoice === "known" && this.#known.length < KNOWN_KEYS_MAX) this.#known.push(key);
   }

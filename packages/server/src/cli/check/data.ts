@@ -10,10 +10,10 @@ import { describeBytes } from "../target/types.ts";
 import { checkValueIds } from "./shared-ids.ts";
 import { StoredValues, type ValueProblem } from "./stored-values.ts";
 
-/** More are counted, and not told one by one. */
+/** Further problems are counted but not printed. */
 const TOLD_MAX = 100;
 
-/** What ends a node ends the check. */
+/** An error that would stop a node also stops the check. */
 const env: Env = platformEnv({
   fatal(error) {
     process.stderr.write(`${error.message}\n`);
@@ -23,7 +23,10 @@ const env: Env = platformEnv({
   requestPass: () => undefined,
 });
 
-/** Looks through the values that a node has on its disk, as of its last flush, and says what is wrong. True: nothing is. */
+/**
+ * Verifies the values in a node's data directory, as of its last flush, and prints the problems. Returns true if there
+ * are none.
+ */
 export async function checkData(directory: string): Promise<boolean> {
   const { store } = dataPaths(directory);
   if (!existsSync(store))
@@ -57,7 +60,7 @@ async function look(rows: StoredRows): Promise<boolean> {
   const { keys, values: large, pages } = values.checked;
   const looked = `${keys.toLocaleString("en")} keys, ${large.toLocaleString("en")} of them with ${pages.toLocaleString("en")} pages`;
   process.stdout.write(
-    problems === 0 ? `ok: ${looked}\n` : `${problems.toLocaleString("en")} problems; looked at ${looked}\n`,
+    problems === 0 ? `ok: ${looked}\n` : `${problems.toLocaleString("en")} problems; checked ${looked}\n`,
   );
   return problems === 0;
 }

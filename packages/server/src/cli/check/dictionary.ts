@@ -1,9 +1,9 @@
 import type { SeededRandom } from "../random.ts";
 
-/** What the store must hold: a map, with a random member in constant time, and the memory of what was deleted. */
+/** The reference model of the store: a map that can pick a random key in constant time and remembers deleted keys. */
 export class Dictionary {
   readonly #values = new Map<string, string>();
-  /** Every key of the map, in an order that deletions shuffle; `#places` says where. */
+  /** All keys of the map, in arbitrary order. `#positions` maps each key to its index here. */
   readonly #keys: string[] = [];
   readonly #places = new Map<string, number>();
   readonly #deleted: string[] = [];
@@ -41,12 +41,12 @@ export class Dictionary {
     this.#deleted.push(key);
   }
 
-  /** A key that is there; undefined when there is none. */
+  /** Returns an existing key, or undefined if the map is empty. */
   randomKey(random: SeededRandom): string | undefined {
     return this.#keys[random.below(this.#keys.length)];
   }
 
-  /** A key that was deleted, and may have been put again since. */
+  /** Returns a key that was deleted. It may have been put again since. */
   randomDeleted(random: SeededRandom): string | undefined {
     return this.#deleted[random.below(this.#deleted.length)];
   }

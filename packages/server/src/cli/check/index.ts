@@ -1,13 +1,13 @@
 /**
- * check: what `sherd check` does: one operation after the other, each answer compared with a dictionary; or, with --data, a look through
- * the values that a node has on its disk.
+ * check: the implementation of `sherd check`. It runs operations sequentially and compares each reply with a reference
+ * model. With --data, it verifies the values in a node's data directory instead.
  *
  * Invariants
- * - The operations are a function of the seed and the number of iterations alone; a printed seed repeats them.
- * - Keys are its own, whatever else the store holds, and are removed in the end.
- * - Nothing is excused: an error, whatever its reason, is a difference.
+ * - The operations depend only on the seed and the number of iterations, so a printed seed reproduces them.
+ * - The check uses its own keys, whatever else the store holds, and deletes them at the end.
+ * - Every error counts as a difference, whatever its cause.
  *
- * It does not: test concurrency (the simulator does) or start a store.
+ * This module does not start a cluster or test concurrency, which is the simulator's job.
  */
 
 export { checkData } from "./data.ts";

@@ -1,13 +1,13 @@
 import { type Answer, type AnswerHandler, answerOf, type KeyValueTarget } from "../target/index.ts";
 
-/** Keys that are removed at a time. */
+/** The number of keys that are deleted concurrently. */
 const REMOVED_AT_ONCE = 256;
 
-/** A part of a store that nobody else uses: keys get a name in front. What was put there can be removed in the end. */
+/** A private namespace in a store. It adds a prefix to every key, and tracks the written keys for the cleanup. */
 export class OwnKeys implements KeyValueTarget {
   readonly #target: KeyValueTarget;
   readonly #prefix: string;
-  /** What may be there. */
+  /** Every key that may exist. */
   readonly #put = new Set<string>();
 
   constructor(target: KeyValueTarget, prefix: string) {
@@ -19,7 +19,7 @@ export class OwnKeys implements KeyValueTarget {
     return this.#target.route;
   }
 
-  /** The hash tag keeps a key in the slot that it has without the name: another run with the same keys meets the same shards. */
+  /** The hash tag makes the slot independent of the prefix, so a run with the same seed uses the same shards. */
   nameOf(key: string): string {
     return `${this.#prefix}{${key}}`;
   }
@@ -42,7 +42,7 @@ export class OwnKeys implements KeyValueTarget {
     this.#target.close();
   }
 
-  /** Undefined when all that was ever put is gone; else the first answer that says otherwise, and what is behind it stays. */
+  /** Deletes every key that was written. Stops at the first failure and returns it. */
   async removeAll(): Promise<Answer | undefined> {
     const names = [...this.#put];
     for (let at = 0; at < names.length; at += REMOVED_AT_ONCE) {

@@ -3,30 +3,30 @@ import { type Answer, answerOf, describeAnswer, type KeyValueTarget } from "../t
 import { isUnavailable } from "../target/types.ts";
 import { Dictionary } from "./dictionary.ts";
 
-/** Keys and values as in the original system's own check. */
+/** The lengths of keys and values, which are also the defaults of `sherd bench`. */
 const KEY_CHARACTERS = { min: 30, max: 50 } as const;
 const VALUE_CHARACTERS = { min: 60, max: 100 } as const;
 
-/** Upper ends of the rolls: put 0.15, delete 0.35, get of existing keys 0.4, get of missing keys 0.1. */
+/** Cumulative probabilities for put (0.15), delete (0.35) and get (0.4). The remaining 0.1 are gets of missing keys. */
 const PUT_BELOW = 0.15;
 const DELETE_BELOW = 0.5;
 const GET_BELOW = 0.9;
 
 export interface CheckPlan {
-  /** Puts of new keys, and then as many random operations. */
+  /** The number of puts of new keys, and of the random operations that follow. */
   readonly iterations: number;
   readonly seed: number;
 }
 
-/** The first answer that differs from the dictionary's. */
+/** The first reply that differs from the reference model. */
 export interface Difference {
-  /** Counted from 1. */
+  /** The number of the operation, starting at 1. */
   readonly operation: number;
   readonly action: string;
   readonly key: string;
   readonly expected: string;
   readonly got: string;
-  /** The store could not serve the operation, as opposed to answering it wrongly. */
+  /** True if the store was unavailable, as opposed to replying incorrectly. */
   readonly unavailable: boolean;
 }
 
@@ -35,8 +35,9 @@ type Step =
   | { readonly action: "delete" | "get" | "get of a missing key"; readonly key: string };
 
 /**
- * One operation after the other, each answer compared before the next is sent. Returns the first difference; an error
- * answer is one, whatever its reason. None of the keys may be there before. Ends without one, too, when `stopped` says so.
+ * Runs the operations sequentially, and compares each reply before it sends the next. Returns the first difference,
+ * which includes any error reply. Returns undefined if there is none or if `stopped` returns true. None of the keys may
+ * exist beforehand.
  */
 export async function runCheck(
   target: KeyValueTarget,
@@ -79,10 +80,10 @@ function putOfFreshKey(random: SeededRandom, dictionary: Dictionary): Step {
 function randomStep(random: SeededRandom, dictionary: Dictionary): Step {
   const roll = random.unit();
   const existing = dictionary.randomKey(random);
-  // With very few iterations everything may be deleted: then there is nothing to delete or to get.
+  // With very few iterations all keys may have been deleted, which leaves nothing to delete or get.
   if (existing === undefined) return putOfFreshKey(random, dictionary);
   if (roll < PUT_BELOW) {
-    // Every other put replaces a value: a store that keeps the old one must be caught.
+    // Half of the puts overwrite a key, to catch a store that keeps the old value.
     if (random.unit() < 0.5) return putOfFreshKey(random, dictionary);
     return { action: "put", key: existing, value: text(random, VALUE_CHARACTERS) };
   }
@@ -91,7 +92,7 @@ function randomStep(random: SeededRandom, dictionary: Dictionary): Step {
   return { action: "get of a missing key", key: missingKey(random, dictionary) };
 }
 
-/** Half of them were there once: a store that brings deleted keys back must be caught. */
+/** Half of the missing keys existed earlier, to catch a store that resurrects deleted keys. */
 function missingKey(random: SeededRandom, dictionary: Dictionary): string {
   const deleted = random.unit() < 0.5 ? dictionary.randomDeleted(random) : undefined;
   return deleted !== undefined && !dictionary.has(deleted) ? deleted : freshKey(random, dictionary);
@@ -117,7 +118,7 @@ function expectation(step: Step, dictionary: Dictionary): Answer {
 
 function agrees(answer: Answer, expected: Answer): boolean {
   if (answer.type === "value" && expected.type === "value") return Buffer.compare(answer.bytes, expected.bytes) === 0;
-  // gRPC does not tell whether the key was there.
+  // gRPC does not report whether the key existed.
   if (answer.type === "deleted") return expected.type === "deleted" && answer.existed !== false;
   return answer.type === expected.type;
 }

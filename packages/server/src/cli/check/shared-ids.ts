@@ -11,11 +11,11 @@ interface Holder {
   readonly payload: Uint8Array;
 }
 
-/** A set of value ids. Ids are given out in order, so one bit for each is enough. */
+/** A bitmap of value ids. Ids are assigned sequentially, so the bitmap is dense. */
 class IdSet {
   readonly #blocks: Map<number, Uint8Array> = new Map();
 
-  /** Returns false if the id was there already. */
+  /** Returns false if the id was already in the set. */
   add(id: number): boolean {
     const number = Math.floor(id / 8192);
     const block = this.#blocks.get(number) ?? new Uint8Array(1024);
@@ -30,8 +30,9 @@ class IdSet {
 const FINISH = "Run `sherd cluster upgrade --finish` before it is written again";
 
 /**
- * Finds the values to which level 2 has given the same id, or an id that it will give out again (`core/tree/value-id.ts`).
- * Values that already share a page have lost data. The others are in danger below level 3 and harmless from then on.
+ * Finds collections to which format level 2 assigned the same id, or an id that it will assign again
+ * (`core/tree/value-id.ts`). Collections that already share a page have lost data. The others are at risk below format
+ * level 3 and safe from then on.
  */
 export async function checkValueIds(rows: StoredRows, tell: (problem: ValueProblem) => void): Promise<void> {
   const spaces = await new Promise<readonly StoredSpace[]>((resolve) => rows.spaces(resolve));
@@ -64,7 +65,10 @@ export async function checkValueIds(rows: StoredRows, tell: (problem: ValueProbl
   }
 }
 
-/** The keys of one shard whose id occurs twice or is not below `nextId`, by id. The second scan runs only if there are any. */
+/**
+ * Returns, by id, the keys of one shard whose id occurs twice or is not below `nextId`. The second scan runs only if
+ * there are any.
+ */
 async function suspects(
   rows: StoredRows,
   databases: readonly StoredSpace[],
@@ -78,7 +82,7 @@ async function suspects(
   }
   if (found.size === 0) return found;
   for await (const holder of holdersIn(rows, databases)) {
-    // The row is a view of a whole batch of rows.
+    // Copy the bytes, because they are views that would retain a whole batch of rows.
     found.get(idOf(holder.payload))?.push({ ...holder, key: holder.key.slice(), payload: holder.payload.slice() });
   }
   return found;
@@ -100,7 +104,7 @@ async function* holdersIn(rows: StoredRows, databases: readonly StoredSpace[]): 
   }
 }
 
-/** Maps each holder that reaches a page of another one to that other one. */
+/** Maps each key whose tree shares a page with another key's tree to that other key. */
 async function withCommonPages(rows: StoredRows, id: number, holders: readonly Holder[]): Promise<Map<Holder, Holder>> {
   const owners = new Map<string, Holder>();
   const overlapping = new Map<Holder, Holder>();

@@ -89,7 +89,7 @@ test("a page that is missing is told with its key", async () => {
   const [gone] = (await pagesOf(replica))[10] as [Uint8Array, Uint8Array];
   write(replica, (batch) => batch.delete(gone));
   const { problems } = await check(replica);
-  expect(problems).toEqual([expect.stringMatching(/^\{k\}hash: its page \d+ is missing or damaged$/)]);
+  expect(problems).toEqual([expect.stringMatching(/^\{k\}hash: its page \d+ is missing or corrupt$/)]);
 });
 
 test("a page that belongs to nobody is told", async () => {
@@ -115,7 +115,7 @@ test("a page that stands in the place of another is told: its members are not in
   write(replica, (batch) => batch.put(key, made));
   const { problems } = await check(replica);
   expect(problems).toEqual([
-    expect.stringMatching(/^\{k\}hash: (members of its page|page) \d+ (are not in order|says)/),
+    expect.stringMatching(/^\{k\}hash: (the elements of its page|page) \d+ (are out of order|records)/),
   ]);
 });
 

@@ -10,18 +10,18 @@ import {
   rootsOf,
 } from "../../core/tree/index.ts";
 
-/** Pages that are read together. */
+/** The number of B+tree pages that are read in one batch. */
 const PAGES_AT_ONCE = 256;
-/** ... and those with the rest of long members, which have up to 8 MiB. */
+/** The number of overflow pages that are read in one batch. Each can have up to 8 MiB. */
 const RESTS_AT_ONCE = 8;
-/** Of an item of the queue of pages that belong to no value any more (docs/formats/values.md): its number. */
+/** The key length of an item in the garbage collection queue (docs/formats/values.md). The key is the item's number. */
 const ITEM_NAME_BYTES = 8;
 
-/** What is wrong, and where. */
+/** A problem found in the stored data, with its location. */
 export interface ValueProblem {
   readonly space: StoredSpace;
   readonly slot: Slot;
-  /** Undefined: it belongs to no key. */
+  /** Undefined if the problem does not belong to a key. */
   readonly key: Uint8Array | undefined;
   readonly what: string;
   /** It is reported, but does not make the check fail. */
@@ -30,12 +30,12 @@ export interface ValueProblem {
 
 export interface ValuesChecked {
   keys: number;
-  /** Of them, those whose values have pages. */
+  /** The number of keys whose values have pages. */
   values: number;
   pages: number;
 }
 
-/** What is wrong with a value ends the look at it. */
+/** Aborts the check of one corrupt value. */
 class Broken extends Error {}
 
 export const pageName = (id: number, page: number): string => {
@@ -46,8 +46,9 @@ export const pageName = (id: number, page: number): string => {
 };
 
 /**
- * Looks through all values of a store that are made of pages: whether each tree is there as a whole, counts its members rightly and has them
- * in order, and whether there are pages that belong to nobody. Memory grows with the values of a slot, not with their sizes.
+ * Verifies all collections that are stored as B+trees. It checks that each tree is complete, that its element counts
+ * are correct, that its elements are sorted, and that no page has leaked. Memory use grows with the number of
+ * collections in a slot, not with their sizes.
  */
 export class StoredValues {
   readonly checked: ValuesChecked = { keys: 0, values: 0, pages: 0 };
@@ -65,7 +66,7 @@ export class StoredValues {
   }
 }
 
-/** By slot: how many pages each value has, by its id. */
+/** The number of pages of each collection in one slot, by value id. */
 type Pages = Map<number, number>;
 
 class SpaceCheck {
@@ -74,7 +75,7 @@ class SpaceCheck {
   readonly #checked: ValuesChecked;
   readonly #tell: (problem: ValueProblem) => void;
   readonly #onProgress: (keys: number) => void;
-  /** Of values that are gone, by slot. */
+  /** The unlinked pages that await garbage collection, by slot. */
   readonly #cut: Map<number, Pages> = new Map();
 
   constructor(
@@ -91,7 +92,7 @@ class SpaceCheck {
     this.#onProgress = onProgress;
   }
 
-  /** Keys and pages are in the order of slots: both walks go on side by side. */
+  /** Keys and pages are both sorted by slot, so the two scans advance together as in a merge join. */
   async run(): Promise<void> {
     await this.#readQueue();
     const found = this.#pagesBySlot();
@@ -106,13 +107,13 @@ class SpaceCheck {
     for (; next.done !== true; next = await found.next()) this.#compare(next.value, new Map());
   }
 
-  /** `values`: by id, what was reached from the keys. */
+  /** Reports leaked pages. `values` has the number of pages reachable from the keys, by value id. */
   #compare([slot, found]: readonly [Slot, Pages], values: ReadonlyMap<number, number>): void {
     const cut = this.#cut.get(slot);
     for (const [id, count] of found) {
       const left = count - (values.get(id) ?? 0) - (cut?.get(id) ?? 0);
       if (left <= 0) continue;
-      const what = `${left} of ${count} pages of value ${id} belong to no key and are not to be cleared`;
+      const what = `${left} of ${count} pages of value ${id} belong to no key and are not queued for garbage collection`;
       this.#tell({ space: this.#space, slot, key: undefined, what });
     }
   }
@@ -180,13 +181,13 @@ class SpaceCheck {
     } catch (error) {
       if (!(error instanceof Broken)) throw error;
       this.#tell({ space: this.#space, slot, key, what: error.message });
-      // What was not reached is not left over.
+      // The traversal was aborted, so the pages that it did not reach must not be reported as leaked.
       walk.pages = Number.POSITIVE_INFINITY;
     }
     if (id === 0) return;
     this.#checked.values += 1;
     if (Number.isFinite(walk.pages)) this.#checked.pages += walk.pages;
-    // Level 2 may have given the id to several values.
+    // Format level 2 may have assigned the id to several collections.
     values.set(id, (values.get(id) ?? 0) + walk.pages);
   }
 
@@ -195,7 +196,7 @@ class SpaceCheck {
     return new Promise((resolve) => this.#rows.pages(this.#space.space, slot, names, resolve));
   }
 
-  /** Pages that are still to be cleared, with all that hangs on them. */
+  /** Counts the pages in the garbage collection queue, including their descendants. */
   async #readQueue(): Promise<void> {
     for await (const rows of this.#parts("pages")) {
       const items = rows.filter(({ name }) => name.length === ITEM_NAME_BYTES);
@@ -204,7 +205,7 @@ class SpaceCheck {
         this.#rows.pages(this.#space.space, 0 as Slot, names, resolve),
       );
       for (const item of found) if (item !== undefined) await this.#countCut(Buffer.from(item));
-      // They are in slot 0, among pages of values.
+      // The queue's items are stored in slot 0, among the pages of collections.
       if (rows.some(({ slot }) => slot > 0)) return;
     }
   }
@@ -239,9 +240,9 @@ class SpaceCheck {
   }
 }
 
-/** One value: each page is read once, those of one page together. */
+/** Traverses one collection. Each page is read once, and the children of a page are read in one batch. */
 class ValueWalk {
-  /** That belong to it. */
+  /** The number of pages visited. */
   pages = 0;
   readonly #read: (pages: readonly number[]) => Promise<readonly (Uint8Array | undefined)[]>;
   #last: EntryPlace | undefined;
@@ -250,13 +251,13 @@ class ValueWalk {
     this.#read = read;
   }
 
-  /** `leaf`: its root, if that stands in the key's row. */
+  /** Verifies one tree. `leaf` is the root page if it is stored inline in the key's row. */
   async tree(root: number, leaf: Uint8Array | undefined, members: number): Promise<void> {
     this.#last = undefined;
     const [page] = leaf === undefined ? await this.#pagesOf([root]) : [leaf];
     const found = await this.#subtree(root, page as Uint8Array);
     if (leaf === undefined && found !== members)
-      throw new Broken(`it says that it has ${members} members, and has ${found}`);
+      throw new Broken(`its element count is ${members}, but it has ${found} elements`);
   }
 
   async #pagesOf(numbers: readonly number[], atOnce = PAGES_AT_ONCE): Promise<readonly Uint8Array[]> {
@@ -264,7 +265,7 @@ class ValueWalk {
     for (let from = 0; from < numbers.length; from += atOnce) {
       const some = numbers.slice(from, from + atOnce);
       for (const [at, page] of (await this.#read(some)).entries()) {
-        if (page === undefined) throw new Broken(`its page ${some[at]} is missing or damaged`);
+        if (page === undefined) throw new Broken(`its page ${some[at]} is missing or corrupt`);
         if (atOnce === PAGES_AT_ONCE) pages.push(page);
       }
     }
@@ -272,14 +273,14 @@ class ValueWalk {
     return pages;
   }
 
-  /** Answers how many members it has. */
+  /** Verifies a subtree and returns its number of elements. */
   async #subtree(number: number, page: Uint8Array): Promise<number> {
     const { level, entries, children, rests, places } = inspectPage(page);
     await this.#pagesOf(rests, RESTS_AT_ONCE);
     if (level === 0) {
       for (const place of places) {
         if (this.#last !== undefined && !isBehind(place, this.#last)) {
-          throw new Broken(`members of its page ${number} are not in order`);
+          throw new Broken(`the elements of its page ${number} are out of order`);
         }
         this.#last = place;
       }
@@ -290,11 +291,9 @@ class ValueWalk {
     for (const [at, child] of children.entries()) {
       const childPage = below[at] as Uint8Array;
       const found = inspectPage(childPage).level === level - 1 ? await this.#subtree(child.page, childPage) : -1;
-      if (found < 0) throw new Broken(`its page ${child.page} is not of the level below page ${number}`);
+      if (found < 0) throw new Broken(`its page ${child.page} is not one tree level below page ${number}`);
       if (found !== child.members) {
-        throw new Broken(
-          `page ${number} says that page ${child.page} has ${child.members} members, and it has ${found}`,
-        );
+        throw new Broken(`page ${number} records ${child.members} elements for page ${child.page}, which has ${found}`);
       }
       sum += found;
     }

@@ -23,12 +23,12 @@ export interface DaemonOptions {
 const print = (line: string): void => {
   process.stdout.write(`${line}\n`);
 };
-/** What only went as it should is not said. */
+/** Prints TLS warnings and errors, and drops informational messages. */
 const tlsLog: TlsLog = (level, message) => {
   if (level !== "info") print(message);
 };
 
-/** Runs until a signal, or `sherd machine shutdown`, ends it. */
+/** Runs the host agent until it receives a signal or `sherd machine shutdown`. */
 export async function runDaemon(options: DaemonOptions, resolved: Resolved): Promise<ExitCode> {
   printWarnings(resolved);
   const { host, port } = options;
@@ -41,7 +41,7 @@ export async function runDaemon(options: DaemonOptions, resolved: Resolved): Pro
     storage: userPath(options.storage),
     nodeCommand: [process.execPath, fileURLToPath(new URL("../../../bin/sherd.cjs", import.meta.url)), "node"],
     environment: (nodes, token) => ({
-      // First: what was said takes its place.
+      // The default comes first, so that an explicit setting overrides it.
       [variableName("cacheMib")]: String(cacheMibFor(nodes)),
       ...handedOn(resolved, process.env),
       [variableName("joinToken")]: token,
@@ -67,7 +67,7 @@ export async function runDaemon(options: DaemonOptions, resolved: Resolved): Pro
       () => end(false),
       () => process.exit(EXIT.error),
     );
-    print(`Listens on ${machineText(service)}; nodes are kept in ${options.storage}.`);
+    print(`Listening on ${machineText(service)}; nodes are stored in ${options.storage}.`);
     await machine.startWished();
     const asked = await ended;
     await service.close();
@@ -82,12 +82,15 @@ export async function runDaemon(options: DaemonOptions, resolved: Resolved): Pro
 
 const describeEnd = (running: number): string =>
   running === 0
-    ? "Ended; no node runs."
-    : `Ended. Nodes that go on: ${running}. The next daemon on this directory finds them, and \`sherd machine shutdown\` ends them, too.`;
+    ? "Stopped. No node is running."
+    : `Stopped. Nodes still running: ${running}. The next agent on this directory adopts them, and \`sherd machine shutdown\` then stops them too.`;
 
-/** Who gets through starts and ends processes here, so certificates alone keep strangers out. Throws SHERD_INSECURE. */
+/**
+ * Throws SHERD_INSECURE if the agent would be reachable from other hosts without node certificates. A client of the
+ * agent can start and stop processes, and certificates are the agent's only form of authentication.
+ */
 async function checkStrangers(host: string, safe: boolean): Promise<void> {
   if (safe || (await isLoopback(host))) return;
-  const detail = `The machine daemon would listen on ${host}, beyond this machine, and has no certificates of nodes (peerTlsCert, peerTlsKey and peerTlsCa, or tlsCa with tlsCert).`;
+  const detail = `The host agent would listen on ${host}, which other hosts can reach, but has no node certificates (peerTlsCert, peerTlsKey and peerTlsCa, or tlsCa with tlsCert).`;
   throw new SherdError("SHERD_INSECURE", detail);
 }

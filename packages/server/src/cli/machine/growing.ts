@@ -11,9 +11,9 @@ import { checkMachines, takenPorts } from "./machines.ts";
 import { type FoundNode, nodesOf, placeOf, waitUntilReady } from "./nodes.ts";
 import type { Ask } from "./options.ts";
 
-/** A running cluster, as one of its nodes knows it. */
+/** What one of its nodes reports about a running cluster. */
 export interface RunningCluster {
-  /** Of all its nodes, those on no machine of ours included. */
+  /** The names of all nodes, including those on hosts that were not listed. */
   readonly names: readonly string[];
   readonly joining: Joining;
 }
@@ -21,13 +21,13 @@ export interface RunningCluster {
 export interface Growing {
   readonly machines: readonly MachineAddress[];
   readonly location: string;
-  /** Asks one of its nodes. */
+  /** Requests the cluster's details from the given node. */
   readonly cluster: (node: FoundNode) => Promise<RunningCluster>;
 }
 
 /**
- * Gives every machine that has nothing of the cluster a node that joins it, and waits until it serves. Returns the new nodes. What an
- * interrupted attempt left is finished. Throws SHERD_MACHINE_REFUSED, with what to do about nodes that do not serve.
+ * Adds a node on each host that has no node of the cluster, waits until the new nodes are ready, and returns them. Also
+ * completes an interrupted earlier attempt. Throws SHERD_MACHINE_REFUSED if a new node does not become ready.
  */
 export async function grow(ask: Ask, { machines, location, cluster }: Growing): Promise<readonly FoundNode[]> {
   const reports = await Promise.all(machines.map((machine) => ask(machine, "list", {})));
@@ -38,7 +38,7 @@ export async function grow(ask: Ask, { machines, location, cluster }: Growing): 
   if (lacking.length > 0) {
     const known = there.find(({ report }) => report.state === "ready");
     if (known === undefined) {
-      const detail = `${machines.map(machineText).join(", ")}: no node of ${location} serves there. Name a machine with one, too.`;
+      const detail = `${machines.map(machineText).join(", ")}: no node of ${location} is ready there. Also list a host that has a ready node.`;
       throw new SherdError("SHERD_MACHINE_NO_NODE", detail);
     }
     const { names, joining } = await cluster(known);
@@ -54,7 +54,7 @@ export async function grow(ask: Ask, { machines, location, cluster }: Growing): 
   return startNew(ask, machines, location);
 }
 
-/** Nodes that never served are new, whoever placed them. */
+/** Starts the nodes that have never bootstrapped, including those that an earlier attempt created. */
 async function startNew(
   ask: Ask,
   machines: readonly MachineAddress[],
@@ -69,7 +69,7 @@ async function startNew(
   return fresh;
 }
 
-/** `node-4` and so on, behind the highest number that is taken. */
+/** Names the nodes `node-N`, continuing after the highest number in use. */
 function named(nodes: readonly ClusterFileNode[], taken: readonly string[]): ClusterFileNode[] {
   const numbers = taken.map((name) => Number(/^node-(\d{1,9})$/.exec(name)?.[1] ?? 0));
   const last = Math.max(0, ...numbers);

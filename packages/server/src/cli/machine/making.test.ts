@@ -22,7 +22,7 @@ test("when one machine refuses, the others are as before", async () => {
   fakes.refusing = "10.0.0.2";
   const making = await ClusterMaking.plan(fakes.ask, fakes.wanted());
   await expect(making.make(go)).rejects.toThrow("10.0.0.2: taken");
-  expect(await making.undo()).toBe("demo was removed again from 10.0.0.1:7940, 10.0.0.3:7940.");
+  expect(await making.undo()).toBe("demo was removed from 10.0.0.1:7940, 10.0.0.3:7940.");
   expect(fakes.states()).toEqual([undefined, undefined, undefined]);
 });
 
@@ -31,13 +31,13 @@ test("when nodes refuse to start, they are stopped and removed; not if they may 
   fakes.started = { state: "refused", problem: "no certificate" };
   const making = await ClusterMaking.plan(fakes.ask, fakes.wanted());
   await expect(making.make(go)).rejects.toThrow("is refused: no certificate");
-  expect(await making.undo()).toContain("removed again");
+  expect(await making.undo()).toContain("was removed from");
   expect(fakes.states()).toEqual([undefined, undefined, undefined]);
 
   fakes.started = { state: "refused", begun: true };
   const second = await ClusterMaking.plan(fakes.ask, fakes.wanted());
   await expect(second.make(go)).rejects.toThrow("SHERD_MACHINE_REFUSED");
-  expect(await second.undo()).toContain("left as it is");
+  expect(await second.undo()).toContain("left unchanged");
   expect(fakes.states()).toEqual(["refused", "refused", "refused"]);
 });
 
@@ -66,9 +66,7 @@ test("Ctrl-C ends it, and nothing is left", async () => {
 test("one machine under two addresses, and loopback among others, are refused", async () => {
   const fakes = new FakeMachines(HOSTS);
   const machines = [HOSTS[0], HOSTS[1], HOSTS[0]].map((host, at) => ({ host: host as string, port: 7940 + at }));
-  await expect(ClusterMaking.plan(fakes.ask, fakes.wanted({ machines }))).rejects.toThrow("are the same machine");
+  await expect(ClusterMaking.plan(fakes.ask, fakes.wanted({ machines }))).rejects.toThrow("are the same host");
   const mixed = new FakeMachines([...HOSTS, "127.0.0.1"]);
-  await expect(ClusterMaking.plan(mixed.ask, mixed.wanted())).rejects.toThrow(
-    "127.0.0.1 is reached from its own machine",
-  );
+  await expect(ClusterMaking.plan(mixed.ask, mixed.wanted())).rejects.toThrow("127.0.0.1 is a loopback address");
 });

@@ -15,27 +15,27 @@ import type { Ask } from "./options.ts";
 
 export interface Wanted {
   readonly machines: readonly MachineAddress[];
-  /** Its folder on each machine. */
+  /** The name of the cluster's directory on each host. */
   readonly location: string;
   readonly shards: number;
   readonly replicas: number;
-  /** Of each machine's first node. */
+  /** The ports of the first node on each host. */
   readonly ports: Readonly<Record<PortName, number>>;
 }
 
 /**
- * A cluster on its way: every machine gets its part of the same cluster file, and only when all have it a node is started. What an
- * attempt that was interrupted has left behind is the beginning of the next one, so repeating it is harmless.
+ * Creates a cluster in two phases: first every host stores the same cluster file, and then the nodes are started.
+ * Creation is idempotent, because a new attempt continues from what an interrupted attempt left.
  */
 export class ClusterMaking {
   readonly file: ClusterFile;
   readonly #ask: Ask;
   readonly #wanted: Wanted;
   readonly #spread: readonly SpreadNode[];
-  /** Machines that got their part by this attempt. */
+  /** The hosts on which this attempt created the cluster's directory. */
   readonly #made: MachineAddress[] = [];
 
-  /** Changes nothing. Throws SHERD_LOCATION_TAKEN for a cluster of that name that is another one. */
+  /** Plans the cluster without changing anything. Throws SHERD_LOCATION_TAKEN if a different cluster has the name. */
   static async plan(ask: Ask, wanted: Wanted): Promise<ClusterMaking> {
     const { machines, location } = wanted;
     const reports = await Promise.all(machines.map((machine) => ask(machine, "list", {})));
@@ -64,10 +64,10 @@ export class ClusterMaking {
     this.file = file;
   }
 
-  /** Resolves when every node serves. After a failure there is `undo`. `interrupted`: true ends it. */
+  /** Resolves when every node is ready. Rejects early once `interrupted` returns true. After a failure, call `undo`. */
   async make(interrupted: () => boolean): Promise<void> {
     const { machines, location } = this.#wanted;
-    // All are waited for, so that what they made is known when one of them refuses.
+    // Wait for all hosts even if one fails, so that `undo` knows every directory that was created.
     const added = await Promise.allSettled(
       machines.map(async (machine, site) => {
         const nodes = this.#spread.filter((one) => one.site === site).map(({ node }) => node.name);
@@ -83,10 +83,10 @@ export class ClusterMaking {
     if (missing.length > 0) throw new SherdError("SHERD_MACHINE_REFUSED", missing.join("; "));
   }
 
-  /** Takes back what this attempt made, unless there may be data in it. Returns what became of it. */
+  /** Removes what this attempt created, unless it may hold data. Returns a message about the outcome. */
   async undo(): Promise<string> {
     const { location } = this.#wanted;
-    const stays = `${location} is left as it is: \`sherd machine list\` shows it, and the same command goes on with it.`;
+    const stays = `${location} was left unchanged. \`sherd machine list\` shows it, and running the same command again resumes its creation.`;
     if (this.#made.length === 0) return stays;
     try {
       const nodes = await this.#nodes(this.#made);
@@ -97,10 +97,10 @@ export class ClusterMaking {
         return stays;
       }
       await Promise.all(this.#made.map((machine) => this.#ask(machine, "remove", { location, data: false })));
-      return `${location} was removed again from ${this.#made.map(machineText).join(", ")}.`;
+      return `${location} was removed from ${this.#made.map(machineText).join(", ")}.`;
     } catch (error) {
       if (!(error instanceof SherdError)) throw error;
-      return `${location} could not be removed again. ${error.message}`;
+      return `${location} could not be removed. ${error.message}`;
     }
   }
 
@@ -117,7 +117,7 @@ export class ClusterMaking {
 
 const hasBegun = (nodes: readonly FoundNode[]): boolean => nodes.some(({ report }) => report.begun);
 
-/** But for the ports, which the first attempt chose. */
+/** Compares two cluster files, ignoring the cluster id and the ports, which the first attempt chose. */
 function isSameShape(there: ClusterFile, wanted: ClusterFile): boolean {
   const shapeOf = ({ shards, replicas, nodes }: ClusterFile): string =>
     JSON.stringify([shards, replicas, nodes.map(({ name, host }) => [name, host])]);

@@ -3,7 +3,7 @@ import { SherdError } from "../../core/base/index.ts";
 import { type MachineAddress, type MachineReport, machineText, type NodeReport } from "../../daemon/machine/index.ts";
 import type { Ask } from "./options.ts";
 
-/** A node that a machine has. */
+/** A node, with the host and the cluster that it belongs to. */
 export interface FoundNode {
   readonly machine: MachineAddress;
   readonly location: string;
@@ -25,8 +25,9 @@ async function allNodes(ask: Ask, machines: readonly MachineAddress[]): Promise<
 }
 
 /**
- * `demo` means all nodes of a cluster, `demo/node-1` one. Throws SHERD_MACHINE_NO_NODE for what is not there. A machine that does not
- * answer is an error, unless single nodes were named and the others have them.
+ * Resolves names to nodes: `demo` means all nodes of a cluster, and `demo/node-1` means one node. Throws
+ * SHERD_MACHINE_NO_NODE for an unknown name. An unreachable host is an error, unless only individual nodes were named
+ * and all of them were found on other hosts.
  */
 export async function findNodes(
   ask: Ask,
@@ -46,14 +47,17 @@ export async function findNodes(
   return all.filter((found) => wanted.includes(found.location) || wanted.includes(labelOf(found)));
 }
 
-/** Between two looks. */
+/** The interval between status requests. */
 const POLL_MS = 250;
-/** Recovering a long log takes its time. */
+/** Allows for replaying a long write-ahead log. */
 const READY_MS_MAX = 120_000;
-/** A node that ends so often in a row before it serves is not waited for. */
+/** The wait is abandoned after a node has exited this many times in a row without becoming ready. */
 const FAILURES_MAX = 3;
 
-/** Why the nodes do not all serve, one line for each that does not; empty: they do. `given`: true ends the waiting. */
+/**
+ * Waits until all nodes are ready, a node cannot become ready, the time is up, or `isCancelled` returns true. Returns a
+ * message for each node that is not ready.
+ */
 export async function waitUntilReady(
   ask: Ask,
   nodes: readonly FoundNode[],
@@ -77,6 +81,6 @@ export function describe(found: FoundNode): string {
   const { state, failures, problem } = found.report;
   const often = failures > 1 ? ` (${failures} times in a row)` : "";
   const what = `${labelOf(found)} on ${machineText(found.machine)} is ${state}${often}`;
-  // What others said ends with a full stop already.
+  // The node's own message may already end with a period.
   return problem === undefined ? `${what}.` : `${what}: ${problem.replace(/\.$/, "")}.`;
 }

@@ -21,7 +21,7 @@ test("what is no address, or is there twice, is refused", () => {
     "http://10.0.0.1",
     "[a b]",
   ]) {
-    expect(() => parseMachines(wrong)).toThrow("are wanted");
+    expect(() => parseMachines(wrong)).toThrow("Expected addresses");
   }
-  expect(() => parseMachines("10.0.0.1,10.0.0.1:7940")).toThrow("is there twice");
+  expect(() => parseMachines("10.0.0.1,10.0.0.1:7940")).toThrow("is listed twice");
 });

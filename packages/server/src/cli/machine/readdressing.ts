@@ -5,8 +5,9 @@ import { type FoundNode, nodesOf, placeOf } from "./nodes.ts";
 import type { Ask } from "./options.ts";
 
 /**
- * Nodes are reached where their machines are. Those of machines that are named by another address than before are stopped, and all of the
- * cluster's nodes there are told where the others will be. Returns those that were stopped.
+ * Updates a cluster after the addresses of its hosts have changed. A node advertises the address of its host, so the
+ * nodes on those hosts are stopped, and every host gets the new addresses. Returns the stopped nodes, which the caller
+ * must start again.
  */
 export async function readdress(
   ask: Ask,
@@ -26,13 +27,14 @@ export async function readdress(
   const nodes = all.map(({ machine, report: { name, addresses } }) => ({ name, ...addresses, host: machine.host }));
   const moving = new Set(moved.map((one) => one.machine));
   const tell = (machine: MachineAddress): Promise<object> => ask(machine, "readdress", { location, nodes });
-  // First those that stay: by the others a further attempt sees that there is something left to be done.
+  // Update the unchanged hosts first. A retry detects unfinished work only by the outdated addresses on the moved
+  // hosts.
   for (const machine of new Set(all.map((one) => one.machine))) if (!moving.has(machine)) await tell(machine);
   try {
     await Promise.all(wanted.map((one) => ask(one.machine, "stop", placeOf(one))));
     for (const machine of moving) await tell(machine);
   } catch (error) {
-    // A further attempt would take them for stopped by somebody who wants that.
+    // Restart the nodes, or a retry would assume that an operator stopped them and would leave them stopped.
     await Promise.allSettled(wanted.map((one) => ask(one.machine, "start", placeOf(one))));
     throw error;
   }

@@ -7,7 +7,7 @@ import { describe, type FoundNode, findNodes, labelOf, nodesOf, placeOf, waitUnt
 import { type Ask, addMachineOptions, asking, type MachineOptions } from "./options.ts";
 import { readdress } from "./readdressing.ts";
 
-const WHAT = "a cluster, as in demo, or a node of it, as in demo/node-1";
+const WHAT = "a cluster such as demo, or a node such as demo/node-1";
 
 interface RemoveOptions extends MachineOptions {
   readonly deleteData?: true;
@@ -18,7 +18,7 @@ export function registerVerbs(machine: Command): void {
   const run = (body: (ask: Ask, options: MachineOptions) => Promise<ExitCode>, options: MachineOptions) =>
     runSubcommand(() => body(asking(options), options));
 
-  verb("list", "show the nodes of machines; exit code 1 when a machine does not answer")
+  verb("list", "list the nodes on the hosts; exits with 1 if a host agent is unreachable")
     .option("--json", "print JSON")
     .action((options: MachineOptions & { readonly json?: true }) =>
       run((ask) => list(ask, options.machines, options.json === true), options),
@@ -33,32 +33,32 @@ export function registerVerbs(machine: Command): void {
       .action((what: string[], options: Options) =>
         run(async (ask) => act(ask, await findNodes(ask, options.machines, what), options), options),
       );
-  onNodes("start", "start nodes, keep them running, and wait until they serve", (ask, nodes) =>
+  onNodes("start", "start nodes, keep them running, and wait until they are ready", (ask, nodes) =>
     start(ask, startable(nodes)),
   );
-  onNodes("stop", "stop nodes, and leave them stopped", (ask, nodes) => end(ask, nodes, "stop"));
-  onNodes("kill", "end nodes at once, also hanging ones, and leave them stopped", (ask, nodes) =>
+  onNodes("stop", "stop nodes and leave them stopped", (ask, nodes) => end(ask, nodes, "stop"));
+  onNodes("kill", "kill nodes immediately, even if they hang, and leave them stopped", (ask, nodes) =>
     end(ask, nodes, "kill"),
   );
-  onNodes("restart", "stop and start nodes, each when the one before it serves again", restart);
-  verb("readdress", "machines have other addresses now: their nodes of a cluster are started again, and reached there")
-    .argument("<cluster>", "as in demo")
+  onNodes("restart", "restart nodes one at a time, waiting for each to become ready", restart);
+  verb("readdress", "restart a cluster's nodes with the new addresses of their hosts, given by --machines")
+    .argument("<cluster>", "a cluster such as demo")
     .action((location: string, options: MachineOptions) =>
       run(async (ask) => {
         const moved = await readdress(ask, options.machines, location);
         if (moved.length > 0) return start(ask, moved);
-        print(`No node of ${location} has to be started again.`);
+        print(`No node of ${location} needs a restart.`);
         return EXIT.ok;
       }, options),
     );
-  verb("logs", "print the end of a node's log")
-    .argument("<node>", "as in demo/node-1")
+  verb("logs", "print the last lines of a node's log")
+    .argument("<node>", "a node such as demo/node-1")
     .action((what: string, options: MachineOptions) => run((ask) => logs(ask, options.machines, what), options));
-  onNodes("remove", "remove stopped nodes from their machines", (ask, nodes, options: RemoveOptions) =>
+  onNodes("remove", "remove stopped nodes from their hosts", (ask, nodes, options: RemoveOptions) =>
     remove(ask, nodes, options.deleteData === true),
-  ).option("--delete-data", "also if they hold data, which is then gone for ever");
-  verb("shutdown", "stop all nodes of machines, and the daemons; the next daemon starts the same nodes")
-    .option("--leave-nodes", "end the daemons alone")
+  ).option("--delete-data", "also remove nodes that hold data, and delete the data permanently");
+  verb("shutdown", "stop the host agents and all their nodes; the next agent restarts the same nodes")
+    .option("--leave-nodes", "stop only the agents")
     .action((options: MachineOptions & { readonly leaveNodes?: true }) =>
       run((ask) => shutdown(ask, options.machines, options.leaveNodes !== true), options),
     );
@@ -79,7 +79,7 @@ async function list(ask: Ask, machines: readonly MachineAddress[], json: boolean
         nodes.push(...nodesOf(machine, report));
         return { machine: machineText(machine), ...report };
       } catch (error) {
-        // With one machine this is all that there is to say.
+        // With a single host there is nothing else to list, so the error is the result.
         if (!(error instanceof SherdError) || machines.length === 1) throw error;
         return { machine: machineText(machine), problem: error.message };
       }
@@ -88,7 +88,7 @@ async function list(ask: Ask, machines: readonly MachineAddress[], json: boolean
   const silent = listed.flatMap((one) => ("problem" in one ? [one.problem] : []));
   if (json) print(JSON.stringify(listed, undefined, 2));
   else if (nodes.length > 0) for (const line of asTable(nodes)) print(line);
-  else if (silent.length === 0) print("There are no nodes. `sherd cluster create` makes some.");
+  else if (silent.length === 0) print("There are no nodes. Create a cluster with `sherd cluster create`.");
   if (!json) for (const problem of silent) print(problem);
   return silent.length === 0 ? EXIT.ok : EXIT.no;
 }
@@ -113,7 +113,7 @@ function asTable(nodes: readonly FoundNode[]): string[] {
 
 const members = (nodes: readonly FoundNode[]): FoundNode[] => nodes.filter(({ report }) => report.removed !== true);
 
-/** Skips removed nodes, unless only those were named: then the start fails and says why. */
+/** Skips removed nodes. If only removed nodes were named, they are kept, so that the start fails with the reason. */
 function startable(nodes: readonly FoundNode[]): readonly FoundNode[] {
   const left = members(nodes);
   return left.length > 0 ? left : nodes;
@@ -133,13 +133,13 @@ async function end(ask: Ask, nodes: readonly FoundNode[], how: "stop" | "kill"):
   return EXIT.ok;
 }
 
-/** One at a time, and none while another one is away: of three replicas two always serve. */
+/** Performs a rolling restart. A node is restarted only while all others are ready, so every shard keeps its quorum. */
 async function restart(ask: Ask, nodes: readonly FoundNode[], { machines }: MachineOptions): Promise<ExitCode> {
   for (const found of startable(nodes)) {
     const cluster = members(await findNodes(ask, machines, [found.location]));
     const away = cluster.find((other) => other.report.state !== "ready" && labelOf(other) !== labelOf(found));
     if (away !== undefined) {
-      const detail = `${labelOf(found)} is not restarted while another node is away: ${describe(away)}`;
+      const detail = `${labelOf(found)} was not restarted, because another node is not ready: ${describe(away)}`;
       throw new SherdError("SHERD_MACHINE_REFUSED", detail);
     }
     await ask(found.machine, "stop", placeOf(found));
@@ -152,22 +152,19 @@ async function restart(ask: Ask, nodes: readonly FoundNode[], { machines }: Mach
 async function logs(ask: Ask, machines: readonly MachineAddress[], what: string): Promise<ExitCode> {
   const [found, ...others] = await findNodes(ask, machines, [what]);
   if (found === undefined || others.length > 0) {
-    throw new SherdError(
-      "SHERD_CONFIG_INVALID",
-      `${what} is a cluster, and one node such as ${what}/node-1 is wanted.`,
-    );
+    throw new SherdError("SHERD_CONFIG_INVALID", `${what} is a cluster. Name one node, such as ${what}/node-1.`);
   }
   process.stdout.write((await ask(found.machine, "logs", placeOf(found))).text);
   return EXIT.ok;
 }
 
 async function remove(ask: Ask, nodes: readonly FoundNode[], data: boolean): Promise<ExitCode> {
-  // The machines refuse, too; but some would have removed their part by then.
+  // The agents check this too, but some of them would have removed their nodes before another one refuses.
   for (const found of nodes) {
     const why = keptBecause(found.report, data);
     if (why !== undefined) throw new SherdError("SHERD_LOCATION_KEPT", `${labelOf(found)} ${why}.`);
   }
-  // One after the other: with the last node of a cluster its folder goes.
+  // Remove sequentially, because removing a cluster's last node on a host also deletes the cluster's directory.
   for (const found of nodes) await ask(found.machine, "remove", { ...placeOf(found), data });
   print(`${nodes.map(labelOf).join(", ")}: removed`);
   return EXIT.ok;
@@ -177,7 +174,9 @@ async function shutdown(ask: Ask, machines: readonly MachineAddress[], nodes: bo
   const ended = await Promise.allSettled(
     machines.map(async (machine) => {
       const { stopped } = await ask(machine, "shutdown", { nodes });
-      print(`${machineText(machine)}: ended${nodes ? `; nodes stopped: ${stopped}` : ", its nodes go on"}`);
+      print(
+        `${machineText(machine)}: agent stopped${nodes ? `; nodes stopped: ${stopped}` : "; its nodes keep running"}`,
+      );
     }),
   );
   for (const result of ended) if (result.status === "rejected") throw result.reason;

@@ -25,10 +25,10 @@ import {
   sentence,
 } from "./types.ts";
 
-/** Beyond a node's own hold for a leader (3 s) and two elections. */
+/** Longer than a node's wait for a leader (3 s) plus two elections. */
 const CALL_TIMEOUT_MS = 15_000;
 const CONNECT_TIMEOUT_MS = 3_000;
-/** gRPC's own limit is 4 MiB; a value may have 8. */
+/** gRPC's default limit is 4 MiB, but a value can have 8 MiB. */
 const MESSAGE_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * 1024;
 
 interface StringMessage {
@@ -53,7 +53,7 @@ interface Methods {
   readonly Delete: MethodDefinition<StringMessage, Status>;
 }
 
-/** The same path from src/cli/target and dist/cli/target. */
+/** The relative path is the same from src/cli/target and from dist/cli/target. */
 const PROTO_FILE: string = fileURLToPath(new URL("../../../proto/kvstore.proto", import.meta.url));
 
 export async function openGrpcTarget(address: TargetAddress): Promise<KeyValueTarget> {
@@ -61,7 +61,7 @@ export async function openGrpcTarget(address: TargetAddress): Promise<KeyValueTa
   const host = address.host.includes(":") ? `[${address.host}]` : address.host;
   const client = new Client(`${host}:${address.port}`, credentialsFor(address), {
     ...(isIP(address.host) !== 0 && { "grpc.ssl_target_name_override": NAMELESS }),
-    // Each target has its own connection, as each client process would.
+    // Give each target its own connection, as if it were a separate client process.
     "grpc.use_local_subchannel_pool": 1,
     "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
     "grpc.max_send_message_length": MESSAGE_BYTES_MAX,
@@ -81,7 +81,7 @@ export async function openGrpcTarget(address: TargetAddress): Promise<KeyValueTa
   return new GrpcTarget(client, definition["KVStore"] as unknown as Methods, address.credentials);
 }
 
-/** What stands where gRPC would give an address as the server's name, which TLS does not allow. */
+/** A placeholder for SNI. gRPC would send the IP address as the server name, which TLS does not allow. */
 const NAMELESS = "sherd.invalid";
 
 function credentialsFor({ host, tls }: TargetAddress): ChannelCredentials {
@@ -163,7 +163,7 @@ class GrpcTarget implements KeyValueTarget {
   }
 }
 
-/** Undefined where the bytes are no UTF-8: gRPC's strings could not carry them back unchanged. */
+/** Returns undefined if the bytes are not UTF-8, because a gRPC string could not preserve them. */
 function utf8Strict(bytes: Uint8Array): string | undefined {
   return isUtf8(bytes) ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8") : undefined;
 }
@@ -172,12 +172,12 @@ function refuse(done: AnswerHandler): void {
   const answer: Answer = {
     type: "failed",
     kind: "NOT_UTF8",
-    text: "gRPC carries text, and this key or value is not UTF-8. Use --protocol resp.",
+    text: "This gRPC service accepts only text, and the key or value is not UTF-8. Use --protocol resp.",
   };
   queueMicrotask(() => done(answer));
 }
 
-/** The service marks its errors with "ERROR: "; behind it stands what RESP would have answered. */
+/** Converts an error of the service, which is "ERROR: " followed by the text of the RESP error. */
 function refused(text: string): Answer {
   const message = text.startsWith("ERROR: ") ? text.slice("ERROR: ".length) : text;
   const kind = /^[A-Z]{2,}(?= |$)/.exec(message)?.[0] ?? "ERROR";

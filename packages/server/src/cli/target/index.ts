@@ -1,12 +1,12 @@
 /**
- * target: the store as the tools see it from outside: put, get and delete, over RESP or gRPC.
+ * target: the client interface of the command-line tools, with put, get and delete over RESP or gRPC.
  *
  * Invariants
- * - Every call is answered exactly once, later than the call itself.
- * - A failure is an answer with its kind, never an exception: the tools count and compare failures.
- * - Keys and values are bytes. gRPC carries strings, so there they must be UTF-8; others are refused before they are sent.
+ * - Every call gets exactly one reply, and never synchronously.
+ * - A failure is a reply with a kind, never an exception, because the tools count and compare failures.
+ * - Keys and values are bytes. The gRPC service takes strings, so data that is not UTF-8 fails without being sent.
  *
- * It does not: retry what may have taken effect, or know anything of workloads.
+ * This module does not retry operations that may have taken effect, and knows nothing about workloads.
  */
 import type { TargetAddress } from "../options.ts";
 import { tellingTlsMismatch } from "../tls-mismatch.ts";
@@ -15,11 +15,11 @@ import type { KeyValueTarget } from "./types.ts";
 export { type Answer, type AnswerHandler, answerOf, describeAnswer, type KeyValueTarget } from "./types.ts";
 
 /**
- * Opens a connection of its own; rejects with SHERD_UNREACHABLE when nobody answers there, SHERD_TLS_MISMATCH when only one
- * side speaks TLS.
+ * Opens a new connection. Rejects with SHERD_UNREACHABLE if no server responds, and with SHERD_TLS_MISMATCH if only one
+ * side uses TLS.
  */
 export async function openTarget(address: TargetAddress): Promise<KeyValueTarget> {
-  // Each protocol brings its libraries; a run needs one of them.
+  // Load only the libraries of the protocol in use.
   if (address.protocol === "grpc") {
     const { openGrpcTarget } = await import("./grpc.ts");
     return tellingTlsMismatch(address, () => openGrpcTarget(address));

@@ -19,13 +19,13 @@ const GET = utf8Bytes("GET");
 const DEL = utf8Bytes("DEL");
 
 export async function openRespTarget(address: TargetAddress): Promise<KeyValueTarget> {
-  // The routing client would go on trying; a person who mistyped the port wants to know at once.
+  // Probe with a single connection, so that a wrong port fails at once. The cluster client would keep retrying.
   const probe = await openConnection(address);
   probe.destroy();
   return new RespTarget(address);
 }
 
-/** Rejects as `openTarget` does. */
+/** Rejects with the same errors as `openTarget`. */
 export function openConnection(address: RespAddress): Promise<RespConnection> {
   return tellingTlsMismatch(address, () => openAnswered(address));
 }
@@ -33,7 +33,7 @@ export function openConnection(address: RespAddress): Promise<RespConnection> {
 async function openAnswered({ host, port, tls, credentials, database }: RespAddress): Promise<RespConnection> {
   try {
     const connection = await RespConnection.open({ host, port, tls, database, ...credentials });
-    // Any reply will do (AUTH had one): without one, whoever listens there may speak something else.
+    // Any reply proves that the server speaks RESP. With credentials, the reply to AUTH has already proved it.
     if (credentials === undefined) await connection.call(["PING"]);
     return connection;
   } catch (error) {
@@ -43,12 +43,12 @@ async function openAnswered({ host, port, tls, credentials, database }: RespAddr
     const detail = `RESP at ${host}:${port}: ${sentence(reason)}`;
     if (error.code !== "SHERD_CLIENT_HANDSHAKE") throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error });
     const oddity = oddityOf(credentials?.password ?? "");
-    const hint = oddity === undefined ? "" : ` The password that was given may not be what it looks like: ${oddity}.`;
+    const hint = oddity === undefined ? "" : ` The password may contain an unintended character: ${oddity}.`;
     throw new SherdError("SHERD_NOT_ADMITTED", detail + hint, { cause: error });
   }
 }
 
-/** Works on both kinds of port: where the node forwards it stays with this node; the first MOVED makes it route by slots. */
+/** Works with both RESP ports. It sends all commands to one node until the first MOVED, and then routes by slot. */
 class RespTarget implements KeyValueTarget {
   readonly #connections: ClusterConnections;
 
@@ -61,7 +61,7 @@ class RespTarget implements KeyValueTarget {
 
   get route(): string {
     return this.#connections.routing
-      ? `by slots, since the port redirects (${this.#connections.redirected} redirections followed)`
+      ? `routed by slot, because the port redirects (${this.#connections.redirected} redirections followed)`
       : "through this one node";
   }
 
@@ -93,5 +93,5 @@ class RespTarget implements KeyValueTarget {
 function failure(answer: ClientAnswer): Answer {
   if (answer instanceof RespError) return { type: "failed", kind: answer.kind, text: answer.message };
   if (answer instanceof ClientError) return { type: "failed", kind: answer.code, text: answer.message };
-  return { type: "failed", kind: "UNEXPECTED", text: `the reply is of an unexpected kind: ${typeof answer}` };
+  return { type: "failed", kind: "UNEXPECTED", text: `the reply has an unexpected type: ${typeof answer}` };
 }

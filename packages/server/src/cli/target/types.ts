@@ -2,9 +2,9 @@ export type Answer =
   | { readonly type: "stored" }
   | { readonly type: "value"; readonly bytes: Uint8Array }
   | { readonly type: "missing" }
-  /** `existed` is undefined where the protocol does not tell. */
+  /** `existed` is undefined if the protocol does not report it. */
   | { readonly type: "deleted"; readonly existed: boolean | undefined }
-  /** `kind` groups failures in reports: the first word of the store's error, a gRPC status, or a client error's code. */
+  /** `kind` groups failures in reports. It is a RESP error prefix, a gRPC status or the code of a client error. */
   | { readonly type: "failed"; readonly kind: string; readonly text: string };
 
 export type AnswerHandler = (answer: Answer) => void;
@@ -13,13 +13,13 @@ export interface KeyValueTarget {
   put(key: Uint8Array, value: Uint8Array, done: AnswerHandler): void;
   get(key: Uint8Array, done: AnswerHandler): void;
   delete(key: Uint8Array, done: AnswerHandler): void;
-  /** Closes at once; calls without an answer get one. */
+  /** Closes immediately. Calls in flight get a failure reply. */
   close(): void;
-  /** How the commands reach their shard, for reports. May change with the first answers. */
+  /** Describes how commands reach their shard, for reports. It may change after the first replies. */
   readonly route: string;
 }
 
-/** Errors of RESP and statuses of gRPC that say that the shard has no quorum or did not answer in time. */
+/** The RESP errors and gRPC statuses which mean that the shard has no quorum or did not reply in time. */
 const UNAVAILABLE: readonly string[] = ["CLUSTERDOWN", "TRYAGAIN", "INDETERMINATE", "UNAVAILABLE", "DEADLINE_EXCEEDED"];
 
 /** Whether the operation failed because the store could not be reached or could not serve. */
@@ -32,14 +32,14 @@ export const DELETED: Answer = { type: "deleted", existed: true };
 export const DELETED_NOTHING: Answer = { type: "deleted", existed: false };
 export const DELETED_UNTOLD: Answer = { type: "deleted", existed: undefined };
 
-/** `await answerOf((done) => target.get(key, done))` */
+/** Turns a callback into a promise: `await replyOf((done) => target.get(key, done))`. */
 export function answerOf(start: (done: AnswerHandler) => void): Promise<Answer> {
   return new Promise(start);
 }
 
 const SHOWN_CHARACTERS_MAX = 200;
 
-/** Bytes for a person: printable, and never more than a few lines. */
+/** Formats bytes for display, escaped and truncated. */
 export function describeBytes(bytes: Uint8Array): string {
   const text = JSON.stringify(Buffer.from(bytes).toString("latin1"));
   if (text.length <= SHOWN_CHARACTERS_MAX) return text;
@@ -59,5 +59,5 @@ export function describeAnswer(answer: Answer): string {
   }
 }
 
-/** With a full stop behind it, if it has none: what others said may be a whole sentence. */
+/** Adds a period unless the text already ends a sentence, as messages from other components may. */
 export const sentence = (text: string): string => (/[.!?]$/.test(text) ? text : `${text}.`);

@@ -1,15 +1,15 @@
 /**
- * embedded: a node inside another program, in a thread of its own.
+ * embedded: a node that runs inside another program, in a worker thread.
  *
- * Why a thread: a node must stop in the middle of a step when a write to its disk fails or an assertion does not hold.
- * A thread can be stopped like that without taking the program with it, which a callback on the program's own thread
- * cannot; and work of the program that keeps its event loop busy makes no leader miss its heartbeats.
+ * There are two reasons for the thread. First, a node must stop immediately when a disk write or an assertion fails,
+ * and a thread can be stopped without stopping the program. Second, a program that keeps its own event loop busy cannot
+ * make a leader miss its heartbeats.
  *
  * Invariants
- * - In the thread runs what runs in a process of `sherd node`: the same start, locks, log and end.
- * - After `close`, or after a start that failed, nothing is left: no thread, no port, no lock.
- * - The node's failures are errors here. They never end the program by themselves.
+ * - The thread runs the same code as `sherd node`, with the same startup, locks, diagnostic log and shutdown.
+ * - After `close` or a failed start, no thread, port or lock remains.
+ * - A failure of the node is reported as an error. It never exits the program directly.
  *
- * It does not: take part in the program's signals, or write to its standard output or error.
+ * An embedded node does not handle the program's signals, and does not write to its standard output or standard error.
  */
 export { type EmbeddedNode, type EmbeddedOptions, startNode } from "./start.ts";

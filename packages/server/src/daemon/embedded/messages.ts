@@ -1,11 +1,11 @@
 import type { NodeStatus } from "../../core/node/index.ts";
 import type { NodeOptions } from "../node-process.ts";
 
-/** Why a node ended: an error without its class, which does not cross from one thread to another. */
+/** The error that stopped a node, as plain data, because an error's class is lost between threads. */
 export interface Failure {
-  /** Of a `SherdError`; undefined: a defect. */
+  /** The code of a `SherdError`. Undefined for any other error, which indicates a bug. */
   readonly code: string | undefined;
-  /** Without the code and the advice, where there is a code. */
+  /** The message. For a `SherdError`, it is only the detail, without code and advice. */
   readonly text: string;
   readonly stack: string | undefined;
 }
@@ -14,12 +14,12 @@ export interface WorkerData {
   readonly options: NodeOptions;
 }
 
-/** What the program's thread says to the node's. */
+/** A message from the program's thread to the node's thread. */
 export type ToWorker =
   | { readonly kind: "stop"; readonly handOver: boolean }
   | { readonly kind: "status"; readonly id: number };
 
-/** What the node's thread says to the program's. */
+/** A message from the node's thread to the program's thread. */
 export type FromWorker =
   | { readonly kind: "heartbeat" | "listening" | "ready" }
   | { readonly kind: "status"; readonly id: number; readonly status: NodeStatus }

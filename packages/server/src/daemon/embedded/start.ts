@@ -19,20 +19,23 @@ import { EXIT_FAILED } from "../supervision.ts";
 import { within } from "../within.ts";
 import type { Failure, FromWorker, ToWorker, WorkerData } from "./messages.ts";
 
-/** Between the picking of a free port and the node's listening, another process may take it. Then others are picked. */
+/** Another process can take a free port before the node listens on it. The start is then retried with other ports. */
 const FREE_PORTS_ATTEMPTS_MAX = 4;
 
 /**
- * The settings of `sherd node` (docs/run/configuration.md), by the names that they have in a file. The environment and files
- * are not looked at. `data` is needed; without `cluster`, the node is a cluster of its own, made at its first start.
- * A port of 0 picks a free one. Without `cluster`, `respPort: 0` also picks the ports that are not given.
+ * The settings of `sherd node` (docs/run/configuration.md), under the names used in a configuration file. Environment
+ * variables and configuration files are not read.
+ *
+ * `data` is required. Without `cluster`, the node forms a single-node cluster, which is created at its first start. A
+ * port of 0 picks a free port. Without `cluster`, `respPort: 0` also picks free ports for those that are not set.
  */
 export interface EmbeddedOptions extends SettingValues {
-  /** Of the cluster that is made, when there is no `cluster`. */
+  /** The number of shards of the single-node cluster that is created if `cluster` is not set. */
   readonly shards?: number;
   /**
-   * The node ended by itself: its disk failed, another node refused it, or it met a defect. What it acknowledged is on
-   * the disk; a new start recovers it. Without this, `ended` rejects, and a program that does not look at it ends.
+   * Called if the node stops unexpectedly, because its disk failed, another node rejected it, or it hit a bug.
+   * Acknowledged writes are on disk, and the next start recovers them. `ended` rejects too. Without this callback, that
+   * rejection exits the program unless it is handled.
    */
   readonly onFatal?: (error: Error) => void;
 }
@@ -41,38 +44,38 @@ export interface EmbeddedOptions extends SettingValues {
 export interface EmbeddedNode {
   readonly name: string;
   readonly host: string;
-  /** Any Redis client; `clusterPort` redirects as Redis Cluster does. */
+  /** The port for any Redis client. `clusterPort` redirects like Redis Cluster instead of forwarding. */
   readonly respPort: number;
   readonly clusterPort: number;
   readonly grpcPort: number;
-  /** Health, status and metrics. */
+  /** The port for health checks, status and metrics. */
   readonly httpPort: number;
-  /** Every shard has a leader. Rejects when the node ends before that. */
+  /** Resolves when every shard has a leader. Rejects if the node stops before that. */
   readonly ready: Promise<void>;
-  /** Resolves after `close`; rejects when the node ended by itself. */
+  /** Resolves after `close`. Rejects if the node stops unexpectedly. */
   readonly ended: Promise<void>;
-  /** What `/status` shows of the node. Rejects when the node has ended. */
+  /** Returns the node's status, as `/status` shows it. Rejects if the node has stopped. */
   status(): Promise<NodeStatus>;
   /**
-   * Gives leaderships away (for at most 3 s), closes and resolves when nothing is left of the node. Rejects with the
-   * error if it failed instead.
+   * Transfers leadership to other nodes (for at most 3 s) and stops the node. Resolves when its thread, ports and lock
+   * are released. Rejects if the node failed.
    */
   close(): Promise<void>;
 }
 
 /**
- * Starts a node in a thread of this program; resolves when its ports are open. Rejects with a `SherdError`
- * (`SHERD_CONFIG_INVALID`, `SHERD_ADDRESS_IN_USE`, `SHERD_DATA_IN_USE`, `SHERD_STORE_DAMAGED`, ...), and then nothing is
- * left of it.
+ * Starts a node in a worker thread, and resolves when its ports are open. On failure it releases all resources and
+ * rejects with a `SherdError`, such as `SHERD_CONFIG_INVALID`, `SHERD_ADDRESS_IN_USE`, `SHERD_DATA_IN_USE` or
+ * `SHERD_STORE_DAMAGED`.
  */
 export async function startNode(options: EmbeddedOptions): Promise<EmbeddedNode> {
   if (typeof options !== "object" || options === null) {
-    throw new SherdError("SHERD_CONFIG_INVALID", 'startNode wants its options, such as { data: "./data" }.');
+    throw new SherdError("SHERD_CONFIG_INVALID", 'startNode requires an options object, such as { data: "./data" }.');
   }
   const { onFatal, ...given } = options;
   const settings = checkSettings(given);
   if (settings.data === undefined) {
-    throw new SherdError("SHERD_CONFIG_INVALID", "data is not set: the directory in which the node keeps everything.");
+    throw new SherdError("SHERD_CONFIG_INVALID", "data is not set: it must name the directory for the node's data.");
   }
   const picksPorts = PORT_NAMES.some((which) => settings[which] === ANY_PORT);
   for (let attempt = 1; ; attempt += 1) {
@@ -93,7 +96,7 @@ async function startInCluster(
 ): Promise<EmbeddedNode> {
   const { name } = settings;
   if (name === undefined) {
-    throw new SherdError("SHERD_CONFIG_INVALID", "name is not set: which node of the cluster file this is.");
+    throw new SherdError("SHERD_CONFIG_INVALID", "name is not set: it must name a node of the cluster file.");
   }
   const file = readClusterFile(path);
   const inFile = nodeOfFile(file, name, path);
@@ -107,7 +110,7 @@ async function startAlone(
   data: string,
   onFatal: EmbeddedOptions["onFatal"],
 ): Promise<EmbeddedNode> {
-  // Whatever the settings forbid together is found before anything is opened; from then on the node holds the lock.
+  // Validate the combination of settings before the directory is locked, so that an error cannot leak the lock.
   nodeOptions(settings, true);
   const alone = await openAlone(settings, data);
   const node = alone.file.nodes[0] as ClusterFileNode;
@@ -152,7 +155,7 @@ function promised<T>(): Promised<T> {
   return { promise, ...(settle as Pick<Promised<T>, "resolve" | "reject">) };
 }
 
-/** Whoever waits is told; nobody has to. */
+/** Prevents an unhandled rejection. Callers that await the promise still get the error. */
 const unheard = (promise: Promise<unknown>): void => void promise.catch(() => {});
 
 class ThreadNode implements EmbeddedNode {
@@ -174,7 +177,7 @@ class ThreadNode implements EmbeddedNode {
   #listens = false;
   #stopping = false;
   #over = false;
-  /** Runs from the node's last words until its thread has ended. */
+  /** The timer that runs from the node's fatal error until its thread exits. */
   #endLate: NodeJS.Timeout | undefined;
 
   static async start(
@@ -207,7 +210,7 @@ class ThreadNode implements EmbeddedNode {
     const workerData: WorkerData = { options: nodeOptions(settings, true) };
     this.#worker = startThread(new URL("worker.js", import.meta.url), { workerData, name: `sherd ${settings.name}` });
     this.#worker.on("message", (message: FromWorker) => this.#heard(message));
-    // What the node itself did not catch: it could not be loaded, or has no memory.
+    // Errors that the node cannot catch itself, such as a failure to load or running out of memory.
     this.#worker.on("error", (error) => {
       this.#failure ??= error;
     });
@@ -270,8 +273,8 @@ class ThreadNode implements EmbeddedNode {
   }
 
   /**
-   * The thread has taken its last step, and does not end: it waits for a disk that hangs. The program hears why the node
-   * ended all the same, and need not wait for it.
+   * Gives up on a thread that has failed but cannot exit, because it is blocked on a hung disk. The program still gets
+   * the error, and can exit without waiting for the thread.
    */
   #leaveBehind(): void {
     this.#worker.unref();
@@ -282,15 +285,16 @@ class ThreadNode implements EmbeddedNode {
     if (this.#over) return;
     this.#over = true;
     clearTimeout(this.#endLate);
-    if (code !== 0) this.#failure ??= new SherdError("SHERD_NODE_FAILED", `The node's thread ended with code ${code}.`);
+    if (code !== 0)
+      this.#failure ??= new SherdError("SHERD_NODE_FAILED", `The node's thread exited with code ${code}.`);
     const gone = this.#gone();
-    // Before the start is known to have failed: the caller may try again at once.
+    // Release the lock before the start is rejected, because the caller may retry immediately.
     if (this.#cluster !== undefined) await within(THREAD_END_MS_MAX, this.#cluster.release());
     this.#listening.reject(gone);
     this.#ready.reject(gone);
     for (const answer of this.#asked.values()) answer.reject(gone);
     this.#asked.clear();
-    // Who waits for the start hears of it there.
+    // A failed start is reported by `startNode`, and a later failure by `onFatal` if it is set.
     if (!this.#listens || this.#onFatal !== undefined) unheard(this.#ended.promise);
     if (this.#failure === undefined) {
       this.#ended.resolve();

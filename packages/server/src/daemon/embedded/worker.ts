@@ -1,4 +1,4 @@
-/** The node's thread: runs what `sherd node` runs. `start.ts` is the other side. */
+/** The main module of the node's thread, which runs the same code as `sherd node`. `start.ts` is the other side. */
 import { parentPort, workerData } from "node:worker_threads";
 import { SherdError } from "../../core/base/index.ts";
 import { startNode } from "../compose.ts";
@@ -8,7 +8,7 @@ import type { Failure, WorkerData } from "./messages.ts";
 const port = parentPort;
 if (port === null) throw new Error("worker.ts is the main module of a worker thread");
 
-/** A thread gets no signals; of the rest, its errors are its own. */
+/** The process events that a worker thread receives. It gets its own errors, but no signals. */
 const OWN_EVENTS: ReadonlySet<string> = new Set(["uncaughtException", "unhandledRejection"]);
 
 const host: HostProcess = {
@@ -18,7 +18,7 @@ const host: HostProcess = {
   },
   send: (message) => port.postMessage(message),
   failed: (error) => port.postMessage({ kind: "failed", failure: failureOf(error) }),
-  // In a worker this ends the thread, at once.
+  // In a worker, `process.exit` stops only the thread, and does so immediately.
   exit: (code) => process.exit(code),
 };
 

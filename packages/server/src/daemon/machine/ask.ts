@@ -5,7 +5,7 @@ import { STOP_MS_MAX } from "../limits.ts";
 import { socketText } from "../ports.ts";
 import { ANSWER_BYTES_MAX, type MachineCall, type MachineCalls } from "./protocol.ts";
 
-/** Where a daemon listens. */
+/** The address of a host agent. */
 export interface MachineAddress {
   readonly host: string;
   readonly port: number;
@@ -13,12 +13,12 @@ export interface MachineAddress {
 
 export const machineText = ({ host, port }: MachineAddress): string => socketText(host, port);
 
-/** More than a node may take to stop, with the kill that follows. */
+/** Exceeds the time that a node may take to stop, plus the kill that follows. */
 const ANSWER_MS_MAX: number = STOP_MS_MAX + 15_000;
-/** Whether a machine is there at all is told sooner. */
+/** `list` has a shorter timeout, so that an unreachable host is reported quickly. */
 const LIST_MS_MAX = 5_000;
 
-/** Throws SHERD_MACHINE_UNREACHABLE, and what the daemon throws. */
+/** Sends a request to a host agent. Throws the agent's error, or SHERD_MACHINE_UNREACHABLE. */
 export async function askMachine<Call extends MachineCall>(
   machine: MachineAddress,
   call: Call,
@@ -41,11 +41,11 @@ export async function askMachine<Call extends MachineCall>(
     throw new SherdError("SHERD_MACHINE_UNREACHABLE", `${where}: ${(cause as Error).message}.`, { cause });
   }
   const body = jsonOf(answer.text);
-  // Whoever let us in is a daemon of ours, and fields that it does not have are not there.
+  // The reply is not validated: a server that accepted the request is an agent, and an older one only omits fields.
   if (answer.status === 200 && body !== undefined) return body as MachineCalls[Call]["answer"];
   const { code, detail } = body ?? {};
   if (typeof detail !== "string") {
-    const what = `what answers is not a machine daemon (HTTP ${answer.status})`;
+    const what = `the server is not a host agent (HTTP ${answer.status})`;
     throw new SherdError("SHERD_MACHINE_UNREACHABLE", `${where}: ${what}.`);
   }
   throw new SherdError(isCode(code) ? code : "SHERD_MACHINE_REFUSED", `${where}: ${detail}`);
@@ -55,7 +55,7 @@ function jsonOf(text: string): Readonly<Record<string, unknown>> | undefined {
   try {
     return JSON.parse(text) as Readonly<Record<string, unknown>>;
   } catch {
-    // Another program's page.
+    // The response comes from some other HTTP server.
     return undefined;
   }
 }

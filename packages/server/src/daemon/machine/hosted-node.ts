@@ -8,13 +8,13 @@ import { HostedProcess, type ProcessOptions } from "./hosted-process.ts";
 import type { NodeReport, NodeState } from "./protocol.ts";
 import { readTail } from "./tail.ts";
 
-/** Silent for so many looks it is said to hang. Supervision kills it later. */
+/** After this many missed polls the node is reported as hung. `Supervision` kills it later. */
 const SILENT_LOOKS_TOLD = 3;
-/** The end of a process that is not our child is no event: it is looked for. */
+/** A process that is not a child emits no exit event, so its exit is polled for. */
 const END_POLL_MS = 50;
-/** After SIGKILL only a write that the disk does not end keeps a process. */
+/** After SIGKILL, only a hung disk write keeps a process alive. */
 const KILL_MS_MAX = 5_000;
-/** Of what a node said last, for a report. */
+/** The amount of a node's last output that a report includes. */
 const LAST_WORDS_BYTES_MAX = 2_048;
 
 export interface HostedNodeOptions extends Omit<ProcessOptions, "onEnd"> {
@@ -23,8 +23,8 @@ export interface HostedNodeOptions extends Omit<ProcessOptions, "onEnd"> {
 }
 
 /**
- * One node of this machine. `look` compares what is wished with the process that there is, whoever
- * started it, and acts. So a daemon that starts again needs nothing but the wish.
+ * One node on this host, managed by a reconciliation loop. `poll` compares the desired state with the actual process,
+ * regardless of who started it, and acts on the difference. A restarted agent therefore needs only the desired state.
  */
 export class HostedNode {
   readonly #options: HostedNodeOptions;
@@ -32,7 +32,7 @@ export class HostedNode {
   #supervision: Supervision;
   #wanted = false;
   #silentLooks = 0;
-  /** Its next start, after one that ended. */
+  /** The timer of the pending restart. */
   #restart: NodeJS.Timeout | undefined;
   #stopping = false;
   #problem: string | undefined;
@@ -49,7 +49,7 @@ export class HostedNode {
     return this.#process.pid !== undefined;
   }
 
-  /** Keeps it running from now on. What went wrong before is forgotten. */
+  /** Starts the node and keeps it running. Earlier failures are forgotten. */
   async start(): Promise<void> {
     this.#rest();
     this.#supervision = new Supervision(this.#options.label, this.#options.limits);
@@ -58,7 +58,7 @@ export class HostedNode {
     await this.look();
   }
 
-  /** Lets it close, and kills it if that takes too long. Throws SHERD_PROCESS_STAYS. */
+  /** Stops the node gracefully, and kills it after STOP_MS_MAX. Throws SHERD_PROCESS_STAYS if it does not exit. */
   async stop(): Promise<void> {
     this.#rest();
     await this.look();
@@ -75,7 +75,7 @@ export class HostedNode {
     }
   }
 
-  /** Throws SHERD_PROCESS_STAYS. */
+  /** Throws SHERD_PROCESS_STAYS if the process does not exit. */
   async kill(): Promise<void> {
     this.#rest();
     await this.look();
@@ -83,13 +83,13 @@ export class HostedNode {
     if (pid !== undefined) await this.#kill(pid);
   }
 
-  /** Leaves its process alone from now on. */
+  /** Stops supervising the node, and leaves its process running. */
   async release(): Promise<void> {
     this.#rest();
     await this.refresh();
   }
 
-  /** For a timer, every WATCH_MS: silence is counted here alone, however often others look. */
+  /** Must be called every WATCH_MS. Missed polls are counted only here, so additional polls do not speed up a kill. */
   async watch(): Promise<void> {
     await this.refresh();
     if (!this.running) return;
@@ -100,12 +100,12 @@ export class HostedNode {
     }
   }
 
-  /** As `look`, for who only wants to know: what goes wrong is in the report, and looked at again the next time. */
+  /** Like `poll`, but records an error in the node's report instead of throwing it. The next poll tries again. */
   refresh(): Promise<void> {
     return this.#reporting(() => this.look());
   }
 
-  /** Looks once; who asks during a look is answered by it. */
+  /** Reconciles once. Concurrent callers share the same run. */
   look(): Promise<void> {
     this.#looking ??= this.#look().finally(() => {
       this.#looking = undefined;
@@ -192,10 +192,10 @@ export class HostedNode {
   async #kill(pid: number): Promise<void> {
     this.#process.signal("SIGKILL");
     if (await this.#endsWithin(pid, KILL_MS_MAX)) return;
-    throw this.#process.stays("has not ended, though it was killed");
+    throw this.#process.stays("has not exited after SIGKILL");
   }
 
-  /** Another process may have been started for the node meanwhile. */
+  /** Waits for the exit of the process `pid` specifically, because the node may get a new process meanwhile. */
   async #endsWithin(pid: number, ms: number): Promise<boolean> {
     const untilMs = performance.now() + ms;
     while (this.#process.pid === pid) {

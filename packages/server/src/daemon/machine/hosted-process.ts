@@ -7,28 +7,28 @@ import { dataPaths } from "../identity.ts";
 import { WATCH_MS } from "../limits.ts";
 import { EXIT_FAILED } from "../supervision.ts";
 
-/** A node that takes no connection within this may hang; one that turns takes it within a few milliseconds. */
+/** A responsive node accepts a connection within milliseconds. One that takes longer than this may be hung. */
 const ANSWER_MS_MAX: number = WATCH_MS / 2;
 
 export interface ProcessOptions {
-  /** How the node is called in messages: `demo/node-1`. */
+  /** The node's name in messages, such as `demo/node-1`. */
   readonly label: string;
   /** The node's data directory. */
   readonly directory: string;
-  /** Standard error goes there. */
+  /** The file that receives the node's standard error. */
   readonly output: string;
-  /** Asked at every start. */
+  /** Called at every start, because the node's addresses can change. */
   readonly command: () => readonly [program: string, ...args: string[]];
   readonly environment: () => NodeJS.ProcessEnv;
   readonly say: (line: string) => void;
-  /** Neither code nor signal: it was not started by this daemon, so nobody was told. */
+  /** Code and signal are both null if this agent did not start the process. */
   readonly onEnd: (code: number | null, signal: NodeJS.Signals | null) => void;
 }
 
-/** The process that serves a data directory: a child of this daemon, or whoever else holds the directory's lock. */
+/** The process that serves a data directory: a child of this agent, or any other holder of the directory's lock. */
 export class HostedProcess {
   readonly #options: ProcessOptions;
-  /** Of this daemon, and not ended yet. */
+  /** The running child process, if this agent started one. */
   #child: ChildProcess | undefined;
   #holder: LockHolder | undefined;
 
@@ -36,17 +36,17 @@ export class HostedProcess {
     this.#options = options;
   }
 
-  /** As of the last `look`; undefined: there is none. */
+  /** The process id as of the last `poll`, or undefined if there is no process. */
   get pid(): number | undefined {
     return this.#child?.pid ?? this.#holder?.pid;
   }
 
-  /** Its event loop turned at the last `look`. */
+  /** True if the process's event loop responded to the last `poll`. */
   get responds(): boolean {
     return this.#holder?.responds === true;
   }
 
-  /** What it says of itself. Undefined: there is none, or it has only begun. */
+  /** The process's `run.json`. Undefined if there is no process, or if it has not written the file yet. */
   get run(): RunFile | undefined {
     let run: RunFile;
     try {
@@ -59,7 +59,9 @@ export class HostedProcess {
     return run.pid === this.#holder?.pid ? run : undefined;
   }
 
-  /** Asks the lock. False: a child ended meanwhile, so that nothing is known of what follows. */
+  /**
+   * Finds the lock holder. Returns false if the child process changed during the call, which makes the result stale.
+   */
   async look(): Promise<boolean> {
     const child = this.#child;
     const holder = await askLockHolder(this.#options.directory, ANSWER_MS_MAX);
@@ -70,7 +72,7 @@ export class HostedProcess {
     return true;
   }
 
-  /** Only when there is none. One that cannot be started ends with EXIT_FAILED. */
+  /** Starts the process. The caller must ensure that there is none. A failure to spawn is reported as EXIT_FAILED. */
   start(): void {
     const { command, output, environment } = this.#options;
     const [program, ...args] = command();
@@ -78,7 +80,7 @@ export class HostedProcess {
     try {
       const file = openSync(output, "w", 0o600);
       try {
-        // A session of its own: neither Ctrl-C at the daemon's terminal nor the end of the terminal is for the node.
+        // The node gets its own session, so it receives neither Ctrl-C nor a hangup from the agent's terminal.
         child = spawn(program, args, { detached: true, stdio: ["ignore", "ignore", file], env: environment() });
       } finally {
         closeSync(file);
@@ -95,14 +97,14 @@ export class HostedProcess {
       this.#options.onEnd(code, signal);
     });
     child.once("error", (error) => {
-      // A process that was never there does not end.
+      // A process that failed to spawn may emit no "exit" event.
       if (child.pid !== undefined) return;
       this.#child = undefined;
       this.#failed(error);
     });
   }
 
-  /** Throws SHERD_PROCESS_STAYS for one that this process may not touch. */
+  /** Throws SHERD_PROCESS_STAYS if the process belongs to another container or user. */
   signal(signal: NodeJS.Signals): void {
     if (this.#child !== undefined) {
       this.#child.kill(signal);
@@ -114,7 +116,7 @@ export class HostedProcess {
     try {
       process.kill(pid, signal);
     } catch (error) {
-      // It has just ended, which the next look finds.
+      // The process has just exited, which the next poll detects.
       if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
     }
   }

@@ -1,18 +1,21 @@
 /**
- * machine: the daemon that keeps the nodes of one machine running, for any number of clusters.
+ * The host agent (`sherd machine`), which keeps the nodes on one host running, for any number of clusters.
  *
- * `Machine` has the storage directory: a folder for each cluster, with the cluster file, the nodes' data and `machine.json`, which
- * says what is wished of each node. `HostedNode` turns the wish into a process. `service.ts` is the port at which it is asked,
- * `ask.ts` whoever asks, and `spread.ts` lays the nodes of a new cluster out over machines.
+ * `HostAgent` owns the storage directory. It has a subdirectory for each cluster, with the cluster file, the nodes'
+ * data and `machine.json`, which records each node's desired state. `HostedNode` reconciles the process with that
+ * state. `service.ts` is the agent's HTTP server, `client.ts` is its client, and `placement.ts` distributes the nodes
+ * of a new cluster over hosts.
  *
  * Invariants
- * - Nodes live on when the daemon ends, however it ends. It finds them by the locks of their data directories, never by a
- *   process id that it remembers; and before it signals a process, that one is seen to use the directory.
- * - At most one process is started for a data directory, and the directory's own lock refuses a second one in any case.
- * - Names that come from outside have no separators and do not begin with a dot: nothing outside the storage directory is touched.
- * - Data is only deleted by the word that says so.
+ * - Nodes keep running when the agent exits or is killed. The agent finds them through the locks of their data
+ *   directories, never through a stored process id. Before it signals a process, it checks that the process uses the
+ *   directory.
+ * - At most one process is started for a data directory. The directory's lock would reject a second one anyway.
+ * - Names in requests contain no path separators and do not start with a dot, so nothing outside the storage directory
+ *   is touched.
+ * - Data is deleted only on an explicit request.
  *
- * It does not: know what a node does, or change a cluster's membership.
+ * The agent does not know what a node does, and does not change a cluster's membership.
  */
 export { askMachine, type MachineAddress, machineText } from "./ask.ts";
 export type { Joining } from "./location.ts";

@@ -16,27 +16,27 @@ import { socketText } from "../ports.ts";
 const CLUSTER_FILE = "cluster.json";
 const NODES_FILE = "machine.json";
 const FORMAT = 1;
-/** All values and hashes of passwords lie below it. */
+/** The directory holds all values and password hashes, so other users of the host must not read it. */
 const PRIVATE = 0o700;
-/** Of a folder that is being made or removed. No location's name begins so. */
+/** The prefix of a directory that is being created or deleted. A valid location name cannot start with it. */
 const UNFINISHED = ".unfinished-";
 
-/** What shall become of a node. */
+/** The desired state of a node. */
 export type Wish = "running" | "stopped";
 
-/** How a node finds a cluster that was there before it. */
+/** How a node joins an existing cluster. */
 export interface Joining {
-  /** Peer address of one of its nodes, `host:port`. */
+  /** The peer address of one of the cluster's nodes, as `host:port`. */
   readonly join: string;
-  /** For its first start; undefined: it has a certificate. */
+  /** The token for the first start. Undefined if the node has a certificate. */
   readonly token?: string | undefined;
 }
 
-/** A node of this machine. */
+/** The entry of a node in `machine.json`. */
 interface Placed {
   readonly node: ClusterFileNode;
   readonly wish: Wish;
-  /** Undefined: the cluster file has it. */
+  /** Undefined if the node is listed in the cluster file. */
   readonly joining?: Joining | undefined;
 }
 
@@ -50,7 +50,7 @@ const nodesSchema: z.ZodType<{ readonly nodes: readonly Placed[] }> = z.object({
   nodes: z.array(placedSchema),
 });
 
-/** A folder of the storage directory: what this machine has of a cluster. */
+/** A subdirectory of the storage directory, which holds this host's part of one cluster. */
 export class Location {
   readonly name: string;
   readonly #path: string;
@@ -64,7 +64,7 @@ export class Location {
     this.#placed = new Map(placed.map((one) => [one.node.name, one]));
   }
 
-  /** All that are there. What was being made or removed when the daemon ended is removed. */
+  /** Loads all locations, and deletes the directories that a previous agent left half created or half deleted. */
   static all(storage: string): Location[] {
     const found: Location[] = [];
     for (const name of readdirSync(storage)) {
@@ -89,7 +89,7 @@ export class Location {
     return new Location(storage, name, file, read.data.nodes);
   }
 
-  /** The folder is there whole, or not at all. Throws SHERD_LOCATION_TAKEN when something of that name is there. */
+  /** Creates the directory atomically. Throws SHERD_LOCATION_TAKEN if the name already exists. */
   static make(
     storage: string,
     name: string,
@@ -99,10 +99,10 @@ export class Location {
     const placed = nodes.map((node) => ({ node, wish: "stopped" as const }));
     const made = new Location(storage, name, file, placed);
     if (existsSync(made.#path)) {
-      throw new SherdError("SHERD_LOCATION_TAKEN", `${made.#path} is there already, and is not of this cluster.`);
+      throw new SherdError("SHERD_LOCATION_TAKEN", `${made.#path} already exists and does not belong to this cluster.`);
     }
     const unfinished = join(storage, UNFINISHED + name);
-    // Of an attempt that failed, for want of space perhaps.
+    // A failed attempt may have left this directory, for example because the disk was full.
     rmSync(unfinished, { recursive: true, force: true });
     mkdirSync(unfinished, { mode: PRIVATE });
     if (file !== undefined) writeFileDurably(join(unfinished, CLUSTER_FILE), formatClusterFile(file));
@@ -112,12 +112,12 @@ export class Location {
     return made;
   }
 
-  /** Undefined: all of its nodes have joined. */
+  /** The cluster file. Undefined if all nodes on this host joined an existing cluster. */
   get file(): ClusterFile | undefined {
     return this.#file;
   }
 
-  /** Parent of the nodes' data directories. */
+  /** The parent of the nodes' data directories. */
   get data(): string {
     return join(this.#path, "data");
   }
@@ -126,12 +126,12 @@ export class Location {
     return [...this.#placed.values()].map(({ node }) => node);
   }
 
-  /** What a node says before it has a log, or when it has none any more. */
+  /** Returns the file for a node's standard error, which has the messages that miss the diagnostic log. */
   outputOf(node: string): string {
     return join(this.#path, `${node}.err`);
   }
 
-  /** How a node is told what it is: options of `sherd node`, and what others should not see in a list of processes. */
+  /** Returns the options for `sherd node`. The token is separate, because it must not appear in the process list. */
   settingsOf(name: string): { readonly args: readonly string[]; readonly token: string | undefined } {
     const { node, joining } = this.#find(name);
     const args = ["--name", name, "--data", this.data];
@@ -154,18 +154,18 @@ export class Location {
     return this.#find(name).wish;
   }
 
-  /** Durable when it returns. */
+  /** Durably sets the desired state of a node. */
   wish(name: string, wish: Wish): void {
     const placed = this.#find(name);
     if (placed.wish !== wish) this.#change(name, { ...placed, wish });
   }
 
-  /** One more node, which joins the cluster at its first start. */
+  /** Adds a node that joins the cluster at its first start. */
   place(node: ClusterFileNode, joining: Joining): void {
     this.#change(node.name, { node, wish: "stopped", joining });
   }
 
-  /** Where nodes of the cluster are reached from their next start on; nothing changes for those that are not named. */
+  /** Sets the hosts that the given nodes advertise from their next start on. Other nodes are unchanged. */
   readdress(nodes: readonly ClusterFileNode[]): void {
     const hosts = new Map(nodes.map(({ name, host }) => [name, host]));
     const moved = (node: ClusterFileNode): ClusterFileNode => ({ ...node, host: hosts.get(node.name) ?? node.host });
@@ -181,14 +181,14 @@ export class Location {
     this.#placed = new Map(placed.map((one) => [one.node.name, one]));
   }
 
-  /** With all that it holds. */
+  /** Removes a node and deletes its data. */
   removeNode(name: string): void {
     this.#change(name, undefined);
     rmSync(join(this.data, name), { recursive: true, force: true });
     rmSync(this.outputOf(name), { force: true });
   }
 
-  /** With all that is in it. */
+  /** Deletes the location and all its data. */
   remove(): void {
     const unfinished = join(this.#path, "..", UNFINISHED + this.name);
     renameSync(this.#path, unfinished);
@@ -198,7 +198,7 @@ export class Location {
   #find(name: string): Placed {
     const placed = this.#placed.get(name);
     if (placed !== undefined) return placed;
-    throw new SherdError("SHERD_MACHINE_NO_NODE", `This machine has no ${this.name}/${name}.`);
+    throw new SherdError("SHERD_MACHINE_NO_NODE", `This host has no node ${this.name}/${name}.`);
   }
 
   #change(name: string, placed: Placed | undefined): void {

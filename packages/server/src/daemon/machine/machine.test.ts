@@ -79,7 +79,7 @@ test("a node is started, comes back when it dies, and stays away when it is stop
   await expect
     .poll(async () => (await report()).pid !== pid && (await report()).state, { timeout: 60_000 })
     .toBe("ready");
-  expect(said).toContain("demo/n1 ended by SIGKILL; starting it again now");
+  expect(said).toContain("demo/n1 was killed by SIGKILL; restarting it now");
   expect(await machine.stop(n1)).toMatchObject({ state: "stopped", pid: undefined });
   await machine.start(n1);
   await becomes("ready");
@@ -118,7 +118,7 @@ test("one that hangs is killed after a while, and comes back", async () => {
   await expect
     .poll(async () => (await report()).pid !== pid && (await report()).state, { timeout: 60_000 })
     .toBe("ready");
-  expect(said).toContain("demo/n1 has not moved for 3 s; killing it");
+  expect(said).toContain("demo/n1 has not responded for 3 s; killing it");
 });
 
 test("who only asks how a node is does not bring the moment nearer at which it counts as hanging", async () => {
@@ -140,7 +140,7 @@ test("who only asks how a node is does not bring the moment nearer at which it c
   for (let asked = 0; asked < 5; asked += 1) await node.refresh();
   expect(said).toEqual([]);
   for (let looked = 0; looked < 3; looked += 1) await node.watch();
-  expect(said).toEqual(["alone has not moved for 2 s; killing it"]);
+  expect(said).toEqual(["alone has not responded for 2 s; killing it"]);
 });
 
 test("what is wished outlives the daemon: a stopped node stays stopped, one that was only shut down comes back", async () => {
@@ -168,15 +168,15 @@ test("a node that was removed from its cluster is reported as removed, not as a 
 test("one that refuses is left alone, one that keeps dying is tried again; both say why", async () => {
   behave("refuse");
   await machine.start(n1);
-  expect(await becomes("refused")).toMatchObject({ problem: "ended with code 3: the fake log is damaged" });
+  expect(await becomes("refused")).toMatchObject({ problem: "exited with code 3: the fake log is damaged" });
   expect(said.slice(-2)).toEqual([
-    "demo/n1 ended with code 3: the fake log is damaged",
-    "demo/n1 is not started again until that is put right",
+    "demo/n1 exited with code 3: the fake log is damaged",
+    "demo/n1 will not be restarted until the problem is fixed",
   ]);
   behave("crash");
   await machine.start(n1);
   await expect.poll(async () => (await report()).failures, { timeout: 60_000 }).toBeGreaterThan(2);
-  expect(await report()).toMatchObject({ problem: "ended with code 1" });
+  expect(await report()).toMatchObject({ problem: "exited with code 1" });
   behave("serve");
   await becomes("ready");
 });
@@ -210,7 +210,7 @@ test("a node that joins a cluster is told so at every start, and goes alone", as
   machine = await open();
   expect(await machine.join({ location: "demo", node, joining })).toEqual({ made: false });
   await expect(machine.join({ location: "demo", node: { ...node, respPort: 1 }, joining })).rejects.toThrow(
-    "n9 is here",
+    "n9 already exists",
   );
   await machine.start(n9);
   await expect.poll(async () => (await machine.list()).clusters[0]?.nodes[1]?.state, { timeout: 60_000 }).toBe("ready");
@@ -229,7 +229,7 @@ test("a machine with another address: nodes that do not run move there, and know
   const nodes = [...file.nodes, node].map((one) => ({ ...one, host: "127.0.0.7" }));
   await machine.start(n1);
   await becomes("ready");
-  await expect(machine.readdress({ location: "demo", nodes })).rejects.toThrow("demo/n1 runs");
+  await expect(machine.readdress({ location: "demo", nodes })).rejects.toThrow("demo/n1 is running");
   await machine.stop(n1);
   await machine.readdress({ location: "demo", nodes });
   await machine.start({ location: "demo", name: "n9" });

@@ -26,13 +26,13 @@ import { readTail } from "./tail.ts";
 
 export interface MachineOptions {
   readonly storage: string;
-  /** Program and first arguments of a node; what is added are the options of `sherd node`. */
+  /** The program and leading arguments that run a node. The agent appends the options of `sherd node`. */
   readonly nodeCommand: readonly [program: string, ...args: string[]];
-  /** Of a node, when there are so many on the machine. `token`: with which it may join a cluster. */
+  /** Returns a node's environment, given the number of nodes on this host and the node's join token. */
   readonly environment: (nodes: number, token: string | undefined) => NodeJS.ProcessEnv;
-  /** Throws when nodes that are reached at this host would refuse the settings that they get. */
+  /** Throws if a node that advertises `host` would reject the agent's settings. */
   readonly checkSettings: (host: string) => Promise<void>;
-  /** One line for whoever reads the daemon's output. */
+  /** Prints one line of the agent's output. */
   readonly say: (line: string) => void;
   readonly limits?: SupervisionLimits;
 }
@@ -42,7 +42,7 @@ interface Hosted {
   readonly nodes: Map<string, HostedNode>;
 }
 
-/** The nodes of this machine, of all clusters. What each method does is said in `MachineCalls`. */
+/** Manages the nodes of all clusters on this host. `MachineCalls` documents the request methods. */
 export class Machine {
   readonly #options: MachineOptions;
   readonly #lock: DirectoryLock;
@@ -50,7 +50,7 @@ export class Machine {
   readonly #hosted = new Map<string, Hosted>();
   readonly #watch: NodeJS.Timeout;
 
-  /** Takes the storage directory. What should run is started by `startWished`. */
+  /** Locks the storage directory and loads its locations. Call `startDesired` to start the nodes. */
   static async open(options: MachineOptions): Promise<Machine> {
     const { storage } = options;
     return usingDirectory(storage, async () => {
@@ -87,7 +87,7 @@ export class Machine {
   async add({ location: name, file, nodes }: MachineCalls["add"]["ask"]): Promise<{ made: boolean }> {
     const own = file.nodes.filter((node) => nodes.includes(node.name));
     if (own.length !== nodes.length) {
-      throw new SherdError("SHERD_MACHINE_REFUSED", "The cluster file does not have each of the nodes once.");
+      throw new SherdError("SHERD_MACHINE_REFUSED", "The cluster file must list each requested node exactly once.");
     }
     const there = this.#hosted.get(name)?.location;
     if (there !== undefined) {
@@ -105,7 +105,10 @@ export class Machine {
     const known = this.#hosted.get(name)?.location.nodes.find((one) => one.name === node.name);
     if (known !== undefined) {
       if (isDeepStrictEqual(known, node)) return { made: false };
-      throw new SherdError("SHERD_LOCATION_TAKEN", `${name}/${node.name} is here already, with other addresses.`);
+      throw new SherdError(
+        "SHERD_LOCATION_TAKEN",
+        `${name}/${node.name} already exists on this host with other addresses.`,
+      );
     }
     await this.#checkRoom([node]);
     await this.#onDisk(() => {
@@ -125,7 +128,10 @@ export class Machine {
       const hosted = here.get(node.name);
       await hosted?.look();
       if (hosted?.running !== true) continue;
-      throw new SherdError("SHERD_MACHINE_REFUSED", `${name}/${node.name} runs, and cannot move to ${node.host}.`);
+      throw new SherdError(
+        "SHERD_MACHINE_REFUSED",
+        `${name}/${node.name} is running, so it cannot move to ${node.host}.`,
+      );
     }
     await this.#onDisk(() => location.readdress(nodes));
     return {};
@@ -171,26 +177,26 @@ export class Machine {
     return { text: readTail(log, LOG_BYTES_SHOWN_MAX) + readTail(output, LOG_BYTES_SHOWN_MAX) };
   }
 
-  /** Stops what runs, without a change of what is wished: the next daemon starts the same nodes. */
+  /** Stops all running nodes without changing their desired state, so the next agent starts them again. */
   async stopAll(): Promise<number> {
     const running = this.#all().filter((node) => node.running);
     await Promise.all(running.map((node) => node.stop()));
     return running.length;
   }
 
-  /** Lets go of the directory. The nodes that run go on. */
+  /** Releases the storage directory. Running nodes keep running. */
   async close(): Promise<void> {
     clearInterval(this.#watch);
     await Promise.all(this.#all().map((node) => node.release()));
     await this.#lock.release();
   }
 
-  /** Nodes that have a process. */
+  /** The number of nodes that have a process. */
   get running(): number {
     return this.#all().filter((node) => node.running).length;
   }
 
-  /** Finds the nodes that run, and starts those that should. */
+  /** Adopts the nodes that are running, and starts the others whose desired state is "running". */
   async startWished(): Promise<void> {
     const wished = [...this.#hosted.values()].flatMap(({ location, nodes }) =>
       [...nodes].filter(([name]) => location.wishOf(name) === "running").map(([, node]) => node),
@@ -202,11 +208,11 @@ export class Machine {
     return [...this.#hosted.values()].flatMap(({ nodes }) => [...nodes.values()]);
   }
 
-  /** Refuses nodes that could not start. */
+  /** Throws if the new nodes could not start, because of the node limit, the settings or a port in use. */
   async #checkRoom(nodes: readonly ClusterFileNode[]): Promise<void> {
     const { length } = this.#all();
     if (length + nodes.length > NODES_PER_MACHINE_MAX) {
-      const detail = `The machine has ${length} nodes, and may have ${NODES_PER_MACHINE_MAX}.`;
+      const detail = `This host has ${length} nodes, and the limit is ${NODES_PER_MACHINE_MAX}.`;
       throw new SherdError("SHERD_MACHINE_REFUSED", detail);
     }
     for (const host of new Set(nodes.map((node) => node.host))) await this.#options.checkSettings(host);
@@ -247,13 +253,13 @@ export class Machine {
     const { location, nodes } = this.#find(name);
     const node = nodes.get(nodeName);
     if (node !== undefined) return { location, node };
-    throw new SherdError("SHERD_MACHINE_NO_NODE", `This machine has no ${name}/${nodeName}.`);
+    throw new SherdError("SHERD_MACHINE_NO_NODE", `This host has no node ${name}/${nodeName}.`);
   }
 
   #find(name: string): Hosted {
     const hosted = this.#hosted.get(name);
     if (hosted !== undefined) return hosted;
-    throw new SherdError("SHERD_MACHINE_NO_NODE", `This machine has nothing of a cluster in ${name}.`);
+    throw new SherdError("SHERD_MACHINE_NO_NODE", `This host has no cluster named ${name}.`);
   }
 
   #onDisk<T>(action: () => T): Promise<T> {

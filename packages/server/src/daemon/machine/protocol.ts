@@ -5,37 +5,37 @@ import { type ClusterFile, type ClusterFileNode, clusterFileSchema, nameSchema, 
 import { socketSchema } from "../settings/index.ts";
 import type { Joining } from "./location.ts";
 
-/** Of the daemon, unless another one is given. */
+/** The default port of the host agent. */
 export const MACHINE_PORT = 7_940;
 
-/** The longest request: a cluster file with as many nodes as a cluster may have is a fifth of it. */
+/** The maximum request size. The file of the largest possible cluster takes a fifth of it. */
 export const REQUEST_BYTES_MAX: number = 256 * 1_024;
-/** The longest answer: a report of as many nodes as a machine may have. */
+/** The maximum reply size. It fits the report of a host with the maximum number of nodes. */
 export const ANSWER_BYTES_MAX: number = 16 * 1_024 * 1_024;
-/** Of people and scripts. Further ones are closed. */
+/** Only operators and scripts connect to the agent. Connections beyond this number are closed. */
 export const CONNECTIONS_MAX = 64;
-/** Nodes of all clusters: each is a process with a cache and threads of its own. */
+/** The limit across all clusters. Each node is a process with its own cache and threads. */
 export const NODES_PER_MACHINE_MAX = 256;
 const TOKEN_CHARACTERS_MAX = 256;
-/** Of the end of a node's log that is sent. */
+/** The amount of a node's log that `logs` returns. */
 export const LOG_BYTES_SHOWN_MAX: number = 256 * 1_024;
 
 export type NodeState =
-  /** Its process runs, and does not serve yet. */
+  /** The process is running, and the node is not ready yet. */
   | "starting"
-  /** Its process runs, and `problem` says what an operator has to do before it can serve. */
+  /** The process is running, and `problem` says what an operator must do before the node can become ready. */
   | "waiting"
   | "ready"
-  /** Its process runs, and its event loop stands still. */
+  /** The process is running, but its event loop does not respond. */
   | "hangs"
   | "stopping"
   | "stopped"
-  /** It refused to start; starting it again changes nothing until the reason is put right. */
+  /** The node refused to start. A restart does not help until the cause is fixed. */
   | "refused"
-  /** It ended by itself, and is about to be started again. */
+  /** The process exited unexpectedly and is about to be restarted. */
   | "ended";
 
-/** Why a node cannot be removed from its machine; undefined: it can. `data`: what it holds may go. */
+/** Returns why a node cannot be removed from its host, or undefined if it can. `data` allows deleting its data. */
 export function keptBecause({ state, begun }: Pick<NodeReport, "state" | "begun">, data: boolean): string | undefined {
   if (state !== "stopped" && state !== "refused") return `is ${state}`;
   return begun && !data ? "holds data" : undefined;
@@ -45,78 +45,86 @@ export interface NodeReport {
   readonly name: string;
   readonly addresses: NodeAddresses;
   readonly state: NodeState;
-  /** Of its process, if there is one. */
+  /** The id of the node's process, if it has one. */
   readonly pid?: number | undefined;
-  /** It has met the others of its cluster, and may hold data. */
+  /** True if the node has completed the bootstrap, and so may hold data. */
   readonly begun: boolean;
-  /** It was removed from its cluster and does not run. */
+  /** True if the node was removed from its cluster and is not running. */
   readonly removed?: true;
-  /** Times in a row that it ended before it had served for a while. */
+  /** The number of consecutive exits before the node had been ready for a while. */
   readonly failures: number;
-  /** What it waits for; or how it ended last, if by itself, and what it said. */
+  /** What the node is waiting for, or its last unexpected exit with its last output. */
   readonly problem?: string | undefined;
 }
 
-/** What a machine has of a cluster. */
+/** The part of a cluster that is on one host. */
 export interface HostedCluster {
-  /** Its folder in the storage directory. */
+  /** The name of the cluster's subdirectory in the storage directory. */
   readonly location: string;
-  /** Undefined: its nodes have all joined a cluster that was there before them. */
+  /** Undefined if all nodes on this host joined an existing cluster. */
   readonly file?: ClusterFile | undefined;
   readonly nodes: readonly NodeReport[];
 }
 
 export interface MachineReport {
-  /** Drawn at every start of the daemon: tells whether two addresses lead to the same one. */
+  /** A random id chosen at every start of the agent. It reveals when two addresses lead to the same agent. */
   readonly id: string;
   readonly version: string;
   readonly clusters: readonly HostedCluster[];
 }
 
-/** Which node is meant. */
+/** Identifies a node on a host. */
 export interface NodePlace {
   readonly location: string;
   readonly name: string;
 }
 
-/** Everything that a daemon can be asked, with its answers. */
+/** The requests that a host agent accepts, with their replies. */
 export interface MachineCalls {
   list: { readonly ask: Record<string, never>; readonly answer: MachineReport };
-  /** Makes the folder for these nodes of the cluster; they are not started. `made`: false if it is there, with the same. */
+  /**
+   * Creates the directory for these nodes without starting them. `made` is false if an identical one already exists.
+   */
   add: {
     readonly ask: { readonly location: string; readonly file: ClusterFile; readonly nodes: readonly string[] };
     readonly answer: { readonly made: boolean };
   };
-  /** Makes room for a node that joins a running cluster at its first start. `made`: as with `add`. */
+  /**
+   * Adds a node that joins a running cluster at its first start. `made` is false if an identical one already exists.
+   */
   join: {
     readonly ask: { readonly location: string; readonly node: ClusterFileNode; readonly joining: Joining };
     readonly answer: { readonly made: boolean };
   };
-  /** Where nodes of the cluster are reached from their next start on. Those of this machine that move must not run. */
+  /**
+   * Sets the hosts that the nodes advertise from their next start on. Local nodes whose host changes must be stopped.
+   */
   readdress: {
     readonly ask: { readonly location: string; readonly nodes: readonly ClusterFileNode[] };
     readonly answer: object;
   };
-  /** Removes a node that does not run, or without `name` all of them. `data`: also if there may be data. */
+  /** Removes a stopped node, or all nodes if `name` is absent. `data` allows removing nodes that may hold data. */
   remove: {
     readonly ask: { readonly location: string; readonly name?: string | undefined; readonly data: boolean };
     readonly answer: object;
   };
-  /** Answered when its process is on the way. */
+  /** Replies once the process has been spawned. */
   start: { readonly ask: NodePlace; readonly answer: NodeReport };
-  /** Answered when it has ended: on its own terms, or killed if that takes too long. */
+  /** Replies once the process has exited. The process is killed if a graceful stop takes too long. */
   stop: { readonly ask: NodePlace; readonly answer: NodeReport };
-  /** Answered when it has ended, at once. */
+  /** Kills the process, and replies once it has exited. */
   kill: { readonly ask: NodePlace; readonly answer: NodeReport };
   logs: { readonly ask: NodePlace; readonly answer: { readonly text: string } };
-  /** Ends the daemon after the answer. `nodes`: and all nodes before it. They are started with the next daemon. */
+  /**
+   * Stops the agent after the reply. With `nodes`, all nodes are stopped first, and the next agent starts them again.
+   */
   shutdown: { readonly ask: { readonly nodes: boolean }; readonly answer: { readonly stopped: number } };
 }
 export type MachineCall = keyof MachineCalls;
 
 const place = z.strictObject({ location: nameSchema, name: nameSchema });
 
-/** What is let in. */
+/** The schemas that validate requests. */
 export const asks: { readonly [Call in MachineCall]: z.ZodType<MachineCalls[Call]["ask"]> } = {
   list: z.strictObject({}),
   add: z.strictObject({

@@ -83,7 +83,7 @@ test("errors keep their code on the way, and who changes something is told", asy
   const { address, said } = await service();
   const place: MachineCalls["stop"]["ask"] = { location: "demo", name: "n1" };
   await expect(askMachine(address, "stop", place)).rejects.toMatchObject({ code: "SHERD_MACHINE_NO_NODE" });
-  expect(said).toEqual(["127.0.0.1 asks: stop demo/n1"]);
+  expect(said).toEqual(["127.0.0.1 requests: stop demo/n1"]);
 });
 
 test("the daemon ends as it was asked to, also when who asked has gone before its nodes have stopped", async () => {

@@ -16,7 +16,7 @@ type Answers = {
   readonly [Call in MachineCall]: (ask: MachineCalls[Call]["ask"]) => Promise<MachineCalls[Call]["answer"]>;
 };
 
-/** A refusal that is no fault of the daemon. */
+/** An invalid request, which gets a 4xx status. */
 class BadRequest extends Error {
   readonly status: number;
 
@@ -27,16 +27,16 @@ class BadRequest extends Error {
 }
 
 export interface MachineServiceOptions extends Listen {
-  /** Told who asked for what, if it changes anything. */
+  /** Logs each request that changes something, with the client's address. */
   readonly say: (line: string) => void;
-  /** Called when the answer to it has left, or nobody is there any more to take it. */
+  /** Called once the reply to `shutdown` has been sent, or its client has disconnected. */
   readonly onShutdown: () => void;
 }
 
-/** Calls that change nothing. */
+/** The read-only requests. */
 const READS: ReadonlySet<MachineCall> = new Set<MachineCall>(["list", "logs"]);
 
-/** Rejects as `listen` does. */
+/** Rejects with the same errors as `listen`. */
 export function openMachineService(machine: Machine, options: MachineServiceOptions): Promise<Front> {
   const answers: Answers = {
     list: () => machine.list(),
@@ -76,20 +76,20 @@ async function answer(
   if (!READS.has(call)) {
     const { location = "", name } = ask.data as Partial<NodePlace>;
     const what = name === undefined ? location : `${location}/${name}`;
-    say(`${request.socket.remoteAddress} asks: ${call} ${what}`.trimEnd());
+    say(`${request.socket.remoteAddress} requests: ${call} ${what}`.trimEnd());
   }
-  // That the schema is the one of the call, the compiler has seen in `asks`, and cannot follow here.
+  // The type of `requestSchemas` guarantees that the schema matches the call, but the compiler cannot infer that here.
   const run = answers[call] as (ask: unknown) => Promise<object>;
   return { call, body: await run(ask.data) };
 }
 
 /**
- * A page in a browser of this machine reaches loopback, too. Browsers send no POST without naming where the page is from, also
- * when its name leads to this address.
+ * Prevents cross-site requests, because a web page in a browser on this host can also reach loopback. Browsers send an
+ * Origin header with every POST, even after DNS rebinding.
  */
 function checkOrigin({ method, headers }: IncomingMessage): void {
-  if (method !== "POST") throw new BadRequest(405, "only POST, with JSON");
-  if (headers.origin !== undefined) throw new BadRequest(403, "pages in browsers may not ask");
+  if (method !== "POST") throw new BadRequest(405, "only POST requests with a JSON body are accepted");
+  if (headers.origin !== undefined) throw new BadRequest(403, "requests from web browsers are not accepted");
 }
 
 async function bodyOf(request: IncomingMessage): Promise<string> {
@@ -98,7 +98,7 @@ async function bodyOf(request: IncomingMessage): Promise<string> {
   for await (const part of request) {
     parts.push(part as Buffer);
     length += (part as Buffer).length;
-    if (length > REQUEST_BYTES_MAX) throw new BadRequest(413, `at most ${REQUEST_BYTES_MAX} bytes`);
+    if (length > REQUEST_BYTES_MAX) throw new BadRequest(413, `a request may have at most ${REQUEST_BYTES_MAX} bytes`);
   }
   return Buffer.concat(parts, length).toString("utf8");
 }
@@ -107,13 +107,13 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new BadRequest(400, `not JSON: ${(error as Error).message}`);
+    throw new BadRequest(400, `invalid JSON: ${(error as Error).message}`);
   }
 }
 
 function sendError(response: ServerResponse, error: unknown): void {
   if (error instanceof BadRequest) {
-    // What is left of the request is not read.
+    // Close the connection, because the rest of the request is not read.
     response.setHeader("connection", "close");
     return send(response, error.status, { detail: `${error.message}.` });
   }

@@ -2,24 +2,24 @@ import { type ClusterFile, type ClusterFileNode, PORT_NAMES, type PortName } fro
 import { portsFrom } from "../local-cluster.ts";
 import { bootstrapPlan } from "../plan.ts";
 
-/** A machine for nodes of a new cluster. */
+/** A host that can receive nodes of a new cluster. */
 export interface Site {
-  /** Where it is reached, and so its nodes. */
+  /** The host's address, which its nodes advertise. */
   readonly host: string;
-  /** Ports that other nodes there have. */
+  /** The ports that other nodes on the host use. */
   readonly taken: ReadonlySet<number>;
 }
 
-/** A node, and the place in the list of the machine that gets it. */
+/** A node, and the index of the host that it is placed on. */
 export interface SpreadNode {
   readonly node: ClusterFileNode;
   readonly site: number;
 }
 
 /**
- * One node for each machine; with fewer machines than replicas as many as there are replicas, in turns. So no machine has
- * two replicas of a shard unless there are too few machines, and then as few as can be. `ports`: of the first node on a machine;
- * of the next ones each is one higher, and those that are taken are left out.
+ * Places one node on each host. If there are fewer hosts than replicas, places one node per replica, round robin. A
+ * host thus holds two replicas of a shard only if there are too few hosts, and then as few as possible. `ports` are
+ * those of the first node on a host. Further nodes get the next higher ports that are not taken.
  */
 export function spreadNodes(
   sites: readonly Site[],
@@ -46,7 +46,10 @@ function freePorts(ports: Readonly<Record<PortName, number>>, taken: Set<number>
   }
 }
 
-/** By host, how many shards have no majority left when it fails. Hosts that are not there may fail, one at a time. */
+/**
+ * Returns, for each host, the number of shards that lose their quorum if it fails. Hosts without such shards are
+ * omitted.
+ */
 export function shardsStoppedBy(file: ClusterFile): Map<string, number> {
   const { nodes, shards } = bootstrapPlan(file);
   const stopped = new Map<string, number>();

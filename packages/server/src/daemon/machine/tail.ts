@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 
-/** The last whole lines of a file, of at most so many bytes. Of one that is not there: nothing. */
+/** Returns the last complete lines of a file, up to `bytesMax`. Returns an empty string if the file does not exist. */
 export function readTail(path: string, bytesMax: number): string {
   let file: number;
   try {

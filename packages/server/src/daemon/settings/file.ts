@@ -9,18 +9,18 @@ import { type CommandName, SETTINGS, type SettingName, settingNames } from "./ta
 
 export interface FileValue {
   readonly value: unknown;
-  /** `sherd.yaml:3:11` */
+  /** The file, line and column, such as `sherd.yaml:3:11`. */
   readonly place: string;
 }
 
-/** What a configuration file says, and what is wrong with it, line by line. */
+/** The settings of a configuration file, and a message for each problem in it. */
 export interface ConfigFile {
   readonly path: string;
   readonly values: ReadonlyMap<SettingName, FileValue>;
   readonly problems: readonly string[];
 }
 
-/** Throws SHERD_CONFIG_INVALID when it cannot be read. */
+/** Throws SHERD_CONFIG_INVALID if the file cannot be read. */
 export function readConfigFile(path: string, command: CommandName): ConfigFile {
   return parseConfigFile(readTextFile(path, { code: "SHERD_CONFIG_INVALID" }), path, command);
 }
@@ -35,7 +35,7 @@ function parseConfigFile(text: string, path: string, command: CommandName): Conf
   }
   if (!isMap(contents)) {
     const unseen = yaml.unseenAt(contents.range[0]);
-    problems.push(`${yaml.placeOf([])}: lines such as \`cacheMib: 128\` are wanted${unseen}`);
+    problems.push(`${yaml.placeOf([])}: expected lines such as \`cacheMib: 128\`${unseen}`);
     return { path, values, problems };
   }
   for (const { key, value } of contents.items) {
@@ -58,24 +58,28 @@ function parseConfigFile(text: string, path: string, command: CommandName): Conf
   return { path, values, problems };
 }
 
-/** What a flag or a variable may say may stand here, too: `"512"`, `yes`, a password of digits. */
+/**
+ * Validates a YAML value. The forms that flags and variables accept are valid too: `"512"`, `yes`, a numeric password.
+ */
 function judgeNode(name: SettingName, node: ParsedNode | null, document: Document): Judged {
   const value: unknown = node?.toJS(document) ?? null;
   const { type, secret } = SETTINGS[name];
   const isText = type === "text" || type === "path";
-  // `&a b` is an anchor and a text: the beginning would be lost, and nobody sees it in a password.
+  // YAML parses `&a b` as an anchor and the string "b". A password would lose its first part without any sign.
   if (isText && (value === null || (secret === true && isScalar(node) && node.anchor !== undefined))) {
-    return { problem: "a text is wanted, in single quotation marks if it has signs of YAML's own such as # & ~" };
+    return {
+      problem: "expected a string; put it in single quotes if it contains special YAML characters such as # & ~",
+    };
   }
   if (typeof value === "string") return fromText(name, value);
-  // What YAML takes for a number or the like, it would spell in another way.
+  // Use the source text, because YAML normalizes what it parses as a number or boolean (007 becomes 7).
   if (isText && isScalar(node)) return fromText(name, node.source ?? String(value));
   return judge(name, value);
 }
 
 export function unknownSetting(text: string, command: CommandName): string {
   const oddity = oddityOf(text);
-  if (oddity !== undefined) return `there is no setting ${JSON.stringify(text)}: ${oddity}`;
+  if (oddity !== undefined) return `unknown setting ${JSON.stringify(text)}: ${oddity}`;
   const meant = nearest(text, settingNames(command));
-  return `there is no setting ${JSON.stringify(text)}${meant === undefined ? "" : `; did you mean ${meant}?`}`;
+  return `unknown setting ${JSON.stringify(text)}${meant === undefined ? "" : `; did you mean ${meant}?`}`;
 }

@@ -1,16 +1,16 @@
 /**
- * settings: what may be said of a node or a local cluster, by flags, environment and a file.
+ * settings: the configuration of a node or a local cluster, from flags, environment variables and a file.
  *
- * `table.ts` is the only list: the flags of `sherd node` and `sherd start`, the variables, what a file may hold, what
- * `sherd config` prints and docs/run/configuration.md all come from it.
+ * `table.ts` is the only list of settings. The flags, the variables, the keys of the file, the output of `sherd config`
+ * and docs/run/configuration.md are all derived from it.
  *
  * Invariants
- * - Weight: flag, then environment, then file, then default. A setting comes whole from one of them.
- * - Nothing that was said is ignored: what is misspelled, or cannot be, is an error that names the place. Only a variable
- *   that begins with SHERD_ and is not known is a warning: others may have put it there.
- * - The value of a secret appears in no message, and not in what `sherd config` prints.
+ * - The order of precedence is flag, environment, file, default. Values from different sources are never merged.
+ * - No input is ignored. A misspelled name or an invalid value is an error that names its source. The exception is an
+ *   unknown variable that starts with SHERD_: it is only a warning, because other software may have set it.
+ * - The value of a secret never appears in a message or in the output of `sherd config`.
  *
- * It does not: know what the settings do, or change them while a node runs.
+ * This module does not know what the settings do, and does not change them while a node runs.
  */
 export {
   CONFIG_VARIABLE,

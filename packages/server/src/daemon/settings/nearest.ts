@@ -1,4 +1,4 @@
-/** Letters that were changed, left out, put in, or changed places with a neighbour. */
+/** Returns the edit distance, counting substitutions, deletions, insertions and transpositions of adjacent letters. */
 function distance(left: string, right: string): number {
   const rows = Array.from({ length: left.length + 1 }, () => new Array<number>(right.length + 1).fill(0));
   const at = (row: number, column: number): number => rows[row]?.[column] ?? Number.POSITIVE_INFINITY;
@@ -15,12 +15,12 @@ function distance(left: string, right: string): number {
   return at(left.length, right.length);
 }
 
-/** What people write differently means the same: `cache-mib`, `CACHE_MIB`, `cacheMib`. */
+/** Normalizes a name, so that `cache-mib`, `CACHE_MIB` and `cacheMib` are equal. */
 const plain = (name: string): string => name.toLowerCase().replace(/[-_]/g, "");
-/** Nothing so long is a misspelled name. */
+/** Longer input is not a misspelled name, and would make the quadratic edit distance slow. */
 const NAME_CHARACTERS_MAX = 64;
 
-/** The known name that `name` was probably meant to be, or undefined. */
+/** Returns the known name of which `name` is probably a misspelling, or undefined if none is close. */
 export function nearest<Name extends string>(name: string, known: readonly Name[]): Name | undefined {
   if (name.length > NAME_CHARACTERS_MAX) return undefined;
   const [best] = known

@@ -16,14 +16,14 @@ import {
   variableName,
 } from "./table.ts";
 
-/** Where a value was found. */
+/** The origin of a setting's value. */
 export type Source =
   | { readonly kind: "flag"; readonly flag: string }
   | { readonly kind: "environment"; readonly variable: string }
   | { readonly kind: "file"; readonly place: string }
   | { readonly kind: "default" };
 
-/** A setting, its value (undefined: not set, and no single default), and where that comes from. */
+/** A setting's effective value and its source. The value is undefined if it is not set and has no single default. */
 export interface InForce {
   readonly name: SettingName;
   readonly value: unknown;
@@ -34,18 +34,18 @@ export interface Resolved {
   readonly command: CommandName;
   readonly values: SettingValues;
   readonly all: readonly InForce[];
-  /** For a person: what looks like a mistake and may be none. */
+  /** Messages about input that is accepted but looks like a mistake. */
   readonly warnings: readonly string[];
 }
 
-/** Names the file; it cannot stand in one. */
+/** The variable that names the configuration file. It is not a setting, so a file cannot name another file. */
 export const CONFIG_VARIABLE = "SHERD_CONFIG";
 
 const PREFIX = "SHERD_";
 
-/** Which machine daemons are asked. */
+/** The variable that lists the host agents to send requests to. */
 export const MACHINES_VARIABLE = "SHERD_MACHINES";
-/** Of commands that ask others: no settings. */
+/** The variables that client commands read. They are not settings, and cause no warning. */
 const CLIENT_VARIABLES: readonly string[] = [
   MACHINES_VARIABLE,
   USER_VARIABLE,
@@ -57,20 +57,20 @@ type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface Given {
   readonly command: CommandName;
-  /** Only what was given. */
+  /** The flags that were passed, without defaults. */
   readonly flags: SettingValues;
   readonly environment: Environment;
-  /** Of `--config`. */
+  /** The value of `--config`. */
   readonly file?: string | undefined;
 }
 
 /**
- * Compose files and shells hand on variables that are empty because they were not set. Where a file of them has the line
- * ends of Windows, shells leave a part of those.
+ * Matches a variable that counts as unset. Compose files and shells pass unset variables on as empty strings. If an
+ * environment file has Windows line endings, the shell leaves a carriage return in the value.
  */
 const EMPTY = /^[\r\n]*$/;
 
-/** What is in force. Throws SHERD_CONFIG_INVALID that names everything that is wrong, a line each. */
+/** Computes the effective settings. Throws SHERD_CONFIG_INVALID with one line for each problem. */
 export function resolveSettings(given: Given): Resolved {
   const { command, environment } = given;
   const path = given.file ?? (environment[CONFIG_VARIABLE] || undefined);
@@ -99,10 +99,10 @@ export function resolveSettings(given: Given): Resolved {
   return { command, values: Object.fromEntries(set) as SettingValues, all, warnings };
 }
 
-/** Nobody sees a secret again to find out why it is refused. */
+/** Warns about suspicious characters in a secret. Secrets are never printed, so the user could not see them later. */
 function oddSecret({ name, value, source }: InForce): string[] {
   const oddity = SETTINGS[name].secret === true && typeof value === "string" ? oddityOf(value) : undefined;
-  return oddity === undefined ? [] : [`${sourceText(source)}: ${name} may not be what it looks like: ${oddity}`];
+  return oddity === undefined ? [] : [`${sourceText(source)}: ${name} may contain an unintended character: ${oddity}`];
 }
 
 const sentence = (problem: string): string => (problem.endsWith("?") ? problem : `${problem}.`);
@@ -113,7 +113,7 @@ const invalid = (problems: readonly string[]): SherdError =>
     problems.length === 1 ? sentence(problems[0] as string) : `\n  ${problems.join("\n  ")}\n`,
   );
 
-/** Not an error: whoever shares the environment may use the prefix, too. */
+/** Warns about unknown SHERD_ variables. They are not errors, because other software may use the same prefix. */
 function warningsOf(environment: Environment): string[] {
   const known = [...settingNames().map(variableName), CONFIG_VARIABLE, ...CLIENT_VARIABLES];
   const warnings: string[] = [];
@@ -126,12 +126,12 @@ function warningsOf(environment: Environment): string[] {
   return warnings;
 }
 
-/** Kubernetes gives every container the addresses of a service that is called sherd, or sherd-something. */
+/** Detects the variables that Kubernetes sets in every container for a service whose name starts with "sherd". */
 const isServiceLink = (variable: string, text: string): boolean =>
   /_SERVICE_(?:HOST|PORT)(?:_[A-Z0-9_]+)?$|_PORT_\d+_(?:TCP|UDP)(?:_(?:PROTO|PORT|ADDR))?$/.test(variable) ||
   /^(?:tcp|udp):\/\//.test(text);
 
-/** Throws SHERD_CONFIG_INVALID that names what is missing. */
+/** Throws SHERD_CONFIG_INVALID if a required setting is missing. */
 export function requireSettings({ command, values, warnings }: Resolved): void {
   const missing = settingNames(command).filter((name) => {
     const { requiredBy, unless }: Setting = SETTINGS[name];
@@ -140,14 +140,17 @@ export function requireSettings({ command, values, warnings }: Resolved): void {
     );
   });
   if (missing.length === 0) return;
-  const lines = missing.map((name) => `${name} is not set: give ${flagName(name)}, ${variableName(name)} or a file`);
-  // Perhaps it was said by another name.
+  const lines = missing.map(
+    (name) => `${name} is not set: use ${flagName(name)}, ${variableName(name)} or a configuration file`,
+  );
+  // Include the warnings, because the missing setting may have been misspelled.
   throw invalid([...lines, ...warnings]);
 }
 
 /**
- * The environment of the nodes that `sherd start` runs: what was said for all of them, and nothing that was meant for
- * the cluster. In variables, because command lines are shown to every user of a machine.
+ * Builds the environment for the nodes that `sherd start` or the host agent runs. It contains the settings that apply
+ * to every node, and omits those that describe the whole cluster. Settings are passed as variables because all users of
+ * a host can see command lines.
  */
 export function handedOn(resolved: Resolved, environment: Environment): Record<string, string | undefined> {
   const own: Record<string, string | undefined> = { ...environment };
@@ -174,7 +177,7 @@ export function sourceText(source: Source): string {
   }
 }
 
-/** Values that a program gives. Throws SHERD_CONFIG_INVALID that names everything that is wrong. */
+/** Validates the settings of an embedded node. Throws SHERD_CONFIG_INVALID with one line for each problem. */
 export function checkSettings(given: SettingValues): SettingValues {
   const problems: string[] = [];
   const values: [string, unknown][] = [];

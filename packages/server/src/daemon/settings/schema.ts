@@ -3,11 +3,11 @@ import { userPath } from "../../platform/user-path.ts";
 import { hostSchema, listenSchema } from "../cluster-file.ts";
 import { SETTINGS, type Setting, type SettingName } from "./table.ts";
 
-/** A value that may be said, or why it may not. */
+/** The result of validation: the value, or the reason why it is invalid. */
 export type Judged = { readonly value: unknown } | { readonly problem: string };
 export const isValue = (judged: Judged): judged is { readonly value: unknown } => "value" in judged;
 
-/** `host:port` or `[address]:port`; the port must be there, because seeds are peers on any port. */
+/** Matches `host:port` or `[address]:port`. The port is required, because a seed can use any peer port. */
 const SOCKET = /^(?:\[([0-9a-fA-F:.]+)\]|([A-Za-z0-9._-]+)):(\d{1,5})$/;
 export const socketSchema: z.ZodType<string> = z.string().refine(
   (text) => {
@@ -15,7 +15,7 @@ export const socketSchema: z.ZodType<string> = z.string().refine(
     const port = Number(match?.[3]);
     return port >= 1 && port <= 65_535 && hostSchema.safeParse(match?.[1] ?? match?.[2]).success;
   },
-  { error: "addresses such as 10.0.0.2:7100 are wanted" },
+  { error: "expected addresses such as 10.0.0.2:7100" },
 );
 
 const TEXT_CHARACTERS_MAX = 4_096;
@@ -24,23 +24,23 @@ function schemaOf(setting: Setting): z.ZodType {
   switch (setting.type) {
     case "integer":
     case "port": {
-      const error = `a whole number from ${setting.min} to ${setting.max} is wanted`;
+      const error = `expected an integer from ${setting.min} to ${setting.max}`;
       return z.int({ error }).min(setting.min, { error }).max(setting.max, { error });
     }
     case "boolean":
-      return z.boolean({ error: "true or false is wanted" });
+      return z.boolean({ error: "expected true or false" });
     case "choice":
-      return z.enum([...(setting.choices ?? [])], { error: `one of ${setting.choices?.join(", ")} is wanted` });
+      return z.enum([...(setting.choices ?? [])], { error: `expected one of ${setting.choices?.join(", ")}` });
     case "sockets":
       return z
-        .array(socketSchema, { error: "a list of addresses is wanted" })
+        .array(socketSchema, { error: "expected a list of addresses" })
         .max(setting.itemsMax, { error: `at most ${setting.itemsMax} addresses are allowed` });
     case "reach":
       return hostSchema;
     case "listen":
       return listenSchema;
     default: {
-      const error = `a text of 1 to ${TEXT_CHARACTERS_MAX} characters is wanted`;
+      const error = `expected a string of 1 to ${TEXT_CHARACTERS_MAX} characters`;
       return z.string({ error }).min(1, { error }).max(TEXT_CHARACTERS_MAX, { error });
     }
   }
@@ -50,11 +50,11 @@ const schemas: ReadonlyMap<string, z.ZodType> = new Map(
   Object.entries(SETTINGS).map(([name, setting]) => [name, schemaOf(setting)]),
 );
 
-/** A value as a file gives it. */
+/** Validates a typed value, as a file or a program provides it. */
 export function judge(name: SettingName, value: unknown): Judged {
   const result = (schemas.get(name) as z.ZodType).safeParse(value);
   if (result.success) return { value: result.data };
-  const why = result.error.issues[0]?.message ?? "this is not a value";
+  const why = result.error.issues[0]?.message ?? "this value is invalid";
   return { problem: SETTINGS[name].secret === true ? why : `${why}, not ${shown(value)}` };
 }
 
@@ -76,10 +76,13 @@ const BOOLEANS: Readonly<Record<string, boolean>> = {
   0: false,
 };
 
-/** A value as a flag or a variable gives it. What is not of the type stays a text, and the schema says what is wanted. */
+/**
+ * Parses and validates the text of a flag or variable. Text that does not convert to the setting's type stays a string,
+ * so that the schema reports the expected type.
+ */
 export function fromText(name: SettingName, text: string): Judged {
   const { type, secret } = SETTINGS[name];
-  // Blanks may be part of it.
+  // Secrets and paths are not trimmed, because they may start or end with a space.
   if (secret === true || type === "path") return judge(name, text);
   const plain = text.trim();
   if (type === "integer" || type === "port") return judge(name, /^\d{1,15}$/.test(plain) ? Number(plain) : plain);
@@ -93,7 +96,7 @@ export function fromText(name: SettingName, text: string): Judged {
   return judge(name, plain);
 }
 
-/** A path leads somewhere from now on; `directory`: of the file that it stands in. Other values stay. */
+/** Resolves a path setting, relative to `directory` if it comes from a file there. Other values are returned as is. */
 export const inPlace = (name: SettingName, value: unknown, directory?: string): unknown =>
   SETTINGS[name].type === "path" ? userPath(value as string, directory) : value;
 

@@ -90,25 +90,23 @@ test("values of every type, in a file", () => {
 
 test("what is wrong in a file is named with its line and column, all of it at once", () => {
   expect(refusal("name: a\ncachMib: 3\nlogLevel: loud\n  \nhttpPort: 70000\nmaxInflight:\nseeds: [a]\n")).toEqual([
-    'sherd.yaml:2:1: there is no setting "cachMib"; did you mean cacheMib?',
-    'sherd.yaml:3:11: logLevel: one of debug, info, warn, error is wanted, not "loud"',
-    "sherd.yaml:5:11: httpPort: a whole number from 0 to 65535 is wanted, not 70000",
-    "sherd.yaml:6:13: maxInflight: a whole number from 1 to 65536 is wanted, not null",
-    'sherd.yaml:7:8: seeds: addresses such as 10.0.0.2:7100 are wanted, not ["a"]',
+    'sherd.yaml:2:1: unknown setting "cachMib"; did you mean cacheMib?',
+    'sherd.yaml:3:11: logLevel: expected one of debug, info, warn, error, not "loud"',
+    "sherd.yaml:5:11: httpPort: expected an integer from 0 to 65535, not 70000",
+    "sherd.yaml:6:13: maxInflight: expected an integer from 1 to 65536, not null",
+    'sherd.yaml:7:8: seeds: expected addresses such as 10.0.0.2:7100, not ["a"]',
   ]);
   expect(refusal("host: 0.0.0.0\n")).toEqual([
     'sherd.yaml:1:7: host: an address that other machines can reach, not "0.0.0.0".',
   ]);
-  expect(refusal("cache-mib: 3\n")).toEqual([
-    'sherd.yaml:1:1: there is no setting "cache-mib"; did you mean cacheMib?',
-  ]);
-  expect(refusal("colour: red\n")).toEqual(['sherd.yaml:1:1: there is no setting "colour".']);
+  expect(refusal("cache-mib: 3\n")).toEqual(['sherd.yaml:1:1: unknown setting "cache-mib"; did you mean cacheMib?']);
+  expect(refusal("colour: red\n")).toEqual(['sherd.yaml:1:1: unknown setting "colour".']);
 });
 
 test("a file that is not one", () => {
-  expect(refusal("name: [a\n")[0]).toMatch(/^sherd\.yaml:\d:\d: not YAML: /);
-  expect(refusal("name: a\nname: b\n")).toEqual(["sherd.yaml:2:1: this setting stands here a second time."]);
-  expect(refusal("- a\n")).toEqual(["sherd.yaml:1:1: lines such as `cacheMib: 128` are wanted."]);
+  expect(refusal("name: [a\n")[0]).toMatch(/^sherd\.yaml:\d:\d: invalid YAML: /);
+  expect(refusal("name: a\nname: b\n")).toEqual(["sherd.yaml:2:1: this setting is defined twice."]);
+  expect(refusal("- a\n")).toEqual(["sherd.yaml:1:1: expected lines such as `cacheMib: 128`."]);
   expect(refusal("")).toEqual([]);
   expect(refusal("# nothing yet\n")).toEqual([]);
   expect(() => resolved({ file: "/nowhere/sherd.yaml" })).toThrow(/\/nowhere\/sherd\.yaml cannot be read/);
@@ -155,19 +153,19 @@ test("a password that YAML would read as something else is refused, and not show
     ">s3cret",
   ]) {
     const [first = "", ...others] = refusal(`name: a\nrequirePass: ${password}\ncacheMib: 3\n`);
-    expect(first, password).toMatch(/^sherd\.yaml:[23]:\d+: .*(quotation mark|text of 1 to|must be)/);
+    expect(first, password).toMatch(/^sherd\.yaml:[23]:\d+: .*(quotation mark|single quotes|string of 1 to|must be)/);
     expect(first + others.join(), password).not.toMatch(/s3|cret/);
   }
 });
 
 test("what nobody can see is named where it is the cause", () => {
-  const unseen = "U+00A0 at sherd.yaml:2:10 is no plain blank.";
+  const unseen = "U+00A0 at sherd.yaml:2:10 is not an ordinary space.";
   expect(refusal("name: a\ncacheMib:\u00a0128\n")[0]).toContain(unseen);
   expect(refusal("\ncacheMib:\u00a0128\n")).toEqual([
-    `sherd.yaml:2:1: lines such as \`cacheMib: 128\` are wanted; ${unseen}`,
+    `sherd.yaml:2:1: expected lines such as \`cacheMib: 128\`; ${unseen}`,
   ]);
   expect(refusal("\u00a0cacheMib: 128\n")).toEqual([
-    'sherd.yaml:1:1: there is no setting "\u00a0cacheMib": its character 1 is U+00A0, which cannot be seen.',
+    'sherd.yaml:1:1: unknown setting "\u00a0cacheMib": its character 1 is U+00A0, which cannot be seen.',
   ]);
 });
 
@@ -176,14 +174,14 @@ test("a password is taken as it is, and whoever cannot see what it is gets told"
   expect(resolved({ file })).toMatchObject({
     values: { requirePass: "s3\u00a0cret" },
     warnings: [
-      `${file}:1:14: requirePass may not be what it looks like: its character 3 is U+00A0, which cannot be seen`,
+      `${file}:1:14: requirePass may contain an unintended character: its character 3 is U+00A0, which cannot be seen`,
     ],
   });
   const environment = { SHERD_REQUIRE_PASS: "s3cret\r" };
   expect(resolved({ environment })).toMatchObject({
     values: { requirePass: "s3cret\r" },
     warnings: [
-      "SHERD_REQUIRE_PASS: requirePass may not be what it looks like: its character 7 is U+000D, which cannot be seen",
+      "SHERD_REQUIRE_PASS: requirePass may contain an unintended character: its character 7 is U+000D, which cannot be seen",
     ],
   });
 });
@@ -216,7 +214,7 @@ test("what belongs to the other command is not taken silently", () => {
 
 test("variables are refused by name; those that begin like ours and are not known are warned of", () => {
   expect(() => resolved({ environment: { SHERD_CACHE_MIB: "1e3" } })).toThrow(
-    'SHERD_CONFIG_INVALID: SHERD_CACHE_MIB: a whole number from 1 to 65536 is wanted, not "1e3".',
+    'SHERD_CONFIG_INVALID: SHERD_CACHE_MIB: expected an integer from 1 to 65536, not "1e3".',
   );
   const environment = {
     SHERD_CAHCE_MIB: "1",
@@ -246,7 +244,7 @@ test("what Kubernetes says of a service called sherd is no mistake of anybody", 
 
 test("what must be set is asked for by all its names", () => {
   expect(() => requireSettings(resolved({ flags: { name: "a" } }))).toThrow(
-    "cluster is not set: give --cluster, SHERD_CLUSTER or a file",
+    "cluster is not set: use --cluster, SHERD_CLUSTER or a configuration file",
   );
   expect(() => requireSettings(resolved({ flags: { name: "a" }, environment: { SHERD_CLUSTR: "c" } }))).toThrow(
     "SHERD_CLUSTR is not a setting; did you mean SHERD_CLUSTER?",

@@ -3,7 +3,7 @@ import { DEADLINE_MS_DEFAULT, INFLIGHT_DEFAULT } from "../../front/grpc/limits.t
 import { DEFAULT_PORTS } from "../cluster-file.ts";
 import { LOCAL_NODES_DEFAULT, REPLICAS_DEFAULT, SHARDS_DEFAULT } from "../local-cluster.ts";
 
-/** Everything that may be set, with the type of its value. The table below has a row for each. */
+/** The type of each setting's value. `SETTINGS` has a row for each property. */
 export interface SettingValues {
   readonly cluster?: string;
   readonly name?: string;
@@ -46,23 +46,26 @@ export type CommandName = "node" | "start" | "machine";
 
 interface Row<Value> {
   readonly group: (typeof GROUPS)[number];
-  /** What it is, in a few words, without its default. */
+  /** A short description, without the default. */
   readonly help: string;
-  /** The same for `sherd start`, where it means something else. */
+  /** The description for `sherd start`, if the setting has a different meaning there. */
   readonly startHelp?: string;
   readonly commands: readonly CommandName[];
   readonly default?: Value;
-  /** Where the default is not one value. */
+  /** Describes a default that is not a single value. */
   readonly defaultText?: string;
-  /** The same where several nodes are run. */
+  /** Replaces `defaultText` for the commands that run several nodes. */
   readonly startDefaultText?: string;
-  /** Without it the command cannot begin, ... */
+  /** The command that cannot run without this setting. */
   readonly requiredBy?: CommandName;
-  /** ... unless this is given. */
+  /** A setting that makes this one optional for `requiredBy`. */
   readonly unless?: SettingName;
-  /** `sherd start` works it out for each node, instead of handing it on as it is; `sherd machine` is told by others. */
+  /**
+   * The value differs for each node, so it is not passed on unchanged. `sherd start` derives the node's value from it,
+   * and the host agent receives the node's value in a request.
+   */
   readonly eachNode?: true;
-  /** Shown to nobody. */
+  /** The value is never printed or logged. */
   readonly secret?: true;
 }
 
@@ -75,12 +78,15 @@ export interface NumberSetting extends Row<number> {
 export interface BooleanSetting extends Row<boolean> {
   readonly type: "boolean";
 }
-/** `path`: in a file it is relative to the file's directory. `reach`: a host as others find it; `listen`: here. */
+/**
+ * A `path` in a configuration file is relative to that file's directory. `reach` is a host that other nodes and clients
+ * connect to. `listen` is a local address to bind.
+ */
 export interface TextSetting extends Row<string> {
   readonly type: "text" | "path" | "reach" | "listen" | "choice";
   readonly choices?: readonly string[];
 }
-/** Separated by commas, or a list in a file. */
+/** A list of addresses: comma-separated in a flag or variable, or a YAML list in a file. */
 export interface SocketsSetting extends Row<readonly string[]> {
   readonly type: "sockets";
   readonly itemsMax: number;
@@ -96,19 +102,19 @@ type SettingOf<Value> = Value extends number
       : SocketsSetting;
 
 const BOTH: readonly CommandName[] = ["node", "start"];
-/** What those who run nodes hand on to each of them. */
+/** The commands of a setting that `sherd start` and the host agent pass on to each of their nodes. */
 const HANDED_ON: readonly CommandName[] = [...BOTH, "machine"];
 const port = (help: string, base: number): NumberSetting => ({
   type: "port",
   group: "Addresses",
-  help: `${help}; 0 picks a free one`,
-  startHelp: `${help}; node i adds i, and 0 picks free ones`,
+  help: `${help}; 0 picks a free port`,
+  startHelp: `${help}; each further node adds 1, and 0 picks free ports`,
   commands: BOTH,
   eachNode: true,
   min: 0,
   max: 65_535,
-  defaultText: "as the cluster file says",
-  startDefaultText: `as before; at first ${base}`,
+  defaultText: "from the cluster file",
+  startDefaultText: `the previous value, initially ${base}`,
 });
 
 const pemFile = (help: string, defaultText: string): TextSetting => ({
@@ -119,7 +125,7 @@ const pemFile = (help: string, defaultText: string): TextSetting => ({
   defaultText,
 });
 
-/** Headings of docs/run/configuration.md, in this order. */
+/** The headings of docs/run/configuration.md, in order. */
 export const GROUPS = ["Cluster", "Addresses", "Memory", "gRPC", "Security", "Logs"] as const;
 
 export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable<SettingValues[Name]>> } = {
@@ -134,14 +140,14 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   name: {
     type: "text",
     group: "Cluster",
-    help: "which node of the cluster file this is; with join: how the new node is called",
+    help: "the name of this node in the cluster file, or the name of the new node with join",
     commands: ["node"],
     requiredBy: "node",
   },
   join: {
     type: "sockets",
     group: "Cluster",
-    help: "in place of a cluster file: peer address (host:port) of any node of a running cluster, which this one becomes a member of",
+    help: "join a running cluster through the peer address (host:port) of any of its nodes, instead of using a cluster file",
     commands: ["node"],
     itemsMax: 1,
     defaultText: "none",
@@ -149,7 +155,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   joinToken: {
     type: "text",
     group: "Cluster",
-    help: "what `sherd cluster token` printed, for the first start with join; nodes with certificates need none",
+    help: "the token from `sherd cluster token`, for the first start with join; not needed if nodes have certificates",
     commands: ["node"],
     defaultText: "none",
     secret: true,
@@ -157,66 +163,66 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   data: {
     type: "path",
     group: "Cluster",
-    help: "parent of the node's data directory",
-    startHelp: "where the data is, or will be",
+    help: "parent directory of the node's data directory",
+    startHelp: "directory for the cluster's data",
     commands: BOTH,
     eachNode: true,
     default: "./data",
   },
-  // No defaults where a second start keeps what the first one chose.
+  // These three have no `default`, because a restart keeps the values of the first start.
   nodes: {
     type: "integer",
     group: "Cluster",
-    help: "processes; more than before join the cluster that is there",
+    help: "number of nodes; if it is raised, the new nodes join the existing cluster",
     commands: ["start"],
     min: 1,
     max: NODES_MAX,
-    startDefaultText: `as before; at first ${LOCAL_NODES_DEFAULT}`,
+    startDefaultText: `the previous value, initially ${LOCAL_NODES_DEFAULT}`,
   },
   shards: {
     type: "integer",
     group: "Cluster",
-    help: "shards; fixed at the first start",
+    help: "number of shards; fixed at the first start",
     commands: ["start"],
     min: 1,
     max: SLOT_COUNT,
-    startDefaultText: `as before; at first ${SHARDS_DEFAULT}`,
+    startDefaultText: `the previous value, initially ${SHARDS_DEFAULT}`,
   },
   replicas: {
     type: "integer",
     group: "Cluster",
-    help: "replicas of each shard; fixed at the first start",
+    help: "number of replicas per shard; fixed at the first start",
     commands: ["start"],
     min: 1,
     max: REPLICAS_PER_GROUP_MAX,
-    startDefaultText: `as before; at first ${REPLICAS_DEFAULT}, or all nodes`,
+    startDefaultText: `the previous value, initially ${REPLICAS_DEFAULT} or the number of nodes if that is lower`,
   },
   host: {
     type: "reach",
     group: "Addresses",
-    help: "where others reach this node",
-    startHelp: "where to listen",
+    help: "address at which clients and other nodes reach this node",
+    startHelp: "address to listen on",
     commands: BOTH,
     eachNode: true,
-    defaultText: "as the cluster file says",
-    startDefaultText: "as before; at first 127.0.0.1",
+    defaultText: "from the cluster file",
+    startDefaultText: "the previous value, initially 127.0.0.1",
   },
   listen: {
     type: "listen",
     group: "Addresses",
-    help: "where to listen, if not there (in a container: 0.0.0.0)",
+    help: "address to listen on, if it differs from host (0.0.0.0 in a container)",
     commands: ["node"],
     defaultText: "the same as host",
   },
-  respPort: port("RESP port that forwards", DEFAULT_PORTS.respPort),
-  clusterPort: port("RESP port that redirects, as Redis Cluster does", DEFAULT_PORTS.clusterPort),
+  respPort: port("RESP port that forwards commands to the right node", DEFAULT_PORTS.respPort),
+  clusterPort: port("RESP port that redirects clients, like Redis Cluster", DEFAULT_PORTS.clusterPort),
   grpcPort: port("gRPC port", DEFAULT_PORTS.grpcPort),
-  peerPort: port("port for other nodes", DEFAULT_PORTS.peerPort),
-  httpPort: port("port for health, status and metrics", DEFAULT_PORTS.httpPort),
+  peerPort: port("port for traffic between nodes", DEFAULT_PORTS.peerPort),
+  httpPort: port("HTTP port for health checks, status and metrics", DEFAULT_PORTS.httpPort),
   seeds: {
     type: "sockets",
     group: "Addresses",
-    help: "peer addresses of other nodes (host:port), besides those of the cluster file",
+    help: "peer addresses (host:port) of other nodes, in addition to those in the cluster file",
     commands: ["node"],
     itemsMax: SEEDS_MAX,
     defaultText: "none",
@@ -224,18 +230,18 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   cacheMib: {
     type: "integer",
     group: "Memory",
-    help: "size of the cache of rows; at most 12288 are used",
+    help: "size of the row cache; at most 12288 MiB are used",
     commands: HANDED_ON,
     unit: "MiB",
     min: 1,
     max: 65_536,
-    defaultText: "a quarter of the machine's or container's memory",
-    startDefaultText: "a quarter of the machine's or container's memory, shared by the nodes",
+    defaultText: "a quarter of the host's or container's memory",
+    startDefaultText: "a quarter of the host's or container's memory, divided among the nodes",
   },
   grpcDeadlineMs: {
     type: "integer",
     group: "gRPC",
-    help: "for gRPC calls that bring no deadline",
+    help: "deadline for gRPC calls that do not set one",
     commands: HANDED_ON,
     unit: "milliseconds",
     min: 1,
@@ -245,43 +251,40 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   maxInflight: {
     type: "integer",
     group: "gRPC",
-    help: "gRPC calls that a node works on at once; more wait",
+    help: "maximum number of gRPC calls that a node processes at once; further calls wait",
     commands: HANDED_ON,
     min: 1,
     max: 65_536,
     default: INFLIGHT_DEFAULT,
   },
-  tlsCert: pemFile(
-    "certificate of the ports for clients, which then speak TLS only; with those between it and the authority",
-    "plain text",
-  ),
-  tlsKey: pemFile("its private key, not encrypted", "none"),
-  tlsCa: pemFile("authorities that certificates of clients are verified by", "none"),
+  tlsCert: pemFile("certificate chain for the client ports, which then accept only TLS", "no TLS"),
+  tlsKey: pemFile("unencrypted private key for tlsCert", "none"),
+  tlsCa: pemFile("CA certificates for verifying clients", "none"),
   tlsClientAuth: {
     type: "choice",
     group: "Security",
-    help: "whether clients show certificates; optional: one that is shown must be good",
+    help: "whether clients must present a certificate; with optional, a certificate is verified if one is presented",
     commands: HANDED_ON,
     choices: ["no", "optional", "require"],
-    defaultText: "require with tlsCa, else no",
+    defaultText: "require if tlsCa is set, otherwise no",
   },
   peerTlsCert: pemFile(
-    "certificate of this node for other nodes, for servers and clients alike",
-    "tlsCert, when there is tlsCa",
+    "certificate for connections between nodes, valid for both server and client authentication",
+    "tlsCert, if tlsCa is set",
   ),
-  peerTlsKey: pemFile("its private key, not encrypted", "tlsKey, when there is tlsCa"),
-  peerTlsCa: pemFile("authorities of the certificates of all nodes, and of nobody else's", "tlsCa"),
+  peerTlsKey: pemFile("unencrypted private key for peerTlsCert", "tlsKey, if tlsCa is set"),
+  peerTlsCa: pemFile("CA certificates for verifying nodes; these CAs must sign only node certificates", "tlsCa"),
   aclFile: {
     type: "path",
     group: "Security",
-    help: "users to begin with, in the format of Redis' ACL files; not read any more once the cluster has users",
+    help: "initial users, as a Redis ACL file; ignored once the cluster has stored users",
     commands: HANDED_ON,
-    defaultText: "the default user, who may do everything",
+    defaultText: "the default user, with all permissions",
   },
   requirePass: {
     type: "text",
     group: "Security",
-    help: "password of the default user to begin with; better in the environment or a file, flags are shown to all users of a machine",
+    help: "initial password of the default user; prefer the environment or a file, because all users of a host can see flags",
     commands: HANDED_ON,
     defaultText: "none",
     secret: true,
@@ -289,14 +292,14 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   insecure: {
     type: "boolean",
     group: "Security",
-    help: "listen beyond this machine without TLS or passwords: the network keeps strangers away",
+    help: "allow listening on non-loopback addresses without TLS or passwords; for trusted networks only",
     commands: HANDED_ON,
     default: false,
   },
   enableDebugCommand: {
     type: "choice",
     group: "Security",
-    help: "whose DEBUG SLEEP and DEBUG SET-ACTIVE-EXPIRE are run: nobody's, those of clients on this machine, everybody's",
+    help: "allow DEBUG SLEEP and DEBUG SET-ACTIVE-EXPIRE for no client (no), clients on this host (local) or all clients (yes)",
     commands: HANDED_ON,
     choices: ["no", "local", "yes"],
     default: "no",
@@ -304,14 +307,14 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   logRequests: {
     type: "boolean",
     group: "Logs",
-    help: "log every gRPC call (level info): method, length of the key, result, milliseconds",
+    help: "log every gRPC call at level info, with its method, key length, result and duration",
     commands: HANDED_ON,
     default: false,
   },
   logLevel: {
     type: "choice",
     group: "Logs",
-    help: "the least that is logged",
+    help: "minimum level of log messages",
     commands: HANDED_ON,
     choices: ["debug", "info", "warn", "error"],
     default: "info",
@@ -319,7 +322,7 @@ export const SETTINGS: { readonly [Name in SettingName]-?: SettingOf<NonNullable
   logFormat: {
     type: "choice",
     group: "Logs",
-    help: "how warnings and errors look on standard error; the log file is always JSON",
+    help: "format of warnings and errors on standard error; the log file is always JSON",
     commands: ["node"],
     choices: ["text", "json"],
     default: "text",
@@ -350,7 +353,7 @@ const PLACEHOLDERS: Readonly<Record<Exclude<Setting["type"], "boolean">, string>
   sockets: "<host:port,...>",
 };
 
-/** As commander wants it: `--cache-mib <number>`. */
+/** Returns the flag in commander's syntax, such as `--cache-mib <number>`. */
 export function flagUsage(name: SettingName): string {
   const { type } = SETTINGS[name];
   return type === "boolean" ? flagName(name) : `${flagName(name)} ${PLACEHOLDERS[type]}`;
@@ -361,7 +364,7 @@ export function helpOf(name: SettingName, command: CommandName): string {
   return command === "node" ? setting.help : (setting.startHelp ?? setting.help);
 }
 
-/** What holds when nothing is said, in words; undefined: nothing does. */
+/** Describes the setting's default. Returns undefined if the setting has none. */
 export function defaultText(name: SettingName, command: CommandName): string | undefined {
   const setting: Setting = SETTINGS[name];
   if (setting.default !== undefined) return String(setting.default);

@@ -20,11 +20,14 @@ import type { Disk, DiskFile, Env } from "../../core/env/index.ts";
 import { isMissing, readFailed, type SystemError, writeFailed } from "./errors.ts";
 import { NodeFile } from "./file.ts";
 
-/** Zeros are written and synced in pieces: one sync of a whole segment would stand in front of the log's writes. */
+/** Zeros are written and synced in pieces, because one sync of a whole segment would delay the write-ahead log. */
 const ZERO_PIECE_BYTES = 1024 * 1024;
 const BESIDE = ".new";
 
-/** The files below `root`, which exists. Failed writes, and failed reads after start-up, go to `env.fatal`. */
+/**
+ * Returns a `Disk` for the files below the existing directory `root`. Failed writes and failed asynchronous reads go to
+ * `env.fatal`. Failed synchronous reads throw.
+ */
 export function openPlatformDisk(root: string, env: Pick<Env, "fatal">): Disk {
   return new HostDisk(root, (error) => env.fatal(error));
 }
@@ -46,7 +49,7 @@ class HostDisk implements Disk {
     this.#writing(directory, (path) => {
       const first = mkdirSync(path, { recursive: true });
       if (first === undefined) return;
-      // Each directory that was made is a name in the one above it.
+      // Each new directory is durable only once its parent is synced.
       for (let made = path; ; made = dirname(made)) {
         syncPath(dirname(made));
         if (made === first) return;
@@ -102,7 +105,7 @@ class HostDisk implements Disk {
   createZeroed(path: string, bytes: number, done: (whole: boolean) => void): () => void {
     const file = join(this.#root, path);
     let wanted = true;
-    // Through the event loop: what `done` throws must not become a rejected promise.
+    // Call `done` through the event loop, so that an exception in it does not become a rejected promise.
     createZeroed(file, bytes, () => wanted).then(
       (whole) => setImmediate(done, whole),
       (error: SystemError) => setImmediate(() => this.#fatal(writeFailed(file, error))),
@@ -152,7 +155,7 @@ class HostDisk implements Disk {
   }
 }
 
-/** A file's content, or a directory's names. */
+/** Syncs the content of a file, or the entries of a directory. */
 function syncPath(path: string): void {
   const descriptor = openSync(path, constants.O_RDONLY);
   try {
@@ -162,7 +165,7 @@ function syncPath(path: string): void {
   }
 }
 
-/** False: it was not wanted any more before all of it was there. */
+/** Creates a file of zeros. Returns false if it was cancelled before the file was complete. */
 async function createZeroed(path: string, bytes: number, wanted: () => boolean): Promise<boolean> {
   const zeros = new Uint8Array(Math.min(ZERO_PIECE_BYTES, bytes));
   const file = await open(path, "wx");

@@ -4,8 +4,8 @@ import type { DiskFile } from "../../core/env/index.ts";
 import { readFailed, type SystemError, writeFailed } from "./errors.ts";
 
 /**
- * Linux alone: there `O_DSYNC` makes the device flush its cache. Elsewhere (macOS writes to the drive's cache and says
- * it is done) every write is followed by `fdatasync`, which libuv makes a full flush.
+ * `O_DSYNC` is used only on Linux, where it flushes the device's cache. On macOS it only reaches the drive's cache. So
+ * on other platforms every write is followed by `fdatasync`, which libuv turns into a full flush.
  */
 const DSYNC: number = process.platform === "linux" ? (constants.O_DSYNC ?? 0) : 0;
 
@@ -45,7 +45,7 @@ export class NodeFile implements DiskFile {
     this.#closeWhenIdle();
   }
 
-  /** The kernel may take less than it was given; the rest is written behind it. */
+  /** Writes `parts`, and continues with the remainder after a short write. */
   #writeFrom(position: number, parts: readonly Uint8Array[], done: () => void): void {
     writev(this.#descriptor, parts, position, (error, written) => {
       if (error !== null) this.#fatal(writeFailed(this.#path, error));
@@ -90,7 +90,10 @@ export class NodeFile implements DiskFile {
     this.#closeWhenIdle();
   }
 
-  /** Not earlier: the number of a closed file may be given to another one while the pool still works on it. */
+  /**
+   * Closes once no operation is in flight. Otherwise the descriptor could be reused while the thread pool still uses
+   * it.
+   */
   #closeWhenIdle(): void {
     if (!this.#closing || this.#pending > 0) return;
     this.#pending = Number.POSITIVE_INFINITY;
@@ -100,7 +103,7 @@ export class NodeFile implements DiskFile {
   }
 }
 
-/** What is left of the parts behind so many bytes. */
+/** Returns what remains of `parts` after the first `written` bytes. */
 function behind(parts: readonly Uint8Array[], written: number): readonly Uint8Array[] {
   let from = written;
   for (const [i, part] of parts.entries()) {

@@ -1,13 +1,13 @@
 /**
- * disk: the files of a data directory on the real machine, and the lock that keeps a second process out.
+ * disk: the files of a data directory on a real file system, and the lock that excludes a second process.
  *
  * Invariants
- * - A write that has completed is on the device: `O_DSYNC` on Linux, `fdatasync` elsewhere; names by syncing the
- *   directory that holds them.
- * - A failed write or sync is never tried again: it is given to `fatal`, with the file's name.
- * - Completions come from the event loop, never from inside the call.
+ * - A completed write is durable, through `O_DSYNC` on Linux and `fdatasync` elsewhere. A created, renamed or deleted
+ *   name is made durable by syncing its directory.
+ * - A failed write or sync is never retried. It goes to `fatal` with the file's name.
+ * - Completion callbacks run from the event loop, never inside the call.
  *
- * It does not: know what is in the files.
+ * This module does not know the contents of the files.
  */
 export { openPlatformDisk } from "./disk.ts";
 export {

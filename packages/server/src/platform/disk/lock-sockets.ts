@@ -1,24 +1,27 @@
 import { mkdtempSync, renameSync, rmdirSync, symlinkSync, unlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 
-/** The directory of a lock, opened. */
+/** An opened lock directory. */
 export interface LockPlace {
   readonly directory: string;
-  /** Undefined where the platform does not need it. */
+  /** The directory's file descriptor. Undefined on platforms that do not need it. */
   readonly descriptor: number | undefined;
 }
 
-/** How a platform names the socket that belongs to an entry of the lock's directory. */
+/** The platform-specific mapping from an entry of the lock directory to its socket. */
 export interface LockSockets {
-  /** The directory has to stay open for as long as the sockets are used. */
+  /** True if the directory must stay open while the sockets are in use. */
   readonly needsDescriptor: boolean;
   /** Calls `use` with the socket address of the entry `name`. The address is valid until `use` resolves. */
   withAddress<T>(place: LockPlace, name: string, use: (address: string) => Promise<T>): Promise<T>;
-  /** Calls `listen`, and then creates the entry `name`. In this order, an entry whose socket refuses connections is dead for good. */
+  /**
+   * Calls `listen`, and then creates the entry `name`. Because of this order, an entry whose socket refuses connections
+   * is permanently dead.
+   */
   announce(place: LockPlace, name: string, listen: (address: string) => Promise<void>): Promise<void>;
 }
 
-/** Unix sockets, which are files of the directory. */
+/** Unix domain sockets, which are files in the lock directory. */
 function socketFiles(needsDescriptor: boolean, withAddress: LockSockets["withAddress"]): LockSockets {
   return {
     needsDescriptor,
@@ -31,7 +34,7 @@ function socketFiles(needsDescriptor: boolean, withAddress: LockSockets["withAdd
   };
 }
 
-/** Linux: a path through the directory's descriptor is short whatever the directory is called. */
+/** Linux: a path through the directory's descriptor stays short, however long the directory's own path is. */
 export const socketsByDescriptor: LockSockets = socketFiles(true, ({ descriptor }, name, use) =>
   use(`/proc/self/fd/${descriptor}/${name}`),
 );
@@ -44,7 +47,7 @@ export const socketsByLink = (addressBytesMax: number): LockSockets =>
   socketFiles(false, async ({ directory }, name, use) => {
     const path = join(directory, name);
     if (Buffer.byteLength(path) <= addressBytesMax) return use(path);
-    // Not TMPDIR, which may be long itself. Only this user can change the new directory.
+    // TMPDIR is not used, because it may be long itself. Only this user can modify the new directory.
     const parent = mkdtempSync("/tmp/sherd-");
     const link = join(parent, "l");
     try {
@@ -59,7 +62,9 @@ export const socketsByLink = (addressBytesMax: number): LockSockets =>
     }
   });
 
-/** Windows: named pipes, which are outside the file system and vanish with their process. The entry is an empty file. */
+/**
+ * Windows: named pipes, which are outside the file system and vanish with their process. The entry is an empty file.
+ */
 export const namedPipes = (prefix: string): LockSockets => ({
   needsDescriptor: false,
   withAddress: (_, name, use) => use(prefix + name),

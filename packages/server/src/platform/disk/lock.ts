@@ -8,30 +8,34 @@ import { type LockPlace, type LockSockets, platformSockets } from "./lock-socket
 
 const LOCK_DIRECTORY = "lock";
 const SOCKET_NAME = /^(\d+)-[0-9a-f]{16}\.sock$/;
-/** Processes that start together see each other, step back and try again after a random time; a holder stays. */
+/**
+ * Processes that start at the same time see each other, back off for a random time and retry. A holder never backs off,
+ * so the last attempt fails if there is one.
+ */
 const ATTEMPTS_MAX = 8;
 const BACK_OFF_MS_MAX = 80;
-/** ... which is longer where an attempt takes longer: on a busy machine they would see each other every time. */
+/**
+ * The backoff can also grow to this multiple of an attempt's duration. On a busy host the attempts are slow, and would
+ * otherwise collide every time.
+ */
 const BACK_OFF_ATTEMPTS_MAX = 8;
 
-/** Held until it is released or the process ends, however it ends. */
+/** A lock that is held until it is released or until the process exits for any reason. */
 export interface DirectoryLock {
   release(): Promise<void>;
 }
 
 /**
- * Takes a data directory for this process.
+ * Locks a data directory for this process.
  *
- * Each process listens on a socket of its own in the directory, under a name that is never used twice, and then looks
- * whether any other socket there is listened on: first announce, then look. Of two processes at least one looks after
- * the other has announced, so two can never both find themselves alone. Dead sockets refuse connections and are deleted,
- * which is safe because a name never comes to life again.
+ * Each process first listens on its own socket in the directory, under a unique name, and then checks whether any other
+ * socket there is live. Of two processes, at least one checks after the other has started listening, so they can never
+ * both get the lock. A dead socket refuses connections and is deleted, which is safe because names are never reused.
  *
- * Why sockets: the kernel closes them when the last thread of a process is gone, so a killed process one of whose
- * threads still writes to the log holds its lock until that write has ended. A file with a process id says nothing
- * across containers that share a volume; a socket in the directory answers there too. Node has no `flock`.
- * `lock-sockets.ts` has what differs between platforms.
- * It does not work across machines: several machines must not share a directory over a network file system.
+ * Sockets are used because Node has no `flock`, and because the kernel closes them only when the last thread of a
+ * process is gone. A killed process with a thread that is still writing to the log thus keeps its lock until that write
+ * ends. Unlike a pid file, a socket also works across containers that share a volume. It does not work across hosts, so
+ * hosts must not share a directory over a network file system. `lock-sockets.ts` has the platform-specific parts.
  *
  * @throws SherdError SHERD_DATA_IN_USE
  */
@@ -51,18 +55,18 @@ export async function lockDirectory(root: string, sockets: LockSockets = platfor
   }
 }
 
-/** Process id of the one that holds the directory's lock. */
+/** Returns the id of the process that holds the directory's lock. */
 export const lockHolder = (root: string, sockets: LockSockets = platformSockets): Promise<number | undefined> =>
   findHolder(root, sockets, async (address, pid) => ((await isListenedOn(address)) ? pid : undefined));
 
 export interface LockHolder {
-  /** As its own container counts: `usesDirectory` says whether that is this one. */
+  /** The id in the holder's own pid namespace. `usesDirectory` tells whether it is valid in this namespace. */
   readonly pid: number;
-  /** Its event loop turns. */
+  /** True if the holder's event loop responds. */
   readonly responds: boolean;
 }
 
-/** The same, and whether it took a connection within the time: one that is stopped or hangs does not. */
+/** Returns the lock holder, and whether it accepted a connection in time. A stopped or hung process does not. */
 export const askLockHolder = (root: string, withinMs: number): Promise<LockHolder | undefined> =>
   findHolder(root, platformSockets, async (address, pid) => {
     const answer = await ask(address, withinMs);
@@ -70,8 +74,9 @@ export const askLockHolder = (root: string, withinMs: number): Promise<LockHolde
   });
 
 /**
- * Whether the process of that id has the lock's directory open, as its holder does: before it is sent a signal. In another
- * container the id is another process. Where the system does not tell (all but Linux) there are no such containers.
+ * Returns whether process `pid` has the lock directory open, as the holder does. Check this before sending a signal,
+ * because a pid from another container names a different process here. Always true outside Linux, where the information
+ * is unavailable and such containers do not exist.
  */
 export function usesDirectory(pid: number, root: string): boolean {
   if (process.platform !== "linux") return true;
@@ -85,7 +90,7 @@ export function usesDirectory(pid: number, root: string): boolean {
   }
 }
 
-/** Undefined: it was closed meanwhile. */
+/** Returns undefined if the descriptor was closed in the meantime. */
 function linkOf(path: string): string | undefined {
   try {
     return readlinkSync(path);
@@ -95,7 +100,7 @@ function linkOf(path: string): string | undefined {
   }
 }
 
-/** Asks at each process' socket until one is a holder's. */
+/** Probes each socket in the lock directory, and returns the first result that is not undefined. */
 async function findHolder<T>(
   root: string,
   sockets: LockSockets,
@@ -132,7 +137,7 @@ function closePlace({ descriptor }: LockPlace): void {
   if (descriptor !== undefined) closeSync(descriptor);
 }
 
-/** A socket of this process that listens in the directory. */
+/** This process's listening socket in the lock directory. */
 class Announced implements DirectoryLock {
   readonly #place: LockPlace;
   readonly #sockets: LockSockets;
@@ -142,7 +147,7 @@ class Announced implements DirectoryLock {
   constructor(directory: string, sockets: LockSockets) {
     this.#place = openPlace(directory, sockets);
     this.#sockets = sockets;
-    // Whoever connects wants to know that this process lives, nothing else.
+    // A connection is only a liveness probe, so it is closed immediately.
     this.#server = createServer((socket) => socket.destroy());
     this.#server.unref();
   }
@@ -156,7 +161,7 @@ class Announced implements DirectoryLock {
     return this.#sockets.announce(this.#place, this.#name, listen);
   }
 
-  /** The process id of another living process; the names of dead ones are deleted. */
+  /** Returns the id of another live process, if any. Deletes the dead sockets that it finds. */
   async livingOther(): Promise<string | undefined> {
     const { directory } = this.#place;
     for (const name of readdirSync(directory)) {
@@ -183,21 +188,18 @@ async function announce(directory: string, sockets: LockSockets): Promise<Announ
   } catch (error) {
     await announced.release();
     const reason = (error as Error).message;
-    throw new SherdError(
-      "SHERD_CONFIG_INVALID",
-      `${directory} must hold a socket as its lock, and cannot: ${reason}.`,
-      {
-        cause: error,
-      },
-    );
+    throw new SherdError("SHERD_CONFIG_INVALID", `The lock socket cannot be created in ${directory}: ${reason}.`, {
+      cause: error,
+    });
   }
 }
 
 const isListenedOn = async (address: string): Promise<boolean> => (await ask(address)) !== "refused";
 
 /**
- * Connects. `taken`: and was sent away, which is what a holder does with everybody; waited for only if there is a time for it.
- * Anything but a refusal counts as life: a stopped process, for one, lets its callers wait.
+ * Probes a socket. Returns "taken" if the holder accepted and closed the connection, which is awaited only if
+ * `takenWithinMs` is set. Any result other than "refused" means that the process is alive. For example, a stopped
+ * process leaves the connection in its backlog.
  */
 function ask(address: string, takenWithinMs = 0): Promise<"refused" | "alive" | "taken"> {
   return new Promise((resolve) => {
