@@ -80,7 +80,7 @@ test("messages name only subcommands of Redis' commands that there are", () => {
   const wrong: string[] = [];
   let found = 0;
   for (const [file, text] of messages()) {
-    for (const [both, container, name] of text.matchAll(/\b([A-Z]{3,}) ([A-Z]{3,})\b/g)) {
+    for (const [both, container, name] of text.matchAll(/\b([A-Z]{3,}) ([A-Z]{3,}(?:-[A-Z]+)*)\b/g)) {
       const spec = commandByName(Buffer.from(container as string));
       if (spec?.subcommands === undefined) continue;
       found += 1;

@@ -97,7 +97,7 @@ test("what is wrong in a file is named with its line and column, all of it at on
     'sherd.yaml:7:8: seeds: expected addresses such as 10.0.0.2:7100, not ["a"]',
   ]);
   expect(refusal("host: 0.0.0.0\n")).toEqual([
-    'sherd.yaml:1:7: host: an address that other machines can reach, not "0.0.0.0".',
+    'sherd.yaml:1:7: host: an address that other hosts can reach, not "0.0.0.0".',
   ]);
   expect(refusal("cache-mib: 3\n")).toEqual(['sherd.yaml:1:1: unknown setting "cache-mib"; did you mean cacheMib?']);
   expect(refusal("colour: red\n")).toEqual(['sherd.yaml:1:1: unknown setting "colour".']);
