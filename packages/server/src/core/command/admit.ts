@@ -42,9 +42,9 @@ export function channelsOf({ channels }: CommandSpec, args: readonly Uint8Array[
 }
 
 /**
- * Maps a slot to its shard, or to undefined if no shard owns it. Passing this function to `admit` allows a command's
- * keys to be in any slots of one shard. Without it they must be in one slot, which is the rule for Redis Cluster
- * clients.
+ * Maps a slot to its shard, or to undefined if no shard owns it. Passing this function to `validateCommand` allows a
+ * command's keys to be in any slots of one shard. Without it they must be in one slot, which is the rule for Redis
+ * Cluster clients.
  */
 export type ShardOf = (slot: Slot) => GroupId | undefined;
 

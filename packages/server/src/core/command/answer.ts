@@ -3,7 +3,7 @@ import type { Reply } from "./types.ts";
 
 /**
  * A deferred reply, for a command that waits for shards, other nodes or a timer. The connection processes no further
- * commands in the meantime, so the handler that creates a `Later` must complete it within a bounded time.
+ * commands in the meantime, so the handler that creates a `AsyncReply` must complete it within a bounded time.
  */
 export class Later {
   reply: Reply | undefined;
@@ -42,7 +42,7 @@ export class Later {
 
 /**
  * Handles a command that the node answers itself. `args` excludes the names of the command and subcommand. The handler
- * may return a `Later` only if the command is declared with `waits`.
+ * may return a `AsyncReply` only if the command is declared with `waits`.
  */
 export type Answer<Client> = (args: readonly Uint8Array[], client: Client) => Reply | Later;
 

@@ -1,6 +1,7 @@
 /**
  * Cost estimates, which admission control, batching and prefetching use before a command runs. They never decide what a
- * command does, so they may be tuned freely. Limits on a running command are enforced by `CommandContext.walk` instead.
+ * command does, so they may be tuned freely. Limits on a running command are enforced by `CommandContext.charge`
+ * instead.
  */
 import { keysAt } from "./admit.ts";
 import { type CommandSpec, type CostEstimate, type KeyPositions, NO_KEYS } from "./types.ts";
@@ -10,7 +11,9 @@ export const NO_WORK = (): number => 0;
 
 /** The cost of a command that only replaces or deletes keys, or reads only their metadata. */
 export const READS_NO_VALUE: CostEstimate = { values: NO_KEYS };
-/** The cost of a command that replies with a view of a value, or with a small part of it, without scanning or copying. */
+/**
+ * The cost of a command that replies with a view of a value, or with a small part of it, without scanning or copying.
+ */
 export const RETURNS_VIEW: CostEstimate = { workAtMost: NO_WORK };
 
 /** Returns the positions of the keys whose values a command reads. The command must not be a transaction. */

@@ -28,7 +28,7 @@ export type ShardCommand = ClientCommand &
     readonly parse?: (args: readonly Uint8Array[]) => unknown;
   };
 
-/** A command that the client's node handles itself. `client/answers/local-answers.ts` finds its handler by name. */
+/** A command that the client's node handles itself. `client/handlers/local-commands.ts` finds its handler by name. */
 export type NodeCommand = ClientCommand &
   Optional<"complexity" | "keys" | "keyUses" | "replies" | "channels" | "waits"> & {
     readonly opcode?: never;
@@ -40,7 +40,7 @@ export type CommandDeclaration = ShardCommand | NodeCommand;
 
 /** A command that nodes send to shards. Clients cannot name it, so it has no documentation and no ACL category. */
 export type InternalCommand = Mandatory<"name" | "opcode" | "arity" | "flags" | "keys"> &
-  Optional<"keysIn" | "hidesKeys" | "commandsIn" | "check" | "run" | "isOnMembers"> & { readonly level: FixedLevel };
+  Optional<"keysIn" | "hidesKeys" | "commandsIn" | "check" | "run" | "isOnCollection"> & { readonly level: FixedLevel };
 
 /** Declares the commands of one family. `table.ts` must list the result. */
 export const defineCommands = (family: FamilyName, declarations: readonly CommandDeclaration[]): CommandSpec[] =>
@@ -83,7 +83,7 @@ function defineShardCommand(family: FamilyName, { parse, ...fields }: ShardComma
     ...(parse !== undefined && { check: checked(parse) }),
     ...(FAMILIES[family].isCollection === true && {
       run: onValues(fields.run),
-      isOnMembers: true,
+      isOnCollection: true,
       isReplyOwn: fields.isReplyOwn ?? fields.replies.every((type) => REPLIES_WITHOUT_BYTES.includes(type)),
     }),
   });
@@ -127,6 +127,6 @@ function createSpec(fields: Mandatory<"name" | "family" | "arity" | "flags"> & P
     checkFromLevel3: fields.checkFromLevel3,
     run: fields.run,
     isReplyOwn: fields.isReplyOwn,
-    isOnMembers: fields.isOnMembers,
+    isOnCollection: fields.isOnCollection,
   } satisfies Record<keyof CommandSpec, unknown> as CommandSpec;
 }

@@ -6,8 +6,8 @@
  * - An opcode identifies its command for ever, because log entries, messages between nodes and sessions contain it.
  * - A handler sees only the shard and its arguments, so all replicas that apply the same entries produce the same
  *   replies. A handler changes nothing until it has found every row that it needs in memory.
- * - A command that `admit` rejects is never replicated. A write whose handler returns an error has been replicated,
- *   but has changed nothing.
+ * - A command that `validateCommand` rejects is never replicated. A write whose handler returns an error has been
+ *   replicated, but has changed nothing.
  * - COMMAND, the ACL categories and docs/use/commands.md are derived from the table.
  * - `level-1/` only decides how entries of format level 1 are applied. Cost estimates (`costs.ts`) do not use it.
  *

@@ -77,8 +77,8 @@ export class OverlayValues implements ValueRows {
   }
 
   /**
-   * Writes the pages of the values that these rows hold. Any other changed value has been deleted: its new pages exist only here,
-   * and its stored pages are freed with the stored head row.
+   * Writes the pages of the values that these rows hold. Any other changed value has been deleted: its new pages exist
+   * only here, and its stored pages are freed with the stored head row.
    */
   commit(changes: readonly RowChange[]): void {
     if (this.#changed.size === 0) return;

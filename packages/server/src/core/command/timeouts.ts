@@ -8,8 +8,8 @@ export const TIMEOUT_NEGATIVE: ErrorReply = err("timeout is negative");
 export const TIMEOUT_OUT_OF_RANGE: ErrorReply = err("timeout is out of range");
 
 /**
- * Valkey refuses a timeout whose deadline, in Unix milliseconds, does not fit into 63 bits. A fixed time (in 2039) stands in for the
- * present here, so that the check needs no clock.
+ * Valkey refuses a timeout whose deadline, in Unix milliseconds, does not fit into 63 bits. A fixed time (in 2039)
+ * stands in for the present here, so that the check needs no clock.
  */
 const TIMEOUT_MS_MAX: bigint = 2n ** 63n - 2n ** 41n;
 

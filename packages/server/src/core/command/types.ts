@@ -74,7 +74,10 @@ export interface RowChange {
 export interface ValueRows {
   /** Returns undefined if the page is not in memory. The handler must then return `NOT_RESIDENT`. */
   page(slot: Slot, value: number, page: number): Uint8Array | undefined;
-  /** Like `page`, but the read is not charged to the command's limits, and a page that does not exist is returned as null. */
+  /**
+   * Like `page`, but the read is not charged to the command's limits, and a page that does not exist is returned as
+   * null.
+   */
   unmeteredPage(slot: Slot, value: number, page: number): Uint8Array | null | undefined;
   /**
    * Writes a page, or deletes it if `bytes` is null. As with `CommandContext.put`, all reads must have succeeded first.
@@ -157,7 +160,10 @@ export interface CommandContext {
   latin1(bytes: Uint8Array): string;
   /** Translates the command's slot into the same slot of another database, given by the number that clients use. */
   slotIn(database: number, slot: Slot): Slot;
-  /** The log position of the last SWAPDB that moved the slot's database, comparable with row versions. It is 0 below level 3. */
+  /**
+   * The log position of the last SWAPDB that moved the slot's database, comparable with row versions. It is 0 below
+   * level 3.
+   */
   lastSwapOf(slot: Slot): number;
   /**
    * Charges the command for work that it is about to do, in bytes scanned or the equivalent. Row lookups are charged
@@ -169,7 +175,7 @@ export interface CommandContext {
    * does not count as an access to the key.
    */
   lengthOf(slot: Slot, key: Uint8Array): number | undefined;
-  /** The remaining budget of `walk`. */
+  /** The remaining budget of `charge`. */
   readonly workLeft: number;
   readonly scripts: Scripts;
   readonly parts?: TransactionParts | undefined;
@@ -347,8 +353,8 @@ export interface CostEstimate {
   /** The keys whose values the command reads. The default is all keys. The other keys need only their metadata. */
   readonly values?: KeyPositions | ((args: readonly Uint8Array[]) => KeyPositions) | undefined;
   /**
-   * An upper bound on the work for values of up to these lengths, excluding the arguments and `growth`. By default, a read
-   * costs the sum of the lengths, and a write twice that.
+   * An upper bound on the work for values of up to these lengths, excluding the arguments and `growth`. By default, a
+   * read costs the sum of the lengths, and a write twice that.
    */
   readonly workAtMost?: ((lengths: readonly number[]) => number) | undefined;
   /**
@@ -393,8 +399,8 @@ export interface CommandSpec {
   readonly arity: number;
   readonly flags: readonly CommandFlag[];
   /**
-   * The flags that COMMAND reports, if they differ from `flags`. sherd treats EVAL as a write, but Redis reports no such
-   * flag, because only running a script shows whether it writes.
+   * The flags that COMMAND reports, if they differ from `flags`. sherd treats EVAL as a write, but Redis reports no
+   * such flag, because only running a script shows whether it writes.
    */
   readonly shownFlags?: readonly string[];
   /** ACL categories in addition to those implied by the family and the flags. Subcommands inherit them. */
@@ -436,14 +442,16 @@ export interface CommandSpec {
    * accepts enter the log and must keep their meaning for ever, so it must reject options that are not implemented yet.
    */
   readonly check?: (args: readonly Uint8Array[]) => Reply | undefined;
-  /** Replaces `check` from level 3 on, and rejects more. Scripts in older entries must still see the errors of `check`. */
+  /**
+   * Replaces `check` from level 3 on, and rejects more. Scripts in older entries must still see the errors of `check`.
+   */
   readonly checkFromLevel3?: (args: readonly Uint8Array[]) => Reply | undefined;
   readonly run?: Handler;
   /**
-   * True if the reply holds no references into page memory. Replies are sent later, so otherwise the next write must copy
-   * the pages that this command read.
+   * True if the reply holds no references into page memory. Replies are sent later, so otherwise the next write must
+   * copy the pages that this command read.
    */
   readonly isReplyOwn?: boolean;
   /** True if the command works on a collection: a hash, list, set, sorted set or stream. */
-  readonly isOnMembers?: boolean;
+  readonly isOnCollection?: boolean;
 }

@@ -21,7 +21,7 @@ export interface LengthsAhead {
 export function weightOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], lengths: LengthsAhead): number {
   if (spec.commandsIn !== undefined) return weightOfTransaction(spec.commandsIn(args), slot, args, lengths);
   // A collection's head row is short at any size, and the pages that the command will touch cannot be predicted.
-  if (spec.isOnMembers === true) return 0;
+  if (spec.isOnCollection === true) return 0;
   const values = valueKeyPositions(spec, args);
   if (values.first === 0) return 0;
   let looked = 0;

@@ -48,7 +48,7 @@ const internal = (name: string, opcode: number, arity: number, keys: KeyPosition
     arity,
     flags: ["readonly"],
     keys,
-    isOnMembers: true,
+    isOnCollection: true,
     run: onValues(run),
   });
 

@@ -67,7 +67,10 @@ function masked([name = ""]: Command, answer: string): string {
 
 const comparable = (command: Command, answer: string): string => inAnyOrder(command, masked(command, answer));
 
-/** Pipelines the commands, but not past XREAD BLOCK: Valkey 9.1 sometimes never runs what it has received while a client was blocked. */
+/**
+ * Pipelines the commands, but not past XREAD BLOCK: Valkey 9.1 sometimes never runs what it has received while a client
+ * was blocked.
+ */
 async function askAll<T>(commands: readonly Command[], ask: (command: Command) => Promise<T>): Promise<T[]> {
   const answers: Promise<T>[] = [];
   for (const command of commands) {
