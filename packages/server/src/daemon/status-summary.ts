@@ -5,13 +5,13 @@ import type { GroupStatus, NodeStatus, Problem } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
 
-/** What `sherd status` shows. */
+/** The state of a cluster, as `sherd status` shows it. */
 export interface ClusterStatus {
-  /** Every group has a leader that this saw. */
+  /** True if a node replied as the leader for every group. */
   readonly ok: boolean;
   readonly clusterId: string;
   readonly mapVersion: number;
-  /** Replicas are still being added, moved or removed after a change of members. */
+  /** True while replicas are being added, moved or removed after a membership change. */
   readonly rebalancing: boolean;
   readonly nodes: readonly NodeSummary[];
   /** The meta group and the shards. */
@@ -23,52 +23,57 @@ export interface NodeSummary {
   readonly name: string;
   readonly addresses: NodeAddresses;
   readonly state: "ready" | "not ready" | "unreachable";
-  /** Set while the node is to host no replicas. `draining` becomes `drained` when it has none left. */
+  /** Set if the node is to host no replicas. `draining` becomes `drained` when it has none left. */
   readonly leaving: "draining" | "drained" | "removing" | "replacing" | undefined;
-  /** What the node says is not as it should be, or why it did not answer. */
+  /** The problems that the node reports, or the reason why it did not reply. */
   readonly problems: readonly NodeProblem[];
   readonly replicas: number;
   readonly leads: number;
-  /** Undefined: it does not answer, or is of a version that knows of no levels. */
+  /** Undefined if the node did not reply, or runs release 0.1.0, which has no format levels. */
   readonly levels: NodeLevels | undefined;
 }
 
 export interface GroupSummary {
   readonly group: GroupId;
   readonly slots: readonly SlotRange[];
-  /** Name of the node that leads it. */
+  /** The name of the leader's node. */
   readonly leader: string | undefined;
   readonly term: number | undefined;
-  /** The format level in force: the leader's, or else the highest of its replicas. Undefined: no replica answers. */
+  /**
+   * The format level in force: the leader's, or else the highest among the replicas. Undefined if no replica replied.
+   */
   readonly level: Level | undefined;
   readonly replicas: readonly ReplicaSummary[];
 }
 
 export interface ReplicaSummary {
   readonly node: string;
-  /** Entries that the leader has committed and this replica has not applied; undefined when one of them is unknown. */
+  /**
+   * The number of entries that the leader has committed and this replica has not applied. Undefined unless both
+   * replied.
+   */
   readonly lag: number | undefined;
-  /** Why it does not run, if it does not. */
+  /** The error that has stopped the replica, if any. */
   readonly stopped: string | undefined;
-  /** Why it votes and does not serve, if that is so. */
+  /** The corruption that was found in the replica's rows, if any. Such a replica votes but serves no requests. */
   readonly damaged: string | undefined;
 }
 
-/** A node of another version may know kinds that this one does not. */
+/** A node of another release may report kinds of problems that this release does not know. */
 export interface NodeProblem extends Omit<Problem, "kind"> {
   readonly kind: string;
 }
 
 type GroupSays = Omit<GroupStatus, "level"> & { readonly level?: Level | undefined };
 
-/** What a node answers. Earlier versions say nothing of problems and levels. */
+/** The status that a node of any release reports. Older releases omit problems and format levels. */
 export type NodeSays = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
   readonly groups: readonly GroupSays[];
   readonly problems?: readonly NodeProblem[] | undefined;
   readonly levels?: NodeLevels | undefined;
 };
 
-/** `silent`: why nodes of the map that are not among the answers have not answered. */
+/** Combines the nodes' reports. `silent` has the reason for each node that did not reply. */
 export function summarize(
   map: ClusterMap,
   answers: ReadonlyMap<NodeId, NodeSays>,
@@ -80,7 +85,7 @@ export function summarize(
 
   const leads = new Map<NodeId, number>();
   const summary = (group: GroupId, slots: readonly SlotRange[], replicas: readonly ReplicaInfo[]): GroupSummary => {
-    // A deposed leader may not know it yet: the one of the highest term counts.
+    // A deposed leader may still claim to lead, so the claim with the highest term wins.
     const leader = replicas
       .map(({ node }) => ({ node, status: replicaAt(node, group) }))
       .filter((at): at is { node: NodeId; status: GroupSays } => at.status?.role === Role.leader)
@@ -126,8 +131,9 @@ export function summarize(
 }
 
 /**
- * Whether a group stays below `level` until an operator finishes the upgrade. A new cluster starts below it too, but its
- * directories are marked from the start, so it raises the level by itself once all of its nodes run.
+ * Returns true if a group stays below `level` until an operator finishes the upgrade. A new cluster also starts below
+ * it, but its directories are marked from the start, so it raises the level automatically once all its nodes are
+ * running.
  */
 export function needsUpgradeTo(level: Level, { ok, nodes, groups }: ClusterStatus): boolean {
   if (!groups.some((group) => group.level !== undefined && group.level < level)) return false;
@@ -152,7 +158,10 @@ const unreachable = (why: string | undefined): NodeProblem => ({
   text: `does not answer${why === undefined ? "" : `: ${why}`}`,
 });
 
-/** Nodes that do not answer are said to be so once, not by each of the others again. */
+/**
+ * An unreachable node is reported once, so other nodes' reports of it are dropped. They are kept if a node cannot reach
+ * a peer that did reply.
+ */
 function problemsOf(
   { problems = [], peers, ready }: NodeSays,
   answers: ReadonlyMap<NodeId, unknown>,

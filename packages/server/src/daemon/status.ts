@@ -8,11 +8,13 @@ import { clusterMapSchema } from "./plan-json.ts";
 import { socketText } from "./ports.ts";
 import { type ClusterStatus, type NodeSays, summarize } from "./status-summary.ts";
 
-/** What `GET /status` of a node answers: its status, and its copy of the map. */
+/** The body of a node's `GET /status`: its status and its copy of the cluster map. */
 export type NodeAnswer = NodeSays & { readonly map: ClusterMap; readonly firstClusterId?: string | undefined };
 
 const integer = z.int().min(0);
-/** The part of the membership that `/status` shows. It is absent until members change, and in the answers of 0.2.0 and older. */
+/**
+ * The part of the membership that `/status` shows. It is absent until the membership changes, and in 0.2.0 and older.
+ */
 const membershipSchema = z.object({
   map: z.object({
     membership: z
@@ -31,7 +33,7 @@ const membershipSchema = z.object({
       .optional(),
   }),
 });
-/** Checked only as far as it is used: a newer node may say more. */
+/** Validates only the fields that are used, because a newer release may add others. */
 const answerSchema = z.looseObject({
   id: z.string(),
   name: z.string(),
@@ -54,15 +56,15 @@ const answerSchema = z.looseObject({
 });
 
 export interface AskOptions {
-  /** The HTTP ports speak TLS. */
+  /** Set if the HTTP ports use TLS. */
   readonly tls?: SecureContextOptions | undefined;
-  /** `Basic ...`, where the nodes have users. */
+  /** The value of the Authorization header, if the cluster has users. */
   readonly authorization?: string | undefined;
 }
 
 /**
- * Asks the node at `host:httpPort` for the map, then every node of the map. The newest map among the answers counts, because
- * the first node may not have heard of a change that another node has acknowledged.
+ * Fetches the status of the node at `host:httpPort`, and then of every node in its map. The summary uses the newest map
+ * among the replies, because the first node may not have seen a change that another node has acknowledged.
  */
 export async function askCluster(host: string, httpPort: number, options: AskOptions = {}): Promise<ClusterStatus> {
   const first = await askNode(host, httpPort, options);
@@ -89,13 +91,13 @@ export async function askCluster(host: string, httpPort: number, options: AskOpt
   return summarize(newest, answers, silent);
 }
 
-/** Of two maps of one version, that of an older release lacks the membership. */
+/** If the versions are equal, prefers the map with a membership, which a node of an older release does not report. */
 function newerOf(one: ClusterMap, other: ClusterMap): ClusterMap {
   if (one.version !== other.version) return one.version > other.version ? one : other;
   return one.membership === undefined && other.membership !== undefined ? other : one;
 }
 
-/** A node that is cut off may not have heard that the first change of members gave the cluster another id. */
+/** A partitioned node may not know that the first membership change gave the cluster a new id. */
 const isSameCluster = (one: NodeAnswer, other: NodeAnswer): boolean =>
   one.map.clusterId === other.map.clusterId || beganAs(one) === beganAs(other);
 
@@ -114,7 +116,7 @@ async function askNode(host: string, port: number, options: AskOptions): Promise
   }
 }
 
-/** Asking again changes nothing. */
+/** Authentication or authorization failed, so a retry would not help. */
 class NotAdmitted extends Error {}
 
 const NOT_ADMITTED: Readonly<Record<number, string>> = {

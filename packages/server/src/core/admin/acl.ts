@@ -35,7 +35,7 @@ import {
 import type { ChangeUsers, NodeApi } from "../node/index.ts";
 import type { Asker, Sources } from "./facts.ts";
 
-/** Names and rules are kept as latin1 of their bytes. */
+/** User names and rules are stored as the latin1 decoding of their bytes. */
 const bulk = (text: string): Reply => ({ type: "bulk", bytes: latin1Bytes(text) });
 const set = (items: readonly Reply[]): Reply => ({ type: "set", items });
 const map = (entries: readonly (readonly [string, Reply])[]): Reply => ({
@@ -57,7 +57,7 @@ const BAD_GENPASS = err(
   `ACL GENPASS argument must be the number of bits for the output password, a positive number up to ${GENPASS_BITS_MAX}`,
 );
 const BITS_PER_HEX_DIGIT = 4;
-/** Entries that ACL LOG shows when no number is given. */
+/** The number of entries that ACL LOG shows by default. */
 const LOG_SHOWN = 10;
 
 function change(node: NodeApi, make: ChangeUsers, done: () => Reply): Later {
@@ -69,10 +69,10 @@ function change(node: NodeApi, make: ChangeUsers, done: () => Reply): Later {
 const TOO_MANY_RULES = err(
   `one ACL SETUSER may say rules of ${USER_RULES_BYTES_MAX} bytes, as many as a user may have`,
 );
-/** `#`, and a hash in hex. */
+/** The length of a stored password: `#` and a SHA-256 hash in hex. */
 const HASHED_BYTES = 65;
 
-/** What the rules would take as they are kept, known before anything is hashed or compared. */
+/** Returns the size that the rules will have when stored. It is checked before any password is hashed. */
 function saidBytes(modifiers: readonly Uint8Array[]): number {
   let bytes = 0;
   for (const modifier of modifiers) bytes += 1 + (isPassword(modifier) ? HASHED_BYTES : modifier.length);
@@ -86,7 +86,7 @@ function setUser(args: readonly Uint8Array[], { node, access }: Sources): Reply 
   const name = userName(nameBytes);
   if (name === undefined) return BAD_NAME;
   if (saidBytes(modifiers) > USER_RULES_BYTES_MAX) return TOO_MANY_RULES;
-  // The rules outlive the call, and no password should.
+  // Hash the passwords now, because the rules are retained after this call and plaintext passwords must not be.
   const hidden = modifiers.map((modifier) => hidePassword(modifier, access.secrets));
   const shown = modifiers.map((modifier) => quoted(isPassword(modifier) ? modifier.subarray(0, 1) : modifier));
   return change(
@@ -108,7 +108,7 @@ function deleteUsers(args: readonly Uint8Array[], { node }: Sources): Reply | La
   return change(
     node,
     (users) => {
-      // Made again, it may meet its own result: what it removed before counts.
+      // A retry may see the result of an earlier attempt, so the users deleted by all attempts are counted.
       for (const { name } of users) if (names.has(name)) deleted.add(name);
       return users.filter(({ name }) => !names.has(name));
     },

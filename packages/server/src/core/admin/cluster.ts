@@ -6,7 +6,7 @@ import type { NodeApi } from "../node/index.ts";
 import type { Sources } from "./facts.ts";
 import { memberAnswers, NODE_NAME_BYTES_MAX } from "./members.ts";
 
-/** The shard's nodes as this node knows them: the leader first, then those that can be reached. */
+/** Returns the nodes of a shard: first the leader, then the reachable nodes, then the others. */
 function membersOf(node: NodeApi, shard: ShardInfo): NodeInfo[] {
   const leader = node.leaderOf(shard.group)?.node;
   const rank = (id: NodeId): number => (id === leader ? 0 : id === node.id || node.isUp(id) ? 1 : 2);
@@ -21,12 +21,12 @@ function membersOf(node: NodeApi, shard: ShardInfo): NodeInfo[] {
 const isReachable = (node: NodeApi, id: NodeId): boolean => id === node.id || node.isUp(id);
 
 /**
- * Every node answers, also without a leader: clients must be able to find their way while one is being elected.
+ * CLUSTER SLOTS. A node replies even if a shard has no leader, because clients need a slot map during elections.
  *
- * Here a node leads shards and follows others, in Redis it does one of both, and clients rely on it: redis-py took
- * leaders that it first met as replicas for no masters and left their keys out of SCAN, DBSIZE and FLUSHALL; ioredis with
- * `scaleReads` never says READONLY to a node that also leads, and asked it again and again. So a node that leads
- * something is not listed as a replica of anything.
+ * A sherd node leads some shards and follows others. A Redis node does only one of the two, and clients rely on that.
+ * redis-py does not treat a node as a master if it first sees it as a replica, and omits its keys from SCAN, DBSIZE and
+ * FLUSHALL. ioredis with `scaleReads` never sends READONLY to a master, and so keeps being redirected by it. A node
+ * that leads any shard is therefore never listed as a replica.
  */
 function slots(node: NodeApi): Reply {
   const leaders = new Set<NodeId>(node.map.shards.flatMap(({ group }) => node.leaderOf(group)?.node ?? []));
@@ -44,7 +44,7 @@ function slots(node: NodeApi): Reply {
 
 const IP_ADDRESS = /^[\d.]+$|:/;
 
-/** A node that is known by a name has no `ip` that could be told: it is empty, as in a Redis that does not know it yet. */
+/** A node that is addressed by host name reports an empty `ip`, as Redis does while it does not know its address. */
 const hostFields = (host: string): [string, Reply][] =>
   IP_ADDRESS.test(host)
     ? [["ip", bulkText(host)]]
@@ -54,7 +54,7 @@ const hostFields = (host: string): [string, Reply][] =>
       ];
 
 function shards({ node, facts }: Sources): Reply {
-  // A port that speaks TLS has a name of its own, as in Redis.
+  // Redis uses a different field name for a TLS port.
   const port = facts.tls === true ? "tls-port" : "port";
   const offsets = new Map<GroupId, number>(node.inspect().replicas.map(({ group, applied }) => [group, applied]));
   return array(
@@ -72,7 +72,7 @@ function shards({ node, facts }: Sources): Reply {
                 ...hostFields(addresses.host),
                 ["endpoint", bulkText(addresses.host)],
                 ["role", bulkText(id === leader ? "master" : "replica")],
-                // Known of this node's own replicas only.
+                // A node knows the applied index only of its own replicas.
                 ["replication-offset", integer(id === node.id ? (offsets.get(shard.group) ?? 0) : 0)],
                 ["health", bulkText(isReachable(node, id) && !node.abstains(id, shard.group) ? "online" : "fail")],
               ]),
@@ -84,7 +84,7 @@ function shards({ node, facts }: Sources): Reply {
   );
 }
 
-/** Slots by the node that leads them, ascending, neighbours joined. */
+/** Returns the slot ranges that each node leads, in ascending order and with adjacent ranges merged. */
 function slotsLed(node: NodeApi): Map<NodeId, SlotRange[]> {
   const led = new Map<NodeId, SlotRange[]>();
   for (const shard of node.map.shards) {
@@ -111,8 +111,8 @@ function joined(ranges: readonly SlotRange[]): SlotRange[] {
 const rangeText = ({ from, to }: SlotRange): string => (from === to ? String(from) : `${from}-${to}`);
 
 /**
- * Redis' nodes lead one shard or follow one; here a node does both at once, for several. Each is shown as a master of
- * the slots that it leads now, which is what clients and redis-benchmark look for.
+ * CLUSTER NODES. A Redis node leads or follows one shard, whereas a sherd node does both, for several. Each node is
+ * shown as the master of the slots that it currently leads, which is what clients and redis-benchmark expect.
  */
 function nodes(node: NodeApi): string {
   const led = slotsLed(node);
@@ -147,7 +147,8 @@ function info(node: NodeApi): string {
     leaders.add(leader);
   }
   const fields: [string, string | number][] = [
-    // `fail` makes ioredis drop all its connections and start again, so one shard's election must not show as that.
+    // `fail` makes ioredis drop all its connections and reconnect, so an election in one shard must not be shown as
+    // `fail`.
     ["cluster_state", assigned === SLOT_COUNT && served > 0 ? "ok" : "fail"],
     ["cluster_slots_assigned", assigned],
     ["cluster_slots_ok", served],
@@ -161,7 +162,7 @@ function info(node: NodeApi): string {
   return fields.map(([name, value]) => `${name}:${value}\r\n`).join("");
 }
 
-/** The links that this node keeps up: one to each of the others, in both directions. */
+/** CLUSTER LINKS. Lists one link for each peer that is connected in both directions. */
 function links(node: NodeApi): Reply {
   return array(
     node
@@ -179,13 +180,13 @@ function links(node: NodeApi): Reply {
 const unknownNode = (id: Uint8Array): Reply => err(`Unknown node ${latin1(id.subarray(0, NODE_ID_CHARACTERS))}`);
 const NODE_ID_CHARACTERS = 40;
 
-/** The node that the argument names. */
+/** Returns the argument as a node id, or undefined if the map has no such node. */
 function nodeNamed(name: Uint8Array, node: NodeApi): NodeId | undefined {
   const id = latin1(name) as NodeId;
   return node.map.nodes.has(id) ? id : undefined;
 }
 
-/** No node follows another: it leads some of the other's shards, and the other some of its. */
+/** The list is always empty. Replication is per shard, so no node is the replica of another node. */
 const replicas = (name: Uint8Array, node: NodeApi): Reply =>
   nodeNamed(name, node) === undefined ? unknownNode(name) : array([]);
 

@@ -24,7 +24,7 @@ import { namePattern } from "./config.ts";
 
 const NO_MODULES = err("MODULE has nothing to load or unload: sherd has no modules.");
 
-/** `get`, or `cluster|slots`. */
+/** Looks up a command by its full name, such as `get` or `cluster|slots`. */
 function named(name: Uint8Array): CommandSpec | undefined {
   const bar = name.indexOf(0x7c);
   if (bar < 0) return commandByName(name);
@@ -39,14 +39,14 @@ function getKeys(args: readonly Uint8Array[], answer: (spec: CommandSpec, own: r
   const spec = shardCommandOf(container, own);
   if (spec.keys.first === 0 && spec.keysIn === undefined) return err("The command has no key arguments");
   if (!arityFits(spec, own.length)) return err("Invalid number of arguments specified for command");
-  // Where the keys are follows from arguments that may be wrong. Of a script it is said that it names none then.
+  // The key positions depend on arguments that may be invalid. For a script, the reply is then an empty list.
   if (spec.keysIn !== undefined && spec.check?.(own) !== undefined) {
     return spec.hidesKeys === true ? array([]) : err("Invalid arguments specified for command");
   }
   return answer(spec, own);
 }
 
-/** All commands, and all subcommands by their full names. */
+/** All commands and all subcommands. */
 const everyCommand: readonly CommandSpec[] = allCommands.flatMap((spec) => [spec, ...(spec.subcommands ?? [])]);
 
 function commandList(args: readonly Uint8Array[]): Reply {
@@ -68,7 +68,9 @@ function commandList(args: readonly Uint8Array[]): Reply {
   }
 }
 
-/** Names may be repeated, and each stands for up to 10 KB, so no more are taken than there are commands. */
+/**
+ * Names may be repeated and each adds up to 10 KB to the reply, so their number is limited to the number of commands.
+ */
 const TOO_MANY_NAMES = err(
   `names stand for more than the ${everyCommand.length} commands and subcommands that there are`,
 );
@@ -80,7 +82,7 @@ function commandInfo(args: readonly Uint8Array[]): Reply {
   return array(specs.map((spec) => (spec === undefined ? NIL : commandEntry(spec))));
 }
 
-/** Keys of a map: each once, however often it was named. */
+/** The reply is a map, so a command that is named several times appears once. */
 function commandDocsOf(args: readonly Uint8Array[]): Reply {
   const specs = args.length === 0 ? allCommands : new Set(args.map(named).filter((spec) => spec !== undefined));
   return { type: "map", entries: [...specs].map(commandDocs) };

@@ -2,7 +2,7 @@ import { Glob, latin1, utf8 } from "../base/index.ts";
 import { type Answers, bulkText, err, OK, type Reply, SYNTAX_ERROR } from "../command/index.ts";
 import type { Asker, Sources } from "./facts.ts";
 
-/** Names of settings are short, and so is what can match one in a useful way. */
+/** Patterns and names are truncated to this length. No useful pattern for a setting's name is longer. */
 const PATTERN_LENGTH_MAX = 128;
 
 export const namePattern = (pattern: Uint8Array): Glob =>
@@ -12,7 +12,7 @@ function get(args: readonly Uint8Array[], { redirect }: Asker, { settings, node 
   const patterns = args.map(namePattern);
   const found = settings.matching(patterns).map(([name, value]) => [bulkText(name), bulkText(value)] as const);
   const addresses = node.map.nodes.get(node.id)?.addresses;
-  // A client is told the port that it came to.
+  // Report the port that this client is connected to.
   const port = redirect ? addresses?.clusterPort : addresses?.respPort;
   if (port !== undefined && patterns.some((pattern) => pattern.matches("port"))) {
     found.push([bulkText("port"), bulkText(String(port))]);

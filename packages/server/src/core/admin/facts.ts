@@ -4,68 +4,70 @@ import type { PubSub } from "../pubsub/index.ts";
 import type { Counts, SinceReset, SlowCommands } from "../statistics/index.ts";
 import type { Settings } from "./settings/index.ts";
 
-/** Whose DEBUG is run, in Redis' words. `local`: that of clients on this machine. */
+/**
+ * Which clients may run DEBUG, as in Redis' `enable-debug-command`. `local` allows clients on the loopback interface.
+ */
 export type DebugCommand = "no" | "local" | "yes";
 
-/** What INFO and HELLO tell about the process, and what only it can do, which core cannot. */
+/** Information about the process, and operations on it, that core cannot provide because it has no I/O. */
 export interface ServerFacts {
   /** The version of sherd. */
   readonly version: string;
   readonly processId: number;
-  /** `Linux 6.1.0 x86_64`. */
+  /** For example `Linux 6.1.0 x86_64`. */
   readonly system: string;
   readonly nodeVersion: string;
-  /** Ports for clients speak TLS; all nodes of a cluster are alike in this. */
+  /** True if the client ports use TLS. All nodes of a cluster have the same setting. */
   readonly tls?: boolean;
   wallMs(): number;
-  /** Monotonic. */
+  /** Measured on the monotonic clock. */
   uptimeMs(): number;
   memory(): { readonly residentBytes: number; readonly heapBytes: number };
-  /** The machine's. */
+  /** The total memory of the host. */
   readonly memoryBytes: number;
-  /** What the process may use, which in a container is less. The default is `memoryBytes`. */
+  /** The memory that the process may use, which can be less in a container. Defaults to `memoryBytes`. */
   readonly memoryLimitBytes?: number;
-  /** Seconds of CPU used so far. */
+  /** Returns the CPU time that the process has used. */
   cpu(): { readonly userSeconds: number; readonly systemSeconds: number };
   readonly secrets: Secrets;
   /** The node's data directory. */
   readonly directory: string;
   readonly debugCommand: DebugCommand;
-  /** Stops the whole process for this time: DEBUG SLEEP. */
+  /** Blocks the whole process for this time, for DEBUG SLEEP. */
   stall(ms: number): void;
 }
 
-/** What the buffers of all clients take, added up when it is asked for. */
+/** The sizes of the client buffers, computed on request. */
 export interface ClientBuffers {
   readonly largestInputBytes: number;
   readonly largestOutputBytes: number;
   readonly totalBytes: number;
 }
 
-/** What INFO and MEMORY tell of a node's clients. */
+/** The statistics about a node's clients that INFO and MEMORY show. */
 export interface ClientFigures {
   readonly connected: number;
-  /** Clients in WAIT or WAITAOF. */
+  /** The number of blocked clients. */
   readonly blocked: number;
   readonly monitors: number;
   readonly unfinishedInputBytes: number;
-  /** Input of stalled clients that counts towards the limit of the node. */
+  /** The buffered input of stalled clients, which counts towards a node-wide limit. */
   readonly backlogBytes: number;
   readonly unreadReplyBytes: number;
-  /** How much came and went in the last whole second. */
+  /** The three rates are measured over the last whole second. */
   readonly commandsPerSecond: number;
   readonly inputBytesPerSecond: number;
   readonly outputBytesPerSecond: number;
-  /** The most memory that the process has used, looked at once a second. */
+  /** The peak memory use of the process, sampled once per second. */
   readonly memoryPeakBytes: number;
-  /** Since the start of the process. */
+  /** Totals since the process started. */
   readonly counts: Counts;
-  /** What clients may run into, by the names of INFO. */
+  /** The limits that apply to clients, by their field names in INFO. */
   readonly limits: Readonly<Record<string, number>>;
   buffers(): ClientBuffers;
 }
 
-/** Where a node's answers about itself come from. */
+/** The state that the administrative commands read and change. */
 export interface Sources {
   readonly node: NodeApi;
   readonly facts: ServerFacts;
@@ -77,11 +79,11 @@ export interface Sources {
   readonly clients: ClientFigures;
 }
 
-/** Who asks. */
+/** The client that sent a command. */
 export interface Asker {
-  /** Undefined when the client has not said who it is, and need not. */
+  /** Undefined if the client has not authenticated and does not have to. */
   readonly user: User | undefined;
-  /** The client came to the cluster port. */
+  /** True if the client is connected to the cluster port. */
   readonly redirect: boolean;
   readonly socket: { readonly remoteAddress: string };
 }

@@ -1,12 +1,13 @@
 /**
- * admin: what a node answers about itself and its cluster: INFO, CONFIG, ACL, CLUSTER, COMMAND, SLOWLOG, LATENCY, MEMORY and
- * their like. A file for each family of commands; the answers are made when they are asked for, out of `Sources`.
+ * admin: the commands that report on or configure a node and its cluster: INFO, CONFIG, ACL, CLUSTER, COMMAND, SLOWLOG,
+ * LATENCY, MEMORY and similar ones. There is one file for each command family. Replies are computed on request, from
+ * `Sources`.
  *
  * Invariants
- * - A number that nobody counts is left out or is what it always is, never made up.
- * - No answer holds a password.
+ * - A statistic that is not measured is omitted, or has the constant value that is true of sherd. It is never invented.
+ * - No reply contains a password.
  *
- * It does not: know connections. CLIENT, HELLO and all else that changes or lists them are `client`'s.
+ * It does not: handle connections. CLIENT, HELLO and the other commands that change or list them are in `client/`.
  */
 import type { Answers } from "../command/index.ts";
 import { aclAnswers } from "./acl.ts";

@@ -1,10 +1,11 @@
 /**
- * Fields of INFO that say of a node what is always so, by section: it has no forks, snapshots, scripts, evictions, stream to
- * replicas or threads for sockets. Exporters and panels read them, and some stop at one that is missing.
+ * INFO fields that are constant in sherd, by section. They describe parts of Redis that sherd does not have or does not
+ * measure, such as forks, RDB files, eviction, the replication backlog and I/O threads. Exporters and dashboards read
+ * these fields, and some fail if one is missing.
  */
 export const constantFields: Readonly<Record<string, Readonly<Record<string, string | number>>>> = {
   Server: {
-    // A Redis that was not built from a repository says the same.
+    // Redis reports the same values when it was not built from a Git repository.
     redis_git_sha1: "00000000",
     redis_git_dirty: 0,
     redis_build_id: "0",

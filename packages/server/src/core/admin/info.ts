@@ -4,7 +4,7 @@ import { type StatusModel, statusNumbers } from "../node/index.ts";
 import type { Asker, Sources } from "./facts.ts";
 import { constantFields } from "./info-constants.ts";
 
-/** Clients switch features by it: the Redis whose commands and replies are followed here. */
+/** The version of Redis whose commands and replies sherd follows. Client libraries enable features based on it. */
 export const REDIS_COMPATIBLE_VERSION = "7.2.0";
 
 type Field = readonly [name: string, value: string | number];
@@ -21,14 +21,14 @@ interface InfoSources extends Sources {
 
 interface Section {
   readonly name: string;
-  /** Shown only when it is asked for: by its name, or by `all`. */
+  /** True if the section is shown only when it is requested by name or with `all`. */
   readonly extra?: true;
   readonly fields: (sources: InfoSources) => Field[];
 }
 
 const KIB = 1024;
 
-/** Redis' form of sizes for people; redis-cli --stat shows it. */
+/** Formats a size as Redis does in the `_human` fields, which `redis-cli --stat` displays. */
 function humanBytes(bytes: number): string {
   const units = ["B", "K", "M", "G", "T"];
   let at = 0;
@@ -55,7 +55,7 @@ function serverFields({ facts, node }: Sources): Field[] {
     ["server_time_usec", Math.round(facts.wallMs() * 1000)],
     ["uptime_in_seconds", seconds(facts.uptimeMs())],
     ["uptime_in_days", Math.floor(facts.uptimeMs() / 86_400_000)],
-    // How often a second a node looks after what is due.
+    // The frequency of ticks, which corresponds to that of Redis' periodic tasks.
     ["hz", 1000 / TICK_MS],
     ["configured_hz", 1000 / TICK_MS],
     ["config_file", ""],
@@ -81,9 +81,9 @@ function clientFields({ clients, status, settings }: InfoSources): Field[] {
 function memoryFields({ facts, clients, status }: InfoSources): Field[] {
   const { residentBytes, heapBytes } = facts.memory();
   const { memoryBytes } = facts;
-  // Looked at once a second, and now.
+  // The peak is sampled only once per second, so the current value may exceed it.
   const peakBytes = Math.max(clients.memoryPeakBytes, heapBytes);
-  // What keys take in memory: rows that were changed or read lately. All are on disk.
+  // The dataset in memory is the memtable and the row cache. The complete dataset is on disk.
   const datasetBytes = status.store.memtableBytes + status.store.cacheBytes;
   return [
     ["used_memory", heapBytes],
@@ -133,7 +133,7 @@ function statsFields({ clients, sinceReset, access, pubsub }: Sources): Field[] 
     ["unread_reply_bytes", clients.unreadReplyBytes],
     ["keyspace_hits", counts.keyspaceHits],
     ["keyspace_misses", counts.keyspaceMisses],
-    // Nothing is ever forked.
+    // sherd never forks.
     ["latest_fork_usec", 0],
     ["total_forks", 0],
     ["total_error_replies", [...statistics.errors.values()].reduce((sum, count) => sum + count, 0)],
@@ -149,7 +149,7 @@ function statsFields({ clients, sinceReset, access, pubsub }: Sources): Field[] 
 function replicationFields({ node, status }: InfoSources): Field[] {
   const led = node.map.shards.filter((shard) => node.leaderOf(shard.group)?.node === node.id);
   return [
-    // Every node leads some shards and follows in others; clients that ask want to know whether they may write.
+    // A node leads some shards and follows others. Clients read this field to learn whether they may write.
     ["role", "master"],
     ["connected_slaves", 0],
     ["master_failover_state", "no-failover"],
@@ -165,7 +165,7 @@ function sherdFields({ node, clients, status }: InfoSources): Field[] {
     ["node_name", name],
     ["ready", ready ? 1 : 0],
     ["problems", problems.length],
-    // Problems are numbered as Redis numbers replicas. A field is one line, so a text of several lines becomes one.
+    // Problems are numbered as Redis numbers replicas. A field must be one line, so line breaks are replaced.
     ...problems.map(({ kind, text }, at): Field => [`problem${at}`, `${kind}: ${text.replace(/\s+/g, " ")}`]),
     ["map_version", map.version],
     ["replicas", replicas.length],
@@ -199,7 +199,7 @@ function latencyFields({ sinceReset, settings }: Sources): Field[] {
   return fields;
 }
 
-/** Redis' sections, with what is true here. A number that nobody counts is left out, not made up. */
+/** The sections of Redis, and one for sherd. A statistic that sherd does not measure is omitted. */
 const sections: readonly Section[] = [
   { name: "Server", fields: serverFields },
   { name: "Clients", fields: clientFields },
@@ -207,15 +207,15 @@ const sections: readonly Section[] = [
   {
     name: "Persistence",
     fields: ({ facts }) => [
-      // ioredis waits for this one to be 0. A node that cannot serve yet has no port open.
+      // ioredis waits until this field is 0. A node opens its ports only after it has recovered its data.
       ["loading", 0],
       ["async_loading", 0],
       ["rdb_changes_since_last_save", 0],
       ["rdb_bgsave_in_progress", 0],
-      // What is acknowledged is on disk at any moment.
+      // Every acknowledged write is already on disk.
       ["rdb_last_save_time", seconds(facts.wallMs())],
       ["rdb_last_bgsave_status", "ok"],
-      // There never was one.
+      // Redis reports -1 if there has been no background save.
       ["rdb_last_bgsave_time_sec", -1],
       ["rdb_current_bgsave_time_sec", -1],
       ["aof_enabled", 1],
@@ -269,7 +269,7 @@ const sections: readonly Section[] = [
   },
 ];
 
-/** The named sections; those that are usually wanted, or all of them. A section nobody knows is empty, as in Redis. */
+/** Renders the requested sections, or the default ones. An unknown section name is ignored, as in Redis. */
 function infoText(sources: InfoSources, wanted: readonly string[]): string {
   const all = wanted.includes("all") || wanted.includes("everything");
   const usual = all || wanted.length === 0 || wanted.includes("default") || wanted.includes("");

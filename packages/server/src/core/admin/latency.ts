@@ -5,7 +5,7 @@ import type { Sources } from "./facts.ts";
 
 const nameOf = (arg: Uint8Array): string => latin1(arg.subarray(0, 64)).toLowerCase();
 
-/** What to look at, by event. */
+/** The advice of LATENCY DOCTOR for each event. */
 const ADVICE: Readonly<Record<string, string>> = {
   command:
     "Look at SLOWLOG GET: it names the commands. Large values and many keys in one command take long; a write also waits " +
@@ -17,7 +17,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   flush: "The store's disk is slow. Writes go on while its memory has room.",
 };
 
-/** Seconds on average between two of them. */
+/** Returns the average time between two samples of the event. */
 function periodSeconds({ samples }: LatencyEvent): number {
   const first = samples[0];
   const last = samples.at(-1);
@@ -49,7 +49,7 @@ const BARS = "_o#";
 const GRAPH_ROWS = 4;
 const GRAPH_WIDTH = 80;
 
-/** One column for each of the latest samples, its height by how far it is above the least; below each its age. */
+/** Draws a column for each of the latest samples, scaled between their minimum and maximum, with its age below it. */
 function graph(args: readonly Uint8Array[], { slow, facts }: Sources): Reply {
   const name = nameOf(args[0] as Uint8Array);
   const event = slow.latency.events.get(name);
@@ -82,7 +82,10 @@ function ageText(seconds: number): string {
 
 const EXPONENTS = 32;
 
-/** How many calls took less than each power of two, as long as the number grows. */
+/**
+ * Returns the cumulative number of calls below each power of two of microseconds. Buckets that add no calls are
+ * omitted.
+ */
 function histogramOf({ calls, durations }: CommandStatistic): Reply {
   const entries: [Reply, Reply][] = [];
   let before = 0;

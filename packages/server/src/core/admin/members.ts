@@ -4,9 +4,9 @@ import { type Answers, bulkText, Later, OK, type Reply } from "../command/index.
 import type { ChangeMembers, NodeApi } from "../node/index.ts";
 import type { Sources } from "./facts.ts";
 
-/** No node has a longer one, so a longer one is none, and is not quoted whole. */
+/** No node has a longer name, so an argument can be truncated to this length before it is looked up or quoted. */
 export const NODE_NAME_BYTES_MAX = 255;
-/** Time to copy a token to another machine and start the node there. */
+/** The lifetime of a join token. It leaves time to copy the token to another host and start the node there. */
 const TOKEN_MS = 24 * 60 * 60 * 1_000;
 const TOKEN_BYTES = 20;
 
@@ -28,7 +28,7 @@ function joinToken({ node, access, facts }: Sources): Later {
   return change(node, (draft) => addToken(draft, kept, nowMs), bulkText(latin1(utf8Bytes(token))));
 }
 
-/** Who belongs to the cluster: what `sherd cluster` says. What follows from it happens by itself. */
+/** The commands that change the membership, which `sherd cluster` sends. Replicas then move in the background. */
 export function memberAnswers(sources: Sources): Answers<unknown> {
   const { node } = sources;
   return {

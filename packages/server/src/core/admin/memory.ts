@@ -16,10 +16,10 @@ function stats({ facts, node, clients }: Sources): Reply {
   return mapOf(fields.map(([name, value]) => [name, integer(value)]));
 }
 
-/** When more than this part of the resident memory is neither objects nor buffers, somebody else holds it. */
+/** MEMORY DOCTOR reports it if more than this fraction of the resident memory is outside the heap and the buffers. */
 const UNEXPLAINED_PART = 0.7;
 const SMALL_BYTES = 256 * 1024 * 1024;
-/** Buffers of clients that hold more are worth a look. */
+/** MEMORY DOCTOR reports it if the client buffers hold more than this. */
 const UNUSUAL_CLIENTS_BYTES = 64 * 1024 * 1024;
 
 function doctor({ facts, clients }: Sources): Reply {
@@ -43,7 +43,7 @@ function doctor({ facts, clients }: Sources): Reply {
 export const memoryAnswers = (sources: Sources): Answers<unknown> => ({
   "memory|doctor": () => doctor(sources),
   "memory|malloc-stats": () => verbatim("Stats not supported for the current allocator"),
-  // The collector decides by itself.
+  // V8's garbage collector decides when to release memory.
   "memory|purge": () => OK,
   "memory|stats": () => stats(sources),
 });

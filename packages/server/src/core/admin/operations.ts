@@ -14,7 +14,7 @@ import {
 } from "../command/index.ts";
 import type { Asker, Sources } from "./facts.ts";
 
-/** DEBUG SLEEP: the node does nothing for so long. */
+/** The longest time for which DEBUG SLEEP may block the node. */
 const DEBUG_SLEEP_MS_MAX = 60_000;
 
 const DEBUG_REFUSED = err(
@@ -49,8 +49,8 @@ function debug(args: readonly Uint8Array[], client: Asker, { facts, node }: Sour
 }
 
 /**
- * Redis' shape for a master: how much it has written, and how far its replicas are. The node leads some shards: counted in
- * entries of these, over all of them.
+ * Replies as a Redis master does, with its own replication offset and those of its replicas. An offset is the sum of
+ * the log indexes of the shards that this node leads.
  */
 function role({ node }: Sources): Reply {
   const { applied, followers } = node.inspect().replicationOffsets();
@@ -63,7 +63,7 @@ function role({ node }: Sources): Reply {
   return array([bulkText("master"), integer(applied), array(shown)]);
 }
 
-/** Redis' form: seconds, and microseconds of the second. */
+/** Replies with the Unix time in seconds, and the microseconds within that second. */
 function time({ facts }: Sources): Reply {
   const microseconds = Math.floor(facts.wallMs() * 1000);
   return array([bulkText(String(Math.floor(microseconds / 1e6))), bulkText(String(microseconds % 1e6))]);
@@ -71,7 +71,7 @@ function time({ facts }: Sources): Reply {
 
 export const operationsAnswers = (sources: Sources): Answers<Asker> => ({
   debug: (args, client) => debug(args, client, sources),
-  // Everything acknowledged is on disk at any moment.
+  // Every acknowledged write is already on disk.
   lastsave: () => integer(Math.floor(sources.facts.wallMs() / 1000)),
   lolwut: () => verbatim(`sherd ${sources.facts.version}: a few shards, every write on most of them.\n`),
   role: () => role(sources),

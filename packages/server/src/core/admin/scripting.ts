@@ -29,7 +29,7 @@ function functionList(args: readonly Uint8Array[]): Reply {
   const given = new Set<string>();
   for (let at = 0; at < args.length; at += 1) {
     const option = word(args[at] as Uint8Array);
-    // Each once: a second one is no option to Redis.
+    // Redis rejects a repeated option as an unknown argument.
     if ((option !== "libraryname" && option !== "withcode") || given.has(option)) {
       return err(`Unknown argument ${latin1((args[at] as Uint8Array).subarray(0, 64))}`);
     }

@@ -5,7 +5,7 @@ import { BootstrapBarrier, GRACE_PERIOD_MS } from "./bootstrap-barrier.ts";
 
 const [A, B, C] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40))) as [NodeId, NodeId, NodeId];
 
-/** What it stands on: a clock, and who was left out. */
+/** A fake clock, and a record of the excluded nodes. */
 function deps(): {
   env: { monotonicMs(): number; log(): void };
   nowMs: number;

@@ -2,16 +2,22 @@ import type { NodeId } from "../base/index.ts";
 import { type CurrentMap, contactsNeeded } from "../cluster/index.ts";
 import type { Env } from "../env/index.ts";
 
-/** For the others, once enough have met: whoever can be reached has answered by then. */
+/**
+ * How long the barrier waits for the remaining nodes once enough have connected. A reachable node connects in this
+ * time.
+ */
 export const GRACE_PERIOD_MS = 5_000;
 
 /**
- * Replicas of a new data directory. They begin when all other nodes of the cluster have met this directory, or enough of them and the
- * others do not come; the caller then records that they have, and they need not wait again.
+ * Holds back the replicas of a new data directory. The barrier opens when all other nodes have completed a handshake
+ * with this directory, or when enough of them have and the grace period has passed. The caller then records that the
+ * directory is bootstrapped, so that later starts do not wait.
  *
- * Hazard: a directory that was emptied looks like a new one, and its node would vote, and count as holding entries, a second time;
- * several such nodes would found the cluster anew, beside the one that went on without them. Whoever knew the old directory refuses
- * the new one (`peer/`), but some may be away, and others may never have met it (`contactsNeeded`).
+ * The barrier exists because a wiped directory looks like a new one. Its node could vote twice in a term, and would be
+ * counted as holding entries that it has lost. Several such nodes could even bootstrap a second cluster beside the one
+ * that continued without them. A node that knew the old directory rejects the new one (`peer/`), but some nodes may be
+ * down, and others may never have seen the old directory. `contactsNeeded` is the number of handshakes that covers both
+ * cases.
  */
 export class BootstrapBarrier {
   readonly #self: NodeId;
@@ -22,7 +28,7 @@ export class BootstrapBarrier {
   #waiting: (() => void)[] = [];
   #enoughSinceMs: number | undefined;
 
-  /** `onExcluded` is told of those that did not come, before anything begins without them. */
+  /** `onExcluded` is called with the nodes that did not connect, before the barrier opens without them. */
   constructor(
     self: NodeId,
     map: CurrentMap,
@@ -35,25 +41,25 @@ export class BootstrapBarrier {
     this.#map = map;
   }
 
-  /** `begin` is called at once when nobody has to be waited for. */
+  /** Calls `start` when the barrier opens, which may be before this method returns. */
   wait(start: () => void): void {
     this.#waiting.push(start);
     this.check();
   }
 
-  /** A handshake both ways: each knows the other's directory, durably. */
+  /** Records a completed handshake, after which both nodes have durably stored each other's directory id. */
   onHandshake(node: NodeId): void {
     this.#handshaken.add(node);
     this.check();
   }
 
-  /** `done` is called when nothing waits any more: at once, perhaps. */
+  /** Calls `done` after the waiting replicas have started, or immediately if none is waiting. */
   whenOpen(done: () => void): void {
     if (this.#waiting.length === 0) done();
     else this.#waiting.push(done);
   }
 
-  /** Nodes that are waited for: all but those that an operator has called lost. */
+  /** The nodes that the barrier is waiting for. Nodes that an operator has declared lost are not included. */
   get missingNodes(): NodeId[] {
     if (this.#waiting.length === 0) return [];
     const { nodes, membership } = this.#map.current;
@@ -61,7 +67,7 @@ export class BootstrapBarrier {
     return [...nodes.keys()].filter((node) => node !== this.#self && !this.#handshaken.has(node) && !lost.has(node));
   }
 
-  /** Perhaps there is nobody left to wait for. Called with every tick, too. */
+  /** Opens the barrier if its condition is met. Must be called on every tick, because the grace period can run out. */
   check(): void {
     if (this.#waiting.length === 0 || !this.#mayOpen()) return;
     const waiting = this.#waiting;

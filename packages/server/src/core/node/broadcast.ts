@@ -6,8 +6,8 @@ import { encodePublished, type Published } from "../messages/index.ts";
 const MIB = 1024 * 1024;
 
 /**
- * Bytes queued for a peer beyond which published messages to it are dropped: what Raft sends must not wait behind more
- * than that, and a channel promises nothing.
+ * Published messages to a peer are dropped while more than this is queued for it. The limit bounds the delay of Raft
+ * messages on the same link, and pub/sub does not guarantee delivery.
  */
 export const PUBLISHED_QUEUE_BYTES_MAX: number = 8 * MIB;
 
@@ -19,15 +19,16 @@ interface BroadcastDependencies {
 }
 
 /**
- * Messages of channels on their way to the subscribers of all other nodes: told once, in order, to whoever can be
- * reached now. They are neither repeated nor kept, and what a link has no room for is dropped, because Raft's messages
- * use the same links. As in Redis Cluster every node is told, whether it has subscribers or not: a filter would be
- * behind by the time that it takes to travel, and a client whose SUBSCRIBE was answered would miss messages.
+ * Sends pub/sub messages to all other nodes that are reachable, in order and at most once. Messages are neither stored
+ * nor retried, and are dropped if a link is full, because Raft uses the same links.
+ *
+ * As in Redis Cluster, every node gets every message, whether or not it has subscribers. A filter would be out of date
+ * for as long as a subscription takes to propagate, so a client could miss messages after its SUBSCRIBE was confirmed.
  */
 export class Broadcast {
   readonly #deps: BroadcastDependencies;
   readonly #listeners: ((published: Published) => void)[] = [];
-  /** Since it last flushed the links. */
+  /** Bytes published since this class last flushed the links. */
   #unflushedBytes = 0;
 
   constructor(deps: BroadcastDependencies) {
@@ -49,14 +50,14 @@ export class Broadcast {
     if (message === undefined) return;
     this.#unflushedBytes += message.length;
     if (this.#unflushedBytes >= PEER_FRAME_BYTES_TARGET) {
-      // A link that can take them must not look full only because this pass has many.
+      // Flush early, so that a link that keeps up does not appear full merely because one iteration publishes a lot.
       links.flush();
       this.#unflushedBytes = 0;
     }
     env.requestPass();
   }
 
-  /** What another node published. Views of its message: valid during the call only. */
+  /** Delivers a message to the local listeners. Its bytes are valid only during the call. */
   receive(published: Published): void {
     for (const listener of this.#listeners) listener(published);
   }

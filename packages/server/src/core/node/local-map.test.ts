@@ -16,25 +16,25 @@ function info(boot: number, letter = "a"): NodeInfo {
   };
 }
 
-/** Of a node's third start. */
+/** The local map of a node that has started for the third time. */
 const keeperOf = (map: ClusterMap): LocalMap => new LocalMap(info(3), map, { send: () => {} });
 
 test("a map is of now once it holds the announcement of this start, however new it is otherwise", () => {
   const nodes = new Map([info(0), info(0, "b")].map((node) => [node.id, node]));
   const keeper = keeperOf({ ...base, nodes });
   expect(keeper.isCurrent).toBe(false);
-  // Of the start before, and of another node.
+  // These announce the previous start, and another node.
   keeper.update(announceNode(keeper.current, info(2), 5));
   keeper.update(announceNode(keeper.current, info(9, "b"), 6));
   expect(keeper.isCurrent).toBe(false);
-  // It said so itself, and nobody who decides has heard.
+  // The node has reported its start in a handshake, but the meta group has not recorded it.
   keeper.onHandshake(info(3));
   expect(keeper.isCurrent).toBe(false);
   keeper.update(announceNode(keeper.current, info(3), 7));
   expect(keeper.isCurrent).toBe(true);
   keeper.update({ ...keeper.current, version: 8 });
   expect(keeper.isCurrent).toBe(true);
-  // A map that does not know the node says nothing about its start.
+  // A map that does not include the node cannot be current.
   expect(keeperOf({ ...base, version: 9 }).isCurrent).toBe(false);
 });
 
@@ -49,7 +49,7 @@ test("a node that shows an older map once more keeps the newer users", () => {
   const newer = { version: 8, list: [] };
   keeper.update({ ...base, version: 9, users: newer });
   expect(keeper.current.users).toBe(newer);
-  // What a node was started with counts until there are users in the map.
+  // The users from the settings apply until the map has users.
   const started = keeperOf({ ...base, users: { version: 0, list: [user("b")] } });
   started.update({ ...base, version: 1 });
   expect(started.current.users?.list).toEqual([user("b")]);

@@ -4,8 +4,8 @@ import type { PeerLinks } from "../env/index.ts";
 import { encodeMapMessage, encodeMapWanted } from "../messages/index.ts";
 
 /**
- * This node's copy of the cluster map. A node with a replica of the meta group learns a new map by applying it; the
- * others see a newer version in a peer's hints and fetch it.
+ * This node's copy of the cluster map. A node that hosts a replica of the meta group gets a new map by applying the
+ * group's log. Any node also fetches the map from a peer whose hints show a newer version.
  */
 export class LocalMap implements CurrentMap {
   readonly #self: NodeInfo;
@@ -13,7 +13,7 @@ export class LocalMap implements CurrentMap {
   readonly #listeners: ((map: ClusterMap) => void)[] = [];
   readonly #groups: Uint32Array = new Uint32Array(SLOT_COUNT);
   #current: ClusterMap;
-  /** Addresses heard in handshakes, newer than the map's: used until the meta group has them. */
+  /** Addresses from handshakes. They override the map's until the meta group has recorded them. */
   readonly #handshakeInfo: Map<NodeId, NodeInfo> = new Map();
 
   constructor(self: NodeInfo, map: ClusterMap, links: Pick<PeerLinks, "send">) {
@@ -27,7 +27,10 @@ export class LocalMap implements CurrentMap {
     return this.#current;
   }
 
-  /** See `NodeApi.mapIsCurrent`: only the meta group writes the announcement of this start into a map. */
+  /**
+   * See `NodeApi.mapIsCurrent`. Only the meta group records a node's boot counter, so a map that has the current one
+   * was committed after this process started.
+   */
   get isCurrent(): boolean {
     const known = this.#current.nodes.get(this.#self.id);
     return known !== undefined && known.bootCounter >= this.#self.bootCounter;
@@ -45,7 +48,8 @@ export class LocalMap implements CurrentMap {
 
   update(newer: ClusterMap): void {
     if (newer.version <= this.#current.version) return;
-    // A replica that starts shows older maps once more: who was locked out must not get in meanwhile.
+    // A meta replica that replays its log produces old maps again. Keep the newer users, so that a user whose access
+    // was revoked cannot authenticate in the meantime.
     const { users } = this.#current;
     const map = users !== undefined && usersVersionOf(newer) < users.version ? { ...newer, users } : newer;
     this.#current = map;
@@ -54,7 +58,7 @@ export class LocalMap implements CurrentMap {
     this.#index();
   }
 
-  /** A node said where it is, in a handshake. */
+  /** Records the addresses that a node reported in a handshake. */
   onHandshake(info: NodeInfo): void {
     const before = this.#handshakeInfo.get(info.id);
     if (before !== undefined && before.bootCounter >= info.bootCounter) return;
@@ -78,7 +82,7 @@ export class LocalMap implements CurrentMap {
     const known = this.#current.nodes.get(info.id);
     if (known === undefined || known.bootCounter >= info.bootCounter) return;
     const nodes = new Map(this.#current.nodes);
-    // The boot counter stays the map's: the meta group has not heard of the newer one yet.
+    // Keep the map's boot counter, because the meta group has not recorded the newer one yet.
     nodes.set(info.id, { ...known, addresses: info.addresses });
     this.#current = { ...this.#current, nodes };
   }
@@ -91,5 +95,5 @@ export class LocalMap implements CurrentMap {
   }
 }
 
-/** Version 0, what the node was started with, is newer than nothing. */
+/** Version 0 stands for the users from the node's settings, which are newer than no users at all. */
 const usersVersionOf = ({ users }: ClusterMap): number => users?.version ?? -1;

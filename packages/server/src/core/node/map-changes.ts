@@ -21,7 +21,6 @@ import type { LocalMap } from "./local-map.ts";
 import { type ChangeMembers, MemberChanges } from "./member-changes.ts";
 import { type ChangeUsers, UserChanges } from "./user-changes.ts";
 
-/** What a change of the cluster map goes through. */
 interface MapChangesDependencies {
   readonly env: Pick<Env, "monotonicMs" | "random32">;
   readonly map: LocalMap;
@@ -29,7 +28,7 @@ interface MapChangesDependencies {
   readonly requests: Pick<Requests, "route">;
 }
 
-/** What this node asks of the meta group: that the cluster map says where it is, other users, other members. */
+/** Submits this node's changes of the cluster map to the meta group: its own addresses, users, and membership. */
 export class MapChanges {
   readonly #self: NodeInfo;
   readonly #deps: MapChangesDependencies;
@@ -58,23 +57,27 @@ export class MapChanges {
     this.#memberChanges.change(make, complete);
   }
 
-  /** A new directory asks for a place in the cluster. `begun`: this node's own directory is not new. */
+  /**
+   * Handles a join request from a node with a new data directory. `begun` is true if this node's own directory is
+   * bootstrapped.
+   */
   onJoinRequest(knock: Knock, claim: Claim, begun: boolean, answer: (verdict: Verdict) => void): void {
     const { map } = this.#deps;
     const reply = (verdict: Omit<Verdict, "cluster">): void => answer({ ...verdict, cluster: map.current.clusterId });
     const { info, plan } = knock;
     if (plan !== undefined && plan.cluster !== firstIdOf(map.current)) {
-      // Where both are new, their greeting says what is wrong.
+      // If neither node is bootstrapped, the handshake that follows reports the mismatch.
       return reply(begun ? { kind: "other", detail: this.#self.name } : { kind: "begin" });
     }
     if (mayBegin(map.current, knock)) return reply({ kind: begun ? "free" : "begin" });
     this.changeMembers(
       (draft) => letIn(draft, info, { ...claim, founder: plan !== undefined }),
       (result) => {
-        // Of all errors this one alone says that the cluster has decided.
+        // Only ERR is a definite rejection. After any other error the joining node must retry.
         if (result.type === "error")
           reply(result.kind === "ERR" ? { kind: "no", detail: result.text } : { kind: "later" });
-        // The first change gives the cluster another id, which the newcomer has to know.
+        // The first membership change gives the cluster a new id, which the joining node must learn. So it is accepted
+        // only once the local map includes it.
         else reply({ kind: map.current.nodes.has(info.id) ? "in" : "later" });
       },
     );
@@ -104,18 +107,18 @@ export class MapChanges {
     this.#userChanges.tick();
   }
 
-  /** What the map should hold by now and does not. Nothing to do on failure: it is called again. */
+  /** Resubmits what the map should contain and does not. Failures are ignored, because this is called periodically. */
   retry(): void {
     this.#memberChanges.retry();
     const self = this.#self;
     const { nodes, users } = this.#deps.map.current;
     if (this.#deps.hints.reachableLeader(META_GROUP) === undefined) return;
     const known = nodes.get(self.id);
-    // Until the map holds this start's addresses: other nodes and clients find them there.
+    // Announce this start until the map records it. Other nodes and clients take the node's addresses from the map.
     if (known === undefined || known.bootCounter < self.bootCounter) {
       this.#submit(ANNOUNCE, [utf8Bytes(JSON.stringify(self))], () => {});
     }
-    // Until the map holds users, those that this node was started with are offered: the first who are taken stay.
+    // Offer the users from this node's settings until the map has users. The first offer that is committed wins.
     if (users?.version === 0) this.#submit(USERS, [encodeUsersChange({ expected: 0, list: users.list })], () => {});
   }
 

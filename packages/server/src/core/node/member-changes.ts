@@ -3,18 +3,21 @@ import { type CurrentMap, MAP_CONFLICT, type MembersChange, MembersDraft } from 
 import { type ErrorReply, err, errorReply, OK, type Reply } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
 
-/** Changes of members that wait on a node at once. */
+/** The maximum number of membership changes that can be pending on one node. */
 const MEMBER_CHANGES_WAITING_MAX = 64;
 
-/** Makes the change in the draft, or says why it cannot be. Called again when others were faster: what is done already is no error. */
+/**
+ * Applies a change to the draft, or returns the reason why it is not possible. The function is called again after a
+ * conflict with a concurrent change, so it must not fail if its change has already been made.
+ */
 export type ChangeMembers = (draft: MembersDraft) => string | undefined;
 
-/** The way to the group of the cluster map, and back. */
+/** The connection to the meta group. */
 export interface MembersProposer {
-  /** Answered with the version of the map, at least as new as when it was asked for. */
+  /** Reads the version of the map. The read is linearizable. */
   askVersion(complete: (reply: Reply) => void): void;
   propose(change: MembersChange, complete: (reply: Reply) => void): void;
-  /** There is a map of at least this version. */
+  /** Fetches the map if the local copy is older than this version. */
   wantMap(version: number): void;
 }
 
@@ -22,7 +25,7 @@ interface PendingChange {
   readonly make: ChangeMembers;
   readonly complete: (reply: Reply) => void;
   readonly untilMs: number;
-  /** The change is made from a map of at least this version; undefined: the meta group has yet to answer. */
+  /** The map version that must be available locally before the next attempt. Undefined while a reply is outstanding. */
   awaited: number | undefined;
 }
 
@@ -33,8 +36,9 @@ const UNKNOWN: ErrorReply = errorReply(
 );
 
 /**
- * What operators ask of the membership at this node. A change is made from a map that is as new as the question: an older one may say
- * that there is nothing to do, or that it cannot be done. It takes effect on the members it was made from; else it is made again.
+ * Runs the membership changes that operators request on this node, with optimistic concurrency control. A change is
+ * computed from a map that is at least as new as the request, because an older map could wrongly show it as unnecessary
+ * or impossible. The change takes effect only if the membership is still the same; otherwise it is computed again.
  */
 export class MemberChanges {
   readonly #env: Pick<Env, "monotonicMs">;
@@ -48,7 +52,7 @@ export class MemberChanges {
     this.#proposer = proposer;
   }
 
-  /** Answers OK, or an error; bounded by REQUEST_MS_MAX. */
+  /** Completes with OK or an error, within REQUEST_MS_MAX. */
   change(make: ChangeMembers, complete: (reply: Reply) => void): void {
     if (this.#waiting.length >= MEMBER_CHANGES_WAITING_MAX) return complete(TOO_MANY);
     const untilMs = this.#env.monotonicMs() + REQUEST_MS_MAX;
@@ -60,7 +64,7 @@ export class MemberChanges {
     });
   }
 
-  /** Perhaps with a newer map. */
+  /** Times out overdue changes, and attempts those whose awaited map version has arrived. */
   retry(): void {
     const nowMs = this.#env.monotonicMs();
     for (const waiting of this.#waiting) {

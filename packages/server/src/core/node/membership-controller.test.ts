@@ -28,7 +28,7 @@ const [SELF, SECOND, THIRD, FOURTH] = ["a", "b", "c", "d"].map((digit) => nodeId
 const SHARD = groupId(1);
 const LOOK_MS = 500;
 
-/** The shard's fourth replica is to take the place of its third, whose node leaves. */
+/** A map in which the shard's fourth replica replaces its third, whose node is leaving. */
 function mapOf(): ClusterMap {
   const nodes = [SELF, SECOND, THIRD, FOURTH];
   const replicas = nodes.map((node, at) => ({ replica: replicaId(at + 1), node }));
@@ -60,10 +60,10 @@ class World {
   readonly down: Set<NodeId> = new Set();
   readonly proposed: { readonly change: MembersChange; readonly complete: (reply: Reply) => void }[] = [];
   readonly sent: MembersMessage[] = [];
-  /** What the leaders here know of their followers. */
+  /** The followers' progress, as the local leaders see it. */
   progress: readonly PeerProgress[] = [];
   readonly woken: GroupId[] = [];
-  /** Changes that a group led here was told to make. */
+  /** The number of configuration changes that local leaders were ordered to make. */
   reconfigured = 0;
   readonly replicas: Map<GroupId, Replica> = new Map();
   readonly members: MembershipController;
@@ -93,7 +93,7 @@ class World {
     });
   }
 
-  /** A replica here leads; `applied`: the term of the last entry in its state. */
+  /** Adds a local leader. `applied` is the term of the last entry that it has applied. */
   lead(group: GroupId, applied = 5): void {
     const confState = { voters: [replicaId(1)], learners: [], votersOutgoing: [] };
     const machine = { applied: { term: term(applied), confState } };
@@ -102,7 +102,7 @@ class World {
     this.replicas.set(group, replica as unknown as Replica);
   }
 
-  /** The node looks for so long, and hears the same each time. */
+  /** Ticks for this long, and delivers the same report on each tick. */
   hear(report: GroupReport, forMs: number): void {
     for (const untilMs = this.nowMs + forMs; this.nowMs < untilMs; this.nowMs += LOOK_MS) {
       this.members.receive({ reports: [report] });
@@ -130,7 +130,7 @@ test("nobody is given a vote while the map may be about to drop its replica", ()
   world.down.clear();
   world.hear(reportOf(1, [1, 2, 3], [4]), 5_000);
   expect(world.sent).toEqual([]);
-  // Others were faster, and the map keeps it.
+  // The proposal loses a conflict, so the map keeps the replica.
   world.proposed[0]?.complete({ type: "error", kind: "CONFLICT", text: "2" });
   world.hear(reportOf(1, [1, 2, 3], [4]), LOOK_MS);
   expect(world.sent).toMatchObject([{ step: { change: { promote: 4, remove: 3 } } }]);

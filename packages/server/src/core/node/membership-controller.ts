@@ -25,7 +25,7 @@ import { encodeConfChange, type MemberChange, type RaftCore } from "../raft/inde
 import type { Replica } from "../replica/index.ts";
 import type { Upgrade } from "../upgrade/index.ts";
 
-/** A leader says how its group is at least twice as often. */
+/** Reports older than this are ignored. Leaders report at least twice in this time. */
 const REPORT_MS_MAX = 2_000;
 
 interface ControllerDependencies {
@@ -38,25 +38,34 @@ interface ControllerDependencies {
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly hints: Pick<LeaderHints, "reachableLeader" | "isUp">;
   readonly upgrade: Pick<Upgrade, "levels">;
-  /** To the meta group, which is led here. `complete` is always called. */
+  /** Proposes a change to the meta group, which this node leads. `complete` is always called. */
   propose(change: MembersChange, complete: (reply: Reply) => void): void;
 }
 
 /**
- * Brings the groups to where the membership wants them. Leaders report to the node that leads the map; there `nextSteps` says what is to
- * be done, which is an entry of the map or an order to a leader. Every message may be lost, late or twice: an order names the
- * configuration that it was made for, and a change of the map the membership, and nobody takes one that was made for another.
+ * A control loop that moves the Raft groups towards the placement that the membership calls for. Each group's leader
+ * reports to the leader of the meta group. There, `nextSteps` computes the next steps, each of which is a change of the
+ * map or an order to a group's leader.
+ *
+ * Messages can be lost, delayed or duplicated. An order therefore names the Raft configuration that it was computed
+ * for, and a change of the map names the membership. Both are ignored if that state has changed.
  */
 export class MembershipController {
   readonly #deps: ControllerDependencies;
   readonly #reports: Map<GroupId, { readonly report: GroupReport; readonly atMs: number }> = new Map();
-  /** Damaged replicas of all nodes, and when their nodes last said so. */
+  /** The corrupt replicas of all nodes, with the time at which each was last reported. */
   readonly #damaged: Map<ReplicaId, number> = new Map();
-  /** Where the logs that are led here ended when they were last reported of. */
+  /**
+   * For each group that this node leads, the last log index at the previous report. A follower that has reached it
+   * counts as caught up.
+   */
   readonly #lastIndexAtReport: Map<GroupId, Index> = new Map();
-  /** Since when nodes cannot be reached. Every node counts: whoever leads the map next has seen it, too. */
+  /**
+   * When each unreachable node was first seen to be down. Every node tracks this, so that it survives a change of the
+   * meta group's leader.
+   */
   readonly #unreachableSinceMs: Map<NodeId, number> = new Map();
-  /** Since when the map is led here. */
+  /** When this node became the meta group's leader. */
   #leadsSinceMs: number | undefined;
   #proposing = false;
 
@@ -64,7 +73,10 @@ export class MembershipController {
     this.#deps = deps;
   }
 
-  /** Nothing moves in a cluster whose members were never changed, and nothing is said but that a replica is damaged. */
+  /**
+   * Sends this node's reports and, on the meta group's leader, runs the control loop. Until the membership changes for
+   * the first time, only corrupt replicas are reported.
+   */
   tick(): void {
     const { self, env, hints, links, map } = this.#deps;
     this.#trackUnreachable(map.current);
@@ -82,8 +94,8 @@ export class MembershipController {
     }
     this.receive({ reports, damaged });
     this.#leadsSinceMs ??= env.monotonicMs();
-    // The first reports may be late ones; newer ones follow them. And while a change of the map is undecided, an order could give
-    // a vote to a replica that the change drops.
+    // A new leader waits, because the first reports that it receives may be delayed ones. It also waits while a change
+    // of the map is in flight, because an order could promote a replica that the change removes.
     if (this.#proposing || env.monotonicMs() - this.#leadsSinceMs < REPORT_MS_MAX) return;
     this.#control(map.current);
   }
@@ -104,7 +116,9 @@ export class MembershipController {
     if (step !== undefined) this.#execute(step);
   }
 
-  /** One that comes late must not count as the newest: the map would drop a replica that votes by now. */
+  /**
+   * Ignores a report that arrives out of order. Otherwise the map could drop a replica that has become a voter since.
+   */
   #onReport(report: GroupReport): void {
     const known = this.#reports.get(report.group)?.report;
     if (known !== undefined && isLater(known, report)) return;
@@ -114,7 +128,7 @@ export class MembershipController {
   #control(map: ClusterMap): void {
     const { self, env, hints, links } = this.#deps;
     const since = env.monotonicMs() - REPORT_MS_MAX;
-    // Older ones are kept all the same: `#onReport` goes by them.
+    // Stale reports stay in `#reports`, because `#onReport` compares new ones with them.
     const fresh = [...this.#reports.values()].filter(({ atMs }) => atMs >= since);
     const reports = new Map(fresh.map(({ report }) => [report.group, report]));
     for (const [replica, atMs] of this.#damaged) if (atMs < since) this.#damaged.delete(replica);
@@ -129,13 +143,13 @@ export class MembershipController {
     }
     if (steps.map === undefined) return;
     this.#proposing = true;
-    // One that came too late changes nothing, and the next look finds what is to be done then.
+    // A proposal that loses a conflict changes nothing, and the next tick computes new steps.
     this.#deps.propose(steps.map, () => {
       this.#proposing = false;
     });
   }
 
-  /** An older version could neither read it nor do anything about it. */
+  /** Returns none at format level 1, because release 0.1.0 can neither decode the report nor act on it. */
   #corruptReplicas(): ReplicaId[] {
     if (this.#deps.upgrade.levels.least === LEVEL_FIRST) return [];
     return [...this.#deps.replicas.values()].filter(({ damage }) => damage !== undefined).map(({ id }) => id);
@@ -156,7 +170,8 @@ export class MembershipController {
     const previousLast = this.#lastIndexAtReport.get(group);
     this.#lastIndexAtReport.set(group, this.#deps.log.last(group));
     const progress = this.#deps.raft.progress(group);
-    // In a group that rests nobody is heard of: heartbeats tell who is there.
+    // Followers in a quiescent group do not count as recently active. Wake the group, so that heartbeats show which are
+    // up.
     if (progress.some(({ peer, recentActive }) => !recentActive && peer !== id)) this.#deps.raft.wake(group);
     const { hints, map } = this.#deps;
     const isUp = (peer: ReplicaId): boolean => {
@@ -164,7 +179,8 @@ export class MembershipController {
       return node !== undefined && hints.isUp(node);
     };
     const active = progress.filter(({ peer, recentActive }) => recentActive || peer === id).map(({ peer }) => peer);
-    // One that was away for a moment is only probed until there is another entry, which may be never.
+    // Do not require the Replicate state. A follower that was briefly down stays in Probe until the next entry, which
+    // may never come.
     const caughtUp = progress
       .filter(
         ({ peer, matched }) =>
@@ -175,7 +191,7 @@ export class MembershipController {
     return { group, leader: id, term, changes: configurations, voters, learners, joint, active, caughtUp };
   }
 
-  /** For a group that is led here, if it is still as it was reported. */
+  /** Executes an order if this node leads the group, and the term and the configuration are still as reported. */
   #execute(step: GroupStep): void {
     const { env, map, raft, replicas } = this.#deps;
     const replica = replicas.get(step.group);
@@ -188,7 +204,7 @@ export class MembershipController {
     const { addLearner, promote, remove } = step.change;
     const knows = (id: typeof addLearner): boolean =>
       id === undefined || nodeOf(map.current, step.group, id) !== undefined;
-    // Nothing could be sent to a replica whose node is not known here yet.
+    // Wait until the local map has the replica's node, because no message could be sent to the replica before then.
     if (!knows(addLearner) || !knows(promote)) return;
     const changes: MemberChange[] = [];
     if (addLearner !== undefined) changes.push({ kind: "addLearner", replica: addLearner });
@@ -199,9 +215,9 @@ export class MembershipController {
   }
 }
 
-/** Before a leader has applied an entry of its own term, its map, or the members that it knows, may be old ones. */
+/** Until a leader has applied an entry of its own term, its map or its group's configuration may be out of date. */
 const isEstablishedLeader = ({ leads, machine, term }: Replica): boolean => leads && machine.applied.term === term;
 
-/** Within a term one leader counts the changes that it sees. */
+/** A term has one leader, so the counts of configuration changes in reports of the same term are comparable. */
 const isLater = (one: GroupReport, other: GroupReport): boolean =>
   one.term > other.term || (one.term === other.term && one.changes > other.changes);

@@ -2,7 +2,10 @@ import type { GroupId, Slot } from "../base/index.ts";
 import { type ErrorReply, movedReply } from "../command/index.ts";
 import type { NodeApi } from "./api.ts";
 
-/** What a client of the cluster port is told when another node leads the slot's shard; undefined: it is served here. */
+/**
+ * Returns the MOVED reply for a client of the cluster port if another reachable node leads the slot's shard. Returns
+ * undefined if this node should handle the request.
+ */
 export function movedTo(node: NodeApi, slot: Slot, group: GroupId | undefined): ErrorReply | undefined {
   const leader = group === undefined ? undefined : node.leaderOf(group)?.node;
   if (leader === undefined || leader === node.id || !node.isUp(leader)) return undefined;

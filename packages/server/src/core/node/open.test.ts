@@ -5,7 +5,7 @@ import type { Space } from "../store/index.ts";
 import { type OpenNodeOptions, openNode } from "./open.ts";
 
 const SELF = nodeId("a".repeat(40));
-/** One shard, whose only replica is here. */
+/** A map with one shard, whose only replica is on this node. */
 const MAP: ClusterMap = {
   clusterId: clusterId("c".repeat(40)),
   version: 0,
@@ -14,7 +14,7 @@ const MAP: ClusterMap = {
   shards: [{ group: groupId(1), slots: [], replicas: [{ replica: replicaId(1), node: SELF }], epoch: 1 }],
 };
 
-/** A store that makes spaces later, and says of them what `system` says. */
+/** Options with a store that creates keyspaces asynchronously. `system` provides their system rows. */
 function options(system: (name: string) => Uint8Array | undefined): { options: OpenNodeOptions; turn: () => void } {
   const spaces: Partial<Space>[] = [];
   const waiting: (() => void)[] = [];

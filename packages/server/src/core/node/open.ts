@@ -9,7 +9,10 @@ import { Node } from "./node.ts";
 import type { NodeOptions } from "./options.ts";
 
 export interface OpenNodeOptions extends NodeOptions {
-  /** True: this directory was set up before and has begun, so a replica that is not there was lost, not yet to be made. */
+  /**
+   * True if the directory has been bootstrapped. An initial replica that is missing has then been lost, and must not be
+   * created again.
+   */
   readonly bootstrapped: boolean;
 }
 
@@ -20,11 +23,16 @@ interface PlannedReplica {
 }
 
 /**
- * Brings a node up from its log and store. The first time it makes the replicas that the plan gives it, each durable
- * before the next; interrupted, it continues with those that are missing. Once members have changed, `ReplicaReconciler` makes what is new,
- * and what the map names as removed is cleared here: its log may be gone already. `ready` comes when all replicas are there. New ones
- * begin when others have met the node (`BootstrapBarrier`); the caller records it then (`BootstrapBarrier.whenOpen`). What stands in the way is thrown, or, once something had to be
- * waited for, given to `failed`.
+ * Recovers a node from its write-ahead log and its store.
+ *
+ * On the first start this creates the replicas that the initial map assigns to the node, each durably before the next.
+ * After an interruption it creates those that are still missing. Once the membership has changed, `ReplicaReconciler`
+ * creates new replicas instead. Replicas that the map lists as removed are deleted here, because their logs may already
+ * be gone.
+ *
+ * `ready` is called when all replicas exist. New replicas still wait at the `BootstrapBarrier`, and the caller must
+ * record when it opens (`BootstrapBarrier.whenOpen`). An error is thrown if it is found before the first asynchronous
+ * step, and is otherwise passed to `failed`.
  */
 export function openNode(
   options: OpenNodeOptions,
@@ -43,12 +51,15 @@ export function openNode(
       }
     };
     if (missing.length === 0) return start();
-    // No log of the node says that they were made.
+    // The write-ahead log does not record the creation of a replica, so the store must be flushed to SSTables first.
     createMissing(options, missing, () => store.settle(start));
   });
 }
 
-/** First the log's records, as `ReplicaReconciler` does it. `done` is called at once when there is nothing to clear. */
+/**
+ * Deletes each replica's log and then its rows, as `ReplicaReconciler` does. Calls `done` immediately if there are
+ * none.
+ */
 function dropRemoved({ log, store }: OpenNodeOptions, removed: readonly Space[], done: () => void): void {
   let left = removed.length;
   if (left === 0) return done();
@@ -63,12 +74,12 @@ function dropRemoved({ log, store }: OpenNodeOptions, removed: readonly Space[],
   log.flush();
 }
 
-/** What has to be made before the node begins. Throws if it is not there because it was lost. */
+/** Returns the replicas that must be created before the node starts. Throws if a replica has been lost. */
 function missingHere(options: OpenNodeOptions, cleared: ReadonlySet<GroupId>): PlannedReplica[] {
   const { map, self, store, log, bootstrapped } = options;
   const present = new Set(store.spaces.map(({ group }) => group));
   const missing = plannedHere(options).filter(({ group }) => !present.has(group));
-  // Later replicas are made by `ReplicaReconciler`, and have no part in how their group began.
+  // After a membership change, `ReplicaReconciler` creates the replicas. They are not initial members of their groups.
   const changed = map.membership !== undefined;
   const lost = missing.find(
     ({ group }) => bootstrapped && (!changed || (log.recovered.has(group) && !cleared.has(group))),
@@ -139,14 +150,15 @@ function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => vo
 }
 
 /**
- * Where the replica stands. If its rows do not say so, or stand before the beginning of the log, entries are missing for
- * ever: they are given up like other damaged ones, and it goes on from what the log says. The only replica's are not given up.
+ * Returns the replica's applied state. If the rows do not record it, or are older than the first entry of the log, the
+ * entries in between are lost. The rows are then discarded as corrupt, and the replica continues as a voter from the
+ * position in its log. The rows of a group's only replica are never discarded: the error is thrown instead.
  */
 function openApplied(space: Space, log: RecoveredGroup | undefined, map: ClusterMap): AppliedState {
   const read = (): AppliedState => AppliedState.read((name) => space.system(name));
   const lost = space.damage !== undefined && keptBehind(space) === undefined;
   if (log === undefined) {
-    // Nothing is left that could tell how it voted.
+    // Without a log, there is no record of how the replica voted.
     if (lost) throw space.damage;
     return read();
   }
@@ -154,7 +166,7 @@ function openApplied(space: Space, log: RecoveredGroup | undefined, map: Cluster
   if (known !== undefined && log.truncated.index <= known.index) return known;
   const voters = membersOf(map, space.group).map(({ replica }) => replica);
   const error = known === undefined ? space.damage : logGapError(space, known, log);
-  // What can still be read stays where it is.
+  // Keep the only copy, because some of it may still be readable.
   if ((known?.confState.voters ?? voters).length === 1) throw error;
   space.giveUp(error as SherdError);
   const position = positionWithoutRows(log);
@@ -175,7 +187,7 @@ function logGapError({ group }: Space, known: AppliedState, log: RecoveredGroup)
   return new SherdError("SHERD_LOG_GAP", detail);
 }
 
-/** It has neither voted nor taken an entry: it is new, or its disk was emptied. */
+/** Returns true if the replica has neither voted nor appended an entry. It is then new, or its disk was wiped. */
 function isUntouched({ hardState, applied, last }: GroupStart): boolean {
   const { index: first, term } = BOOTSTRAP;
   return last === first && applied === first && hardState.term === term && hardState.vote === NO_REPLICA;

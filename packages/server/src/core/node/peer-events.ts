@@ -13,7 +13,6 @@ import type { LocalMap } from "./local-map.ts";
 import type { MapChanges } from "./map-changes.ts";
 import type { MembershipController } from "./membership-controller.ts";
 
-/** Whom the messages of other nodes are for. */
 export interface PeerEventsDependencies {
   readonly env: Env;
   readonly links: Pick<PeerLinks, "flush">;
@@ -31,7 +30,10 @@ export interface PeerEventsDependencies {
   readonly complaints: Complaints;
 }
 
-/** What other nodes say. A message that cannot be read is dropped and reported; it never harms this node. */
+/**
+ * Handles the events of the links to other nodes, and dispatches their messages. A malformed message is dropped and
+ * logged.
+ */
 export class PeerEvents implements PeerLinksHandler {
   readonly #deps: PeerEventsDependencies;
 
@@ -41,10 +43,10 @@ export class PeerEvents implements PeerLinksHandler {
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
     const message = this.#decode(from, bytes);
-    // Outside of the `try`: what fails here is this node's failure, and must not pass for a malformed message.
+    // Dispatch outside the `try` of `#decode`. An exception here is a fault of this node, not a malformed message.
     if (message !== undefined) this.#dispatch(from, message);
     const { requests, links, env } = this.#deps;
-    // They come all the time, and must not end a node's rest: what they made it say leaves without a pass.
+    // Hints arrive constantly and must not end quiescence, so any response to them is sent without an iteration.
     if (message?.tag === MessageTag.hints && requests.waiting + requests.forwarded === 0) links.flush();
     else env.requestPass();
   }
@@ -97,7 +99,7 @@ export class PeerEvents implements PeerLinksHandler {
       }
       case MessageTag.transfer: {
         const replica = deps.replicas.get(message.group);
-        // A part meant for a replica that was here before (etcd 17814): its rows must not reach its successor.
+        // Drop a chunk that was meant for an earlier replica of the group on this node (see etcd issue 17814).
         if (replica === undefined || replica.id !== message.to) return;
         return replica.transfers.receive(message.from, message.part);
       }

@@ -10,8 +10,9 @@ interface Item {
 }
 
 /**
- * The Readys of one group on their way to the disk. The core is told, and a Ready's messages leave, strictly in order:
- * `persisted(n)` vouches for every Ready up to n, so one that needed no write still waits for those before it.
+ * Writes the Readys of one Raft group to the write-ahead log. The Raft core is notified, and a Ready's messages are
+ * sent, strictly in order. `persisted(n)` confirms every Ready up to n, so a Ready that needs no write still waits for
+ * the earlier ones.
  */
 export class PersistQueue {
   readonly #group: GroupId;
@@ -20,7 +21,7 @@ export class PersistQueue {
   readonly #replica: Replica;
   readonly #release: (group: GroupId, messages: readonly OutMessage[]) => void;
   readonly #items: Item[] = [];
-  /** Held back while the rows of a snapshot are switched in: the log must be reset before anything follows. */
+  /** Readys that arrived while a snapshot is being installed. The log must be reset before they are written. */
   #held: Ready[] = [];
   #hardState: HardState;
 
@@ -56,7 +57,7 @@ export class PersistQueue {
     const item: Item = { ready, durable: false };
     this.#items.push(item);
     if (!ready.mustSync && ready.entries.length === 0) return this.#done(item);
-    // Whatever was committed or voted meanwhile goes along: a frame with entries carries the newest hard state.
+    // Always write the newest hard state, which includes commit indexes that did not need a write of their own.
     this.#log.append(this.#group, this.#hardState, ready.entries, () => this.#done(item));
   }
 

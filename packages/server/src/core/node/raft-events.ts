@@ -7,10 +7,9 @@ import type { ConfState, DropReason, Entry, OutMessage, RaftCore, RaftEvents, Re
 import type { Replica } from "../replica/index.ts";
 import type { PersistQueue } from "./persist.ts";
 
-/** MessageType of eraftpb: the one message that does not travel alone, but behind the rows it stands for. */
+/** `MessageType::MsgSnapshot` in raft-rs. This message is sent within the snapshot transfer, after the rows. */
 const MSG_SNAPSHOT = 7;
 
-/** What the Raft core's reports go to. */
 export interface RaftEventsDependencies {
   readonly env: Pick<Env, "requestPass">;
   readonly raft: RaftCore;
@@ -18,11 +17,11 @@ export interface RaftEventsDependencies {
   readonly links: PeerLinks;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  /** Of the same groups. */
+  /** Has the same keys as `replicas`. */
   readonly persists: ReadonlyMap<GroupId, PersistQueue>;
 }
 
-/** Takes what the Raft core reports to the replica, the log or the peer that it concerns. */
+/** Routes each event of the Raft core to the replica, the log or the peer that it concerns. */
 export class RaftEventRouter implements RaftEvents {
   readonly #deps: RaftEventsDependencies;
 

@@ -8,7 +8,6 @@ import type { Replica } from "../replica/index.ts";
 import type { Store } from "../store/index.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
-/** The node whose replicas come and go. */
 interface ReconcilerDependencies {
   readonly self: NodeId;
   readonly env: Pick<Env, "log" | "requestPass">;
@@ -20,24 +19,26 @@ interface ReconcilerDependencies {
 }
 
 /**
- * Makes the replicas that the map of now gives this node, and clears those that it names as gone. A map that does not speak of a
- * replica says nothing about it: it may be older than the replica.
+ * Creates the replicas that the current map assigns to this node, and deletes those that it lists as removed. A replica
+ * that the map does not mention is left alone, because the map may be older than the replica.
  */
 export class ReplicaReconciler {
   readonly #deps: ReconcilerDependencies;
-  /** Groups whose rows are being made or cleared. */
+  /** Groups whose replica is being created or deleted. */
   readonly #busy: Set<GroupId> = new Set();
-  /** Damaged replicas that were cleared, since the start of the process. */
+  /** The number of corrupt replicas deleted since the process started. */
   corruptReplicasRemoved = 0;
 
   constructor(deps: ReconcilerDependencies) {
     this.#deps = deps;
   }
 
-  /** There may be something to do. Called again and again: what cannot be done now is done later. */
+  /**
+   * Starts the creations and deletions that are possible now. This is called on every tick, so the rest follow later.
+   */
   reconcile(): void {
     const { self, map, replicas, store } = this.#deps;
-    // Until members change, every replica is there from the first start on.
+    // Until the membership changes, all replicas are created by `openNode`.
     if (map.current.membership === undefined) return;
     for (const { group, replicas: members } of placementsOf(map.current)) {
       if (this.#busy.has(group)) continue;
@@ -48,7 +49,7 @@ export class ReplicaReconciler {
       }
       const planned = members.find(({ node }) => node === self);
       if (planned === undefined) continue;
-      // One that has rows and does not run waits for others (`BootstrapBarrier`).
+      // A replica that has rows but is not running is waiting at the `BootstrapBarrier`.
       const isAtBarrier = store.spaces.some((space) => space.group === group);
       if (!isAtBarrier) this.#create(group, planned.replica);
     }
@@ -59,7 +60,8 @@ export class ReplicaReconciler {
     this.#busy.add(group);
     const rows = group === META_GROUP ? waitingMetaRows(map.current) : waitingSystemRows();
     store.createSpace(group, replica, rows, (space) =>
-      // What the replica promises is in the node's log, which could not write again that there is one.
+      // The replica's votes and entries go to the write-ahead log, but its creation does not and could not be replayed.
+      // So the store must be flushed to SSTables before the replica starts.
       store.settle(() => {
         this.#busy.delete(group);
         env.log("info", "replica made", { group, replica });
@@ -69,7 +71,10 @@ export class ReplicaReconciler {
     env.requestPass();
   }
 
-  /** First the log's record, then the rows: rows without a log are cleared at the next start, a log without rows is damage. */
+  /**
+   * Deletes the log before the rows. After a crash, leftover rows are deleted at the next start, whereas a log without
+   * rows would be taken for corruption.
+   */
   #remove(replica: Replica): void {
     const { log, store, env } = this.#deps;
     const { group, space } = replica;
@@ -81,7 +86,7 @@ export class ReplicaReconciler {
   }
 }
 
-/** A replica that waits for its snapshot. */
+/** The Raft state of a new replica, which waits for a snapshot from its leader. */
 const emptyGroupStart = (group: GroupId, replica: ReplicaId): GroupStart => ({
   group,
   replica,

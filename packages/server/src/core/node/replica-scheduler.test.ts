@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { LEADERS_FIRST_MS_MAX, ReplicaScheduler } from "./replica-scheduler.ts";
 
-/** Replicas that note their turns. */
+/** A scheduler with fake replicas that record when they run. */
 class World {
   readonly worked: string[] = [];
   passes = 0;
@@ -11,7 +11,7 @@ class World {
     requestPass: () => void (this.passes += 1),
   });
 
-  /** `passes`: so many are needed for what it has to apply. */
+  /** Creates a replica that needs `passes` iterations to apply its entries. */
   replica(name: string, passes = 1) {
     let left = passes;
     const replica = {
@@ -29,7 +29,7 @@ class World {
     return replica;
   }
 
-  /** Who works in the next pass. */
+  /** Runs an iteration, and returns the replicas that ran in it. */
   pass(): string[] {
     this.worked.length = 0;
     this.awake.feed();

@@ -1,21 +1,26 @@
 import type { Env } from "../env/index.ts";
 import type { Replica } from "../replica/index.ts";
 
-/** So long at most followers leave the engine to new leaders. */
+/** The maximum time for which followers defer applying in favour of new leaders. */
 export const LEADERS_FIRST_MS_MAX = 5_000;
 
-/** What it does with a replica. */
 type Schedulable = Pick<Replica, "feed" | "work" | "wantsFeed" | "isAwaited" | "mayWait">;
 
-/** The replicas that have something to do in a pass. */
+/** Tracks the replicas that have work to do, and runs them in an event-loop iteration. */
 export class ReplicaScheduler {
   readonly #env: Pick<Env, "requestPass" | "monotonicMs">;
   #runnable: Set<Schedulable> = new Set();
-  /** The pass has not come to what replicas do: who is woken now has its turn in it. */
+  /** True between `feed` and `work`. A replica that is woken in this phase runs in the current iteration. */
   #collecting = false;
-  /** New leaders that have the engine to themselves, because a shard serves as soon as its leader has caught up, ... */
+  /**
+   * New leaders that are still applying their backlog. They have priority over followers for reads from the storage
+   * engine, because a shard serves requests as soon as its leader has caught up.
+   */
   readonly #awaited: Set<Schedulable> = new Set();
-  /** ... and until when at most: what followers have not applied stays in memory, and a leader may wait for rows that they keep. */
+  /**
+   * When the priority ends. It must end, because the entries that followers have not applied stay in memory, and a
+   * leader may be waiting for memory that followers have pinned.
+   */
   #awaitedUntilMs = 0;
 
   constructor(env: Pick<Env, "requestPass" | "monotonicMs">) {
@@ -27,15 +32,15 @@ export class ReplicaScheduler {
     if (!this.#collecting) this.#env.requestPass();
   }
 
-  /** As the pass begins: what waits goes to the core. */
+  /** Passes the replicas' queued proposals and reads to the Raft core. Called at the start of an iteration. */
   feed(): void {
     this.#collecting = true;
     for (const replica of this.#runnable) replica.feed();
   }
 
   /**
-   * What the core has told is applied and answered. When one has used the time that applying has in a pass, those behind it begin
-   * the next.
+   * Lets the replicas apply committed entries and reply. Once a replica has used up the iteration's time slice, the
+   * remaining replicas are deferred, and run first in the next iteration.
    */
   work(): void {
     const runnable = this.#runnable;

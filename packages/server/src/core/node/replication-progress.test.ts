@@ -5,7 +5,7 @@ import type { RaftCore } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { createProgressCommand, decodeProgress, type ReplicationProgress } from "./replication-progress.ts";
 
-/** What the leader says when it has applied ten entries, and so many commands of the next. */
+/** Queries a leader that has applied ten entries, and `done` commands of the next one. */
 function heldWith(done: number): ReplicationProgress | undefined {
   const [leader, follower, behind] = [replicaId(1), replicaId(2), replicaId(3)];
   const at = (peer: typeof leader, matched: number) => ({ peer, matched: index(matched) });

@@ -4,13 +4,15 @@ import { Opcode } from "../machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
 
-/** What the leader of a shard knows of its replicas. */
+/** The replication progress of a shard, as its leader sees it. */
 export interface ReplicationProgress {
-  /** What it had applied when it was asked: at least all that anybody had been answered before. */
+  /** The leader's applied index at the time of the query. It covers every write that had been acknowledged by then. */
   readonly applied: number;
-  /** Up to where the leader has the log on its own disk: less than what is applied while its write is slower than others'. */
+  /**
+   * The last index that is durable on the leader's own disk. It is below `applied` if a quorum of followers was faster.
+   */
   readonly own: number;
-  /** For each other replica, up to where it has the log on its disk. */
+  /** The match index of each other replica, which is the last index that is durable on its disk. */
   readonly matched: readonly number[];
 }
 
@@ -21,8 +23,9 @@ interface ProgressDependencies {
 }
 
 /**
- * Asks a shard's leader how far its replicas are: a read without keys, so that it finds its way, waits for the state and
- * is answered as every read. It is not the state that it looks at, and it has an opcode that no client can name.
+ * Creates the internal command that queries a shard's replication progress. It is a read without keys, so it is routed
+ * to the leader and confirmed by a quorum like any other read. It reads Raft's state instead of the keyspace, and
+ * clients cannot call it.
  */
 export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
   return defineInternalCommand({
@@ -40,7 +43,7 @@ export function createProgressCommand(deps: ProgressDependencies): CommandSpec {
       const own = all.find(({ peer }) => peer === replica.id)?.matched ?? 0;
       const others = all.filter(({ peer }) => peer !== replica.id).map(({ matched }) => matched);
       const { index, done } = replica.machine.applied;
-      // Writes of an entry are answered one by one, so some of the next one may have been.
+      // The commands of an entry are acknowledged one by one, so a partly applied entry has to be included.
       const applied = done > 0 ? index + 1 : index;
       return { type: "array", items: [applied, own, ...others].map(integer) };
     },

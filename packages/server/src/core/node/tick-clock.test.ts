@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { TickClock } from "./tick-clock.ts";
 
-/** A node that says how many ticks ahead it wants its next one, and writes down when it was told the time. */
+/** A fake node that chooses how far ahead its next tick is, and records the ticks that it gets. */
 class World {
   nowMs = 0;
   ticksAhead = 1;
@@ -23,17 +23,17 @@ class World {
     });
   }
 
-  /** The node has a pass. */
+  /** Simulates an event-loop iteration. */
   pass(): void {
     this.#clock.afterIteration();
   }
 
-  /** The process does nothing until then. */
+  /** Blocks the process until this time. */
   stall(untilMs: number): void {
     this.nowMs = untilMs;
   }
 
-  /** TickSchedule until then: when, and how many had passed. */
+  /** Runs until this time. Returns the time of each delivery, with the number of ticks that had elapsed. */
   run(untilMs: number): [atMs: number, passed: number][] {
     while (this.#dueMs <= untilMs) {
       this.nowMs = Math.max(this.nowMs, this.#dueMs);

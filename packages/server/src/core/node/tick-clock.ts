@@ -1,26 +1,27 @@
 import { TICK_MS } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 
-/** What the clock tells the time: how many ticks have passed since it did so last. */
+/** A component that is told how many ticks have elapsed since the previous call. */
 interface Tickable {
   tick(passed: number): void;
 }
 
 /**
- * Wakes a node for its ticks, and for nothing else: by one timer that is set to the next tick that it takes. A node at rest sleeps
- * through most of them, and what ends its rest sets the timer anew.
+ * Drives a node's ticks with a single timer, which is set to the next tick that the node has to process. A quiescent
+ * node sleeps through most ticks, and the timer is reset when the node becomes active again.
  *
- * Whoever has the timer calls `ring` when it is over, and `look` after every pass. After a stall as many ticks are counted as the timer
- * was set for, however long it was: what others sent meanwhile is read first.
+ * The owner of the timer must call `onTimer` when it fires, and `afterIteration` after every event-loop iteration.
+ * After a stall of any length, only the ticks that the timer was set for are counted, so that the messages that arrived
+ * during the stall are read before timeouts expire.
  */
 export class TickClock {
   readonly #env: Pick<Env, "monotonicMs">;
   readonly #peers: Tickable;
   readonly #node: Tickable & { readonly ticksAhead: number };
-  /** Sets the one timer, in place of what it was set to. */
+  /** Sets the timer, replacing its previous deadline. */
   readonly #setTimer: (ms: number) => void;
   #firedMs = 0;
-  /** For how many ticks the timer is set; 0: the next pass sets it. */
+  /** The number of ticks that the timer is set for, or 0 if it has fired and the next iteration will set it. */
   #setFor = 0;
 
   constructor(
@@ -37,7 +38,7 @@ export class TickClock {
     this.#set(1, this.#firedMs);
   }
 
-  /** The timer is over. The node asks for a pass, which is followed by `look`. */
+  /** Delivers the ticks. The node requests an iteration, after which `afterIteration` sets the timer again. */
   onTimer(): void {
     const passed = this.#setFor;
     this.#setFor = 0;
@@ -46,13 +47,13 @@ export class TickClock {
     this.#node.tick(passed);
   }
 
-  /** The node has had a pass. */
+  /** Sets the timer if it has fired, or moves it forward if the node needs an earlier tick. */
   afterIteration(): void {
     if (this.#setFor === 1) return;
     const ahead = this.#node.ticksAhead;
     if (ahead === this.#setFor) return;
     const nowMs = this.#env.monotonicMs();
-    // Something ended the rest: the next tick is the first one that is not over yet.
+    // If quiescence has ended early, the next tick is the first one that is still in the future.
     const elapsed = this.#setFor === 0 ? 0 : Math.floor((nowMs - this.#firedMs) / TICK_MS);
     if (this.#setFor === 0 || elapsed + ahead < this.#setFor) this.#set(elapsed + ahead, nowMs);
   }

@@ -6,23 +6,24 @@ import { TICK_MS } from "../base/index.ts";
  */
 export type TickListener = (nowMs: number) => number | undefined;
 
-/** While the whole node rests it takes one tick in so many. */
+/** A quiescent node processes one tick in this many. */
 export const QUIESCENT_TICK_INTERVAL = 5;
 
 /**
- * Which ticks a node takes. One in which no group had anything to do, and that no pass has followed, says that the node rests:
- * then those that are no multiple of QUIESCENT_TICK_INTERVAL are only counted, and nobody is woken for them.
+ * Decides which ticks a node processes. The node is quiescent if no group was active in the last tick and no iteration
+ * has run since. It then skips the ticks whose number is not a multiple of QUIESCENT_TICK_INTERVAL: they are counted,
+ * but the process is not woken for them.
  */
 export class TickSchedule {
-  /** All, also those that were not taken. */
+  /** The number of elapsed ticks, including skipped ones. */
   count = 0;
-  /** By passes. */
+  /** The number of processed ticks. */
   taken = 0;
-  /** The next pass takes one. */
+  /** True if the next iteration has to process a tick. */
   due = false;
   #isQuiescent = false;
   readonly #listeners: TickListener[] = [];
-  /** In how many ticks one of them wants to be told the time again. */
+  /** The number of ticks until a listener must be called again. */
   #listenersDueIn = Number.POSITIVE_INFINITY;
 
   onTick(listener: TickListener): void {
@@ -35,13 +36,13 @@ export class TickSchedule {
     this.#listenersDueIn = Math.max(1, Math.ceil((againMs - nowMs) / TICK_MS));
   }
 
-  /** So many of TICK_MS have passed since the last one that was taken. */
+  /** Records that `passed` ticks have elapsed since the last processed one. */
   next(passed: number): void {
     this.count += passed;
     this.due = true;
   }
 
-  /** A pass begins. True: it takes a tick. */
+  /** Called at the start of every iteration. Returns true if the iteration has to process a tick. */
   take(): boolean {
     const { due } = this;
     this.due = false;
@@ -50,12 +51,12 @@ export class TickSchedule {
     return due;
   }
 
-  /** In this tick no group had anything to do, and nobody waits for anything. */
+  /** Records that no group was active in this tick and that no request is waiting. */
   quiesce(): void {
     this.#isQuiescent = true;
   }
 
-  /** The one after the last is the first: how many ticks from it on the next one is taken. */
+  /** The number of ticks from the last processed tick to the next one. */
   get ahead(): number {
     return this.#isQuiescent
       ? Math.min(this.#listenersDueIn, QUIESCENT_TICK_INTERVAL - (this.count % QUIESCENT_TICK_INTERVAL))

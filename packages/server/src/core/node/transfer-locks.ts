@@ -2,13 +2,13 @@ import type { TransferHolder } from "../replica/index.ts";
 
 type Direction = "send" | "receive";
 
-/** One snapshot is sent, and one received, at a time: which replica's turn it is. */
+/** Limits a node to one outgoing and one incoming snapshot transfer at a time. */
 export class TransferLocks {
-  /** Whose transfer broke off last. */
+  /** The replica whose transfer was interrupted most recently. */
   #interrupted: TransferHolder | undefined;
   readonly #holders: Record<Direction, TransferHolder | undefined> = { send: undefined, receive: undefined };
 
-  /** False: another replica has it. */
+  /** Takes the lock. Returns false if another replica holds it. */
   claim(direction: Direction, replica: TransferHolder): boolean {
     const holder = this.#holders[direction];
     if (holder !== undefined && holder !== replica) return false;
@@ -16,7 +16,10 @@ export class TransferLocks {
     return true;
   }
 
-  /** One snapshot of the engine waits for another try: it keeps rows on disk that were replaced since. */
+  /**
+   * Notes that a replica keeps its engine snapshot open in order to resume an interrupted transfer. Only one replica
+   * may do so, because an open snapshot keeps overwritten rows on disk.
+   */
   holdsSnapshot(replica: TransferHolder): void {
     if (this.#interrupted !== replica) this.#interrupted?.letGo();
     this.#interrupted = replica;

@@ -1,11 +1,12 @@
 /**
- * A peer may answer what an earlier process of this node asked: numbers are not used again by later processes. They last
- * for a week of 100,000 a second; after 131,072 starts they begin again, which is far from what a peer may still answer.
+ * Each start of a node uses its own range of numbers, because a peer may still reply to a request of an earlier
+ * process. A range lasts for a week at 100,000 numbers per second. The ranges repeat after 131,072 starts, long after
+ * any such reply.
  */
 const NUMBERS_PER_BOOT = 2 ** 36;
 const BOOTS = 2 ** 17;
 
-/** Numbers for what a node asks and proposes: each is used once. */
+/** Generates ids for proposals, read rounds and forwarded requests that are unique across restarts of the node. */
 export class UniqueNumbers {
   readonly #boot: number;
   #number = 0;

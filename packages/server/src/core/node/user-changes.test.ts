@@ -4,7 +4,7 @@ import { type ClusterMap, decodeUsersChange, emptyMap, type UserInfo, type Users
 import { err, type Reply } from "../command/index.ts";
 import { type ChangeUsers, USER_CHANGES_WAITING_MAX, UserChanges } from "./user-changes.ts";
 
-/** The node around it: what it proposes waits to be answered, and its map is moved by hand. */
+/** A fake node. The test replies to its proposals and updates its map. */
 class World {
   nowMs = 0;
   current: ClusterMap = emptyMap(clusterId("ab".repeat(20)));

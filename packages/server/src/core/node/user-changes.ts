@@ -11,17 +11,23 @@ import { type ErrorReply, err, errorReply, OK, type Reply } from "../command/ind
 import type { Env } from "../env/index.ts";
 import type { Request } from "../replica/index.ts";
 
-/** Changes of users that wait on a node for the one before them. */
+/** The maximum number of changes of users that can be queued on one node. */
 export const USER_CHANGES_WAITING_MAX = 64;
 
-/** The users that there shall be instead, or why there is nothing to change. Called again when others were faster. */
+/**
+ * Computes the new list of users from the current one, or returns an error. The function is called again after a
+ * conflict with a concurrent change.
+ */
 export type ChangeUsers = (users: readonly UserInfo[]) => readonly UserInfo[] | ErrorReply;
 
-/** The way to the group of the cluster map, and back. */
+/** The connection to the meta group. */
 export interface UsersProposer {
-  /** To the meta group's leader, wherever it is. `retried`: it is sent again, and may have been done already. */
+  /**
+   * Sends a change to the meta group's leader. `retried` is called if it is sent again, and may already have been
+   * applied.
+   */
   propose(argument: Uint8Array, on: Pick<Request, "complete"> & Required<Pick<Request, "retried">>): void;
-  /** There is a map of at least this version. */
+  /** Fetches the map if the local copy is older than this version. */
   wantMap(version: number): void;
 }
 
@@ -29,13 +35,16 @@ interface PendingChange {
   readonly change: ChangeUsers;
   readonly complete: (reply: Reply) => void;
   readonly arrivalMs: number;
-  /** It was proposed and may take effect, or may have, whatever is heard from now on. */
+  /** True if the change has been proposed and its outcome is unknown. */
   uncertain: boolean;
-  /** An attempt was sent more than once: a refusal, also of a later attempt, says nothing of all that were sent. */
+  /**
+   * True if an attempt was sent more than once. A rejection, even of a later attempt, then does not prove that the
+   * change had no effect.
+   */
   resent: boolean;
-  /** This node has to see the users of this version, ... */
+  /** The version of the users that must be available locally before the change can proceed. */
   awaited: number | undefined;
-  /** ... then this is the answer; undefined: then the change is made again. */
+  /** The reply to give once `awaited` has arrived. If it is undefined, the change is attempted again instead. */
   reply: Reply | undefined;
 }
 
@@ -47,9 +56,10 @@ const UNKNOWN: Reply = errorReply(
 const NOT_DONE: Reply = errorReply("CLUSTERDOWN", "The users could not be changed in time: nothing was changed");
 
 /**
- * Changes of users that began at this node, one after the other. A change is made from the users as this node knows
- * them, and takes effect only if they are still those; else the newer ones are waited for, and it is made again. It is
- * answered when this node has the result, so that whoever asked meets it here.
+ * Runs the changes of users that are requested on this node, one at a time, with optimistic concurrency control. A
+ * change is computed from the local copy of the users, and takes effect only if that version is still current.
+ * Otherwise the newer version is fetched and the change is computed again. The reply is delayed until the local map has
+ * the result, so that the client reads its own write.
  */
 export class UserChanges {
   readonly #env: Pick<Env, "monotonicMs">;
@@ -78,7 +88,7 @@ export class UserChanges {
     if (this.#waiting.length === 1) this.#attempt();
   }
 
-  /** There is a newer map here. */
+  /** Must be called when the local map has changed. */
   onMap(): void {
     const first = this.#waiting[0];
     if (first?.awaited === undefined || usersVersion(this.#map.current) < first.awaited) return;
@@ -92,7 +102,7 @@ export class UserChanges {
     if (expired.length === 0) return;
     this.#waiting = this.#waiting.slice(expired.length);
     for (const { complete, reply, uncertain } of expired) {
-      // Done is done, also when this node has not seen it.
+      // A change that is known to be committed has succeeded, even if the local map does not show it yet.
       complete(reply ?? (uncertain ? UNKNOWN : NOT_DONE));
     }
     this.#attempt();
@@ -103,7 +113,7 @@ export class UserChanges {
     if (first === undefined) return;
     const { users } = this.#map.current;
     const list = first.change(users?.list ?? []);
-    // It may have met its own result.
+    // If an attempt was sent twice, the error may be caused by the change's own earlier effect.
     if ("kind" in list) return this.#finish(first.resent ? UNKNOWN : list);
     const problem = usersProblem(list);
     if (problem !== undefined) return this.#finish(first.resent ? UNKNOWN : err(problem));
@@ -118,7 +128,7 @@ export class UserChanges {
   }
 
   #onReply(pending: PendingChange, reply: Reply): void {
-    // Late: it has been told that nobody knows.
+    // The change has already timed out.
     if (pending !== this.#waiting[0]) return;
     pending.uncertain = pending.resent;
     if (reply.type === "integer") {

@@ -2,23 +2,24 @@ import { DurationHistogram } from "../base/index.ts";
 import type { CommandSpec } from "../command/index.ts";
 
 /**
- * - `ok`: it was run, and succeeded.
- * - `failed`: it was run, or may have been, and answered with an error.
- * - `rejected`: it was certainly not run: wrong number of arguments, no permission, MOVED, no leader, ...
+ * The outcome of a command.
+ * - `ok`: The command ran and succeeded.
+ * - `failed`: The command ran, or may have run, and the reply was an error.
+ * - `rejected`: The command certainly did not run, for example because of wrong arity, an ACL rule or a redirection.
  */
 export type CommandResult = "ok" | "failed" | "rejected";
 
-/** Numbers of one command. */
+/** The statistics of one command. */
 export class CommandStatistic {
-  /** Full and in lower case: `get`, `config|set`. */
+  /** The full name in lower case, such as `get` or `config|set`. */
   readonly name: string;
-  /** Run, with whatever result. */
+  /** The number of times that the command ran, whatever its result. */
   calls = 0;
-  /** Calls that were answered with an error. */
+  /** The number of calls whose reply was an error. */
   failed = 0;
-  /** Commands that were not run; they are not among the calls. */
+  /** The number of times that the command was rejected. These are not included in `calls`. */
   rejected = 0;
-  /** From the pass in which a call arrived to the end of the pass that answered it. One for each call. */
+  /** The duration of each call, from its arrival to the end of the event-loop iteration that replied to it. */
   readonly durations: DurationHistogram;
 
   constructor(name: string, durations: DurationHistogram = new DurationHistogram()) {
@@ -35,19 +36,21 @@ export class CommandStatistic {
   }
 }
 
-/** Kinds of errors that are counted by name; the words come from the code, not from clients, so there are far fewer. */
+/** The maximum number of error kinds that are counted. Kinds beyond it are ignored. */
 const ERROR_KINDS_MAX = 128;
 
-/** What became of the commands that clients sent since the start: INFO, LATENCY and the metrics read it. It only grows. */
+/**
+ * The statistics of all commands since the process started, for INFO, LATENCY and the metrics. Counters only increase.
+ */
 export class CommandStatistics {
-  /** Commands whose name is not in the table. */
+  /** The number of commands whose name is not in the command table. */
   unknown = 0;
-  /** By opcode; undefined until a command is sent for the first time. */
+  /** The statistics of shard commands, indexed by opcode. An element is undefined until the command is first used. */
   readonly #ofShards: (CommandStatistic | undefined)[] = [];
   readonly #byName: Map<string, CommandStatistic> = new Map();
   readonly #errors: Map<string, number> = new Map();
 
-  /** `durationUs`: whole microseconds; not looked at for what was rejected. */
+  /** `durationUs` must be an integer. It is ignored for a rejected command. */
   record(spec: CommandSpec, result: CommandResult, durationUs: number): void {
     const statistic = (spec.opcode > 0 ? this.#ofShards[spec.opcode] : this.#byName.get(spec.name)) ?? this.#make(spec);
     if (result === "rejected") {
@@ -59,13 +62,13 @@ export class CommandStatistics {
     statistic.durations.record(durationUs);
   }
 
-  /** An error reply, by its first word (`ERR`, `WRONGTYPE`, `MOVED`). */
+  /** Counts an error reply by its first word, such as `ERR`, `WRONGTYPE` or `MOVED`. */
   recordError(kind: string): void {
     const count = this.#errors.get(kind) ?? 0;
     if (count > 0 || this.#errors.size < ERROR_KINDS_MAX) this.#errors.set(kind, count + 1);
   }
 
-  /** Commands that were called or rejected, in the order of their names. */
+  /** Visits the commands that have been called or rejected, in the order of their names. */
   forEach(visit: (statistic: CommandStatistic) => void): void {
     const used = [...this.#byName.values()].filter(({ calls, rejected }) => calls + rejected > 0);
     for (const statistic of used.sort((left, right) => (left.name < right.name ? -1 : 1))) visit(statistic);
@@ -79,7 +82,10 @@ export class CommandStatistics {
     return this.#errors;
   }
 
-  /** What was counted after `earlier`, which is a copy of these statistics at an earlier time, or new: then a copy. */
+  /**
+   * Returns what was counted after `earlier`, which is an earlier copy. With an empty `earlier`, this makes such a
+   * copy.
+   */
   since(earlier: CommandStatistics): CommandStatistics {
     const difference = new CommandStatistics();
     difference.unknown = this.unknown - earlier.unknown;
@@ -94,18 +100,18 @@ export class CommandStatistics {
     return difference;
   }
 
-  /** One for each name: EXEC is several opcodes on a shard, and one command. */
+  /** There is one statistic per name, because a command such as EXEC can have several opcodes. */
   #make(spec: CommandSpec): CommandStatistic {
     const statistic = this.#byName.get(spec.name) ?? new CommandStatistic(spec.name);
     this.#byName.set(spec.name, statistic);
-    // Without holes: reading them is slow.
+    // Fill the gap, because V8 reads arrays with holes more slowly.
     while (this.#ofShards.length <= spec.opcode) this.#ofShards.push(undefined);
     if (spec.opcode > 0) this.#ofShards[spec.opcode] = statistic;
     return statistic;
   }
 }
 
-/** Errors that say: it did not take effect and will not. Clients try these again by themselves. */
+/** Errors that guarantee that the command has not taken effect and never will. */
 const REJECTIONS: ReadonlySet<string> = new Set([
   "MOVED",
   "ASK",
@@ -116,5 +122,5 @@ const REJECTIONS: ReadonlySet<string> = new Set([
   "NOPERM",
 ]);
 
-/** What an error reply of a shard means for the statistics. */
+/** Classifies an error reply by its first word. */
 export const resultOfError = (kind: string): CommandResult => (REJECTIONS.has(kind) ? "rejected" : "failed");

@@ -4,32 +4,38 @@ import type { SlowCommands } from "./slow-commands.ts";
 import type { TimedCommand, TimedRequest } from "./timed-command.ts";
 
 /**
- * Slow commands that SLOWLOG and LATENCY hear of: so many at once, and with each tick so many more. When a node has too
- * much to do all are slow, for the same reason, and telling of each would make them slower.
+ * The size and the refill rate of a token bucket that limits how many slow commands are passed to SLOWLOG and LATENCY.
+ * On an overloaded node all commands are slow for the same reason, and recording each would make them slower still.
  */
 export const SLOW_TOLD_MAX = 128;
 export const SLOW_TOLD_PER_TICK = 8;
 
-/** Times are microseconds in 31 bits, so that a request holds a small integer. They begin again after 35 minutes. */
+/**
+ * Timestamps are microseconds truncated to 31 bits, so that V8 stores them as small integers. They wrap after 35
+ * minutes.
+ */
 const TIME_MASK = 0x7fff_ffff;
 const NOBODY = -1;
-/** Room for requests that is kept from pass to pass. */
+/** The array of completed requests is reused between iterations unless it has grown beyond this length. */
 const ANSWERED_KEPT = 4_096;
 
 /**
- * Takes the time of commands, and gives it to the statistics. The clock is read twice a pass, not for each command: all
- * that arrive before a pass share the moment of the first, and all that it answers share its end. So a command's time
- * is rather too long than too short, by what one pass takes.
+ * Measures the duration of commands for the statistics. The clock is read twice per event-loop iteration instead of for
+ * each command. All commands that arrive before an iteration share the arrival time of the first, and all that complete
+ * in it share its end time. A duration can therefore be too long by up to one iteration.
  */
 export class CommandTimer {
   readonly #statistics: CommandStatistics;
   readonly #clockMs: () => number;
   readonly #slow: SlowCommands;
-  /** Slow commands that may be told of before the next tick. */
+  /** The tokens that are left for reporting slow commands. */
   #slowLeft: number = SLOW_TOLD_MAX;
-  /** The moment of all commands that arrive before the next pass ends; NOBODY until the first of them. */
+  /** The arrival time of all commands until the next iteration ends. It is unset until the first of them arrives. */
   #arrivalUs: number = NOBODY;
-  /** Answered in this pass: the first `#count` of an array that is kept, because a pass may answer only one. */
+  /**
+   * The first `#count` elements are the requests that completed in this iteration. The array is reused, because an
+   * iteration often completes only one request.
+   */
   #answered: (TimedRequest | undefined)[] = [];
   #count = 0;
 
@@ -39,14 +45,14 @@ export class CommandTimer {
     this.#clockMs = clockMs;
   }
 
-  /** When the command that is taken now arrived. */
+  /** Returns the arrival time of the command that is being parsed. */
   arrivalUs(): number {
     if (this.#arrivalUs === NOBODY) this.#arrivalUs = this.nowUs();
     return this.#arrivalUs;
   }
 
   nowUs(): number {
-    // Takes the last 31 bits of the whole part, however large that is.
+    // The `&` truncates to an integer and keeps the low 31 bits, however large the number is.
     return (this.#clockMs() * 1_000) & TIME_MASK;
   }
 
@@ -54,7 +60,10 @@ export class CommandTimer {
     return (this.nowUs() - fromUs) & TIME_MASK;
   }
 
-  /** The request has its reply. It is counted at the end of the pass, once, however often it is read again. */
+  /**
+   * Notes that a request has its reply. It is counted once at the end of the iteration, even if it is a read that runs
+   * again.
+   */
   answered(request: TimedRequest): void {
     if (request.counted) return;
     request.counted = true;
@@ -68,13 +77,13 @@ export class CommandTimer {
     this.#slow.add(command, durationUs);
   }
 
-  /** A command that the node answered itself. */
+  /** Counts a command that the node handled itself, and reports it if it was slow. */
   answeredLocally(command: TimedCommand, reply: Reply, durationUs: number): void {
     this.countLocal(command.spec, reply, durationUs);
     if (durationUs >= this.#slow.leastUs) this.#tell(command, durationUs);
   }
 
-  /** Counts a command that the node answered itself and that is never slow, such as MULTI. */
+  /** Counts a command that the node handled itself, without a check for slowness. MULTI is an example. */
   countLocal(spec: CommandSpec, reply: Reply, durationUs = 0): void {
     this.#statistics.record(spec, reply.type === "error" ? resultOfError(reply.kind) : "ok", durationUs);
   }
@@ -94,12 +103,12 @@ export class CommandTimer {
     }
     if (this.#count > ANSWERED_KEPT) this.#answered = [];
     this.#count = 0;
-    // Connections take what waits in their buffers next, still in this pass.
+    // Next, still in this iteration, connections parse the commands in their buffers.
     this.#arrivalUs = nowUs;
   }
 
   #record(request: TimedRequest, nowUs: number, slowUs: number): void {
-    // Overtaken in this very pass: it is read again.
+    // The read's reply was invalidated in this iteration. It is counted when it has run again.
     if (request.reply === undefined) {
       request.counted = false;
       return;
@@ -109,13 +118,13 @@ export class CommandTimer {
     if (durationUs >= slowUs) this.#tell(request, durationUs);
   }
 
-  /** Connections have taken what waited in them: what comes from now on arrives later. */
+  /** Called after the connections have parsed their buffered commands. The next command gets a new arrival time. */
   onPassOver(): void {
     this.#arrivalUs = NOBODY;
   }
 }
 
-/** Counts a command by what it was answered. */
+/** Counts a command according to its reply. */
 export function recordReply(statistics: CommandStatistics, spec: CommandSpec, reply: Reply, durationUs: number): void {
   if (reply.type !== "error") {
     statistics.record(spec, "ok", durationUs);

@@ -1,6 +1,6 @@
 import { CommandStatistics } from "./command-statistics.ts";
 
-/** Numbers of INFO that CONFIG RESETSTAT begins again. */
+/** The counters of INFO that CONFIG RESETSTAT resets. */
 export interface Counts {
   readonly accepted: number;
   readonly rejected: number;
@@ -17,8 +17,8 @@ export interface Counts {
 }
 
 /**
- * CONFIG RESETSTAT is for those who read INFO: what is counted goes on growing, because Prometheus takes a counter that
- * went back for a node that was started again. So the counts at the reset are noted, and INFO says how far they have come.
+ * Implements CONFIG RESETSTAT without resetting any counter, because Prometheus interprets a counter that decreases as
+ * a restart. The values at the time of the reset are stored as a baseline, and INFO shows the difference.
  */
 export class SinceReset {
   readonly #statistics: CommandStatistics;
@@ -29,13 +29,13 @@ export class SinceReset {
     this.#statistics = statistics;
   }
 
-  /** CONFIG RESETSTAT; `total`: since the start of the process. */
+  /** Stores the baseline. `total` has the counts since the process started. */
   reset(total: Counts): void {
     this.#countsBefore = total;
     this.#statisticsBefore = this.#statistics.since(new CommandStatistics());
   }
 
-  /** Of these totals, what was counted since the last reset, or the start of the process. */
+  /** Returns the part of `total` that was counted since the last reset. */
   countsOf(total: Counts): Counts {
     const before = this.#countsBefore;
     if (before === undefined) return total;
@@ -43,7 +43,7 @@ export class SinceReset {
     return Object.fromEntries(names.map((name) => [name, total[name] - before[name]])) as unknown as Counts;
   }
 
-  /** Commands and errors that were counted since the last reset. */
+  /** The command and error statistics since the last reset. */
   get statistics(): CommandStatistics {
     const before = this.#statisticsBefore;
     return before === undefined ? this.#statistics : this.#statistics.since(before);

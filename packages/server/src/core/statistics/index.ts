@@ -1,12 +1,12 @@
 /**
- * statistics: what became of the commands that clients sent, and how long they took.
+ * statistics: the outcomes and durations of client commands.
  *
  * Invariants
- * - Counts only grow, because Prometheus takes one that went back for a new process. CONFIG RESETSTAT notes where they stood.
- * - The clock is read twice a pass, not for each command.
- * - What is kept of slow commands is bounded: their number, their arguments, and how many are told of in a second.
+ * - Counters only increase, because Prometheus interprets a decrease as a restart. CONFIG RESETSTAT stores a baseline.
+ * - The clock is read twice per event-loop iteration, not for each command.
+ * - The slow log is bounded in its length, in the size of an entry, and in the rate at which entries are added.
  *
- * It does not: write INFO, SLOWLOG or LATENCY (`admin` does), or know clients.
+ * It does not: render INFO, SLOWLOG or LATENCY (`admin/` does), or handle connections.
  */
 export { type CommandResult, CommandStatistic, CommandStatistics, resultOfError } from "./command-statistics.ts";
 export { CommandTimer, recordReply } from "./command-timer.ts";

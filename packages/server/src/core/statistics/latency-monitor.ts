@@ -1,6 +1,6 @@
-/** Samples that are kept of an event, as in Redis. */
+/** The number of samples that are kept for each event, as in Redis. */
 const LATENCY_SAMPLES_MAX = 160;
-/** Their names come from the code, so there are far fewer. */
+/** A safety limit. Event names come from the code, which has far fewer. */
 const LATENCY_EVENTS_MAX = 32;
 
 interface LatencySample {
@@ -9,12 +9,12 @@ interface LatencySample {
 }
 
 export interface LatencyEvent {
-  /** Oldest first; at most one a second, the longest of it. */
+  /** Oldest first. There is at most one sample per second, with the longest duration of that second. */
   readonly samples: LatencySample[];
   maxMs: number;
 }
 
-/** Moments in which something took at least `latency-monitor-threshold`, by the name of what it was. */
+/** Records the events that took at least `latency-monitor-threshold`, by event name. */
 export class LatencyMonitor {
   readonly #events: Map<string, LatencyEvent> = new Map();
 
@@ -41,7 +41,7 @@ export class LatencyMonitor {
     if (event.samples.length > LATENCY_SAMPLES_MAX) event.samples.shift();
   }
 
-  /** How many of the named events (all, if none is named) there were. */
+  /** Deletes the named events, or all events if `names` is empty. Returns the number deleted. */
   reset(names: readonly string[]): number {
     if (names.length > 0) return names.filter((name) => this.#events.delete(name)).length;
     const { size } = this.#events;

@@ -2,12 +2,12 @@ import { latin1, utf8Bytes } from "../base/index.ts";
 import type { CommandSpec } from "../command/index.ts";
 
 const REDACTED = utf8Bytes("(redacted)");
-/** Settings of Redis that hold a secret, also those that are not there: a script may send one all the same. */
+/** The Redis settings that hold a secret. Those that sherd lacks are included, because a client may still send them. */
 const SECRET_SETTINGS = /^(requirepass|masterauth|masteruser|tls-key-file-pass|tls-client-key-file-pass)$/i;
 
 /**
- * A command as people are shown it: its name and arguments, without passwords. `args` are those behind the name; of a
- * container's subcommand, those behind the subcommand's name.
+ * Returns a command's name and arguments for display, with passwords redacted. `args` excludes the name of the command
+ * and, for a subcommand, the name of the subcommand.
  */
 export function shownCommand(spec: CommandSpec, args: readonly Uint8Array[]): Uint8Array[] {
   const [name, ...rest] = spec.name.split("|");
@@ -17,7 +17,7 @@ export function shownCommand(spec: CommandSpec, args: readonly Uint8Array[]): Ui
     case "acl|setuser":
       return [...names, ...args.map(() => REDACTED)];
     case "exec":
-      // What it is on the shard: all that was queued, in our own encoding.
+      // The arguments of EXEC are the queued commands in sherd's internal encoding.
       return names;
     case "hello":
       return [...names, ...args.map((arg, at) => (isHelloSecret(args, at) ? REDACTED : arg))];
@@ -29,7 +29,7 @@ export function shownCommand(spec: CommandSpec, args: readonly Uint8Array[]): Ui
 }
 
 const word = (bytes: Uint8Array | undefined): string => (bytes === undefined ? "" : latin1(bytes).toLowerCase());
-/** `HELLO 3 AUTH user password`: the two behind AUTH. */
+/** Matches the two arguments after AUTH in `HELLO 3 AUTH user password`. */
 const isHelloSecret = (args: readonly Uint8Array[], at: number): boolean =>
   word(args[at - 1]) === "auth" || word(args[at - 2]) === "auth";
 const isSecretValue = (args: readonly Uint8Array[], at: number): boolean =>

@@ -4,16 +4,16 @@ import { shownCommand } from "./shown-command.ts";
 import { SlowLog } from "./slow-log.ts";
 import type { TimedCommand } from "./timed-command.ts";
 
-/** From when on something is slow, as CONFIG SET says at the moment. */
+/** The current thresholds. CONFIG SET can change them at any time. */
 export interface SlowThresholds {
-  /** Commands that take longer go to the slow log; -1: none. */
+  /** Commands that take at least this long are added to the slow log. -1 disables the slow log. */
   readonly slowlogSlowerThanUs: number;
   readonly slowlogLength: number;
-  /** What takes at least so long is an event of LATENCY; 0: nothing. */
+  /** Events that take at least this long are recorded by the latency monitor. 0 disables the monitor. */
   readonly latencyThresholdMs: number;
 }
 
-/** What SLOWLOG and LATENCY tell of commands, and of the node's own work, that took long. */
+/** Feeds slow commands, and slow work of the node itself, into the slow log and the latency monitor. */
 export class SlowCommands {
   readonly log: SlowLog = new SlowLog();
   readonly latency: LatencyMonitor = new LatencyMonitor();
@@ -25,7 +25,10 @@ export class SlowCommands {
     this.#wallMs = wallMs;
   }
 
-  /** From how many microseconds on a command is to be added. Infinity: none is. */
+  /**
+   * The shortest duration for which `add` has to be called. It is infinite if both the log and the monitor are
+   * disabled.
+   */
   get leastUs(): number {
     const { slowlogSlowerThanUs, latencyThresholdMs } = this.#thresholds;
     const slowlogUs = slowlogSlowerThanUs < 0 ? Number.POSITIVE_INFINITY : slowlogSlowerThanUs;
@@ -34,7 +37,7 @@ export class SlowCommands {
   }
 
   add({ spec, args, owner }: TimedCommand, durationUs: number): void {
-    // Such a command waits because its client wants it to.
+    // Such a command is slow only because its client asked it to wait.
     if (spec.flags.includes("skip_slowlog")) return;
     const { slowlogSlowerThanUs, slowlogLength, latencyThresholdMs } = this.#thresholds;
     const wallMs = this.#wallMs();
@@ -48,8 +51,8 @@ export class SlowCommands {
   }
 
   /**
-   * The longest moments of the node's own work since the last call. To be called while nobody wants to know, too: what was
-   * before LATENCY was turned on must not be counted later.
+   * Records the longest duration of each source since the previous call. This must also be called while the monitor is
+   * disabled, so that events from that time are not recorded once it is enabled.
    */
   watch(moments: readonly (readonly [event: string, durations: DurationHistogram])[]): void {
     const { latencyThresholdMs } = this.#thresholds;

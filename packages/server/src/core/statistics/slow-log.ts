@@ -1,24 +1,24 @@
 import { utf8Bytes } from "../base/index.ts";
 
-/** What CONFIG SET slowlog-max-len takes at most: an entry has up to 5 KiB. */
+/** The maximum of `slowlog-max-len`. An entry takes up to 5 KiB. */
 export const SLOWLOG_LENGTH_MAX = 10_000;
-/** Arguments that an entry shows, as in Redis. */
+/** The maximum number of arguments in an entry, as in Redis. */
 export const SLOWLOG_ARGS_MAX = 32;
-/** Bytes that an entry shows of an argument, as in Redis. */
+/** The maximum number of bytes that an entry keeps of an argument, as in Redis. */
 export const SLOWLOG_ARG_BYTES_MAX = 128;
 
 export interface SlowCommand {
-  /** Never used again, not even after a reset. */
+  /** Ids are never reused, not even after SLOWLOG RESET. */
   readonly id: number;
   readonly atSeconds: number;
-  /** From arrival to reply. */
+  /** The time from arrival to reply. */
   readonly durationUs: number;
   readonly args: readonly Uint8Array[];
   readonly address: string;
   readonly name: string;
 }
 
-/** The latest commands that took long. Arguments are cut as Redis cuts them, so an entry takes a few kilobytes at most. */
+/** The most recent slow commands. Arguments are truncated as in Redis, so an entry takes a few kilobytes at most. */
 export class SlowLog {
   /** Oldest first. */
   readonly #entries: SlowCommand[] = [];
@@ -28,7 +28,7 @@ export class SlowLog {
     return this.#entries.length;
   }
 
-  /** `args` are copied. */
+  /** Copies `entry.args`. */
   add(entry: Omit<SlowCommand, "id">, lengthMax: number): void {
     this.#entries.push({ ...entry, args: cut(entry.args), id: this.#nextId });
     this.#nextId += 1;
@@ -39,7 +39,7 @@ export class SlowLog {
     if (this.#entries.length > lengthMax) this.#entries.splice(0, this.#entries.length - lengthMax);
   }
 
-  /** Newest first. */
+  /** Returns up to `count` entries, newest first. */
   latest(count: number): SlowCommand[] {
     return this.#entries.slice(Math.max(0, this.#entries.length - count)).reverse();
   }

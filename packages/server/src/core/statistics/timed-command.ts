@@ -1,29 +1,29 @@
 import type { CommandSpec, Reply } from "../command/index.ts";
 import type { CommandStatistics } from "./command-statistics.ts";
 
-/** Who sent a command, as SLOWLOG tells it. */
+/** The client that sent a command, as SLOWLOG shows it. */
 export interface Sender {
   readonly socket: { readonly remoteAddress: string };
-  /** As the client calls itself. */
+  /** The name set with CLIENT SETNAME. */
   readonly name: string;
 }
 
-/** What is said about a slow command. */
+/** What the slow log needs to know about a command. */
 export interface TimedCommand {
   readonly spec: CommandSpec;
-  /** Without the name (and without the subcommand's). */
+  /** Excludes the names of the command and of its subcommand. */
   readonly args: readonly Uint8Array[];
   readonly owner: Sender;
 }
 
-/** A command that a shard answers. */
+/** A command that is executed by a shard. */
 export interface TimedRequest extends TimedCommand {
-  /** As `CommandTimer.arrivalUs` said. */
+  /** The value that `CommandTimer.arrivalUs` returned. */
   readonly arrivedUs: number;
-  /** Undefined while the command is run again, because its first reply was not good. */
+  /** Undefined while the command is running again because its first reply was discarded. */
   readonly reply: Reply | undefined;
-  /** The command is in the statistics, or will be with the end of this pass. */
+  /** True if the command has been counted, or will be at the end of this iteration. */
   counted: boolean;
-  /** Gives the statistics what they make of the reply. */
+  /** Records the command and its reply in the statistics. */
   count(statistics: CommandStatistics, durationUs: number): void;
 }

@@ -1,7 +1,7 @@
 /**
- * http: what operators and orchestrators ask a node.
+ * http: the health, status and metrics endpoints for operators and orchestrators.
  *
- * Invariants: reads only; answering costs no disk and no other node.
+ * Invariants: requests change nothing, and are served without accessing the disk or another node.
  */
 export { openHttp } from "./open.ts";
 export { startHttp } from "./server.ts";

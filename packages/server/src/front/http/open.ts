@@ -4,17 +4,17 @@ import type { Socket } from "node:net";
 import { guardTlsServer, tlsServerOptions } from "../../platform/tls/index.ts";
 import { CLOSE_GRACE_MS, type Front, type Listen, listen } from "../listen.ts";
 
-/** A client that does not send its request within this is cut off. */
+/** A client that has not sent its request within this time is disconnected. */
 const REQUEST_MS_MAX = 10_000;
 
 export interface HttpPort extends Listen {
-  /** Names the port in errors and in the log. */
+  /** The name of the port in errors and in the log. */
   readonly what: string;
-  /** Further ones are closed. */
+  /** Connections beyond this number are closed. */
   readonly connectionsMax: number;
 }
 
-/** Listens for requests, secured or not. Rejects as `listen` does. */
+/** Starts an HTTP or HTTPS server. Rejects with the same errors as `listen`. */
 export async function openHttp(options: HttpPort, onRequest: RequestListener): Promise<Front> {
   const { server, endHandshakes } = httpServer(options, onRequest);
   const silent = silentConnections(server, options.tls !== undefined);
@@ -37,7 +37,10 @@ export async function openHttp(options: HttpPort, onRequest: RequestListener): P
   };
 }
 
-/** Those that have not brought a request yet, such as browsers and load balancers keep ready: Node does not call them idle. */
+/**
+ * Tracks the connections that have not sent a request yet, such as those that browsers and load balancers open in
+ * advance. Node's `closeIdleConnections` does not close them.
+ */
 function silentConnections(server: Server, isSecure: boolean): ReadonlySet<Socket> {
   const silent = new Set<Socket>();
   server.on(isSecure ? "secureConnection" : "connection", (socket: Socket) => {

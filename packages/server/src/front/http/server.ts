@@ -8,17 +8,17 @@ import { refusalOf } from "../credentials.ts";
 import type { Front, Listen } from "../listen.ts";
 import { openHttp } from "./open.ts";
 
-/** Of probes, collectors of metrics and people. Further ones are closed. */
+/** The maximum number of HTTP connections. Further connections are closed. */
 export const HTTP_CONNECTIONS_MAX = 1_024;
 
 export interface HttpOptions extends Listen {
-  /** Who may see `/status` and `/metrics`: who may run INFO. Undefined: everybody. */
+  /** Restricts `/status` and `/metrics` to users who may run INFO. If it is undefined, they are unrestricted. */
   readonly access?: Access;
-  /** What `/metrics` shows. */
+  /** The page that `/metrics` serves. */
   readonly metrics?: { readonly contentType: string; text(): Promise<string> };
 }
 
-/** Starts `/healthz`, `/readyz`, `/status` and `/metrics`. */
+/** Serves `/healthz`, `/readyz`, `/status` and `/metrics`. */
 export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
   return openHttp({ ...options, what: "HTTP", connectionsMax: HTTP_CONNECTIONS_MAX }, (request, response) => {
     const path = (request.url ?? "").split("?", 1)[0] as string;
@@ -38,7 +38,9 @@ export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
   });
 }
 
-/** What tells about the cluster. Health is for load balancers, which have no users. */
+/**
+ * The paths that reveal details of the cluster. The health checks are open, because load balancers have no credentials.
+ */
 const PROTECTED: ReadonlySet<string> = new Set(["/status", "/metrics"]);
 const INFO = commandByName(utf8Bytes("info")) as CommandSpec;
 
@@ -67,7 +69,7 @@ function refuse(response: ServerResponse, code: 401 | 403 | 503): void {
     return;
   }
   response.setHeader("www-authenticate", 'Basic realm="sherd", charset="UTF-8"');
-  // Whoever guesses passwords needs a connection for each.
+  // Closing the connection slows down password guessing.
   response.setHeader("connection", "close");
   send(response, code, "text/plain", "a user and a password are wanted\n");
 }
@@ -75,7 +77,7 @@ function refuse(response: ServerResponse, code: 401 | 403 | 503): void {
 function answer(node: NodeApi, path: string, response: ServerResponse): void {
   switch (path) {
     case "/healthz":
-      // That the loop turns and this is sent is what it says.
+      // The response itself shows that the event loop is running.
       send(response, 200, "text/plain", "ok\n");
       return;
     case "/readyz":
@@ -89,7 +91,7 @@ function answer(node: NodeApi, path: string, response: ServerResponse): void {
   }
 }
 
-/** Only what kind of thing it is: names of nodes and shards are for those who may see the status. */
+/** Shows only the kinds of the problems. Their texts name nodes and shards, and this path needs no authentication. */
 function answerReady({ ready, problems }: StatusModel, response: ServerResponse): void {
   if (ready) return send(response, 200, "text/plain", "ready\n");
   const kinds = new Set(problems.filter(({ unready }) => unready).map(({ kind }) => kind));
@@ -103,14 +105,14 @@ function answerMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"
       response.end(body);
     },
     (error: unknown) => {
-      // Whoever only looks at the node must not end it.
+      // A failure of monitoring must not crash the node.
       node.complain("metrics", "the page of metrics could not be made", { path: "/metrics", error: String(error) });
       send(response, 500, "text/plain", "the page could not be made: the node's log says why\n");
     },
   );
 }
 
-/** The node's state and its copy of the cluster map. */
+/** Returns the body of `/status`: the node's status and its copy of the cluster map. */
 function statusOf(node: NodeApi): Record<string, unknown> {
   const model = node.inspect();
   const { clusterId, version, nodes, metaReplicas, shards, membership } = node.map;
@@ -124,7 +126,7 @@ function statusOf(node: NodeApi): Record<string, unknown> {
       nodes: [...nodes.values()],
       metaReplicas,
       shards: shards.map((shard) => ({ ...shard, leader: node.leaderOf(shard.group) })),
-      // Not the rest of it: the join tokens are secrets, and the lists of former members are long.
+      // The rest of the membership is omitted: join tokens are secret, and the lists of former members are long.
       membership: membership && { copies: membership.copies, leaving: membership.leaving },
     },
   };

@@ -5,7 +5,7 @@ import { SHARDS } from "./shards.ts";
 import { STORAGE } from "./storage.ts";
 import { TLS } from "./tls.ts";
 
-/** All, in the order of docs/run/metrics.md. */
+/** All metrics, in the order of docs/run/metrics.md. */
 export const metricDefinitions: readonly MetricDefinition[] = [
   ...NODE,
   ...COMMANDS,

@@ -1,12 +1,13 @@
 /**
- * metrics: what /metrics shows, in Prometheus' text format.
+ * metrics: the `/metrics` page, in Prometheus' text format.
  *
  * Invariants
- * - `definitions.ts` gathers the only lists: the page, docs/run/metrics.md and the test of the dashboard come from it.
- * - Nothing is counted here: core counts in plain numbers, and they are read when somebody asks for the page.
- * - How many lines there are is bounded by the command table, the shards and the nodes, never by what clients send.
+ * - `definitions.ts` is the only list of metrics. The page, docs/run/metrics.md and the dashboard's test are built from
+ *   it.
+ * - Nothing is counted here. Core keeps plain counters, which are read on each scrape, mostly through the status model.
+ * - The number of series is bounded by the numbers of commands, shards and nodes, never by what clients send.
  *
- * It does not: keep history, or know who reads it.
+ * It does not: keep history, or authenticate requests.
  */
 
 export { metricDefinitions } from "./definitions.ts";

@@ -13,14 +13,14 @@ const FIGURES: Readonly<Record<string, (delays: RecordableHistogram) => number>>
   p99: (delays) => delays.percentile(99),
 };
 
-/** The library's metrics of the event loop, from the timers that there are anyway. */
+/** Provides prom-client's event-loop lag metrics from the node's existing timers, so that no extra timer is needed. */
 export class LoopLag {
   readonly #now: Gauge;
   readonly #figures: readonly (readonly [Gauge, (delays: RecordableHistogram) => number])[];
 
-  /** `registry` has the library's own. */
+  /** `registry` must already contain prom-client's default metrics. */
   constructor(registry: Registry) {
-    // It would fill in the others, too.
+    // Replace this metric, because its collector would overwrite the other lag gauges.
     registry.removeSingleMetric(`${NAME}_seconds`);
     const help = "How long the event loop took to come to something that was ready.";
     this.#now = new Gauge({ name: `${NAME}_seconds`, help, registers: [registry], aggregator: "average" });
@@ -30,7 +30,7 @@ export class LoopLag {
     ]);
   }
 
-  /** For the next page: what was since the last one. */
+  /** Updates the gauges with the delays since the previous scrape. */
   collect(): void {
     const askedMs = performance.now();
     setImmediate(() => this.#now.set((performance.now() - askedMs) / 1e3));

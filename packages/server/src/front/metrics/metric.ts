@@ -2,19 +2,19 @@ import type { DurationHistogram } from "../../core/base/index.ts";
 import { histogramLines, one } from "./samples.ts";
 import type { Moment, Sample } from "./sources.ts";
 
-/** A metric: what it is called, what it says, and where its lines come from. */
+/** The name and the help text of a metric, and the function that collects its samples. */
 export interface MetricDefinition {
-  /** Prometheus' conventions: the unit last, in base units; counters end in `_total`. */
+  /** Follows Prometheus' conventions: the name ends in a base unit, or in `_total` for a counter. */
   readonly name: string;
   readonly type: "counter" | "gauge" | "histogram";
-  /** Of its part of docs/run/metrics.md. */
+  /** The heading under which docs/run/metrics.md lists the metric. */
   readonly heading: string;
   readonly help: string;
   readonly labels: readonly string[];
   collect(moment: Moment): Sample[];
 }
 
-/** Makes metrics of one heading that have no labels: what a node has one of. */
+/** Defines metrics without labels under one heading. */
 export interface NodeMetricMaker {
   gauge(name: string, help: string, value: (moment: Moment) => number): MetricDefinition;
   counter(name: string, help: string, value: (moment: Moment) => number): MetricDefinition;

@@ -21,7 +21,7 @@ export const NODE: readonly MetricDefinition[] = [
     heading: "Node",
     help: "Free bytes of the file system that holds the node's data.",
     labels: [],
-    // Nothing in the first moment, when it has not been looked at.
+    // There is no sample until the disk has been checked for the first time.
     collect: ({ node }) => (node.disk.freeBytes === undefined ? [] : one(node.disk.freeBytes)),
   },
   gauge("sherd_disk_full", "1 while the disk is nearly full and writes that add data are refused.", ({ node }) =>

@@ -3,12 +3,12 @@ import { metricDefinitions } from "./definitions.ts";
 import { LoopLag } from "./loop-lag.ts";
 import type { MetricSources, Moment } from "./sources.ts";
 
-/** The library would wake an idle process for each look at the event loop: `LoopLag` looks instead. */
+/** Disables prom-client's sampling of the event loop, which would wake an idle process. `LoopLag` replaces it. */
 const NEVER_MS = 2 ** 31 - 1;
 
 /**
- * Memory, CPU, event loop, garbage collection: of the process, so there is one of it, however many nodes a program runs.
- * What it watches can not be given back, so it begins with the first node, not when a library is loaded.
+ * The metrics of the process: memory, CPU, event loop and garbage collection. All nodes in a process share them. Their
+ * observers cannot be removed, so they are installed when the first node starts, not when this module is loaded.
  */
 let ofProcess: { readonly registry: Registry; readonly loopLag: LoopLag } | undefined;
 
@@ -21,7 +21,7 @@ function processMetrics(): NonNullable<typeof ofProcess> {
   return ofProcess;
 }
 
-/** The page of one node. */
+/** The metrics page of one node. */
 export class MetricsPage {
   readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
   readonly #sources: MetricSources;
@@ -33,7 +33,7 @@ export class MetricsPage {
     processMetrics();
     for (const { name, help, type, collect } of metricDefinitions) {
       const aggregator = "sum";
-      // Core has counted already: what the library would count itself is given to it as it is.
+      // Core does the counting, so the registry gets a minimal metric object that returns the collected samples.
       const metric = {
         name,
         help,
@@ -45,7 +45,7 @@ export class MetricsPage {
     }
   }
 
-  /** All lines are of the same moment. */
+  /** Renders the page. All samples of the node are taken at the same moment. */
   async text(): Promise<string> {
     const { inspect, ...rest } = this.#sources;
     this.#moment = { ...rest, node: inspect() };

@@ -5,19 +5,19 @@ type Labels = Sample["labels"];
 
 export const one = (value: number, labels: Labels = {}): Sample[] => [{ labels, value }];
 
-/** A line for each item. */
+/** Returns one sample for each item. */
 export const each = <Item>(
   items: Iterable<Item>,
   labels: (item: Item) => Labels,
   value: (item: Item) => number,
 ): Sample[] => Array.from(items, (item) => ({ labels: labels(item), value: value(item) }));
 
-/** Bounds of the buckets are powers of two, in microseconds: from 64 µs to 17 s. */
+/** Bucket bounds are powers of two of microseconds, from 64 µs to 17 s. */
 const EXPONENT_MIN = 6;
 const EXPONENT_MAX = 24;
 const US = 1e-6;
 
-/** A histogram's lines: each bucket holds all that took no longer. */
+/** Returns the samples of a histogram: the cumulative buckets, the sum and the count. */
 export function histogramLines(name: string, durations: DurationHistogram, labels: Labels = {}): Sample[] {
   const samples: Sample[] = [];
   for (let exponent = EXPONENT_MIN; exponent <= EXPONENT_MAX; exponent += 1) {

@@ -6,7 +6,7 @@ import { each, one } from "./samples.ts";
 const heading = "Shards";
 const { gauge, counter } = under(heading);
 
-/** What the shards of the map are called in INFO and `sherd status`. */
+/** Returns the `shard` label, which names a group as `sherd status` does. */
 const shard = (replica: ReplicaState): { shard: string } => ({
   shard: replica.group === 0 ? "meta" : String(replica.group),
 });
@@ -16,7 +16,7 @@ const roleNames: readonly (readonly [keyof typeof Role, number])[] = Object.entr
   number,
 ][];
 
-/** A line for each replica on this node. */
+/** Defines a metric with one sample for each replica on this node. */
 const ofReplicas = (
   type: MetricDefinition["type"],
   name: string,

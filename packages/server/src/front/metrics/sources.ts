@@ -3,24 +3,24 @@ import type { StatusModel } from "../../core/node/index.ts";
 import type { CertificateFacts } from "../../platform/tls/index.ts";
 import type { GrpcStatistics } from "../grpc/index.ts";
 
-/** Where the numbers of a node are. */
+/** The sources of a node's metrics. */
 export interface MetricSources {
   readonly version: string;
   readonly connections: Connections;
   readonly grpc: GrpcStatistics;
-  /** By ports: clients, peers; those that speak TLS. */
+  /** Returns the certificates of the ports that use TLS, under the keys `clients` and `peers`. */
   certificates(): Readonly<Record<string, CertificateFacts | undefined>>;
   inspect(): StatusModel;
 }
 
-/** The same, as of one moment. */
+/** The sources during one scrape, with the status model collected once. */
 export interface Moment extends Omit<MetricSources, "inspect"> {
   readonly node: StatusModel;
 }
 
 /** One line of the page. */
 export interface Sample {
-  /** If it is not the metric's: `..._bucket`, `..._sum`, `..._count`. */
+  /** Set if the name differs from the metric's, as with the suffixes `_bucket`, `_sum` and `_count`. */
   readonly metricName?: string;
   readonly labels: Readonly<Record<string, string | number>>;
   readonly value: number;

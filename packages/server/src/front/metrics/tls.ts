@@ -2,7 +2,7 @@ import type { CertificateFacts } from "../../platform/tls/index.ts";
 import type { MetricDefinition } from "./metric.ts";
 import type { Moment, Sample } from "./sources.ts";
 
-/** Lines for each certificate in use: that of the ports for clients, and that of the port for nodes. */
+/** Collects samples for each certificate in use: that of the client ports, and that of the peer port. */
 function ofCertificates(
   { certificates }: Moment,
   samples: (facts: CertificateFacts, ports: string) => Sample[],
@@ -15,7 +15,7 @@ const results = (ports: string, ok: number, failed: number): Sample[] => [
   { labels: { ports, result: "failed" }, value: failed },
 ];
 
-/** `ports`: clients, peers. Nothing is shown for ports that speak plain text. */
+/** The label `ports` is `clients` or `peers`. Ports without TLS have no samples. */
 export const TLS: readonly MetricDefinition[] = [
   {
     name: "sherd_tls_certificate_expiry_timestamp_seconds",

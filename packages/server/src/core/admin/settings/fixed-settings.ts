@@ -15,7 +15,10 @@ const A_LIMIT = "it is a constant of this version";
 const LEADERS = "leaders are elected, and move by themselves";
 const USERS = "users are the cluster's: ACL SETUSER default >password";
 
-/** By class of client: bytes at which one is closed, and bytes that it may have for so many seconds; 0: any. */
+/**
+ * For each class of client: the hard limit in bytes, the soft limit, and the seconds allowed above it. 0 means no
+ * limit.
+ */
 const OUTPUT_LIMITS = [
   "normal 0 0 0 slave 0 0 0 pubsub",
   SUBSCRIBER_UNREAD_BYTES_MAX,
@@ -27,21 +30,21 @@ const SHOWN_CHARACTERS_MAX = 64;
 const refused = (text: string, why: string): string =>
   `can't be set to '${text.slice(0, SHOWN_CHARACTERS_MAX)}': ${why}`;
 
-/** `SET` of the same value is taken, because scripts make sure of what they need. */
+/** A setting with a constant value. Setting the same value succeeds, because scripts often set what they depend on. */
 const fixed = (name: string, value: string, why: string): Setting => ({
   names: [name],
   get: () => value,
   accept: (text) => (text.toLowerCase() === value.toLowerCase() ? () => {} : refused(text, why)),
 });
 
-/** What a value would be is not known here, or nobody's business. */
+/** A setting that CONFIG GET omits, because its value is secret or unknown to core. */
 const hidden = (name: string, why: string): Setting => ({
   names: [name],
   get: () => undefined,
   accept: () => `can't be set by CONFIG: ${why}`,
 });
 
-/** Settings of Redis' file and command line: addresses, certificates, names of files, logs, the process. */
+/** Redis settings that concern the process: addresses, certificates, file names and logging. */
 const OF_THE_PROCESS = `
 always-show-logo aof_rewrite_cpulist appenddirname appendfilename bgsave_cpulist bind bind-source-addr bio_cpulist
 cluster-announce-bus-port cluster-announce-hostname cluster-announce-ip cluster-announce-port cluster-announce-tls-port
@@ -54,7 +57,7 @@ tls-cluster tls-dh-params-file tls-key-file tls-key-file-pass tls-port tls-prefe
 tls-session-cache-size tls-session-cache-timeout tls-session-caching unixsocket unixsocketperm
 `;
 
-/** What CONFIG can not change, with the reason. */
+/** Returns the settings that CONFIG SET cannot change. Each rejects a change with a reason. */
 export const fixedSettings = (directory: string, debugCommand: string): Setting[] => [
   fixed("appendfsync", "always", ON_MAJORITY),
   fixed("appendonly", "yes", ON_MAJORITY),

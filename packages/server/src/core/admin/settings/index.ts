@@ -1,10 +1,10 @@
 /**
- * settings: what CONFIG GET and SET know.
+ * settings: the settings of CONFIG GET and CONFIG SET.
  *
  * Invariants
- * - CONFIG SET puts all of its values in force or none, for this node, until it stops.
- * - What has no effect here is remembered, or refused with the reason; nothing is taken and dropped.
+ * - CONFIG SET applies all of its values or none. They apply to this node only, until it stops.
+ * - A setting that has no effect in sherd is either stored or rejected with a reason. It is never silently dropped.
  *
- * It does not: know the settings that a node is started with (`daemon/settings` does).
+ * It does not: handle the settings that a node is started with (`daemon/settings` does).
  */
 export { CONNECTIONS_MAX, Settings } from "./settings.ts";

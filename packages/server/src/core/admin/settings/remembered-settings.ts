@@ -1,6 +1,6 @@
 import { type Problem, type Setting, wholeNumberProblem } from "./setting.ts";
 
-/** Looks at a value: how it is kept, or what is wrong with it. */
+/** Validates a value. Returns its normalized form, or the reason why it is invalid. */
 type Form = (text: string) => { readonly kept: string } | Problem;
 
 const REMEMBERED_BYTES_MAX = 1_024;
@@ -31,7 +31,7 @@ const UNITS: Readonly<Record<string, number>> = {
   g: 1e9,
   gb: 1024 ** 3,
 };
-/** Given back in bytes. */
+/** A size with an optional unit, normalized to bytes. */
 const memory: Form = (text) => {
   const [, digits, unit = ""] = /^(\d{1,15})([a-z]{0,2})$/i.exec(text) ?? [];
   const factor = Object.hasOwn(UNITS, unit.toLowerCase()) ? UNITS[unit.toLowerCase()] : undefined;
@@ -39,7 +39,7 @@ const memory: Form = (text) => {
   return { kept: String(BigInt(digits) * BigInt(factor)) };
 };
 
-/** `900 1 300 10`: pairs of seconds and changes, or nothing. */
+/** Pairs of seconds and numbers of changes, such as `900 1 300 10`. The list may be empty. */
 const savePoints: Form = (text) => {
   const words = text.split(" ").filter((word) => word !== "");
   const right = words.length % 2 === 0 && words.every((word) => /^\d{1,10}$/.test(word));
@@ -47,7 +47,7 @@ const savePoints: Form = (text) => {
 };
 
 const EVENT_CLASSES = "g$lshzxetd";
-/** Given back in the order of Redis: all classes are `A`. */
+/** Classes of keyspace notifications, normalized to Redis' order. The set of all classes becomes `A`. */
 const events: Form = (text) => {
   if (!/^[Ag$lshzxeKEtmdn]{0,64}$/.test(text)) return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
   const classes = Array.from(EVENT_CLASSES).filter((one) => text.includes(one) || text.includes("A"));
@@ -57,14 +57,14 @@ const events: Form = (text) => {
 };
 
 interface Knob {
-  /** Today's, and older ones behind it. */
+  /** The current name, followed by older aliases, separated by spaces. */
   readonly names: string;
-  /** Redis' default. */
+  /** The default in Redis. */
   readonly initial: string;
   readonly form: Form;
 }
 
-/** A setting without effect: whoever sets it gets it back, under all of its names. */
+/** Creates a setting that has no effect. CONFIG GET returns the stored value under each of its names. */
 function remembered({ names, initial, form }: Knob): Setting {
   let value = initial;
   return {
@@ -81,9 +81,9 @@ const of = (form: Form, knobs: Readonly<Record<string, string>>): Knob[] =>
   Object.entries(knobs).map(([names, initial]) => ({ names, initial, form }));
 
 /**
- * Knobs that clients, frameworks and operators' scripts turn: how Redis 7 encodes, expires, frees, rewrites and copies to
- * replicas, and keyspace notifications (frameworks ask for them when they start, and do without). None has anything to turn
- * here.
+ * Redis 7 settings that clients, frameworks and operators' scripts change, and that have no counterpart in sherd. They
+ * tune encodings, expiry, lazy freeing, persistence and replication. Keyspace notifications are included, because
+ * frameworks enable them at start-up and work without them.
  */
 const KNOBS: readonly Knob[] = [
   ...of(events, { "notify-keyspace-events": "" }),
@@ -179,5 +179,5 @@ const KNOBS: readonly Knob[] = [
   }),
 ];
 
-/** The knobs of one node, as it starts. */
+/** Returns a new set of these settings, with their default values. */
 export const rememberedSettings = (): Setting[] => KNOBS.map(remembered);

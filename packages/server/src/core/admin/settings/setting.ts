@@ -1,20 +1,22 @@
 import { utf8Bytes } from "../../base/index.ts";
 import { parseInt64 } from "../../command/index.ts";
 
-/** Why a value is not taken; the end of the error reply. */
+/** The reason why a value is rejected. It becomes the end of the error reply. */
 export type Problem = string;
 
-/** One setting as CONFIG shows it. */
+/** A setting of CONFIG GET and CONFIG SET. */
 export interface Setting {
-  /** The first one is today's; all of them are shown. */
+  /** The current name, followed by older aliases. CONFIG GET shows all of them. */
   readonly names: readonly string[];
-  /** The value in force; undefined when it is not shown. */
+  /** Returns the current value, or undefined if the setting is hidden. */
   get(): string | undefined;
-  /** Looks at a value and changes nothing. What it returns puts the value in force. */
+  /**
+   * Validates a value without changing anything. Returns the reason for rejecting it, or a function that applies it.
+   */
   accept(text: string): Problem | (() => void);
 }
 
-/** What is wrong with a whole number, in Redis' words. */
+/** Validates an integer and its range. Returns Redis' error text, or undefined if the value is valid. */
 export function wholeNumberProblem(text: string, least: bigint, most: bigint): Problem | undefined {
   const value = parseInt64(utf8Bytes(text));
   if (value === undefined) return "argument couldn't be parsed into an integer";

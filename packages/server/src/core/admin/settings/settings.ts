@@ -4,11 +4,11 @@ import { fixedSettings } from "./fixed-settings.ts";
 import { rememberedSettings } from "./remembered-settings.ts";
 import { type Problem, type Setting, wholeNumberProblem } from "./setting.ts";
 
-/** CONFIG SET timeout, tcp-keepalive: as Redis. */
+/** The maximum of `timeout` and `tcp-keepalive`, as in Redis. */
 const CLIENT_TIMEOUT_SECONDS_MAX: number = 2 ** 31 - 1;
-/** A socket that hears nothing is probed after so long: hosts that vanish must not keep connections. */
+/** Keepalive is on by default, so that the connections of a host that has disappeared are closed. */
 const TCP_KEEPALIVE_SECONDS_DEFAULT = 300;
-/** Client connections of one node over both RESP ports. */
+/** The maximum number of client connections of one node, over both RESP ports. */
 export const CONNECTIONS_MAX = 10_000;
 
 type NumberField =
@@ -20,32 +20,32 @@ type NumberField =
   | "latencyThresholdMs";
 
 /**
- * What CONFIG GET and SET know: settings that take effect at once, facts that cannot be changed, and Redis' knobs that have
- * no meaning here and are only remembered. All of it is this node's and lasts until it stops.
+ * The settings of CONFIG GET and CONFIG SET. There are three kinds: settings that take effect immediately, fixed
+ * settings, and Redis settings that are stored but have no effect. Values apply to this node only, until it stops.
  */
 export class Settings {
-  /** Idle clients are closed after so long; 0: never. */
+  /** Idle clients are disconnected after this time. 0 disables the timeout. */
   timeoutSeconds = 0;
-  /** After so long a socket that hears nothing is probed, if it is accepted from now on; 0: never. */
+  /** The idle time before TCP keepalive probes start. A change affects new connections only. 0 disables keepalive. */
   tcpKeepaliveSeconds: number = TCP_KEEPALIVE_SECONDS_DEFAULT;
   clientsMax: number = CONNECTIONS_MAX;
-  /** Commands that take longer go to the slow log; -1: none. */
+  /** Commands that take at least this long are added to the slow log. -1 disables the slow log. */
   slowlogSlowerThanUs = 10_000;
   slowlogLength = 128;
-  /** What takes at least so long is an event of LATENCY; 0: nothing. */
+  /** Events that take at least this long are recorded by the latency monitor. 0 disables the monitor. */
   latencyThresholdMs = 0;
-  /** INFO latencystats. */
+  /** The percentiles that INFO latencystats shows. */
   percentiles: readonly number[] = [50, 99, 99.9];
   readonly #byName: ReadonlyMap<string, Setting>;
 
-  /** `directory`, `debugCommand`: what the node was started with. */
+  /** Both arguments are start-up settings, which CONFIG GET reports. */
   constructor(directory: string, debugCommand: string) {
     const all = [...this.#live(), ...fixedSettings(directory, debugCommand), ...rememberedSettings()];
     const named = all.flatMap((setting) => setting.names.map((name) => [name, setting] as const));
     this.#byName = new Map(named.sort(([left], [right]) => (left < right ? -1 : 1)));
   }
 
-  /** Settings with a name that one of the patterns matches, by name. */
+  /** Returns the settings whose name matches one of the patterns, sorted by name. */
   matching(patterns: readonly Glob[]): (readonly [name: string, value: string])[] {
     const found: (readonly [string, string])[] = [];
     for (const [name, setting] of this.#byName) {
@@ -56,7 +56,7 @@ export class Settings {
     return found;
   }
 
-  /** All of them or none. What is wrong with the first that is not taken; undefined: all are in force. */
+  /** Applies all values or none. Returns the error for the first invalid value, or undefined on success. */
   set(pairs: readonly (readonly [name: string, value: string])[]): Problem | undefined {
     const changes: (() => void)[] = [];
     const seen = new Set<string>();
