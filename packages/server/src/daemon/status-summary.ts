@@ -64,11 +64,11 @@ export interface NodeProblem extends Omit<Problem, "kind"> {
   readonly kind: string;
 }
 
-type GroupSays = Omit<GroupStatus, "level"> & { readonly level?: Level | undefined };
+type ReplicaReport = Omit<GroupStatus, "level"> & { readonly level?: Level | undefined };
 
 /** The status that a node of any release reports. Older releases omit problems and format levels. */
-export type NodeSays = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
-  readonly groups: readonly GroupSays[];
+export type NodeReport = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
+  readonly groups: readonly ReplicaReport[];
   readonly problems?: readonly NodeProblem[] | undefined;
   readonly levels?: NodeLevels | undefined;
 };
@@ -76,19 +76,19 @@ export type NodeSays = Omit<NodeStatus, "problems" | "levels" | "groups"> & {
 /** Combines the nodes' reports. `silent` has the reason for each node that did not reply. */
 export function summarize(
   map: ClusterMap,
-  answers: ReadonlyMap<NodeId, NodeSays>,
+  replies: ReadonlyMap<NodeId, NodeReport>,
   silent: ReadonlyMap<NodeId, string> = new Map(),
 ): ClusterStatus {
   const nameOf = (node: NodeId): string => map.nodes.get(node)?.name ?? node;
-  const replicaAt = (node: NodeId, group: GroupId): GroupSays | undefined =>
-    answers.get(node)?.groups.find((status) => status.group === group);
+  const replicaAt = (node: NodeId, group: GroupId): ReplicaReport | undefined =>
+    replies.get(node)?.groups.find((status) => status.group === group);
 
   const leads = new Map<NodeId, number>();
   const summary = (group: GroupId, slots: readonly SlotRange[], replicas: readonly ReplicaInfo[]): GroupSummary => {
     // A deposed leader may still claim to lead, so the claim with the highest term wins.
     const leader = replicas
       .map(({ node }) => ({ node, status: replicaAt(node, group) }))
-      .filter((at): at is { node: NodeId; status: GroupSays } => at.status?.role === Role.leader)
+      .filter((at): at is { node: NodeId; status: ReplicaReport } => at.status?.role === Role.leader)
       .sort((a, b) => b.status.term - a.status.term)[0];
     if (leader !== undefined) leads.set(leader.node, (leads.get(leader.node) ?? 0) + 1);
     return {
@@ -111,7 +111,7 @@ export function summarize(
     ...map.shards.map((shard) => summary(shard.group, shard.slots, shard.replicas)),
   ];
   const nodes = [...map.nodes.values()].map((info): NodeSummary => {
-    const answer = answers.get(info.id);
+    const answer = replies.get(info.id);
     const replicas = groups.reduce((sum, group) => sum + group.replicas.filter((r) => r.node === info.name).length, 0);
     return {
       id: info.id,
@@ -122,11 +122,11 @@ export function summarize(
       replicas,
       leads: leads.get(info.id) ?? 0,
       levels: answer?.levels,
-      problems: answer === undefined ? [unreachable(silent.get(info.id))] : problemsOf(answer, answers),
+      problems: answer === undefined ? [unreachable(silent.get(info.id))] : problemsOf(answer, replies),
     };
   });
   const ok = groups.every((group) => group.leader !== undefined);
-  const rebalancing = hasPendingMoves(map, (node) => answers.has(node));
+  const rebalancing = hasPendingMoves(map, (node) => replies.has(node));
   return { ok, clusterId: map.clusterId, mapVersion: map.version, rebalancing, nodes, groups };
 }
 
@@ -140,7 +140,7 @@ export function needsUpgradeTo(level: Level, { ok, nodes, groups }: ClusterStatu
   return nodes.some(({ state, levels }) => (state === "unreachable" ? ok : (levels?.marked ?? LEVEL_FIRST) < level));
 }
 
-function highestLevel(replicas: readonly (GroupSays | undefined)[]): Level | undefined {
+function highestLevel(replicas: readonly (ReplicaReport | undefined)[]): Level | undefined {
   const levels = replicas.flatMap((replica) => (replica === undefined ? [] : [replica.level ?? LEVEL_FIRST]));
   return levels.length === 0 ? undefined : Math.max(...levels);
 }
@@ -163,10 +163,10 @@ const unreachable = (why: string | undefined): NodeProblem => ({
  * a peer that did reply.
  */
 function problemsOf(
-  { problems = [], peers, ready }: NodeSays,
-  answers: ReadonlyMap<NodeId, unknown>,
+  { problems = [], peers, ready }: NodeReport,
+  replies: ReadonlyMap<NodeId, unknown>,
 ): readonly NodeProblem[] {
-  const cutOff = peers.some(({ node, up }) => !up && answers.has(node));
+  const cutOff = peers.some(({ node, up }) => !up && replies.has(node));
   const own = problems.filter(({ kind }) => kind !== "node-unreachable" || cutOff);
   if (ready || own.some(({ unready }) => unready)) return own;
   return [...own, { kind: "not-ready", unready: true, text: "its version does not say why it is not ready" }];

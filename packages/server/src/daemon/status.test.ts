@@ -8,7 +8,7 @@ import { Role } from "../core/raft/index.ts";
 import { bootstrapPlan } from "./plan.ts";
 import { clusterMapToJson } from "./plan-json.ts";
 import { askCluster } from "./status.ts";
-import { type NodeSays, summarize } from "./status-summary.ts";
+import { type NodeReport, summarize } from "./status-summary.ts";
 import { fileWith, statusOf } from "./testing/status-answers.ts";
 
 const all = (map: ClusterMap): Map<NodeId, NodeStatus> =>
@@ -29,10 +29,10 @@ test("a whole cluster: every group has its leader, nobody lags", () => {
 
 test("a leader that does not answer leaves its shard without one, and the lag of its replicas unknown", () => {
   const map = bootstrapPlan(fileWith([1, 2, 3]));
-  const answers = all(map);
+  const replies = all(map);
   const [first] = map.nodes.keys();
-  answers.delete(first as NodeId);
-  const status = summarize(map, answers);
+  replies.delete(first as NodeId);
+  const status = summarize(map, replies);
   expect(status.ok).toBe(false);
   expect(status.nodes[0]?.state).toBe("unreachable");
   expect(status.groups[1]).toMatchObject({ leader: undefined, term: undefined });
@@ -41,31 +41,31 @@ test("a leader that does not answer leaves its shard without one, and the lag of
 
 test("each node's problems are told; one that does not answer is told of once, with the reason", () => {
   const map = bootstrapPlan(fileWith([1, 2, 3]));
-  const answers = all(map);
+  const replies = all(map);
   const [first, second, third] = [...map.nodes.keys()] as [NodeId, NodeId, NodeId];
-  answers.delete(first);
+  replies.delete(first);
   const away: Problem = { kind: "node-unreachable", unready: false, text: "not connected with node-1" };
   const behind: Problem = { kind: "catching-up", unready: true, text: "catching up in shard 1: 900 entries behind" };
   const peers = [{ node: first, up: false }];
-  answers.set(second, { ...statusOf(map, second), peers, problems: [away] });
-  answers.set(third, { ...statusOf(map, third), peers, ready: false, problems: [behind, away] });
-  const status = summarize(map, answers, new Map([[first, "connect ECONNREFUSED"]]));
+  replies.set(second, { ...statusOf(map, second), peers, problems: [away] });
+  replies.set(third, { ...statusOf(map, third), peers, ready: false, problems: [behind, away] });
+  const status = summarize(map, replies, new Map([[first, "connect ECONNREFUSED"]]));
   expect(status.nodes.map(({ state, problems }) => [state, ...problems.map(({ text }) => text)])).toEqual([
     ["unreachable", "does not answer: connect ECONNREFUSED"],
     ["ready"],
     ["not ready", "catching up in shard 1: 900 entries behind"],
   ]);
   // Who cannot reach a node that does answer is cut off.
-  answers.set(second, { ...statusOf(map, second), peers: [{ node: third, up: false }], problems: [away] });
-  expect(summarize(map, answers).nodes[1]?.problems).toEqual([away]);
+  replies.set(second, { ...statusOf(map, second), peers: [{ node: third, up: false }], problems: [away] });
+  expect(summarize(map, replies).nodes[1]?.problems).toEqual([away]);
 });
 
 test("a node of a version that gives no reasons is not ready all the same", () => {
   const map = bootstrapPlan(fileWith([1, 2, 3]));
-  const answers = new Map<NodeId, NodeSays>(all(map));
+  const replies = new Map<NodeId, NodeReport>(all(map));
   const [first] = [...map.nodes.keys()] as [NodeId];
-  answers.set(first, { ...statusOf(map, first), ready: false, problems: undefined });
-  expect(summarize(map, answers).nodes[0]).toMatchObject({
+  replies.set(first, { ...statusOf(map, first), ready: false, problems: undefined });
+  expect(summarize(map, replies).nodes[0]).toMatchObject({
     state: "not ready",
     problems: [{ text: "its version does not say why it is not ready" }],
   });
@@ -73,12 +73,12 @@ test("a node of a version that gives no reasons is not ready all the same", () =
 
 test("of two that believe to lead the newer one does; lag is what it committed and the other has not applied", () => {
   const map = bootstrapPlan(fileWith([1, 2, 3]));
-  const answers = all(map);
+  const replies = all(map);
   const [, second] = [...map.nodes.keys()];
   const newer = (group: GroupStatus): GroupStatus =>
     group.group === 1 ? { ...group, role: Role.leader, term: term(4), commit: index(15), applied: index(15) } : group;
-  answers.set(second as NodeId, statusOf(map, second as NodeId, newer));
-  const shard = summarize(map, answers).groups[1];
+  replies.set(second as NodeId, statusOf(map, second as NodeId, newer));
+  const shard = summarize(map, replies).groups[1];
   expect(shard).toMatchObject({ leader: "node-2", term: 4 });
   expect(Object.fromEntries(shard?.replicas.map((replica) => [replica.node, replica.lag]) ?? [])).toEqual({
     "node-1": 5,

@@ -6,10 +6,10 @@ import { askHttp } from "./http-request.ts";
 import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "./limits.ts";
 import { clusterMapSchema } from "./plan-json.ts";
 import { socketText } from "./ports.ts";
-import { type ClusterStatus, type NodeSays, summarize } from "./status-summary.ts";
+import { type ClusterStatus, type NodeReport, summarize } from "./status-summary.ts";
 
 /** The body of a node's `GET /status`: its status and its copy of the cluster map. */
-export type NodeAnswer = NodeSays & { readonly map: ClusterMap; readonly firstClusterId?: string | undefined };
+export type StatusReply = NodeReport & { readonly map: ClusterMap; readonly firstClusterId?: string | undefined };
 
 const integer = z.int().min(0);
 /**
@@ -34,7 +34,7 @@ const membershipSchema = z.object({
   }),
 });
 /** Validates only the fields that are used, because a newer release may add others. */
-const answerSchema = z.looseObject({
+const replySchema = z.looseObject({
   id: z.string(),
   name: z.string(),
   ready: z.boolean(),
@@ -72,23 +72,23 @@ export async function askCluster(host: string, httpPort: number, options: AskOpt
     const code = first instanceof NotAdmitted ? "SHERD_NOT_ADMITTED" : "SHERD_UNREACHABLE";
     throw new SherdError(code, `${socketText(host, httpPort)}: ${first.message}.`, { cause: first });
   }
-  const answers = new Map<NodeId, NodeAnswer>([[first.id, first]]);
+  const replies = new Map<NodeId, StatusReply>([[first.id, first]]);
   const silent = new Map<NodeId, string>();
   const askAll = async ({ nodes }: ClusterMap): Promise<void> => {
-    const others = [...nodes.values()].filter(({ id }) => !answers.has(id) && !silent.has(id));
+    const others = [...nodes.values()].filter(({ id }) => !replies.has(id) && !silent.has(id));
     await Promise.all(
       others.map(async ({ id, addresses }) => {
         const answer = await askNode(addresses.host, addresses.httpPort, options);
         if (answer instanceof Error) silent.set(id, answer.message);
-        else if (answer.id === id && isSameCluster(answer, first)) answers.set(id, answer);
+        else if (answer.id === id && isSameCluster(answer, first)) replies.set(id, answer);
         else silent.set(id, `another node answers at ${socketText(addresses.host, addresses.httpPort)}`);
       }),
     );
   };
   await askAll(first.map);
-  const newest = [...answers.values()].map(({ map }) => map).reduce(newerOf);
+  const newest = [...replies.values()].map(({ map }) => map).reduce(newerOf);
   await askAll(newest);
-  return summarize(newest, answers, silent);
+  return summarize(newest, replies, silent);
 }
 
 /** If the versions are equal, prefers the map with a membership, which a node of an older release does not report. */
@@ -98,15 +98,15 @@ function newerOf(one: ClusterMap, other: ClusterMap): ClusterMap {
 }
 
 /** A partitioned node may not know that the first membership change gave the cluster a new id. */
-const isSameCluster = (one: NodeAnswer, other: NodeAnswer): boolean =>
-  one.map.clusterId === other.map.clusterId || beganAs(one) === beganAs(other);
+const isSameCluster = (one: StatusReply, other: StatusReply): boolean =>
+  one.map.clusterId === other.map.clusterId || originalIdOf(one) === originalIdOf(other);
 
-const beganAs = ({ firstClusterId, map }: NodeAnswer): string => firstClusterId ?? map.clusterId;
+const originalIdOf = ({ firstClusterId, map }: StatusReply): string => firstClusterId ?? map.clusterId;
 
-async function askNode(host: string, port: number, options: AskOptions): Promise<NodeAnswer | Error> {
+async function askNode(host: string, port: number, options: AskOptions): Promise<StatusReply | Error> {
   try {
     const json: unknown = JSON.parse(await get(host, port, options));
-    const answer = answerSchema.parse(json) as unknown as NodeAnswer;
+    const answer = replySchema.parse(json) as unknown as StatusReply;
     const shown = membershipSchema.parse(json).map.membership as Pick<Membership, "copies" | "leaving"> | undefined;
     if (shown === undefined) return answer;
     return { ...answer, map: { ...answer.map, membership: { ...membershipOf(answer.map), ...shown } } };

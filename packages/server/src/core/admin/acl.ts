@@ -33,7 +33,7 @@ import {
   wrongForm,
 } from "../command/index.ts";
 import type { ChangeUsers, NodeApi } from "../node/index.ts";
-import type { Asker, Sources } from "./facts.ts";
+import type { Caller, Sources } from "./sources.ts";
 
 /** User names and rules are stored as the latin1 decoding of their bytes. */
 const bulk = (text: string): Reply => ({ type: "bulk", bytes: latin1Bytes(text) });
@@ -47,7 +47,7 @@ const SHOWN_BYTES_MAX = 128;
 const quoted = (bytes: Uint8Array): string => utf8(bytes.subarray(0, SHOWN_BYTES_MAX));
 
 const BAD_NAME = err("Usernames can't contain spaces or null characters");
-const DEFAULT_STAYS = err("The 'default' user cannot be removed");
+const DEFAULT_NOT_REMOVABLE = err("The 'default' user cannot be removed");
 const NOTHING_TO_LOAD = err(
   "users are kept by the cluster, not in a file; `sherd acl load FILE` sends it those of a file",
 );
@@ -58,7 +58,7 @@ const BAD_GENPASS = err(
 );
 const BITS_PER_HEX_DIGIT = 4;
 /** The number of entries that ACL LOG shows by default. */
-const LOG_SHOWN = 10;
+const LOG_COUNT_DEFAULT = 10;
 
 function change(node: NodeApi, make: ChangeUsers, done: () => Reply): Later {
   const later = new Later();
@@ -73,7 +73,7 @@ const TOO_MANY_RULES = err(
 const HASHED_BYTES = 65;
 
 /** Returns the size that the rules will have when stored. It is checked before any password is hashed. */
-function saidBytes(modifiers: readonly Uint8Array[]): number {
+function storedBytes(modifiers: readonly Uint8Array[]): number {
   let bytes = 0;
   for (const modifier of modifiers) bytes += 1 + (isPassword(modifier) ? HASHED_BYTES : modifier.length);
   return bytes;
@@ -85,7 +85,7 @@ function setUser(args: readonly Uint8Array[], { node, access }: Sources): Reply 
   const [nameBytes, ...modifiers] = args as [Uint8Array, ...Uint8Array[]];
   const name = userName(nameBytes);
   if (name === undefined) return BAD_NAME;
-  if (saidBytes(modifiers) > USER_RULES_BYTES_MAX) return TOO_MANY_RULES;
+  if (storedBytes(modifiers) > USER_RULES_BYTES_MAX) return TOO_MANY_RULES;
   // Hash the passwords now, because the rules are retained after this call and plaintext passwords must not be.
   const hidden = modifiers.map((modifier) => hidePassword(modifier, access.secrets));
   const shown = modifiers.map((modifier) => quoted(isPassword(modifier) ? modifier.subarray(0, 1) : modifier));
@@ -103,7 +103,7 @@ function setUser(args: readonly Uint8Array[], { node, access }: Sources): Reply 
 
 function deleteUsers(args: readonly Uint8Array[], { node }: Sources): Reply | Later {
   const names = new Set(args.map((arg) => latin1(arg)));
-  if (names.has(DEFAULT_USER)) return DEFAULT_STAYS;
+  if (names.has(DEFAULT_USER)) return DEFAULT_NOT_REMOVABLE;
   const deleted = new Set<string>();
   return change(
     node,
@@ -138,9 +138,9 @@ function categories([category, ...more]: readonly Uint8Array[]): Reply {
   return array(commands.map(({ name }) => bulk(name)));
 }
 
-function generatePassword([wanted, ...more]: readonly Uint8Array[], { access }: Sources): Reply {
+function generatePassword([requested, ...more]: readonly Uint8Array[], { access }: Sources): Reply {
   if (more.length > 0) return wrongForm("ACL", "genpass");
-  const given = wanted === undefined ? BigInt(GENPASS_BITS_DEFAULT) : parseInt64(wanted);
+  const given = requested === undefined ? BigInt(GENPASS_BITS_DEFAULT) : parseInt64(requested);
   if (given === undefined) return NOT_AN_INTEGER;
   if (given < 1n || given > GENPASS_BITS_MAX) return BAD_GENPASS;
   const bits = Number(given);
@@ -164,13 +164,13 @@ function dryRun(args: readonly Uint8Array[], { access }: Sources): Reply {
   return denial === undefined ? OK : { type: "bulk", bytes: utf8Bytes(denialText(user, denial, true)) };
 }
 
-function logOf([wanted, ...more]: readonly Uint8Array[], { access: { log }, facts }: Sources): Reply {
+function logOf([requested, ...more]: readonly Uint8Array[], { access: { log }, facts }: Sources): Reply {
   if (more.length > 0) return wrongForm("ACL", "log");
-  if (wanted !== undefined && word(wanted) === "reset") {
+  if (requested !== undefined && word(requested) === "reset") {
     log.reset();
     return OK;
   }
-  const count = wanted === undefined ? BigInt(LOG_SHOWN) : parseInt64(wanted);
+  const count = requested === undefined ? BigInt(LOG_COUNT_DEFAULT) : parseInt64(requested);
   if (count === undefined) return NOT_AN_INTEGER;
   const nowMs = facts.wallMs();
   return array(log.entries.slice(0, Math.max(0, Number(count))).map((entry) => logEntry(entry, nowMs)));
@@ -190,7 +190,7 @@ const logEntry = (entry: AccessLogEntry, nowMs: number): Reply =>
     ["timestamp-last-updated", integer(entry.updatedMs)],
   ]);
 
-export const aclAnswers = (sources: Sources): Answers<Asker> => ({
+export const aclAnswers = (sources: Sources): Answers<Caller> => ({
   "acl|cat": categories,
   "acl|deluser": (args) => deleteUsers(args, sources),
   "acl|dryrun": (args) => dryRun(args, sources),

@@ -3,8 +3,8 @@ import { type GroupId, latin1, type NodeId, SLOT_COUNT, utf8 } from "../base/ind
 import type { NodeInfo, ShardInfo, SlotRange } from "../cluster/index.ts";
 import { type Answers, array, bulkText, err, integer, mapOf, OK, type Reply, verbatim } from "../command/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import type { Sources } from "./facts.ts";
 import { memberAnswers, NODE_NAME_BYTES_MAX } from "./members.ts";
+import type { Sources } from "./sources.ts";
 
 /** Returns the nodes of a shard: first the leader, then the reachable nodes, then the others. */
 function membersOf(node: NodeApi, shard: ShardInfo): NodeInfo[] {

@@ -1,6 +1,6 @@
 import { Glob, latin1, utf8 } from "../base/index.ts";
 import { type Answers, bulkText, err, OK, type Reply, SYNTAX_ERROR } from "../command/index.ts";
-import type { Asker, Sources } from "./facts.ts";
+import type { Caller, Sources } from "./sources.ts";
 
 /** Patterns and names are truncated to this length. No useful pattern for a setting's name is longer. */
 const PATTERN_LENGTH_MAX = 128;
@@ -8,7 +8,7 @@ const PATTERN_LENGTH_MAX = 128;
 export const namePattern = (pattern: Uint8Array): Glob =>
   new Glob(latin1(pattern.subarray(0, PATTERN_LENGTH_MAX)).toLowerCase());
 
-function get(args: readonly Uint8Array[], { redirect }: Asker, { settings, node }: Sources): Reply {
+function get(args: readonly Uint8Array[], { redirect }: Caller, { settings, node }: Sources): Reply {
   const patterns = args.map(namePattern);
   const found = settings.matching(patterns).map(([name, value]) => [bulkText(name), bulkText(value)] as const);
   const addresses = node.map.nodes.get(node.id)?.addresses;
@@ -32,7 +32,7 @@ function set(args: readonly Uint8Array[], { settings, slow }: Sources): Reply {
   return OK;
 }
 
-export const configAnswers = (sources: Sources): Answers<Asker> => ({
+export const configAnswers = (sources: Sources): Answers<Caller> => ({
   "config|get": (args, client) => get(args, client, sources),
   "config|resetstat"() {
     sources.sinceReset.reset(sources.clients.counts);

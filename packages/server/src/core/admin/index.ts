@@ -14,19 +14,19 @@ import { aclAnswers } from "./acl.ts";
 import { clusterAnswers } from "./cluster.ts";
 import { commandAnswers } from "./command.ts";
 import { configAnswers } from "./config.ts";
-import type { Asker, Sources } from "./facts.ts";
 import { infoAnswers } from "./info.ts";
 import { latencyAnswers } from "./latency.ts";
 import { memoryAnswers } from "./memory.ts";
 import { operationsAnswers } from "./operations.ts";
 import { scriptingAnswers } from "./scripting.ts";
 import { slowlogAnswers } from "./slowlog.ts";
+import type { Caller, Sources } from "./sources.ts";
 
-export type { ClientBuffers, ClientFigures, DebugCommand, ServerFacts, Sources } from "./facts.ts";
 export { REDIS_COMPATIBLE_VERSION } from "./info.ts";
 export { CONNECTIONS_MAX, Settings } from "./settings/index.ts";
+export type { ClientBuffers, ClientFigures, DebugCommand, ServerFacts, Sources } from "./sources.ts";
 
-export const adminAnswers = (sources: Sources): Answers<Asker> => ({
+export const adminAnswers = (sources: Sources): Answers<Caller> => ({
   ...aclAnswers(sources),
   ...clusterAnswers(sources),
   ...commandAnswers,

@@ -1,8 +1,8 @@
 import { latin1, SLOT_COUNT, TICK_MS } from "../base/index.ts";
 import { type Answers, verbatim } from "../command/index.ts";
 import { type StatusModel, statusNumbers } from "../node/index.ts";
-import type { Asker, Sources } from "./facts.ts";
 import { constantFields } from "./info-constants.ts";
+import type { Caller, Sources } from "./sources.ts";
 
 /** The version of Redis whose commands and replies sherd follows. Client libraries enable features based on it. */
 export const REDIS_COMPATIBLE_VERSION = "7.2.0";
@@ -270,13 +270,13 @@ const sections: readonly Section[] = [
 ];
 
 /** Renders the requested sections, or the default ones. An unknown section name is ignored, as in Redis. */
-function infoText(sources: InfoSources, wanted: readonly string[]): string {
-  const all = wanted.includes("all") || wanted.includes("everything");
-  const usual = all || wanted.length === 0 || wanted.includes("default") || wanted.includes("");
+function infoText(sources: InfoSources, requested: readonly string[]): string {
+  const all = requested.includes("all") || requested.includes("everything");
+  const includesDefault = all || requested.length === 0 || requested.includes("default") || requested.includes("");
   const texts: string[] = [];
   for (const section of sections) {
-    const named = wanted.includes(section.name.toLowerCase());
-    if (!named && !(section.extra === true ? all : usual)) continue;
+    const named = requested.includes(section.name.toLowerCase());
+    if (!named && !(section.extra === true ? all : includesDefault)) continue;
     const fields = [...section.fields(sources), ...Object.entries(constantFields[section.name] ?? {})];
     const lines = fields.map(([name, value]) => `${name}:${value}\r\n`);
     texts.push(`# ${section.name}\r\n${lines.join("")}`);
@@ -284,10 +284,10 @@ function infoText(sources: InfoSources, wanted: readonly string[]): string {
   return texts.join("\r\n");
 }
 
-export const infoAnswers = (sources: Sources): Answers<Asker> => ({
+export const infoAnswers = (sources: Sources): Answers<Caller> => ({
   info(args, { redirect }) {
-    const wanted = args.map((arg) => latin1(arg).toLowerCase());
+    const requested = args.map((arg) => latin1(arg).toLowerCase());
     const status = sources.node.inspect();
-    return verbatim(infoText({ ...sources, status, keyScope: redirect ? "led" : "cluster" }, wanted));
+    return verbatim(infoText({ ...sources, status, keyScope: redirect ? "led" : "cluster" }, requested));
   },
 });

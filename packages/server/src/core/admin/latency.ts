@@ -1,7 +1,7 @@
 import { latin1, utf8 } from "../base/index.ts";
 import { type Answers, array, bulkText, err, integer, type Reply, verbatim } from "../command/index.ts";
 import type { CommandStatistic, LatencyEvent, SinceReset } from "../statistics/index.ts";
-import type { Sources } from "./facts.ts";
+import type { Sources } from "./sources.ts";
 
 const nameOf = (arg: Uint8Array): string => latin1(arg.subarray(0, 64)).toLowerCase();
 
@@ -104,11 +104,11 @@ function histogramOf({ calls, durations }: CommandStatistic): Reply {
 }
 
 function histogram(args: readonly Uint8Array[], { statistics }: SinceReset): Reply {
-  const wanted = new Set(args.map(nameOf));
+  const requested = new Set(args.map(nameOf));
   const entries: [Reply, Reply][] = [];
   statistics.forEach((statistic) => {
     const container = statistic.name.split("|")[0] as string;
-    if (wanted.size > 0 && !wanted.has(statistic.name) && !wanted.has(container)) return;
+    if (requested.size > 0 && !requested.has(statistic.name) && !requested.has(container)) return;
     if (statistic.calls > 0) entries.push([bulkText(statistic.name), histogramOf(statistic)]);
   });
   return { type: "map", entries };

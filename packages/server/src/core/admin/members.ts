@@ -2,7 +2,7 @@ import { latin1, utf8, utf8Bytes } from "../base/index.ts";
 import { addToken, emptyNode, fillNode, replaceAfter, replaceNode } from "../cluster/index.ts";
 import { type Answers, bulkText, Later, OK, type Reply } from "../command/index.ts";
 import type { ChangeMembers, NodeApi } from "../node/index.ts";
-import type { Sources } from "./facts.ts";
+import type { Sources } from "./sources.ts";
 
 /** No node has a longer name, so an argument can be truncated to this length before it is looked up or quoted. */
 export const NODE_NAME_BYTES_MAX = 255;

@@ -1,5 +1,5 @@
 import { type Answers, integer, mapOf, OK, type Reply, verbatim } from "../command/index.ts";
-import type { Sources } from "./facts.ts";
+import type { Sources } from "./sources.ts";
 
 function stats({ facts, node, clients }: Sources): Reply {
   const { residentBytes, heapBytes } = facts.memory();
@@ -17,7 +17,7 @@ function stats({ facts, node, clients }: Sources): Reply {
 }
 
 /** MEMORY DOCTOR reports it if more than this fraction of the resident memory is outside the heap and the buffers. */
-const UNEXPLAINED_PART = 0.7;
+const UNEXPLAINED_FRACTION = 0.7;
 const SMALL_BYTES = 256 * 1024 * 1024;
 /** MEMORY DOCTOR reports it if the client buffers hold more than this. */
 const UNUSUAL_CLIENTS_BYTES = 64 * 1024 * 1024;
@@ -29,7 +29,7 @@ function doctor({ facts, clients }: Sources): Reply {
   if (totalBytes > UNUSUAL_CLIENTS_BYTES) {
     findings.push(`Clients' buffers hold ${totalBytes} bytes: CLIENT LIST shows whose (tot-mem).`);
   }
-  if (residentBytes > SMALL_BYTES && residentBytes - heapBytes > residentBytes * UNEXPLAINED_PART) {
+  if (residentBytes > SMALL_BYTES && residentBytes - heapBytes > residentBytes * UNEXPLAINED_FRACTION) {
     findings.push(
       `${residentBytes - heapBytes} of ${residentBytes} resident bytes are not objects or buffers: memory of the Raft core ` +
         "never shrinks (raft_memory_bytes in INFO), and the engine has its own cache.",

@@ -12,7 +12,7 @@ import {
   word,
   wrongArity,
 } from "../command/index.ts";
-import type { Asker, Sources } from "./facts.ts";
+import type { Caller, Sources } from "./sources.ts";
 
 /** The longest time for which DEBUG SLEEP may block the node. */
 const DEBUG_SLEEP_MS_MAX = 60_000;
@@ -25,7 +25,7 @@ const DEBUG_REFUSED = err(
 const isLocal = (address: string): boolean =>
   address.startsWith("127.") || address.startsWith("[::1]") || address.startsWith("[::ffff:127.");
 
-function debug(args: readonly Uint8Array[], client: Asker, { facts, node }: Sources): Reply {
+function debug(args: readonly Uint8Array[], client: Caller, { facts, node }: Sources): Reply {
   const { debugCommand } = facts;
   const allowed = debugCommand === "yes" || (debugCommand === "local" && isLocal(client.socket.remoteAddress));
   if (!allowed) return DEBUG_REFUSED;
@@ -69,7 +69,7 @@ function time({ facts }: Sources): Reply {
   return array([bulkText(String(Math.floor(microseconds / 1e6))), bulkText(String(microseconds % 1e6))]);
 }
 
-export const operationsAnswers = (sources: Sources): Answers<Asker> => ({
+export const operationsAnswers = (sources: Sources): Answers<Caller> => ({
   debug: (args, client) => debug(args, client, sources),
   // Every acknowledged write is already on disk.
   lastsave: () => integer(Math.floor(sources.facts.wallMs() / 1000)),

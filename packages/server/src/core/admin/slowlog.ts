@@ -1,7 +1,7 @@
 import { latin1 } from "../base/index.ts";
 import { type Answers, array, bulk, bulkText, err, integer, OK, type Reply, wrongForm } from "../command/index.ts";
 import type { SlowCommands } from "../statistics/index.ts";
-import type { Sources } from "./facts.ts";
+import type { Sources } from "./sources.ts";
 
 const COUNT_DEFAULT = 10;
 

@@ -17,40 +17,40 @@ function info(boot: number, letter = "a"): NodeInfo {
 }
 
 /** The local map of a node that has started for the third time. */
-const keeperOf = (map: ClusterMap): LocalMap => new LocalMap(info(3), map, { send: () => {} });
+const localMapOf = (map: ClusterMap): LocalMap => new LocalMap(info(3), map, { send: () => {} });
 
 test("a map is of now once it holds the announcement of this start, however new it is otherwise", () => {
   const nodes = new Map([info(0), info(0, "b")].map((node) => [node.id, node]));
-  const keeper = keeperOf({ ...base, nodes });
-  expect(keeper.isCurrent).toBe(false);
+  const local = localMapOf({ ...base, nodes });
+  expect(local.isCurrent).toBe(false);
   // These announce the previous start, and another node.
-  keeper.update(announceNode(keeper.current, info(2), 5));
-  keeper.update(announceNode(keeper.current, info(9, "b"), 6));
-  expect(keeper.isCurrent).toBe(false);
+  local.update(announceNode(local.current, info(2), 5));
+  local.update(announceNode(local.current, info(9, "b"), 6));
+  expect(local.isCurrent).toBe(false);
   // The node has reported its start in a handshake, but the meta group has not recorded it.
-  keeper.onHandshake(info(3));
-  expect(keeper.isCurrent).toBe(false);
-  keeper.update(announceNode(keeper.current, info(3), 7));
-  expect(keeper.isCurrent).toBe(true);
-  keeper.update({ ...keeper.current, version: 8 });
-  expect(keeper.isCurrent).toBe(true);
+  local.onHandshake(info(3));
+  expect(local.isCurrent).toBe(false);
+  local.update(announceNode(local.current, info(3), 7));
+  expect(local.isCurrent).toBe(true);
+  local.update({ ...local.current, version: 8 });
+  expect(local.isCurrent).toBe(true);
   // A map that does not include the node cannot be current.
-  expect(keeperOf({ ...base, version: 9 }).isCurrent).toBe(false);
+  expect(localMapOf({ ...base, version: 9 }).isCurrent).toBe(false);
 });
 
 test("a node that shows an older map once more keeps the newer users", () => {
   const users = { version: 7, list: [user("a")] };
-  const keeper = keeperOf({ ...base, users });
-  keeper.update({ ...base, version: 5 });
-  expect(keeper.current).toMatchObject({ version: 5, users });
+  const local = localMapOf({ ...base, users });
+  local.update({ ...base, version: 5 });
+  expect(local.current).toMatchObject({ version: 5, users });
   const older = { version: 6, list: [] };
-  keeper.update({ ...base, version: 6, users: older });
-  expect(keeper.current.users).toBe(users);
+  local.update({ ...base, version: 6, users: older });
+  expect(local.current.users).toBe(users);
   const newer = { version: 8, list: [] };
-  keeper.update({ ...base, version: 9, users: newer });
-  expect(keeper.current.users).toBe(newer);
+  local.update({ ...base, version: 9, users: newer });
+  expect(local.current.users).toBe(newer);
   // The users from the settings apply until the map has users.
-  const started = keeperOf({ ...base, users: { version: 0, list: [user("b")] } });
+  const started = localMapOf({ ...base, users: { version: 0, list: [user("b")] } });
   started.update({ ...base, version: 1 });
   expect(started.current.users?.list).toEqual([user("b")]);
   started.update({ ...base, version: 2, users: { version: 2, list: [] } });

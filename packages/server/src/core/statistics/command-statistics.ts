@@ -46,13 +46,13 @@ export class CommandStatistics {
   /** The number of commands whose name is not in the command table. */
   unknown = 0;
   /** The statistics of shard commands, indexed by opcode. An element is undefined until the command is first used. */
-  readonly #ofShards: (CommandStatistic | undefined)[] = [];
+  readonly #byOpcode: (CommandStatistic | undefined)[] = [];
   readonly #byName: Map<string, CommandStatistic> = new Map();
   readonly #errors: Map<string, number> = new Map();
 
   /** `durationUs` must be an integer. It is ignored for a rejected command. */
   record(spec: CommandSpec, result: CommandResult, durationUs: number): void {
-    const statistic = (spec.opcode > 0 ? this.#ofShards[spec.opcode] : this.#byName.get(spec.name)) ?? this.#make(spec);
+    const statistic = (spec.opcode > 0 ? this.#byOpcode[spec.opcode] : this.#byName.get(spec.name)) ?? this.#make(spec);
     if (result === "rejected") {
       statistic.rejected += 1;
       return;
@@ -105,8 +105,8 @@ export class CommandStatistics {
     const statistic = this.#byName.get(spec.name) ?? new CommandStatistic(spec.name);
     this.#byName.set(spec.name, statistic);
     // Fill the gap, because V8 reads arrays with holes more slowly.
-    while (this.#ofShards.length <= spec.opcode) this.#ofShards.push(undefined);
-    if (spec.opcode > 0) this.#ofShards[spec.opcode] = statistic;
+    while (this.#byOpcode.length <= spec.opcode) this.#byOpcode.push(undefined);
+    if (spec.opcode > 0) this.#byOpcode[spec.opcode] = statistic;
     return statistic;
   }
 }

@@ -3,7 +3,7 @@ import { Connections } from "../client/connections.ts";
 import { FakeClient, testFacts } from "../client/testing/fake-client.ts";
 import { FakeNode } from "../client/testing/fake-node.ts";
 import type { Reply } from "../command/index.ts";
-import { SLOW_TOLD_MAX, SLOW_TOLD_PER_TICK } from "./command-timer.ts";
+import { SLOW_REPORTS_MAX, SLOW_REPORTS_PER_TICK } from "./command-timer.ts";
 
 interface World {
   readonly node: FakeNode;
@@ -121,7 +121,7 @@ test("a client that has gone does not make its commands undone", () => {
 test("SLOWLOG hears of many slow commands at once, and of a few of those that never end; all are counted", () => {
   const { node, client, pass, counted } = world();
   client.ask("CONFIG", "SET", "slowlog-max-len", "1000");
-  const perPass = SLOW_TOLD_MAX - 1;
+  const perPass = SLOW_REPORTS_MAX - 1;
   const slowLogAfterPass = () => {
     client.pipeline(...Array.from({ length: perPass }, (_, n) => ["SET", `k${n}`, "v"]));
     node.answerAll();
@@ -130,13 +130,13 @@ test("SLOWLOG hears of many slow commands at once, and of a few of those that ne
     return client.ask("SLOWLOG", "LEN");
   };
   expect(slowLogAfterPass()).toBe(perPass);
-  expect(slowLogAfterPass()).toBe(SLOW_TOLD_MAX);
+  expect(slowLogAfterPass()).toBe(SLOW_REPORTS_MAX);
   node.tick(50);
-  expect(slowLogAfterPass()).toBe(SLOW_TOLD_MAX + SLOW_TOLD_PER_TICK);
-  expect(slowLogAfterPass()).toBe(SLOW_TOLD_MAX + SLOW_TOLD_PER_TICK);
+  expect(slowLogAfterPass()).toBe(SLOW_REPORTS_MAX + SLOW_REPORTS_PER_TICK);
+  expect(slowLogAfterPass()).toBe(SLOW_REPORTS_MAX + SLOW_REPORTS_PER_TICK);
   expect(counted()["set"]?.[0]).toBe(perPass * 4);
   for (let ticks = 0; ticks < 100; ticks += 1) node.tick(100 + ticks * 50);
   client.ask("SLOWLOG", "RESET");
   expect(slowLogAfterPass()).toBe(perPass);
-  expect(slowLogAfterPass()).toBe(SLOW_TOLD_MAX);
+  expect(slowLogAfterPass()).toBe(SLOW_REPORTS_MAX);
 });

@@ -7,17 +7,17 @@ import type { TimedCommand, TimedRequest } from "./timed-command.ts";
  * The size and the refill rate of a token bucket that limits how many slow commands are passed to SLOWLOG and LATENCY.
  * On an overloaded node all commands are slow for the same reason, and recording each would make them slower still.
  */
-export const SLOW_TOLD_MAX = 128;
-export const SLOW_TOLD_PER_TICK = 8;
+export const SLOW_REPORTS_MAX = 128;
+export const SLOW_REPORTS_PER_TICK = 8;
 
 /**
  * Timestamps are microseconds truncated to 31 bits, so that V8 stores them as small integers. They wrap after 35
  * minutes.
  */
 const TIME_MASK = 0x7fff_ffff;
-const NOBODY = -1;
+const UNSET = -1;
 /** The array of completed requests is reused between iterations unless it has grown beyond this length. */
-const ANSWERED_KEPT = 4_096;
+const COMPLETED_CAPACITY_MAX = 4_096;
 
 /**
  * Measures the duration of commands for the statistics. The clock is read twice per event-loop iteration instead of for
@@ -29,14 +29,14 @@ export class CommandTimer {
   readonly #clockMs: () => number;
   readonly #slow: SlowCommands;
   /** The tokens that are left for reporting slow commands. */
-  #slowLeft: number = SLOW_TOLD_MAX;
+  #slowTokens: number = SLOW_REPORTS_MAX;
   /** The arrival time of all commands until the next iteration ends. It is unset until the first of them arrives. */
-  #arrivalUs: number = NOBODY;
+  #arrivalUs: number = UNSET;
   /**
    * The first `#count` elements are the requests that completed in this iteration. The array is reused, because an
    * iteration often completes only one request.
    */
-  #answered: (TimedRequest | undefined)[] = [];
+  #completed: (TimedRequest | undefined)[] = [];
   #count = 0;
 
   constructor(statistics: CommandStatistics, slow: SlowCommands, clockMs: () => number) {
@@ -47,7 +47,7 @@ export class CommandTimer {
 
   /** Returns the arrival time of the command that is being parsed. */
   arrivalUs(): number {
-    if (this.#arrivalUs === NOBODY) this.#arrivalUs = this.nowUs();
+    if (this.#arrivalUs === UNSET) this.#arrivalUs = this.nowUs();
     return this.#arrivalUs;
   }
 
@@ -67,20 +67,20 @@ export class CommandTimer {
   answered(request: TimedRequest): void {
     if (request.counted) return;
     request.counted = true;
-    this.#answered[this.#count] = request;
+    this.#completed[this.#count] = request;
     this.#count += 1;
   }
 
-  #tell(command: TimedCommand, durationUs: number): void {
-    if (this.#slowLeft === 0) return;
-    this.#slowLeft -= 1;
+  #reportSlow(command: TimedCommand, durationUs: number): void {
+    if (this.#slowTokens === 0) return;
+    this.#slowTokens -= 1;
     this.#slow.add(command, durationUs);
   }
 
   /** Counts a command that the node handled itself, and reports it if it was slow. */
   answeredLocally(command: TimedCommand, reply: Reply, durationUs: number): void {
     this.countLocal(command.spec, reply, durationUs);
-    if (durationUs >= this.#slow.leastUs) this.#tell(command, durationUs);
+    if (durationUs >= this.#slow.leastUs) this.#reportSlow(command, durationUs);
   }
 
   /** Counts a command that the node handled itself, without a check for slowness. MULTI is an example. */
@@ -89,19 +89,19 @@ export class CommandTimer {
   }
 
   onTick(): void {
-    this.#slowLeft = Math.min(SLOW_TOLD_MAX, this.#slowLeft + SLOW_TOLD_PER_TICK);
+    this.#slowTokens = Math.min(SLOW_REPORTS_MAX, this.#slowTokens + SLOW_REPORTS_PER_TICK);
   }
 
   onPassEnd(): void {
-    this.#arrivalUs = NOBODY;
+    this.#arrivalUs = UNSET;
     if (this.#count === 0) return;
     const nowUs = this.nowUs();
     const slowUs = this.#slow.leastUs;
     for (let at = 0; at < this.#count; at += 1) {
-      this.#record(this.#answered[at] as TimedRequest, nowUs, slowUs);
-      this.#answered[at] = undefined;
+      this.#record(this.#completed[at] as TimedRequest, nowUs, slowUs);
+      this.#completed[at] = undefined;
     }
-    if (this.#count > ANSWERED_KEPT) this.#answered = [];
+    if (this.#count > COMPLETED_CAPACITY_MAX) this.#completed = [];
     this.#count = 0;
     // Next, still in this iteration, connections parse the commands in their buffers.
     this.#arrivalUs = nowUs;
@@ -115,12 +115,12 @@ export class CommandTimer {
     }
     const durationUs = (nowUs - request.arrivedUs) & TIME_MASK;
     request.count(this.#statistics, durationUs);
-    if (durationUs >= slowUs) this.#tell(request, durationUs);
+    if (durationUs >= slowUs) this.#reportSlow(request, durationUs);
   }
 
   /** Called after the connections have parsed their buffered commands. The next command gets a new arrival time. */
   onPassOver(): void {
-    this.#arrivalUs = NOBODY;
+    this.#arrivalUs = UNSET;
   }
 }
 

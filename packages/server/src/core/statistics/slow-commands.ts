@@ -54,9 +54,9 @@ export class SlowCommands {
    * Records the longest duration of each source since the previous call. This must also be called while the monitor is
    * disabled, so that events from that time are not recorded once it is enabled.
    */
-  watch(moments: readonly (readonly [event: string, durations: DurationHistogram])[]): void {
+  watch(sources: readonly (readonly [event: string, durations: DurationHistogram])[]): void {
     const { latencyThresholdMs } = this.#thresholds;
-    for (const [event, durations] of moments) {
+    for (const [event, durations] of sources) {
       const ms = durations.takeRecentMaxUs() / 1_000;
       if (latencyThresholdMs > 0 && ms >= latencyThresholdMs) this.latency.add(event, ms, this.#wallMs());
     }

@@ -30,7 +30,7 @@ export class SlowLog {
 
   /** Copies `entry.args`. */
   add(entry: Omit<SlowCommand, "id">, lengthMax: number): void {
-    this.#entries.push({ ...entry, args: cut(entry.args), id: this.#nextId });
+    this.#entries.push({ ...entry, args: truncateArgs(entry.args), id: this.#nextId });
     this.#nextId += 1;
     this.trim(lengthMax);
   }
@@ -49,13 +49,13 @@ export class SlowLog {
   }
 }
 
-function cut(args: readonly Uint8Array[]): Uint8Array[] {
-  if (args.length <= SLOWLOG_ARGS_MAX) return args.map(cutArg);
-  const shown = args.slice(0, SLOWLOG_ARGS_MAX - 1).map(cutArg);
+function truncateArgs(args: readonly Uint8Array[]): Uint8Array[] {
+  if (args.length <= SLOWLOG_ARGS_MAX) return args.map(truncateArg);
+  const shown = args.slice(0, SLOWLOG_ARGS_MAX - 1).map(truncateArg);
   return [...shown, utf8Bytes(`... (${args.length - shown.length} more arguments)`)];
 }
 
-function cutArg(arg: Uint8Array): Uint8Array {
+function truncateArg(arg: Uint8Array): Uint8Array {
   const more = arg.length - SLOWLOG_ARG_BYTES_MAX;
   if (more <= 0) return arg.slice();
   const note = utf8Bytes(`... (${more} more bytes)`);

@@ -17,7 +17,7 @@ export interface HttpPort extends Listen {
 /** Starts an HTTP or HTTPS server. Rejects with the same errors as `listen`. */
 export async function openHttp(options: HttpPort, onRequest: RequestListener): Promise<Front> {
   const { server, endHandshakes } = httpServer(options, onRequest);
-  const silent = silentConnections(server, options.tls !== undefined);
+  const unused = unusedConnections(server, options.tls !== undefined);
   server.maxConnections = options.connectionsMax;
   const port = await listen(server, options.what, options);
   return {
@@ -31,7 +31,7 @@ export async function openHttp(options: HttpPort, onRequest: RequestListener): P
           resolve();
         });
         endHandshakes();
-        for (const socket of silent) socket.destroy();
+        for (const socket of unused) socket.destroy();
         server.closeIdleConnections();
       }),
   };
@@ -41,14 +41,14 @@ export async function openHttp(options: HttpPort, onRequest: RequestListener): P
  * Tracks the connections that have not sent a request yet, such as those that browsers and load balancers open in
  * advance. Node's `closeIdleConnections` does not close them.
  */
-function silentConnections(server: Server, isSecure: boolean): ReadonlySet<Socket> {
-  const silent = new Set<Socket>();
+function unusedConnections(server: Server, isSecure: boolean): ReadonlySet<Socket> {
+  const unused = new Set<Socket>();
   server.on(isSecure ? "secureConnection" : "connection", (socket: Socket) => {
-    silent.add(socket);
-    socket.once("close", () => silent.delete(socket));
+    unused.add(socket);
+    socket.once("close", () => unused.delete(socket));
   });
-  server.on("request", ({ socket }) => silent.delete(socket));
-  return silent;
+  server.on("request", ({ socket }) => unused.delete(socket));
+  return unused;
 }
 
 function httpServer({ tls, what }: HttpPort, onRequest: RequestListener): { server: Server; endHandshakes(): void } {

@@ -33,8 +33,8 @@ export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
       refuse(response, forbidden);
       return;
     }
-    if (path === "/metrics" && options.metrics !== undefined) answerMetrics(node, options.metrics, response);
-    else answer(node, path, response);
+    if (path === "/metrics" && options.metrics !== undefined) serveMetrics(node, options.metrics, response);
+    else serve(node, path, response);
   });
 }
 
@@ -74,17 +74,17 @@ function refuse(response: ServerResponse, code: 401 | 403 | 503): void {
   send(response, code, "text/plain", "a user and a password are wanted\n");
 }
 
-function answer(node: NodeApi, path: string, response: ServerResponse): void {
+function serve(node: NodeApi, path: string, response: ServerResponse): void {
   switch (path) {
     case "/healthz":
       // The response itself shows that the event loop is running.
       send(response, 200, "text/plain", "ok\n");
       return;
     case "/readyz":
-      answerReady(node.inspect(), response);
+      serveReady(node.inspect(), response);
       return;
     case "/status":
-      send(response, 200, "application/json", `${JSON.stringify(statusOf(node), undefined, 2)}\n`);
+      send(response, 200, "application/json", `${JSON.stringify(statusBody(node), undefined, 2)}\n`);
       return;
     default:
       send(response, 404, "text/plain", "known paths: /healthz /readyz /status /metrics\n");
@@ -92,13 +92,13 @@ function answer(node: NodeApi, path: string, response: ServerResponse): void {
 }
 
 /** Shows only the kinds of the problems. Their texts name nodes and shards, and this path needs no authentication. */
-function answerReady({ ready, problems }: StatusModel, response: ServerResponse): void {
+function serveReady({ ready, problems }: StatusModel, response: ServerResponse): void {
   if (ready) return send(response, 200, "text/plain", "ready\n");
   const kinds = new Set(problems.filter(({ unready }) => unready).map(({ kind }) => kind));
   send(response, 503, "text/plain", `not ready: ${[...kinds].join(", ")} (/status says more)\n`);
 }
 
-function answerMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"]>, response: ServerResponse): void {
+function serveMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"]>, response: ServerResponse): void {
   metrics.text().then(
     (body) => {
       response.writeHead(200, { "content-type": metrics.contentType, "cache-control": "no-store" });
@@ -113,7 +113,7 @@ function answerMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"
 }
 
 /** Returns the body of `/status`: the node's status and its copy of the cluster map. */
-function statusOf(node: NodeApi): Record<string, unknown> {
+function statusBody(node: NodeApi): Record<string, unknown> {
   const model = node.inspect();
   const { clusterId, version, nodes, metaReplicas, shards, membership } = node.map;
   return {

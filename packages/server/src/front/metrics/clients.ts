@@ -1,15 +1,15 @@
 import type { CommandStatistic } from "../../core/statistics/index.ts";
-import { type MetricDefinition, under } from "./metric.ts";
+import { type MetricDefinition, metricsUnder } from "./metric.ts";
 import { each, histogramLines, one } from "./samples.ts";
-import type { Moment } from "./sources.ts";
+import type { Scrape } from "./sources.ts";
 
-function statistics({ connections }: Moment): CommandStatistic[] {
+function statistics({ connections }: Scrape): CommandStatistic[] {
   const all: CommandStatistic[] = [];
   connections.statistics.forEach((statistic) => all.push(statistic));
   return all;
 }
 
-function unsentBytes({ connections }: Moment): number {
+function unsentBytes({ connections }: Scrape): number {
   let bytes = 0;
   for (const connection of connections.all) bytes += connection.unsentBytes;
   return bytes;
@@ -22,13 +22,13 @@ export const COMMANDS: readonly MetricDefinition[] = [
     heading: "Commands",
     help: "Commands of Redis clients by name and result: ok; failed (run, or perhaps run, with an error); rejected (not run). Names that are not known are one: unknown.",
     labels: ["command", "result"],
-    collect: (moment) => [
-      ...statistics(moment).flatMap(({ name, calls, failed, rejected }) => [
+    collect: (scrape) => [
+      ...statistics(scrape).flatMap(({ name, calls, failed, rejected }) => [
         ...one(calls - failed, { command: name, result: "ok" }),
         ...one(failed, { command: name, result: "failed" }),
         ...one(rejected, { command: name, result: "rejected" }),
       ]),
-      ...one(moment.connections.statistics.unknown, { command: "unknown", result: "rejected" }),
+      ...one(scrape.connections.statistics.unknown, { command: "unknown", result: "rejected" }),
     ],
   },
   {
@@ -37,8 +37,8 @@ export const COMMANDS: readonly MetricDefinition[] = [
     heading: "Commands",
     help: "From a command's arrival to the end of the pass that answered it, for commands that were run.",
     labels: ["command"],
-    collect: (moment) =>
-      statistics(moment)
+    collect: (scrape) =>
+      statistics(scrape)
         .filter(({ calls }) => calls > 0)
         .flatMap(({ name, durations }) =>
           histogramLines("sherd_command_duration_seconds", durations, { command: name }),
@@ -96,7 +96,7 @@ export const COMMANDS: readonly MetricDefinition[] = [
   },
 ];
 
-const { gauge, counter } = under("Connections");
+const { gauge, counter } = metricsUnder("Connections");
 
 export const CONNECTIONS: readonly MetricDefinition[] = [
   gauge("sherd_connections", "Open connections of Redis clients.", ({ connections }) => connections.size),

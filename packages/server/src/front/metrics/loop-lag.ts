@@ -3,7 +3,7 @@ import { Gauge, type Registry } from "prom-client";
 import { loopDelays } from "../../platform/loop-timer.ts";
 
 const NAME = "nodejs_eventloop_lag";
-const FIGURES: Readonly<Record<string, (delays: RecordableHistogram) => number>> = {
+const STATISTICS: Readonly<Record<string, (delays: RecordableHistogram) => number>> = {
   min: ({ min }) => min,
   max: ({ max }) => max,
   mean: ({ mean }) => mean,
@@ -16,7 +16,7 @@ const FIGURES: Readonly<Record<string, (delays: RecordableHistogram) => number>>
 /** Provides prom-client's event-loop lag metrics from the node's existing timers, so that no extra timer is needed. */
 export class LoopLag {
   readonly #now: Gauge;
-  readonly #figures: readonly (readonly [Gauge, (delays: RecordableHistogram) => number])[];
+  readonly #statistics: readonly (readonly [Gauge, (delays: RecordableHistogram) => number])[];
 
   /** `registry` must already contain prom-client's default metrics. */
   constructor(registry: Registry) {
@@ -24,9 +24,9 @@ export class LoopLag {
     registry.removeSingleMetric(`${NAME}_seconds`);
     const help = "How long the event loop took to come to something that was ready.";
     this.#now = new Gauge({ name: `${NAME}_seconds`, help, registers: [registry], aggregator: "average" });
-    this.#figures = Object.entries(FIGURES).map(([name, figure]) => [
+    this.#statistics = Object.entries(STATISTICS).map(([name, statistic]) => [
       registry.getSingleMetric(`${NAME}_${name}_seconds`) as Gauge,
-      figure,
+      statistic,
     ]);
   }
 
@@ -35,7 +35,7 @@ export class LoopLag {
     const askedMs = performance.now();
     setImmediate(() => this.#now.set((performance.now() - askedMs) / 1e3));
     if (loopDelays.count === 0) return;
-    for (const [gauge, figure] of this.#figures) gauge.set(figure(loopDelays) / 1e9);
+    for (const [gauge, statistic] of this.#statistics) gauge.set(statistic(loopDelays) / 1e9);
     loopDelays.reset();
   }
 }

@@ -1,6 +1,6 @@
 import type { DurationHistogram } from "../../core/base/index.ts";
 import { histogramLines, one } from "./samples.ts";
-import type { Moment, Sample } from "./sources.ts";
+import type { Sample, Scrape } from "./sources.ts";
 
 /** The name and the help text of a metric, and the function that collects its samples. */
 export interface MetricDefinition {
@@ -11,17 +11,17 @@ export interface MetricDefinition {
   readonly heading: string;
   readonly help: string;
   readonly labels: readonly string[];
-  collect(moment: Moment): Sample[];
+  collect(scrape: Scrape): Sample[];
 }
 
 /** Defines metrics without labels under one heading. */
-export interface NodeMetricMaker {
-  gauge(name: string, help: string, value: (moment: Moment) => number): MetricDefinition;
-  counter(name: string, help: string, value: (moment: Moment) => number): MetricDefinition;
-  histogram(name: string, help: string, durations: (moment: Moment) => DurationHistogram): MetricDefinition;
+export interface MetricFactory {
+  gauge(name: string, help: string, value: (scrape: Scrape) => number): MetricDefinition;
+  counter(name: string, help: string, value: (scrape: Scrape) => number): MetricDefinition;
+  histogram(name: string, help: string, durations: (scrape: Scrape) => DurationHistogram): MetricDefinition;
 }
 
-export function under(heading: string): NodeMetricMaker {
+export function metricsUnder(heading: string): MetricFactory {
   const metric = (
     type: MetricDefinition["type"],
     name: string,
@@ -29,9 +29,9 @@ export function under(heading: string): NodeMetricMaker {
     collect: MetricDefinition["collect"],
   ): MetricDefinition => ({ name, type, heading, help, labels: [], collect });
   return {
-    gauge: (name, help, value) => metric("gauge", name, help, (moment) => one(value(moment))),
-    counter: (name, help, value) => metric("counter", name, help, (moment) => one(value(moment))),
+    gauge: (name, help, value) => metric("gauge", name, help, (scrape) => one(value(scrape))),
+    counter: (name, help, value) => metric("counter", name, help, (scrape) => one(value(scrape))),
     histogram: (name, help, durations) =>
-      metric("histogram", name, help, (moment) => histogramLines(name, durations(moment))),
+      metric("histogram", name, help, (scrape) => histogramLines(name, durations(scrape))),
   };
 }

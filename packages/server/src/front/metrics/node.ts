@@ -1,7 +1,7 @@
-import { type MetricDefinition, under } from "./metric.ts";
+import { type MetricDefinition, metricsUnder } from "./metric.ts";
 import { each, one } from "./samples.ts";
 
-const { gauge, counter, histogram } = under("Node");
+const { gauge, counter, histogram } = metricsUnder("Node");
 
 export const NODE: readonly MetricDefinition[] = [
   {

@@ -1,7 +1,7 @@
 import { collectDefaultMetrics, type Metric, Registry } from "prom-client";
 import { metricDefinitions } from "./definitions.ts";
 import { LoopLag } from "./loop-lag.ts";
-import type { MetricSources, Moment } from "./sources.ts";
+import type { MetricSources, Scrape } from "./sources.ts";
 
 /** Disables prom-client's sampling of the event loop, which would wake an idle process. `LoopLag` replaces it. */
 const NEVER_MS = 2 ** 31 - 1;
@@ -10,15 +10,15 @@ const NEVER_MS = 2 ** 31 - 1;
  * The metrics of the process: memory, CPU, event loop and garbage collection. All nodes in a process share them. Their
  * observers cannot be removed, so they are installed when the first node starts, not when this module is loaded.
  */
-let ofProcess: { readonly registry: Registry; readonly loopLag: LoopLag } | undefined;
+let processState: { readonly registry: Registry; readonly loopLag: LoopLag } | undefined;
 
-function processMetrics(): NonNullable<typeof ofProcess> {
-  if (ofProcess === undefined) {
+function processMetrics(): NonNullable<typeof processState> {
+  if (processState === undefined) {
     const registry = new Registry();
     collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NEVER_MS });
-    ofProcess = { registry, loopLag: new LoopLag(registry) };
+    processState = { registry, loopLag: new LoopLag(registry) };
   }
-  return ofProcess;
+  return processState;
 }
 
 /** The metrics page of one node. */
@@ -26,7 +26,7 @@ export class MetricsPage {
   readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
   readonly #sources: MetricSources;
   readonly #registry: Registry = new Registry();
-  #moment: Moment | undefined;
+  #scrape: Scrape | undefined;
 
   constructor(sources: MetricSources) {
     this.#sources = sources;
@@ -48,15 +48,15 @@ export class MetricsPage {
   /** Renders the page. All samples of the node are taken at the same moment. */
   async text(): Promise<string> {
     const { inspect, ...rest } = this.#sources;
-    this.#moment = { ...rest, node: inspect() };
+    this.#scrape = { ...rest, node: inspect() };
     const { registry, loopLag } = processMetrics();
     loopLag.collect();
     const [own, process] = await Promise.all([this.#registry.metrics(), registry.metrics()]);
     return `${own}\n${process}`;
   }
 
-  #now(): Moment {
-    if (this.#moment === undefined) throw new Error("metrics are collected for a page");
-    return this.#moment;
+  #now(): Scrape {
+    if (this.#scrape === undefined) throw new Error("metrics are collected for a page");
+    return this.#scrape;
   }
 }

@@ -1,10 +1,10 @@
 import type { ReplicaState } from "../../core/node/index.ts";
 import { Role } from "../../core/raft/index.ts";
-import { type MetricDefinition, under } from "./metric.ts";
+import { type MetricDefinition, metricsUnder } from "./metric.ts";
 import { each, one } from "./samples.ts";
 
 const heading = "Shards";
-const { gauge, counter } = under(heading);
+const { gauge, counter } = metricsUnder(heading);
 
 /** Returns the `shard` label, which names a group as `sherd status` does. */
 const shard = (replica: ReplicaState): { shard: string } => ({
@@ -17,7 +17,7 @@ const roleNames: readonly (readonly [keyof typeof Role, number])[] = Object.entr
 ][];
 
 /** Defines a metric with one sample for each replica on this node. */
-const ofReplicas = (
+const perReplica = (
   type: MetricDefinition["type"],
   name: string,
   help: string,
@@ -47,51 +47,51 @@ export const SHARDS: readonly MetricDefinition[] = [
         ),
       ),
   },
-  ofReplicas("gauge", "sherd_raft_term", "Raft's term of the shard, as this replica knows it.", ({ term }) => term),
-  ofReplicas(
+  perReplica("gauge", "sherd_raft_term", "Raft's term of the shard, as this replica knows it.", ({ term }) => term),
+  perReplica(
     "gauge",
     "sherd_raft_commit_index",
     "The last entry that this replica knows to be committed.",
     ({ commit }) => commit,
   ),
-  ofReplicas(
+  perReplica(
     "gauge",
     "sherd_raft_applied_index",
     "The last entry that this replica has applied.",
     ({ applied }) => applied,
   ),
-  ofReplicas(
+  perReplica(
     "gauge",
     "sherd_raft_lag_entries",
     "Entries in this replica's log that it has not applied.",
     ({ lastIndex, applied }) => Math.max(0, lastIndex - applied),
   ),
-  ofReplicas(
+  perReplica(
     "gauge",
     "sherd_raft_behind_entries",
     "Entries that the replica lacks of what its leader had half a second ago, and of what came since; 0 when it has that.",
     ({ behind }) => behind,
   ),
-  ofReplicas(
+  perReplica(
     "counter",
     "sherd_raft_leader_changes_total",
     "How often the shard got another leader.",
     ({ leaderChanges }) => leaderChanges,
   ),
-  ofReplicas(
+  perReplica(
     "gauge",
     "sherd_raft_stopped",
     "1 when the replica does not run, because its data is damaged.",
     ({ stopped }) => Number(stopped !== undefined),
   ),
-  ofReplicas(
+  perReplica(
     "gauge",
     "sherd_replica_damaged",
     "1 when the replica votes and does not serve, because its rows are damaged, until it is made anew.",
     ({ damaged }) => Number(damaged !== undefined),
   ),
-  ofReplicas("gauge", "sherd_keys", "Keys that the replica holds.", ({ keys }) => keys),
-  ofReplicas("gauge", "sherd_sessions", "Sessions that the replica keeps replies for.", ({ sessions }) => sessions),
+  perReplica("gauge", "sherd_keys", "Keys that the replica holds.", ({ keys }) => keys),
+  perReplica("gauge", "sherd_sessions", "Sessions that the replica keeps replies for.", ({ sessions }) => sessions),
   {
     name: "sherd_snapshots_sent_total",
     type: "counter",
@@ -104,7 +104,7 @@ export const SHARDS: readonly MetricDefinition[] = [
         ...one(replica.snapshots.failed, { ...shard(replica), result: "failed" }),
       ]),
   },
-  ofReplicas(
+  perReplica(
     "counter",
     "sherd_snapshots_installed_total",
     "Snapshots that replaced the replica's rows.",

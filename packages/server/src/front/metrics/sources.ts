@@ -14,7 +14,7 @@ export interface MetricSources {
 }
 
 /** The sources during one scrape, with the status model collected once. */
-export interface Moment extends Omit<MetricSources, "inspect"> {
+export interface Scrape extends Omit<MetricSources, "inspect"> {
   readonly node: StatusModel;
 }
 

@@ -1,6 +1,6 @@
-import { type MetricDefinition, under } from "./metric.ts";
+import { type MetricDefinition, metricsUnder } from "./metric.ts";
 
-const { gauge, counter, histogram } = under("Storage");
+const { gauge, counter, histogram } = metricsUnder("Storage");
 
 export const STORAGE: readonly MetricDefinition[] = [
   histogram(

@@ -1,10 +1,10 @@
 import type { CertificateFacts } from "../../platform/tls/index.ts";
 import type { MetricDefinition } from "./metric.ts";
-import type { Moment, Sample } from "./sources.ts";
+import type { Sample, Scrape } from "./sources.ts";
 
 /** Collects samples for each certificate in use: that of the client ports, and that of the peer port. */
-function ofCertificates(
-  { certificates }: Moment,
+function perCertificate(
+  { certificates }: Scrape,
   samples: (facts: CertificateFacts, ports: string) => Sample[],
 ): Sample[] {
   return Object.entries(certificates()).flatMap(([ports, facts]) => (facts === undefined ? [] : samples(facts, ports)));
@@ -23,8 +23,8 @@ export const TLS: readonly MetricDefinition[] = [
     heading: "TLS",
     help: "When the certificate in force ends, in seconds since 1970, by ports: clients, peers.",
     labels: ["ports"],
-    collect: (moment) =>
-      ofCertificates(moment, ({ notAfterMs }, ports) => [{ labels: { ports }, value: notAfterMs / 1000 }]),
+    collect: (scrape) =>
+      perCertificate(scrape, ({ notAfterMs }, ports) => [{ labels: { ports }, value: notAfterMs / 1000 }]),
   },
   {
     name: "sherd_tls_certificate_reads_total",
@@ -32,8 +32,8 @@ export const TLS: readonly MetricDefinition[] = [
     heading: "TLS",
     help: "Times that files of certificates were read again, by result: ok (in force since), failed (the old one stays).",
     labels: ["ports", "result"],
-    collect: (moment) =>
-      ofCertificates(moment, ({ reloads, failedReloads }, ports) => results(ports, reloads, failedReloads)),
+    collect: (scrape) =>
+      perCertificate(scrape, ({ reloads, failedReloads }, ports) => results(ports, reloads, failedReloads)),
   },
   {
     name: "sherd_tls_handshakes_total",
@@ -41,8 +41,8 @@ export const TLS: readonly MetricDefinition[] = [
     heading: "TLS",
     help: "Handshakes with those who connected, by result: ok, failed.",
     labels: ["ports", "result"],
-    collect: (moment) =>
-      ofCertificates(moment, ({ handshakes, failedHandshakes }, ports) => results(ports, handshakes, failedHandshakes)),
+    collect: (scrape) =>
+      perCertificate(scrape, ({ handshakes, failedHandshakes }, ports) => results(ports, handshakes, failedHandshakes)),
   },
   {
     name: "sherd_tls_handshakes_under_way",
@@ -50,7 +50,7 @@ export const TLS: readonly MetricDefinition[] = [
     heading: "TLS",
     help: "Handshakes that have begun and are not done.",
     labels: ["ports"],
-    collect: (moment) =>
-      ofCertificates(moment, ({ handshakesUnderWay }, ports) => [{ labels: { ports }, value: handshakesUnderWay }]),
+    collect: (scrape) =>
+      perCertificate(scrape, ({ handshakesUnderWay }, ports) => [{ labels: { ports }, value: handshakesUnderWay }]),
   },
 ];

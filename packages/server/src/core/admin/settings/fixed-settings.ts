@@ -6,12 +6,12 @@ import {
 } from "../../pubsub/index.ts";
 import type { Setting } from "./setting.ts";
 
-const ON_MAJORITY = "every acknowledged write is synced on a majority's disks, always";
+const ALWAYS_SYNCED = "every acknowledged write is synced on a majority's disks, always";
 const NOT_EVICTED = "keys are on disk and never evicted; the size of the row cache is given when the node starts";
 const AT_START = "it is given when the node starts; see `sherd config`";
-const NOT_WHILE_IT_RUNS =
+const START_UP_ONLY =
   "a node gets addresses, files and logs when it starts; `sherd config` tells which settings it has";
-const A_LIMIT = "it is a constant of this version";
+const CONSTANT = "it is a constant of this version";
 const LEADERS = "leaders are elected, and move by themselves";
 const USERS = "users are the cluster's: ACL SETUSER default >password";
 
@@ -45,7 +45,7 @@ const hidden = (name: string, why: string): Setting => ({
 });
 
 /** Redis settings that concern the process: addresses, certificates, file names and logging. */
-const OF_THE_PROCESS = `
+const PROCESS_SETTINGS = `
 always-show-logo aof_rewrite_cpulist appenddirname appendfilename bgsave_cpulist bind bind-source-addr bio_cpulist
 cluster-announce-bus-port cluster-announce-hostname cluster-announce-ip cluster-announce-port cluster-announce-tls-port
 cluster-config-file cluster-port daemonize dbfilename disable-thp enable-module-command enable-protected-configs ignore-warnings
@@ -59,31 +59,31 @@ tls-session-cache-size tls-session-cache-timeout tls-session-caching unixsocket 
 
 /** Returns the settings that CONFIG SET cannot change. Each rejects a change with a reason. */
 export const fixedSettings = (directory: string, debugCommand: string): Setting[] => [
-  fixed("appendfsync", "always", ON_MAJORITY),
-  fixed("appendonly", "yes", ON_MAJORITY),
-  fixed("client-output-buffer-limit", OUTPUT_LIMITS, A_LIMIT),
-  fixed("client-query-buffer-limit", String(COMMAND_BYTES_MAX), A_LIMIT),
+  fixed("appendfsync", "always", ALWAYS_SYNCED),
+  fixed("appendonly", "yes", ALWAYS_SYNCED),
+  fixed("client-output-buffer-limit", OUTPUT_LIMITS, CONSTANT),
+  fixed("client-query-buffer-limit", String(COMMAND_BYTES_MAX), CONSTANT),
   fixed("cluster-enabled", "yes", "every node is part of a cluster"),
-  fixed("cluster-node-timeout", String(TICK_MS * ELECTION_TICKS), A_LIMIT),
+  fixed("cluster-node-timeout", String(TICK_MS * ELECTION_TICKS), CONSTANT),
   fixed("cluster-require-full-coverage", "no", "a shard without a leader does not keep others from serving"),
   fixed("databases", String(DATABASES), "there are as many as in a Redis that is not told otherwise"),
   fixed("dir", directory, AT_START),
   fixed("enable-debug-command", debugCommand, AT_START),
-  fixed("io-threads", "1", A_LIMIT),
+  fixed("io-threads", "1", CONSTANT),
   fixed("maxmemory", "0", NOT_EVICTED),
   fixed("maxmemory-clients", "0", "buffers of clients have limits of their own; see INFO sherd"),
   fixed("maxmemory-policy", "noeviction", NOT_EVICTED),
-  fixed("min-replicas-to-write", "0", ON_MAJORITY),
-  fixed("min-slaves-to-write", "0", ON_MAJORITY),
-  fixed("proto-max-bulk-len", String(VALUE_BYTES_MAX), A_LIMIT),
+  fixed("min-replicas-to-write", "0", ALWAYS_SYNCED),
+  fixed("min-slaves-to-write", "0", ALWAYS_SYNCED),
+  fixed("proto-max-bulk-len", String(VALUE_BYTES_MAX), CONSTANT),
   fixed("replicaof", "", LEADERS),
   fixed("slaveof", "", LEADERS),
   hidden("aclfile", USERS),
-  hidden("acllog-max-len", A_LIMIT),
+  hidden("acllog-max-len", CONSTANT),
   hidden("masterauth", LEADERS),
   hidden("masteruser", LEADERS),
   hidden("requirepass", USERS),
-  ...OF_THE_PROCESS.trim()
+  ...PROCESS_SETTINGS.trim()
     .split(/\s+/)
-    .map((name) => hidden(name, NOT_WHILE_IT_RUNS)),
+    .map((name) => hidden(name, START_UP_ONLY)),
 ];

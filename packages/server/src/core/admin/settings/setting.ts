@@ -17,7 +17,7 @@ export interface Setting {
 }
 
 /** Validates an integer and its range. Returns Redis' error text, or undefined if the value is valid. */
-export function wholeNumberProblem(text: string, least: bigint, most: bigint): Problem | undefined {
+export function integerProblem(text: string, least: bigint, most: bigint): Problem | undefined {
   const value = parseInt64(utf8Bytes(text));
   if (value === undefined) return "argument couldn't be parsed into an integer";
   return value < least || value > most ? `argument must be between ${least} and ${most} inclusive` : undefined;

@@ -1,8 +1,8 @@
 import { type Glob } from "../../base/index.ts";
 import { SLOWLOG_LENGTH_MAX } from "../../statistics/index.ts";
 import { fixedSettings } from "./fixed-settings.ts";
-import { rememberedSettings } from "./remembered-settings.ts";
-import { type Problem, type Setting, wholeNumberProblem } from "./setting.ts";
+import { inertSettings } from "./inert-settings.ts";
+import { integerProblem, type Problem, type Setting } from "./setting.ts";
 
 /** The maximum of `timeout` and `tcp-keepalive`, as in Redis. */
 const CLIENT_TIMEOUT_SECONDS_MAX: number = 2 ** 31 - 1;
@@ -40,7 +40,7 @@ export class Settings {
 
   /** Both arguments are start-up settings, which CONFIG GET reports. */
   constructor(directory: string, debugCommand: string) {
-    const all = [...this.#live(), ...fixedSettings(directory, debugCommand), ...rememberedSettings()];
+    const all = [...this.#live(), ...fixedSettings(directory, debugCommand), ...inertSettings()];
     const named = all.flatMap((setting) => setting.names.map((name) => [name, setting] as const));
     this.#byName = new Map(named.sort(([left], [right]) => (left < right ? -1 : 1)));
   }
@@ -79,8 +79,7 @@ export class Settings {
     const number = (name: string, [least, most]: readonly [number, number], field: NumberField): Setting => ({
       names: [name],
       get: () => String(this[field]),
-      accept: (text) =>
-        wholeNumberProblem(text, BigInt(least), BigInt(most)) ?? (() => void (this[field] = Number(text))),
+      accept: (text) => integerProblem(text, BigInt(least), BigInt(most)) ?? (() => void (this[field] = Number(text))),
     });
     const timeout: readonly [number, number] = [0, CLIENT_TIMEOUT_SECONDS_MAX];
     return [

@@ -80,7 +80,7 @@ export interface Sources {
 }
 
 /** The client that sent a command. */
-export interface Asker {
+export interface Caller {
   /** Undefined if the client has not authenticated and does not have to. */
   readonly user: User | undefined;
   /** True if the client is connected to the cluster port. */

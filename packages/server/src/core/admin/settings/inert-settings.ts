@@ -1,25 +1,25 @@
-import { type Problem, type Setting, wholeNumberProblem } from "./setting.ts";
+import { integerProblem, type Problem, type Setting } from "./setting.ts";
 
 /** Validates a value. Returns its normalized form, or the reason why it is invalid. */
-type Form = (text: string) => { readonly kept: string } | Problem;
+type Validator = (text: string) => { readonly normalized: string } | Problem;
 
-const REMEMBERED_BYTES_MAX = 1_024;
+const VALUE_LENGTH_MAX = 1_024;
 
-const yesNo: Form = (text) =>
-  /^(yes|no)$/i.test(text) ? { kept: text.toLowerCase() } : "argument must be 'yes' or 'no'";
+const yesNo: Validator = (text) =>
+  /^(yes|no)$/i.test(text) ? { normalized: text.toLowerCase() } : "argument must be 'yes' or 'no'";
 const oneOf =
-  (...values: readonly string[]): Form =>
+  (...values: readonly string[]): Validator =>
   (text) =>
     values.includes(text.toLowerCase())
-      ? { kept: text.toLowerCase() }
+      ? { normalized: text.toLowerCase() }
       : `argument(s) must be one of the following: ${values.join(", ")}`;
 
 const INT32_MAX = 2n ** 31n - 1n;
 const INT64_MAX = 2n ** 63n - 1n;
 const integer =
-  (least: bigint, most: bigint): Form =>
+  (least: bigint, most: bigint): Validator =>
   (text) =>
-    wholeNumberProblem(text, least, most) ?? { kept: text };
+    integerProblem(text, least, most) ?? { normalized: text };
 
 const UNITS: Readonly<Record<string, number>> = {
   "": 1,
@@ -32,60 +32,60 @@ const UNITS: Readonly<Record<string, number>> = {
   gb: 1024 ** 3,
 };
 /** A size with an optional unit, normalized to bytes. */
-const memory: Form = (text) => {
+const memory: Validator = (text) => {
   const [, digits, unit = ""] = /^(\d{1,15})([a-z]{0,2})$/i.exec(text) ?? [];
   const factor = Object.hasOwn(UNITS, unit.toLowerCase()) ? UNITS[unit.toLowerCase()] : undefined;
   if (digits === undefined || factor === undefined) return "argument must be a memory value";
-  return { kept: String(BigInt(digits) * BigInt(factor)) };
+  return { normalized: String(BigInt(digits) * BigInt(factor)) };
 };
 
 /** Pairs of seconds and numbers of changes, such as `900 1 300 10`. The list may be empty. */
-const savePoints: Form = (text) => {
+const savePoints: Validator = (text) => {
   const words = text.split(" ").filter((word) => word !== "");
   const right = words.length % 2 === 0 && words.every((word) => /^\d{1,10}$/.test(word));
-  return right && text.length <= REMEMBERED_BYTES_MAX ? { kept: text } : "Invalid save parameters";
+  return right && text.length <= VALUE_LENGTH_MAX ? { normalized: text } : "Invalid save parameters";
 };
 
 const EVENT_CLASSES = "g$lshzxetd";
 /** Classes of keyspace notifications, normalized to Redis' order. The set of all classes becomes `A`. */
-const events: Form = (text) => {
+const events: Validator = (text) => {
   if (!/^[Ag$lshzxeKEtmdn]{0,64}$/.test(text)) return "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.";
   const classes = Array.from(EVENT_CLASSES).filter((one) => text.includes(one) || text.includes("A"));
   const shown = classes.length === EVENT_CLASSES.length ? "A" : classes.join("");
   const others = Array.from("KEmn").filter((one) => text.includes(one));
-  return { kept: shown + others.join("") };
+  return { normalized: shown + others.join("") };
 };
 
-interface Knob {
+interface Definition {
   /** The current name, followed by older aliases, separated by spaces. */
   readonly names: string;
   /** The default in Redis. */
   readonly initial: string;
-  readonly form: Form;
+  readonly validate: Validator;
 }
 
 /** Creates a setting that has no effect. CONFIG GET returns the stored value under each of its names. */
-function remembered({ names, initial, form }: Knob): Setting {
+function inert({ names, initial, validate }: Definition): Setting {
   let value = initial;
   return {
     names: names.split(" "),
     get: () => value,
     accept(text) {
-      const found = form(text);
-      return typeof found === "string" ? found : () => void (value = found.kept);
+      const found = validate(text);
+      return typeof found === "string" ? found : () => void (value = found.normalized);
     },
   };
 }
 
-const of = (form: Form, knobs: Readonly<Record<string, string>>): Knob[] =>
-  Object.entries(knobs).map(([names, initial]) => ({ names, initial, form }));
+const of = (validate: Validator, defaults: Readonly<Record<string, string>>): Definition[] =>
+  Object.entries(defaults).map(([names, initial]) => ({ names, initial, validate }));
 
 /**
  * Redis 7 settings that clients, frameworks and operators' scripts change, and that have no counterpart in sherd. They
  * tune encodings, expiry, lazy freeing, persistence and replication. Keyspace notifications are included, because
  * frameworks enable them at start-up and work without them.
  */
-const KNOBS: readonly Knob[] = [
+const DEFINITIONS: readonly Definition[] = [
   ...of(events, { "notify-keyspace-events": "" }),
   ...of(savePoints, { save: "" }),
   ...of(yesNo, {
@@ -180,4 +180,4 @@ const KNOBS: readonly Knob[] = [
 ];
 
 /** Returns a new set of these settings, with their default values. */
-export const rememberedSettings = (): Setting[] => KNOBS.map(remembered);
+export const inertSettings = (): Setting[] => DEFINITIONS.map(inert);
