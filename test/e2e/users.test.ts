@@ -217,7 +217,7 @@ test("ioredis, node-redis and HTTP with a user and a password", async () => {
     await expect(one.get("other")).rejects.toThrow("NOPERM");
   }
   expect(await askCluster(host, httpPort, { authorization: AUTHORIZATION })).toMatchObject({ ok: true });
-  await expect(askCluster(host, httpPort)).rejects.toThrow(/wants a user and a password/);
+  await expect(askCluster(host, httpPort)).rejects.toThrow(/requires a valid user name and password/);
   for (const path of ["/metrics", "/status"]) {
     expect((await fetch(`http://${host}:${httpPort}${path}`)).status).toBe(401);
     expect(

@@ -56,7 +56,7 @@ test("rows damaged on one node's disk come back from the others without a person
     );
     // A new replica that does not vote yet would be of no use when another node fails.
     const ready = nodes.every(({ state }) => state === "ready");
-    return sound && ready && said("replica made") >= said("replica damaged: it votes and does not serve")
+    return sound && ready && said("replica created") >= said("replica damaged: it votes and does not serve")
       ? true
       : undefined;
   });

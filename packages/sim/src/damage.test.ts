@@ -156,7 +156,7 @@ test("in a cluster whose upgrade is not finished it waits, and says for what", (
   story.pass(10_000);
   expect(replicaAt(story, damaged)?.id).toBe(before);
   expect(damaged.node?.map.membership).toBeUndefined();
-  const text = expect.stringContaining("will be made anew when the upgrade is finished");
+  const text = expect.stringContaining("will be rebuilt when the upgrade is finished");
   expect(damaged.node?.status().problems).toEqual([expect.objectContaining({ kind: "replica-damaged", text })]);
   damaged.process?.run(() => expect(damaged.node?.finishUpgrade([])).toBeUndefined());
   story.pass(5_000);

@@ -111,18 +111,18 @@ export function summarize(
     ...map.shards.map((shard) => summary(shard.group, shard.slots, shard.replicas)),
   ];
   const nodes = [...map.nodes.values()].map((info): NodeSummary => {
-    const answer = replies.get(info.id);
+    const reply = replies.get(info.id);
     const replicas = groups.reduce((sum, group) => sum + group.replicas.filter((r) => r.node === info.name).length, 0);
     return {
       id: info.id,
       name: info.name,
       addresses: info.addresses,
-      state: answer === undefined ? "unreachable" : answer.ready ? "ready" : "not ready",
+      state: reply === undefined ? "unreachable" : reply.ready ? "ready" : "not ready",
       leaving: leavingOf(map, info.id, replicas),
       replicas,
       leads: leads.get(info.id) ?? 0,
-      levels: answer?.levels,
-      problems: answer === undefined ? [unreachable(silent.get(info.id))] : problemsOf(answer, replies),
+      levels: reply?.levels,
+      problems: reply === undefined ? [unreachable(silent.get(info.id))] : problemsOf(reply, replies),
     };
   });
   const ok = groups.every((group) => group.leader !== undefined);
@@ -169,5 +169,8 @@ function problemsOf(
   const cutOff = peers.some(({ node, up }) => !up && replies.has(node));
   const own = problems.filter(({ kind }) => kind !== "node-unreachable" || cutOff);
   if (ready || own.some(({ unready }) => unready)) return own;
-  return [...own, { kind: "not-ready", unready: true, text: "its version does not say why it is not ready" }];
+  return [
+    ...own,
+    { kind: "not-ready", unready: true, text: "the node is not ready, and its release does not report a reason" },
+  ];
 }

@@ -14,7 +14,7 @@ import { fileWith, statusOf } from "./testing/status-answers.ts";
 const all = (map: ClusterMap): Map<NodeId, NodeStatus> =>
   new Map([...map.nodes.keys()].map((node) => [node, statusOf(map, node)]));
 
-test("a whole cluster: every group has its leader, nobody lags", () => {
+test("in a healthy cluster every group has a leader and no replica lags", () => {
   const map = bootstrapPlan(fileWith([1, 2, 3]));
   const status = summarize(map, all(map));
   expect(status.ok).toBe(true);
@@ -39,12 +39,12 @@ test("a leader that does not answer leaves its shard without one, and the lag of
   expect(status.groups[1]?.replicas.map((replica) => replica.lag)).toEqual([undefined, undefined, undefined]);
 });
 
-test("each node's problems are told; one that does not answer is told of once, with the reason", () => {
+test("each node's problems are listed, and an unreachable node is reported once, with the reason", () => {
   const map = bootstrapPlan(fileWith([1, 2, 3]));
   const replies = all(map);
   const [first, second, third] = [...map.nodes.keys()] as [NodeId, NodeId, NodeId];
   replies.delete(first);
-  const away: Problem = { kind: "node-unreachable", unready: false, text: "not connected with node-1" };
+  const away: Problem = { kind: "node-unreachable", unready: false, text: "not connected to node-1" };
   const behind: Problem = { kind: "catching-up", unready: true, text: "catching up in shard 1: 900 entries behind" };
   const peers = [{ node: first, up: false }];
   replies.set(second, { ...statusOf(map, second), peers, problems: [away] });
@@ -55,23 +55,23 @@ test("each node's problems are told; one that does not answer is told of once, w
     ["ready"],
     ["not ready", "catching up in shard 1: 900 entries behind"],
   ]);
-  // Who cannot reach a node that does answer is cut off.
+  // A node that cannot reach a live peer is partitioned, and that is reported.
   replies.set(second, { ...statusOf(map, second), peers: [{ node: third, up: false }], problems: [away] });
   expect(summarize(map, replies).nodes[1]?.problems).toEqual([away]);
 });
 
-test("a node of a version that gives no reasons is not ready all the same", () => {
+test("a node whose release reports no problems can still be shown as not ready", () => {
   const map = bootstrapPlan(fileWith([1, 2, 3]));
   const replies = new Map<NodeId, NodeReport>(all(map));
   const [first] = [...map.nodes.keys()] as [NodeId];
   replies.set(first, { ...statusOf(map, first), ready: false, problems: undefined });
   expect(summarize(map, replies).nodes[0]).toMatchObject({
     state: "not ready",
-    problems: [{ text: "its version does not say why it is not ready" }],
+    problems: [{ text: "the node is not ready, and its release does not report a reason" }],
   });
 });
 
-test("of two that believe to lead the newer one does; lag is what it committed and the other has not applied", () => {
+test("of two leaders the one with the higher term counts, and lag is measured from its commit index", () => {
   const map = bootstrapPlan(fileWith([1, 2, 3]));
   const replies = all(map);
   const [, second] = [...map.nodes.keys()];
@@ -99,7 +99,7 @@ async function serve(answer: () => unknown): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-test("asks every node of the map that the first one has", async () => {
+test("every node in the first node's map is queried", async () => {
   let map: ClusterMap | undefined;
   const answer = (at: number) => () => {
     if (map === undefined) throw new Error("asked too early");
@@ -126,7 +126,7 @@ test("the newest map counts, whichever node is asked first", async () => {
   expect([mapVersion, nodes[0]?.leaving]).toEqual([7, "removing"]);
 });
 
-test("a node that has not heard of the cluster's new id belongs to it all the same; one that only has the address does not", async () => {
+test("a node with the cluster's old id is a member, but a foreign node at a member's address is not", async () => {
   const [renamed, foreign] = ["a", "b"].map((digit) => clusterId(digit.repeat(40))) as [ClusterId, ClusterId];
   let map: ClusterMap | undefined;
   const answer = (at: number, change: (map: ClusterMap) => object) => () => {
@@ -144,10 +144,10 @@ test("a node that has not heard of the cluster's new id belongs to it all the sa
   expect(nodes.map((node) => node.state)).toEqual(["ready", "ready", "unreachable"]);
 });
 
-test("nobody there, or somebody else: says so", async () => {
+test("a closed port or a foreign server gives a clear error", async () => {
   const other = await serve(() => ({ hello: "world" }));
   await expect(askCluster("127.0.0.1", other)).rejects.toThrow(
-    /SHERD_UNREACHABLE: .*the answer is not a node's status/,
+    /SHERD_UNREACHABLE: .*the response is not the status of a sherd node/,
   );
   servers[0]?.close();
   await expect(askCluster("127.0.0.1", other)).rejects.toThrow(/SHERD_UNREACHABLE: .*ECONNREFUSED/);

@@ -78,10 +78,10 @@ export async function askCluster(host: string, httpPort: number, options: AskOpt
     const others = [...nodes.values()].filter(({ id }) => !replies.has(id) && !silent.has(id));
     await Promise.all(
       others.map(async ({ id, addresses }) => {
-        const answer = await askNode(addresses.host, addresses.httpPort, options);
-        if (answer instanceof Error) silent.set(id, answer.message);
-        else if (answer.id === id && isSameCluster(answer, first)) replies.set(id, answer);
-        else silent.set(id, `another node answers at ${socketText(addresses.host, addresses.httpPort)}`);
+        const reply = await askNode(addresses.host, addresses.httpPort, options);
+        if (reply instanceof Error) silent.set(id, reply.message);
+        else if (reply.id === id && isSameCluster(reply, first)) replies.set(id, reply);
+        else silent.set(id, `a different node is listening at ${socketText(addresses.host, addresses.httpPort)}`);
       }),
     );
   };
@@ -106,13 +106,13 @@ const originalIdOf = ({ firstClusterId, map }: StatusReply): string => firstClus
 async function askNode(host: string, port: number, options: AskOptions): Promise<StatusReply | Error> {
   try {
     const json: unknown = JSON.parse(await get(host, port, options));
-    const answer = replySchema.parse(json) as unknown as StatusReply;
+    const reply = replySchema.parse(json) as unknown as StatusReply;
     const shown = membershipSchema.parse(json).map.membership as Pick<Membership, "copies" | "leaving"> | undefined;
-    if (shown === undefined) return answer;
-    return { ...answer, map: { ...answer.map, membership: { ...membershipOf(answer.map), ...shown } } };
+    if (shown === undefined) return reply;
+    return { ...reply, map: { ...reply.map, membership: { ...membershipOf(reply.map), ...shown } } };
   } catch (error) {
     const isMalformed = error instanceof SyntaxError || error instanceof z.ZodError;
-    return isMalformed ? new Error("the answer is not a node's status") : (error as Error);
+    return isMalformed ? new Error("the response is not the status of a sherd node") : (error as Error);
   }
 }
 
@@ -120,7 +120,7 @@ async function askNode(host: string, port: number, options: AskOptions): Promise
 class NotAdmitted extends Error {}
 
 const NOT_ADMITTED: Readonly<Record<number, string>> = {
-  401: "it wants a user and a password, and other ones if some were given (HTTP 401)",
+  401: "the node requires a valid user name and password (HTTP 401)",
   403: "the user may not run INFO (HTTP 403)",
 };
 

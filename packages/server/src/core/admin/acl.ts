@@ -49,7 +49,7 @@ const quoted = (bytes: Uint8Array): string => utf8(bytes.subarray(0, SHOWN_BYTES
 const BAD_NAME = err("Usernames can't contain spaces or null characters");
 const DEFAULT_NOT_REMOVABLE = err("The 'default' user cannot be removed");
 const NOTHING_TO_LOAD = err(
-  "users are kept by the cluster, not in a file; `sherd acl load FILE` sends it those of a file",
+  "users are stored in the cluster, not in a file; use `sherd acl load FILE` to load an ACL file",
 );
 const GENPASS_BITS_DEFAULT = 256;
 const GENPASS_BITS_MAX = 4096;
@@ -66,9 +66,7 @@ function change(node: NodeApi, make: ChangeUsers, done: () => Reply): Later {
   return later;
 }
 
-const TOO_MANY_RULES = err(
-  `one ACL SETUSER may say rules of ${USER_RULES_BYTES_MAX} bytes, as many as a user may have`,
-);
+const TOO_MANY_RULES = err(`the rules in ACL SETUSER exceed the limit of ${USER_RULES_BYTES_MAX} bytes per user`);
 /** The length of a stored password: `#` and a SHA-256 hash in hex. */
 const HASHED_BYTES = 65;
 

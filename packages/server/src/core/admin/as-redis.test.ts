@@ -5,7 +5,7 @@ import type { Shown } from "../client/testing/fake-client.ts";
 import { world } from "../client/testing/world.ts";
 import { RedisOracle, redisVersion } from "../command/testing/redis.ts";
 
-/** Answered alike to the letter, errors included. */
+/** Commands whose replies, including errors, must be identical to Redis'. */
 const SAME = [
   "acl cat nosuch x",
   "acl genpass 0",
@@ -165,7 +165,7 @@ function shown(value: RespValue): Shown {
   return Array.isArray(value) ? value.map(shown) : (value as Shown);
 }
 
-/** The order of names means nothing, nor does that of settings. */
+/** The order of names and of settings is not significant. */
 const byText = (left: string, right: string): number => (left < right ? -1 : 1);
 const sorted = (line: string, answer: Shown): Shown =>
   /^(command list|config get)/.test(line) && Array.isArray(answer) ? [...(answer as string[])].sort(byText) : answer;
@@ -182,14 +182,14 @@ describe.skipIf(version === undefined)("as Redis", () => {
 
   const ask = async (line: string): Promise<Shown> => shown(await redis.value(line.split(" ").map(latin1Bytes)));
 
-  test("replies to what operators and clients ask", async () => {
+  test("replies to administrative commands are the same", async () => {
     const { client } = world();
     for (const line of SAME) {
       expect(sorted(line, client.ask(...line.split(" "))), line).toEqual(sorted(line, await ask(line)));
     }
   });
 
-  test("CONFIG SET knows every name that Redis does: it takes the value, or says why not", async () => {
+  test("CONFIG SET knows every Redis setting, and either accepts the value or gives a reason", async () => {
     const { client } = world();
     const theirs = (await ask("config get *")) as string[];
     for (let at = 0; at < theirs.length; at += 2) {
@@ -198,7 +198,7 @@ describe.skipIf(version === undefined)("as Redis", () => {
     }
   });
 
-  test("shapes: SLOWLOG's entries, CLIENT LIST's fields in their order, INFO's names of what both have", async () => {
+  test("SLOWLOG entries, CLIENT LIST fields and INFO field names have the same form", async () => {
     const { client } = world();
     const fields = (line: Shown): string[] =>
       (line as string)
@@ -207,7 +207,7 @@ describe.skipIf(version === undefined)("as Redis", () => {
         .map((field) => field.split("=")[0] as string);
     const theirs = fields(await ask("client info"));
     const ours = fields(client.ask("CLIENT", "INFO"));
-    // `argv-mem` and the like say nothing here; the library's name and version are of Redis 7.2.
+    // `argv-mem` and the like have no meaning in sherd. The library's name and version were added in Redis 7.2.
     const both = theirs.filter((field) => ours.includes(field));
     expect(ours.filter((field) => both.includes(field))).toEqual(both);
     expect(both).toHaveLength(ours.length - ["watch", "lib-name", "lib-ver"].length);
@@ -233,7 +233,7 @@ describe.skipIf(version === undefined)("as Redis", () => {
 
 const OWN_FIELDS: ReadonlySet<string> = new Set(["shards_led"]);
 
-/** Nobody counts or knows these here: they are left out, not made up. */
+/** The INFO fields of Redis that sherd does not measure, and therefore omits. */
 const NOT_KNOWN: ReadonlySet<string> = new Set(
   `allocator_active allocator_allocated allocator_frag_bytes allocator_frag_ratio allocator_resident allocator_rss_bytes
   allocator_rss_ratio atomicvar_api executable expire_cycle_cpu_milliseconds expired_stale_perc expired_time_cap_reached_count

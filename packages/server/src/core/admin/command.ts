@@ -22,7 +22,7 @@ import {
 } from "../command/index.ts";
 import { namePattern } from "./config.ts";
 
-const NO_MODULES = err("MODULE has nothing to load or unload: sherd has no modules.");
+const NO_MODULES = err("sherd does not support modules.");
 
 /** Looks up a command by its full name, such as `get` or `cluster|slots`. */
 function named(name: Uint8Array): CommandSpec | undefined {
@@ -72,7 +72,7 @@ function commandList(args: readonly Uint8Array[]): Reply {
  * Names may be repeated and each adds up to 10 KB to the reply, so their number is limited to the number of commands.
  */
 const TOO_MANY_NAMES = err(
-  `names stand for more than the ${everyCommand.length} commands and subcommands that there are`,
+  `too many command names: COMMAND INFO describes at most ${everyCommand.length} commands at once`,
 );
 
 function commandInfo(args: readonly Uint8Array[]): Reply {

@@ -6,7 +6,7 @@ import { CONNECTIONS_MAX } from "./settings/settings.ts";
 const failed = (name: string, why: string): string =>
   `-ERR CONFIG SET failed (possibly related to argument '${name}') - ${why}`;
 
-test("CONFIG GET: several patterns, in any case, what has a meaning with its true value", () => {
+test("CONFIG GET takes several patterns, ignores case, and returns the real values", () => {
   const { client } = world();
   expect(client.ask("CONFIG", "GET", "save")).toEqual(["save", ""]);
   expect(client.ask("CONFIG", "GET", "append[fo]*", "APPENDFSYNC")).toEqual([
@@ -29,7 +29,7 @@ test("CONFIG GET: several patterns, in any case, what has a meaning with its tru
   expect(client.ask("CONFIG", "GET", `${"*a".repeat(60)}!`)).toEqual([]);
 });
 
-test("CONFIG SET puts all in force or none", () => {
+test("CONFIG SET applies all values or none", () => {
   const { client, connections } = world();
   expect(client.ask("CONFIG", "SET", "timeout", "100", "slowlog-max-len", "5")).toBe("OK");
   expect(client.ask("CONFIG", "GET", "timeout", "slowlog-max-len")).toEqual(["slowlog-max-len", "5", "timeout", "100"]);
@@ -62,17 +62,20 @@ test("values are checked as Redis checks them", () => {
   }
 });
 
-test("what cannot be changed is taken when it is the same, and says why when it is not", () => {
+test("a fixed setting accepts its own value, and rejects others with a reason", () => {
   const { client } = world();
   expect(client.ask("CONFIG", "SET", "appendonly", "YES", "maxmemory", "0")).toBe("OK");
   expect(client.ask("CONFIG", "SET", "appendonly", "no")).toBe(
-    failed("appendonly", "can't be set to 'no': every acknowledged write is synced on a majority's disks, always"),
+    failed(
+      "appendonly",
+      "can't be set to 'no': every write is synced to disk on a majority of replicas before it is acknowledged",
+    ),
   );
   expect(client.ask("CONFIG", "SET", "maxmemory", "100mb")).toMatch(/keys are on disk and never evicted/);
-  expect(client.ask("CONFIG", "SET", "databases", "32")).toMatch(/there are as many/);
+  expect(client.ask("CONFIG", "SET", "databases", "32")).toMatch(/number of databases is fixed/);
 });
 
-test("what has no meaning is remembered: frameworks set it when they start", () => {
+test("settings without an effect are stored, because frameworks set them at start-up", () => {
   const { client } = world();
   // Spring Session reads it, adds what is missing, and does not start when it cannot be set.
   expect(client.ask("CONFIG", "GET", "notify-keyspace-events")).toEqual(["notify-keyspace-events", ""]);
@@ -91,16 +94,19 @@ test("what has no meaning is remembered: frameworks set it when they start", () 
   ]);
 });
 
-test("passwords, addresses and files are not shown, and not taken as if they were in force", () => {
+test("passwords, addresses and files are hidden and cannot be set", () => {
   const { client } = world();
   expect(client.ask("CONFIG", "SET", "requirepass", "secret")).toBe(
-    failed("requirepass", "can't be set by CONFIG: users are the cluster's: ACL SETUSER default >password"),
+    failed(
+      "requirepass",
+      "can't be set by CONFIG: users are stored in the cluster; use ACL SETUSER, for example ACL SETUSER default >password",
+    ),
   );
-  expect(client.ask("CONFIG", "SET", "bind", "0.0.0.0")).toMatch(/when it starts; `sherd config` tells/);
+  expect(client.ask("CONFIG", "SET", "bind", "0.0.0.0")).toMatch(/when the node starts; see `sherd config`/);
   expect(client.ask("CONFIG", "GET", "requirepass", "bind", "tls-*")).toEqual([]);
 });
 
-test("maxclients counts at once", () => {
+test("maxclients takes effect immediately", () => {
   const { client, another, connections } = world();
   expect(client.ask("CONFIG", "SET", "maxclients", "2")).toBe("OK");
   another();

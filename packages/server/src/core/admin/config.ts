@@ -40,8 +40,8 @@ export const configAnswers = (sources: Sources): Answers<Caller> => ({
   },
   "config|rewrite": () =>
     err(
-      "The server is running without a config file that it could rewrite: what is to last is given by flags, environment or " +
-        "the node's own configuration file when it starts",
+      "The server is running without a config file that it could rewrite. Give permanent settings when the node " +
+        "starts, as flags, as environment variables or in its configuration file",
     ),
   "config|set": (args) => set(args, sources),
 });

@@ -8,13 +8,12 @@ const nameOf = (arg: Uint8Array): string => latin1(arg.subarray(0, 64)).toLowerC
 /** The advice of LATENCY DOCTOR for each event. */
 const ADVICE: Readonly<Record<string, string>> = {
   command:
-    "Look at SLOWLOG GET: it names the commands. Large values and many keys in one command take long; a write also waits " +
-    "for a majority's disks.",
-  "fast-command":
-    "Commands that touch one key were slow: the node had other work, or the disks of a majority were slow.",
-  pass: "The node's loop was held up: look for commands on large values, and whether other processes take its processor.",
-  "log-write": "The disk of the log is slow: every write waits for it. Look at what else writes to that disk.",
-  flush: "The store's disk is slow. Writes go on while its memory has room.",
+    "SLOWLOG GET lists the slow commands. Commands on large values or many keys take longer, and a write " +
+    "also waits until a majority of replicas have synced it to disk.",
+  "fast-command": "Simple commands were slow. The node was busy with other work, or the replicas' disks were slow.",
+  pass: "The event loop was blocked. Look for commands on large values, and for other processes that use the CPU.",
+  "log-write": "Writes to the write-ahead log were slow, which delays every write. Check what else uses that disk.",
+  flush: "Flushes to the storage engine were slow. Writes are delayed only when the memtable is full.",
 };
 
 /** Returns the average time between two samples of the event. */
@@ -32,7 +31,7 @@ function doctor({ slow: { latency }, settings }: Sources): Reply {
     );
   }
   if (latency.events.size === 0) {
-    return verbatim(`Nothing has taken ${settings.latencyThresholdMs} ms or more since the monitoring began.\n`);
+    return verbatim(`No event has taken ${settings.latencyThresholdMs} ms or more since monitoring was enabled.\n`);
   }
   const lines: string[] = [];
   for (const [name, event] of latency.events) {

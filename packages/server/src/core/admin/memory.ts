@@ -27,12 +27,14 @@ function doctor({ facts, clients }: Sources): Reply {
   const findings: string[] = [];
   const { totalBytes } = clients.buffers();
   if (totalBytes > UNUSUAL_CLIENTS_BYTES) {
-    findings.push(`Clients' buffers hold ${totalBytes} bytes: CLIENT LIST shows whose (tot-mem).`);
+    findings.push(
+      `Client buffers hold ${totalBytes} bytes. The tot-mem field of CLIENT LIST shows each client's share.`,
+    );
   }
   if (residentBytes > SMALL_BYTES && residentBytes - heapBytes > residentBytes * UNEXPLAINED_FRACTION) {
     findings.push(
-      `${residentBytes - heapBytes} of ${residentBytes} resident bytes are not objects or buffers: memory of the Raft core ` +
-        "never shrinks (raft_memory_bytes in INFO), and the engine has its own cache.",
+      `${residentBytes - heapBytes} of ${residentBytes} resident bytes are outside the heap and the buffers. The Raft core's memory ` +
+        "never shrinks (raft_memory_bytes in INFO), and the storage engine has its own cache.",
     );
   }
   return verbatim(

@@ -8,7 +8,7 @@ import { infoOf, WALL_MS, world } from "../client/testing/world.ts";
 import { allCommands } from "../command/index.ts";
 import { SLOWLOG_ARG_BYTES_MAX, SLOWLOG_ARGS_MAX } from "../statistics/slow-log.ts";
 
-test("SLOWLOG keeps what took long from arrival to reply, newest first", () => {
+test("SLOWLOG lists the commands that were slow from arrival to reply, newest first", () => {
   const { node, client, pass } = world({ manual: true });
   client.ask("CLIENT", "SETNAME", "me");
   const run = (afterMs: number, ...args: string[]): void => {
@@ -32,11 +32,11 @@ test("SLOWLOG keeps what took long from arrival to reply, newest first", () => {
   expect(client.ask("SLOWLOG", "LEN")).toBe(2);
   expect(client.ask("SLOWLOG", "RESET")).toBe("OK");
   run(30, "GET", "slow");
-  // Numbers go on: whoever collects them notices what it missed.
+  // Ids continue after a reset, so that a collector can detect missed entries.
   expect((client.ask("SLOWLOG", "GET") as Shown[][])[0]?.[0]).toBe(2);
 });
 
-test("SLOWLOG cuts arguments, keeps as many as it is told, and hides passwords", () => {
+test("SLOWLOG truncates arguments, respects its maximum length, and redacts passwords", () => {
   const { node, client, pass } = world({ manual: true });
   client.ask("CONFIG", "SET", "slowlog-log-slower-than", "0", "slowlog-max-len", "3");
   client.send("MSET", ...Array.from({ length: SLOWLOG_ARGS_MAX * 2 }, (_, n) => `{t}${n}`));
@@ -57,7 +57,7 @@ test("SLOWLOG cuts arguments, keeps as many as it is told, and hides passwords",
   expect(client.ask("SLOWLOG", "LEN")).toBe(1);
 });
 
-test("LATENCY remembers what took longer than its threshold, and nothing when there is none", () => {
+test("LATENCY records the events above its threshold, and none while it is disabled", () => {
   const { node, client, pass } = world({ manual: true });
   const slow = (ms: number, ...args: string[]): void => {
     client.send(...args);
@@ -69,7 +69,7 @@ test("LATENCY remembers what took longer than its threshold, and nothing when th
   expect(client.ask("LATENCY", "LATEST")).toEqual([]);
   expect(client.ask("LATENCY", "DOCTOR")).toMatch(/monitoring is off/);
   client.ask("CONFIG", "SET", "latency-monitor-threshold", "100");
-  expect(client.ask("LATENCY", "DOCTOR")).toMatch(/Nothing has taken 100 ms/);
+  expect(client.ask("LATENCY", "DOCTOR")).toMatch(/No event has taken 100 ms/);
   slow(99, "SET", "k", "v");
   slow(1_150, "SET", "k", "v");
   slow(1_300, "SET", "k", "v");
@@ -93,7 +93,7 @@ test("LATENCY remembers what took longer than its threshold, and nothing when th
   expect(client.ask("LATENCY", "RESET")).toBe(1);
 });
 
-test("LATENCY hears of what holds all requests up", () => {
+test("LATENCY records slow event-loop iterations", () => {
   const { node, client, after } = world();
   const passes = new DurationHistogram();
   node.slow = [["pass", passes]];
@@ -102,7 +102,7 @@ test("LATENCY hears of what holds all requests up", () => {
   client.ask("CONFIG", "SET", "latency-monitor-threshold", "100");
   passes.recordMs(99);
   after(50);
-  // What was before it was turned on is not told.
+  // Events from before the monitor was enabled are not recorded.
   expect(client.ask("LATENCY", "LATEST")).toEqual([]);
   passes.recordMs(250);
   after(50);
@@ -123,7 +123,7 @@ test("LATENCY HISTOGRAM counts by powers of two", () => {
   ]);
 });
 
-test("MONITOR shows what others send, without passwords and without what administers", () => {
+test("MONITOR shows other clients' commands, without passwords or administrative commands", () => {
   const { client, another, node } = world();
   const monitor = another();
   expect(monitor.ask("MONITOR")).toBe("OK");
@@ -149,7 +149,7 @@ test("MONITOR shows what others send, without passwords and without what adminis
   expect(seen[5]).toMatch(/"x+\.\.\. \(904 more bytes\)"$/);
   expect(seen).toHaveLength(6);
   client.take();
-  // RESET ends it; it is the last that is shown.
+  // RESET ends monitoring, and is the last command shown.
   monitor.send("RESET");
   node.pass();
   expect(monitor.take()).toEqual([expect.stringMatching(/"reset"$/), "RESET"]);
@@ -158,7 +158,7 @@ test("MONITOR shows what others send, without passwords and without what adminis
   expect(monitor.take()).toEqual([]);
 });
 
-test("a MONITOR that does not read is closed; the others go on", () => {
+test("a MONITOR client that does not read is disconnected, and other clients continue", () => {
   const { client, another, connections, node } = world();
   const monitor = another();
   monitor.ask("MONITOR");
@@ -183,7 +183,7 @@ test("WAIT counts the replicas that have the connection's writes on disk, and wa
   client.take();
   expect(client.ask("WAIT", "0", "100")).toBe(1);
   expect(client.ask("WAIT", "1", "100")).toBe(1);
-  // The index that is waited for is that of the moment of WAIT: later writes do not move it.
+  // The target index is fixed when WAIT starts. Later writes do not move it.
   client.send("WAIT", "2", "1000");
   node.holding = () => ({ applied: 90, own: 90, matched: [80, 9] });
   after(900);
@@ -198,7 +198,7 @@ test("WAIT counts the replicas that have the connection's writes on disk, and wa
   expect(client.take()).toEqual([0]);
 });
 
-test("WAIT without a time-out ends as well; without a leader it answers what it knows", () => {
+test("WAIT without a timeout also returns, and without a leader returns the last known count", () => {
   const { node, client, after, connections } = world();
   client.send("SET", "k", "v");
   node.pass();
@@ -214,7 +214,7 @@ test("WAIT without a time-out ends as well; without a leader it answers what it 
   expect(connections.waits.waiting).toBe(0);
 });
 
-test("WAIT takes the least of all shards that were written to", () => {
+test("WAIT returns the minimum over all shards that were written to", () => {
   const { node, client } = world({ shards: 2 });
   node.holding = (group) =>
     group === 1 ? { applied: 5, own: 5, matched: [5, 5] } : { applied: 7, own: 7, matched: [7, 1] };
@@ -229,7 +229,7 @@ test("WAIT takes the least of all shards that were written to", () => {
   expect(client.ask("WAITAOF", "1", "1", "10")).toEqual([1, 1]);
 });
 
-test("WAITAOF's first number says whether the leader's own disk has it, which a majority's may have before", () => {
+test("WAITAOF's first number shows whether the leader's disk has the write, which can lag the quorum", () => {
   const { node, client, after } = world({ shards: 1 });
   node.holding = () => ({ applied: 10, own: 9, matched: [10, 10] });
   client.send("SET", "k", "v");
@@ -249,17 +249,17 @@ test("WAITAOF's first number says whether the leader's own disk has it, which a 
   expect(client.take()).toEqual([[0, 0]]);
 });
 
-test("arguments of WAIT and WAITAOF as Redis checks them", () => {
+test("the arguments of WAIT and WAITAOF are validated as in Redis", () => {
   const { client } = world();
   expect(client.ask("WAIT", "x", "10")).toBe("-ERR value is not an integer or out of range");
   expect(client.ask("WAIT", "1", "x")).toBe("-ERR timeout is not an integer or out of range");
   expect(client.ask("WAIT", "1", "-1")).toBe("-ERR timeout is negative");
   expect(client.ask("WAITAOF", "2", "1", "1")).toBe("-ERR value is out of range, must be between 0 and 1");
-  // Nothing was written: it is everywhere. There are no replicas here.
+  // Nothing was written, so there is nothing to wait for. This node has no replicas.
   expect(client.ask("WAIT", "1", "10")).toBe(0);
 });
 
-test("idle clients are closed after `timeout`, those that wait or only listen are not", () => {
+test("idle clients are disconnected after `timeout`, but blocked clients and subscribers are not", () => {
   const { node, client, another, after, connections } = world({ manual: true });
   const monitor = another();
   monitor.ask("MONITOR");
@@ -278,7 +278,7 @@ test("idle clients are closed after `timeout`, those that wait or only listen ar
   expect(infoOf(another().ask("INFO", "stats"))["closed_idle_connections"]).toBe("2");
 });
 
-test("when replies that nobody reads are too much together, those with the most are closed until they are not", () => {
+test("when unread replies exceed the total limit, the clients with the most are disconnected", () => {
   const { client, another, after, connections } = world();
   const unread = (bytes: number): FakeClient => {
     const one = another();
@@ -299,7 +299,7 @@ test("when replies that nobody reads are too much together, those with the most 
   });
 });
 
-test("while connections run short, those with an unfinished command that hardly grows are closed", () => {
+test("near the connection limit, clients that send a command too slowly are disconnected", () => {
   const { client, another, after, connections } = world();
   const slow = another();
   const brisk = another();
@@ -311,7 +311,7 @@ test("while connections run short, those with an unfinished command that hardly 
   slow.sendRaw("*2\r\n$4\r\nECHO\r\n$1000000\r\n");
   brisk.sendRaw("*2\r\n$4\r\nECHO\r\n$1000000\r\n");
   for (let n = 0; n < 4; n += 1, send()) after(10_000);
-  // There is plenty: slowness is nobody's business.
+  // Far from the connection limit, slow clients are tolerated.
   expect(connections.size).toBe(4);
   client.ask("CONFIG", "SET", "maxclients", "4");
   after(10_000);
@@ -319,12 +319,12 @@ test("while connections run short, those with an unfinished command that hardly 
   after(10_000);
   expect([slow.destroyed, brisk.destroyed, idle.destroyed, client.destroyed]).toEqual([true, false, false, false]);
   expect(connections.upkeep.closedSlow).toBe(1);
-  // There is room again.
+  // The number of connections is below the threshold again.
   for (let n = 0; n < 4; n += 1) after(10_000);
   expect(brisk.destroyed).toBe(false);
 });
 
-test("DEBUG is refused unless the node was started with it", () => {
+test("DEBUG is rejected unless it was enabled at start-up", () => {
   const stalls: number[] = [];
   const stall = (ms: number): void => void stalls.push(ms);
   expect(world().client.ask("DEBUG", "SLEEP", "1")).toMatch(/^-ERR DEBUG command not allowed\./);
@@ -336,20 +336,20 @@ test("DEBUG is refused unless the node was started with it", () => {
   expect(client.ask("DEBUG", "SLEEP", "x")).toBe("-ERR value is not a valid float");
   expect(client.ask("DEBUG", "SET-ACTIVE-EXPIRE", "0")).toBe("OK");
   expect(node.activeExpiry).toBe(false);
-  expect(client.ask("DEBUG", "JMAP")).toMatch(/^-ERR DEBUG knows SLEEP/);
+  expect(client.ask("DEBUG", "JMAP")).toMatch(/^-ERR DEBUG supports only SLEEP/);
 });
 
-test("functions are not there, and say so", () => {
+test("functions are reported as unsupported", () => {
   const { client } = world();
   expect(client.ask("FUNCTION", "FLUSH")).toBe("OK");
   expect(client.ask("FUNCTION", "LIST", "WITHCODE")).toEqual([]);
   expect(client.ask("FUNCTION", "STATS")).toEqual(["running_script", null, "engines", []]);
   expect(client.ask("FUNCTION", "DELETE", "a")).toBe("-ERR Library not found");
-  // Clients that can do without look for these words.
+  // Clients that have a fallback match on this text.
   expect(client.ask("FCALL", "f", "0")).toMatch(/^-ERR unknown command 'FCALL'.*There are no functions/);
 });
 
-test("commands of operators that have no meaning name what has", () => {
+test("unsupported administrative commands name the alternative", () => {
   const { client } = world();
   expect(client.ask("REPLICAOF", "NO", "ONE")).toMatch(/^-ERR REPLICAOF not allowed in cluster mode\. Leaders are/);
   expect(client.ask("BGSAVE")).toMatch(/^-ERR BGSAVE writes no file here/);
@@ -424,7 +424,7 @@ test("INFO: sections by name, `all`, `default`, several; statistics of commands"
   expect(client.ask("COMMAND", "COUNT")).toBe(allCommands.length);
 });
 
-test("INFO says why a node is not ready, and what else is wrong: a line each", () => {
+test("INFO lists each problem on a line of its own", () => {
   const { node, client } = world();
   expect(infoOf(client.ask("INFO", "sherd"))).toMatchObject({ ready: "1", problems: "0" });
   node.ready = false;
@@ -434,7 +434,7 @@ test("INFO says why a node is not ready, and what else is wrong: a line each", (
   expect(info["problem0"]).toBe("replica-stopped: the replica of shard 1 has stopped: damaged");
 });
 
-test("CONFIG RESETSTAT begins the counts of INFO again; what Prometheus reads goes on growing", () => {
+test("CONFIG RESETSTAT resets the counters of INFO, but not those of the metrics", () => {
   const { node, client, connections, pass } = world({ manual: true });
   Object.assign(node.keyspace, { hits: 7, misses: 2, expired: 3 });
   client.send("SET", "k", "v");
@@ -469,7 +469,7 @@ test("CONFIG RESETSTAT begins the counts of INFO again; what Prometheus reads go
   expect(connections.statistics.errors.get("ERR")).toBe(1);
 });
 
-test("INFO: the most memory that was in use, as of looks once a second and now", () => {
+test("INFO reports peak memory from the periodic samples and the current value", () => {
   const { client } = world();
   const { used_memory, used_memory_peak, used_memory_peak_perc } = infoOf(client.ask("INFO", "memory"));
   expect([used_memory_peak, used_memory_peak_perc]).toEqual([used_memory, "100.00%"]);

@@ -32,7 +32,7 @@ function debug(args: readonly Uint8Array[], client: Caller, { facts, node }: Sou
   const [name, value, ...rest] = args as [Uint8Array, Uint8Array | undefined];
   const which = word(name);
   if (which !== "sleep" && which !== "set-active-expire") {
-    return err("DEBUG knows SLEEP <seconds> and SET-ACTIVE-EXPIRE <0|1>, and nothing else here.");
+    return err("DEBUG supports only SLEEP <seconds> and SET-ACTIVE-EXPIRE <0|1>.");
   }
   if (value === undefined || rest.length > 0) return wrongArity(`debug|${which}`);
   const text = latin1(value);

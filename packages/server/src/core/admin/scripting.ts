@@ -14,7 +14,7 @@ import {
   wrongForm,
 } from "../command/index.ts";
 
-const NO_FUNCTIONS = err("sherd keeps no functions. EVAL and SCRIPT LOAD take the same code as scripts.");
+const NO_FUNCTIONS = err("sherd does not support functions. Use Lua scripts with EVAL or SCRIPT LOAD instead.");
 const NOT_BUSY = errorReply("NOTBUSY", "No scripts in execution right now.");
 
 const flush =

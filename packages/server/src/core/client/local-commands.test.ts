@@ -68,7 +68,9 @@ test("COMMAND INFO and DOCS with names repeated do not answer more than there is
   const { client } = connect();
   client.ask("HELLO", "3");
   const many = (name: string): string[] => Array.from({ length: COMMAND_ARGS_MAX - 2 }, () => name);
-  expect(client.ask("COMMAND", "INFO", ...many("client"))).toMatch(/^-ERR names stand for more than the \d+ commands/);
+  expect(client.ask("COMMAND", "INFO", ...many("client"))).toMatch(
+    /^-ERR too many command names: .* at most \d+ commands/,
+  );
   expect(client.ask("COMMAND", "INFO", "get", "get")).toHaveLength(2);
   // As a client does that asks for all it knows: what there is not costs nothing.
   const unknown = client.ask("COMMAND", "INFO", ...many("nosuch")) as Shown[];

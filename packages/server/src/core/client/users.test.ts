@@ -243,7 +243,7 @@ test("GETUSER, USERS, DELUSER, CAT, GENPASS, SAVE, LOAD", () => {
   expect(admin.ask("ACL", "GENPASS", "5")).toMatch(/^[0-9a-f]{2}$/);
   for (const bits of ["0", "4097"]) expect(admin.ask("ACL", "GENPASS", bits)).toMatch(/^-ERR ACL GENPASS argument/);
   expect(admin.ask("ACL", "SAVE")).toBe("OK");
-  expect(admin.ask("ACL", "LOAD")).toMatch(/^-ERR users are kept by the cluster/);
+  expect(admin.ask("ACL", "LOAD")).toMatch(/^-ERR users are stored in the cluster/);
 });
 
 test("DRYRUN tells what would be refused", () => {
@@ -403,7 +403,7 @@ test("what one ACL SETUSER may say is judged before its passwords are hashed and
   const admin = new FakeClient(new Connections(node, { ...testFacts, secrets }));
   const many = (make: (n: number) => string, count: number): string[] =>
     Array.from({ length: count }, (_, n) => make(n));
-  const tooMany = `-ERR one ACL SETUSER may say rules of ${USER_RULES_BYTES_MAX} bytes, as many as a user may have`;
+  const tooMany = `-ERR the rules in ACL SETUSER exceed the limit of ${USER_RULES_BYTES_MAX} bytes per user`;
   expect(admin.ask("ACL", "SETUSER", "alice", ...many((n) => `>${n}`, 16_000))).toBe(tooMany);
   expect(admin.ask("ACL", "SETUSER", "alice", ...many((n) => `~${n}`, 16_000))).toBe(tooMany);
   expect([hashed, node.map.users]).toEqual([0, undefined]);

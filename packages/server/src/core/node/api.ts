@@ -45,9 +45,9 @@ export interface NodeApi {
    * an earlier write of the same connection to the same shard is in flight, and the other way round.
    */
   execute(request: Request): void;
-  /** Admission control. The caller must pass through it before it does expensive work or executes an expensive write. */
+  /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */
   readonly gate: Pick<Gate, "run" | "begin" | "end">;
-  /** Estimates the bytes that a write makes each replica read or copy, beyond its arguments. Returns 0 if it is cheap. */
+  /** Estimates the bytes that a write makes each replica read or copy beyond its arguments, or 0 if it is cheap. */
   costOf(request: Request): number;
   /** Asks the shard's leader how far each replica has got, for WAIT. Completes with undefined if the query fails. */
   queryProgress(group: GroupId, complete: (progress: ReplicationProgress | undefined) => void): void;
@@ -69,8 +69,8 @@ export interface NodeApi {
   /** Changes the membership. Replies OK once the change is committed. Replicas then move in the background. */
   changeMembers(make: ChangeMembers, complete: (reply: Reply) => void): void;
   /**
-   * Records the operator's promise that no node will be downgraded (see `Upgrade`). `without` names nodes that will never
-   * return. Returns the reason if the upgrade cannot be finished. Otherwise it finishes in the background.
+   * Records the operator's promise that no node will be downgraded (see `Upgrade`). `without` names nodes that will
+   * never return. Returns the reason if the upgrade cannot be finished. Otherwise it finishes in the background.
    */
   finishUpgrade(without: readonly string[]): string | undefined;
   /** Whether expired keys are deleted in the background. DEBUG SET-ACTIVE-EXPIRE sets this. */
@@ -90,7 +90,7 @@ export interface NodeApi {
 
   /** The current time on the monotonic clock. */
   readonly nowMs: number;
-  /** Registers a listener that is called at the end of every iteration, which is when buffered output must be written. */
+  /** Registers a listener that is called at the end of every iteration, when buffered output must be written. */
   onPassEnd(listener: () => void): void;
   /** Registers a listener that is called within an iteration, for each tick that the node processes. */
   onTick(listener: TickListener): void;

@@ -26,7 +26,7 @@ const mapOf = (...ids: readonly NodeId[]): ClusterMap => ({
   nodes: new Map(ids.map((id) => [id, { id } as NodeInfo])),
 });
 
-test("new replicas begin when all other nodes have met theirs", () => {
+test("new replicas start after a handshake with all other nodes", () => {
   const started: number[] = [];
   const barrier = new BootstrapBarrier(A, { current: mapOf(A, B, C) }, deps().env, () => {});
   barrier.wait(() => started.push(1));
@@ -43,13 +43,13 @@ test("new replicas begin when all other nodes have met theirs", () => {
   expect(started).toEqual([1, 2, 3, 4]);
 });
 
-test("a node alone waits for nobody", () => {
+test("a single node does not wait", () => {
   const started: number[] = [];
   new BootstrapBarrier(A, { current: mapOf(A) }, deps().env, () => {}).wait(() => started.push(1));
   expect(started).toEqual([1]);
 });
 
-test("nobody waits for a node that an operator has called lost", () => {
+test("a node that an operator has declared lost is not waited for", () => {
   const started: number[] = [];
   const map = { current: mapOf(A, B, C) };
   const barrier = new BootstrapBarrier(A, map, deps().env, () => {});
@@ -61,7 +61,7 @@ test("nobody waits for a node that an operator has called lost", () => {
   expect(started).toEqual([1]);
 });
 
-test("of five nodes four begin without the fifth, when they have waited for it", () => {
+test("four of five nodes start without the fifth after the grace period", () => {
   const [D, E] = ["d", "e"].map((digit) => nodeId(digit.repeat(40))) as [NodeId, NodeId];
   const started: number[] = [];
   const at = deps();
@@ -82,7 +82,7 @@ test("of five nodes four begin without the fifth, when they have waited for it",
   expect(at.left).toEqual([E]);
 });
 
-test("three nodes begin together, however long it takes", () => {
+test("three nodes start only together, however long that takes", () => {
   const started: number[] = [];
   const at = deps();
   const barrier = new BootstrapBarrier(A, { current: mapOf(A, B, C) }, at.env, at.leaveOut);

@@ -84,7 +84,7 @@ export class BootstrapBarrier {
     const nowMs = this.#env.monotonicMs();
     this.#enoughSinceMs ??= nowMs;
     if (nowMs - this.#enoughSinceMs < GRACE_PERIOD_MS) return false;
-    this.#env.log("warn", "the cluster begins without nodes that did not come", {
+    this.#env.log("warn", "bootstrapping the cluster without the nodes that have not connected", {
       nodes: missingNodes.map((node) => nodes.get(node)?.name ?? node),
     });
     this.#onExcluded(missingNodes);

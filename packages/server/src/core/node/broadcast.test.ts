@@ -34,7 +34,7 @@ const published = (bytes: number): Published => ({
   message: new Uint8Array(bytes),
 });
 
-test("all nodes but this one are told, within what a link may hold for it, and leave with the next pass", () => {
+test("a message is queued for all other nodes, within the limit of each link, and sent in the next iteration", () => {
   const { broadcast, sent, counts } = broadcastOf([FIRST, SELF, SECOND]);
   broadcast.publish(published(3));
   const message = encodePublished(published(3));
@@ -42,13 +42,13 @@ test("all nodes but this one are told, within what a link may hold for it, and l
   expect(counts).toEqual({ flushes: 0, passes: 1 });
 });
 
-test("many in one pass leave before it ends: a link that takes them must not look full", () => {
+test("a burst of messages is flushed early, so that the links do not appear full", () => {
   const { broadcast, counts } = broadcastOf([FIRST]);
   for (let n = 0; n < 8; n += 1) broadcast.publish(published(PEER_FRAME_BYTES_TARGET / 4));
   expect(counts["flushes"]).toBe(2);
 });
 
-test("a cluster of one node costs nothing", () => {
+test("a single node sends nothing", () => {
   const { broadcast, sent, counts } = broadcastOf([SELF]);
   broadcast.publish(published(3));
   expect([sent, counts]).toEqual([[], { flushes: 0, passes: 0 }]);

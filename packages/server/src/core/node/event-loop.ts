@@ -66,7 +66,7 @@ export class EventLoop {
   }
 
   /**
-   * Schedules a tick. The next iteration processes it after the inputs that arrived before it, so a node that was stalled
+   * Schedules a tick. The next iteration processes it after the inputs that arrived before it, so a stalled node
    * sees its peers' heartbeats before its election timers advance.
    */
   tick(elapsedTicks: number): void {
@@ -79,7 +79,7 @@ export class EventLoop {
     return this.#ticks.ahead;
   }
 
-  /** Proposes queued requests, runs the Raft core, writes to the log and to peers, applies entries and sends replies. */
+  /** Proposes queued requests, runs the Raft core, writes to the log and to peers, applies entries and replies. */
   runIteration(): void {
     const { env, raft, raftEvents, log, store, links, gate, scheduler, host, requests, hints } = this.#deps;
     const startedMs = env.monotonicMs();

@@ -5,15 +5,15 @@
  * - `api.ts` is the interface that client connections, gRPC and HTTP use, and `node.ts` is the facade behind it.
  * - `open.ts` recovers a node from disk, and `wiring.ts` constructs its components.
  * - `event-loop.ts` defines the order in which they run, and `replica-host.ts` is what a replica sees of its node.
- * - `raft-events.ts`, `log-events.ts` and `peer-events.ts` handle the callbacks of the Raft core, the log and the peers.
+ * - `raft-events.ts`, `log-events.ts` and `peer-events.ts` handle callbacks of the Raft core, the log and the peers.
  * - `status/` has the one model from which INFO, the metrics and `/status` are rendered.
  *
  * Invariants
  * - The Raft core runs only within an event-loop iteration. Inputs only queue commands for it and request an iteration.
  * - The output of an iteration is batched: one buffer per peer, one write to the log, one write per client connection.
- * - The messages that depend on a Ready are sent only after it is durable, and in the order of the Readys (`persist.ts`).
+ * - Messages that depend on a Ready are sent only after it is durable, in the order of the Readys (`persist.ts`).
  *
- * It does not: decide which replica leads (`leadership/`), route requests (`routing/`), open files or sockets, or parse RESP.
+ * It does not: choose leaders (`leadership/`), route requests (`routing/`), open files or sockets, or parse RESP.
  */
 
 export type { LeaderHint } from "../leadership/index.ts";

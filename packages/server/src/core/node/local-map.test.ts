@@ -19,7 +19,7 @@ function info(boot: number, letter = "a"): NodeInfo {
 /** The local map of a node that has started for the third time. */
 const localMapOf = (map: ClusterMap): LocalMap => new LocalMap(info(3), map, { send: () => {} });
 
-test("a map is of now once it holds the announcement of this start, however new it is otherwise", () => {
+test("a map is current only if it records this start of the node, whatever its version", () => {
   const nodes = new Map([info(0), info(0, "b")].map((node) => [node.id, node]));
   const local = localMapOf({ ...base, nodes });
   expect(local.isCurrent).toBe(false);
@@ -38,7 +38,7 @@ test("a map is of now once it holds the announcement of this start, however new 
   expect(localMapOf({ ...base, version: 9 }).isCurrent).toBe(false);
 });
 
-test("a node that shows an older map once more keeps the newer users", () => {
+test("replaying an older map keeps the newer users", () => {
   const users = { version: 7, list: [user("a")] };
   const local = localMapOf({ ...base, users });
   local.update({ ...base, version: 5 });

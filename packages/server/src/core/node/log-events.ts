@@ -29,7 +29,7 @@ export class LogEvents implements LogHandler {
 
   onSlowWrite(runningMs: number): void {
     const { env, hints, leadership } = this.#deps;
-    env.log("warn", "a log write is slow: handing leaderships over", { runningMs });
+    env.log("warn", "a log write is slow: transferring leadership to other nodes", { runningMs });
     hints.fitness.diskWasSlow(env.monotonicMs());
     hints.send();
     leadership.handOver();

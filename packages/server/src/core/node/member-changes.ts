@@ -29,10 +29,12 @@ interface PendingChange {
   awaited: number | undefined;
 }
 
-const TOO_MANY: ErrorReply = err(`more than ${MEMBER_CHANGES_WAITING_MAX} changes of members wait; try again`);
+const TOO_MANY: ErrorReply = err(
+  `${MEMBER_CHANGES_WAITING_MAX} membership changes are already pending on this node; try again later`,
+);
 const UNKNOWN: ErrorReply = errorReply(
   "INDETERMINATE",
-  "the outcome is not known: the change may or may not take effect; asking for it again does no harm",
+  "the membership change timed out and may or may not take effect; it is safe to repeat it",
 );
 
 /**

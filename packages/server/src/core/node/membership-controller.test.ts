@@ -111,7 +111,7 @@ class World {
   }
 }
 
-test("who has only just begun to lead the map does not take a late report for the newest, and drops no replica that votes", () => {
+test("a new meta leader does not drop a voter because of a delayed report", () => {
   const world = new World();
   world.lead(META_GROUP);
   world.down.add(FOURTH);
@@ -121,7 +121,7 @@ test("who has only just begun to lead the map does not take a late report for th
   for (const { change } of world.proposed) expect(change.membership.removed).not.toContain(replicaId(4));
 });
 
-test("nobody is given a vote while the map may be about to drop its replica", () => {
+test("no replica is promoted while a change of the map could remove it", () => {
   const world = new World();
   world.lead(META_GROUP);
   world.down.add(FOURTH);
@@ -136,7 +136,7 @@ test("nobody is given a vote while the map may be about to drop its replica", ()
   expect(world.sent).toMatchObject([{ step: { change: { promote: 4, remove: 3 } } }]);
 });
 
-test("a new leader says nothing of its group before it knows all changes of the members", () => {
+test("a new leader sends no report until it has applied an entry of its own term", () => {
   const world = new World();
   world.lead(META_GROUP);
   world.lead(SHARD, 4);
@@ -147,7 +147,7 @@ test("a new leader says nothing of its group before it knows all changes of the 
   expect(world.reconfigured).toBe(1);
 });
 
-test("a group that came to rest before its leader had heard of all followers is woken, or members could not change in it", () => {
+test("a quiescent group with inactive followers is woken, so that its members can change", () => {
   const world = new World();
   world.lead(SHARD);
   const of = (recentActive: boolean): PeerProgress => ({

@@ -210,7 +210,7 @@ export class MembershipController {
     if (addLearner !== undefined) changes.push({ kind: "addLearner", replica: addLearner });
     if (promote !== undefined) changes.push({ kind: "addVoter", replica: promote });
     if (remove !== undefined) changes.push({ kind: "remove", replica: remove });
-    env.log("info", "the group's members change", { group: step.group, ...step.change });
+    env.log("info", "changing the members of a Raft group", { group: step.group, ...step.change });
     replica.reconfigure(encodeConfChange(changes));
   }
 }

@@ -45,7 +45,7 @@ function options(system: (name: string) => Uint8Array | undefined): { options: O
   };
 }
 
-test("what fails after the first replicas were made is told, not thrown at the store that made them", () => {
+test("a failure after the first replicas were created is passed to the callback, not thrown into the store", () => {
   const failures: unknown[] = [];
   const { options: given, turn } = options(() => undefined);
   openNode(

@@ -85,7 +85,7 @@ function missingHere(options: OpenNodeOptions, cleared: ReadonlySet<GroupId>): P
     ({ group }) => bootstrapped && (!changed || (log.recovered.has(group) && !cleared.has(group))),
   );
   if (lost !== undefined) {
-    throw new SherdError("SHERD_STORE_DAMAGED", `Group ${lost.group} has no rows on node ${self.name}.`);
+    throw new SherdError("SHERD_STORE_DAMAGED", `Group ${lost.group} is missing from the store of node ${self.name}.`);
   }
   return changed ? [] : missing;
 }
@@ -142,7 +142,7 @@ function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => vo
   const { missingNodes } = bootstrapBarrier;
   if (missingNodes.length > 0) {
     const nodes = missingNodes.map((id) => options.map.nodes.get(id)?.name ?? id);
-    options.env.log("info", "new replicas begin when these nodes have been met", { nodes });
+    options.env.log("info", "new replicas are waiting for a first connection to these nodes", { nodes });
   }
   log.flush();
   started = true;
@@ -183,7 +183,7 @@ function openApplied(space: Space, log: RecoveredGroup | undefined, map: Cluster
 }
 
 function logGapError({ group }: Space, known: AppliedState, log: RecoveredGroup): SherdError {
-  const detail = `Group ${group}: the store holds index ${known.index}, the log begins behind ${log.truncated.index}.`;
+  const detail = `Group ${group}: the store is at index ${known.index}, but the log is truncated through index ${log.truncated.index}.`;
   return new SherdError("SHERD_LOG_GAP", detail);
 }
 

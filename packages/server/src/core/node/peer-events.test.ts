@@ -40,19 +40,19 @@ test.each<[string, Uint8Array]>([
   ["a map that is not JSON", encodeMapMessage(utf8Bytes("{"))],
   ["a map that is nothing", encodeMapMessage(utf8Bytes("null"))],
   ["a map without nodes", encodeMapMessage(utf8Bytes(JSON.stringify({ format: 1, clusterId: "a".repeat(40) })))],
-])("a message that cannot be read is dropped and reported: %s", (_, message) => {
+])("a malformed message is dropped and logged: %s", (_, message) => {
   messages.onMessage(PEER, message);
   expect(taken).toEqual([]);
   expect(warned).toBe(1);
 });
 
-test("what fails in this node is not taken for the fault of the message, which may be half done", () => {
+test("an exception while a message is handled is not mistaken for a malformed message", () => {
   fails = new RangeError("Array buffer allocation failed");
   expect(() => messages.onMessage(PEER, forward)).toThrow(fails);
   expect(warned).toBe(0);
 });
 
-test("parts of a group that is not here, or for a replica that was here before, are dropped silently", () => {
+test("messages for an unknown group or for an earlier replica are dropped silently", () => {
   messages.onMessage(PEER, encodeRaft(groupId(4), new Uint8Array(1)));
   messages.onMessage(PEER, encodeTransferMessage(GROUP, replicaId(1), replicaId(6), new Uint8Array(1)));
   expect([taken, warned]).toEqual([[], 0]);

@@ -84,7 +84,7 @@ export class PeerEvents implements PeerLinksHandler {
     } catch (error) {
       const { complaints, env } = this.#deps;
       const fields = { from, detail: String(error) };
-      complaints.log(env.monotonicMs(), "warn", `malformed ${from}`, "a peer's message is malformed", fields);
+      complaints.log(env.monotonicMs(), "warn", `malformed ${from}`, "dropped a malformed message from a peer", fields);
       return undefined;
     }
   }

@@ -64,7 +64,7 @@ export class ReplicaReconciler {
       // So the store must be flushed to SSTables before the replica starts.
       store.settle(() => {
         this.#busy.delete(group);
-        env.log("info", "replica made", { group, replica });
+        env.log("info", "replica created", { group, replica });
         this.#deps.host.open(space, emptyGroupStart(group, replica));
       }),
     );

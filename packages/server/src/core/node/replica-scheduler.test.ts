@@ -38,7 +38,7 @@ class World {
   }
 }
 
-test("when one replica has used a pass's time, those behind it begin the next: nobody waits for two in a row", () => {
+test("replicas that miss an iteration because its time is used up run first in the next one", () => {
   const world = new World();
   for (const replica of [world.replica("a"), world.replica("b", 3), world.replica("c", 2), world.replica("d")]) {
     world.awake.wake(replica);
@@ -54,7 +54,7 @@ test("when one replica has used a pass's time, those behind it begin the next: n
   expect(world.passes).toBe(0);
 });
 
-test("who is woken by what the core tells has its turn in the same pass", () => {
+test("a replica that the Raft core wakes runs in the same iteration", () => {
   const world = new World();
   world.awake.feed();
   world.awake.wake(world.replica("a"));
@@ -63,7 +63,7 @@ test("who is woken by what the core tells has its turn in the same pass", () => 
   expect(world.worked).toEqual(["a"]);
 });
 
-test.each(["has caught up", "takes too long"])("followers leave the engine to a new leader until it %s", (end) => {
+test.each(["has caught up", "takes too long"])("followers defer to a new leader until it %s", (end) => {
   const world = new World();
   const [leader, follower, other] = [world.replica("leader"), world.replica("follower"), world.replica("other")];
   leader.isAwaited = true;

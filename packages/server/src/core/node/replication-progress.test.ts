@@ -17,7 +17,7 @@ function heldWith(done: number): ReplicationProgress | undefined {
   return decodeProgress(command.run?.({} as CommandContext, slot(0), []) as Reply);
 }
 
-test("WAIT waits for all that was answered, also of an entry that is applied in part", () => {
+test("the progress for WAIT includes an entry that is partly applied", () => {
   expect(heldWith(0)).toEqual({ applied: 10, own: 12, matched: [11, 4] });
   expect(heldWith(3)).toEqual({ applied: 11, own: 12, matched: [11, 4] });
 });

@@ -47,7 +47,7 @@ class World {
   }
 }
 
-test("a node that has something to do gets each tick at its time, however many passes it has", () => {
+test("an active node gets each tick on time, however many iterations it runs", () => {
   const world = new World();
   expect(world.run(60)).toEqual([[50, 1]]);
   world.pass();
@@ -58,7 +58,7 @@ test("a node that has something to do gets each tick at its time, however many p
   ]);
 });
 
-test("a node at rest is woken for the ticks that it takes alone, and for the next one when it has something to do", () => {
+test("a quiescent node is woken only for the ticks that it processes, and for the next tick once it is active", () => {
   const world = new World();
   world.ticksAhead = 5;
   expect(world.run(560)).toEqual([
@@ -75,7 +75,7 @@ test("a node at rest is woken for the ticks that it takes alone, and for the nex
   ]);
 });
 
-test("a stall is not made up for", () => {
+test("ticks that were missed in a stall are not delivered later", () => {
   const world = new World();
   world.run(50);
   world.stall(3_600_000);

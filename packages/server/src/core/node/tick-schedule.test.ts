@@ -12,7 +12,7 @@ function steps(ticks: TickSchedule, count: number, rests: boolean): number[] {
   });
 }
 
-test("a node at rest takes one tick in QUIESCENT_TICK_INTERVAL, until a pass runs", () => {
+test("a quiescent node processes one tick in QUIESCENT_TICK_INTERVAL, until an iteration runs", () => {
   const ticks = new TickSchedule();
   expect(steps(ticks, 12, false)).toEqual(Array(12).fill(1));
   // From then on, only multiples of the interval are processed, because periodic work is scheduled on those.

@@ -42,7 +42,7 @@ const add =
   (users) => [...users, user(name)];
 const OK = [{ type: "simple", text: "OK" }];
 
-test("answered when it is applied and this node has seen it", () => {
+test("the reply comes when the change is applied and the local map has it", () => {
   const world = new World();
   const replies = world.change(add("a"));
   expect(world.proposed[0]?.change).toEqual({ expected: 0, list: [user("a")] });
@@ -52,7 +52,7 @@ test("answered when it is applied and this node has seen it", () => {
   expect(replies).toEqual(OK);
 });
 
-test("others were faster: it is made again from what they left", () => {
+test("after a conflict the change is computed again from the newer users", () => {
   const world = new World();
   const replies = world.change(add("a"));
   world.proposed[0]?.complete({ type: "error", kind: "CONFLICT", text: "4" });
@@ -64,7 +64,7 @@ test("others were faster: it is made again from what they left", () => {
   expect(replies).toEqual(OK);
 });
 
-test("changes of one node wait for each other", () => {
+test("a node's changes run one at a time", () => {
   const world = new World();
   const first = world.change(add("a"));
   const second = world.change(add("b"));
@@ -75,7 +75,7 @@ test("changes of one node wait for each other", () => {
   expect(world.proposed[1]?.change).toEqual({ expected: 1, list: [user("a"), user("b")] });
 });
 
-test("what is refused goes nowhere, and the next has its turn", () => {
+test("a rejected change is not proposed, and the next one runs", () => {
   const world = new World();
   const no = err("no");
   expect(world.change(() => no)).toEqual([no]);
@@ -88,7 +88,7 @@ test("what is refused goes nowhere, and the next has its turn", () => {
   expect(world.proposed).toHaveLength(1);
 });
 
-test("no answer in time: nobody knows; a late one is not taken for the next change's", () => {
+test("a timeout is indeterminate, and a late reply is not attributed to the next change", () => {
   const world = new World();
   const first = world.change(add("a"));
   world.wait(REQUEST_MS_MAX / 2);
@@ -101,7 +101,7 @@ test("no answer in time: nobody knows; a late one is not taken for the next chan
   expect(second).toEqual([]);
 });
 
-test("an error is definite only if it was sent once", () => {
+test("an error is definite only if the change was sent once", () => {
   const world = new World();
   const down: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
   const once = world.change(add("a"));
@@ -113,7 +113,7 @@ test("an error is definite only if it was sent once", () => {
   expect(twice).toMatchObject([{ kind: "INDETERMINATE" }]);
 });
 
-test("made again after it was sent twice, a change is never said not to be done: it may have met its own result", () => {
+test("a change that was sent twice is never reported as not applied", () => {
   const down: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
   const conflictAfterTwo = (change: ChangeUsers): { world: World; replies: Reply[] } => {
     const world = new World();
@@ -130,7 +130,7 @@ test("made again after it was sent twice, a change is never said not to be done:
   expect(replies).toMatchObject([{ kind: "INDETERMINATE" }]);
 });
 
-test("applied, but not seen here in time: it is done; never applied: it is not", () => {
+test("on a timeout, a committed change succeeds and one that was never applied fails", () => {
   const world = new World();
   const done = world.change(add("a"));
   world.proposed[0]?.complete({ type: "integer", value: 5 });
@@ -142,7 +142,7 @@ test("applied, but not seen here in time: it is done; never applied: it is not",
   expect(conflict).toMatchObject([{ kind: "CLUSTERDOWN" }]);
 });
 
-test("waiting changes are bounded", () => {
+test("the number of pending changes is limited", () => {
   const world = new World();
   for (let n = 0; n < USER_CHANGES_WAITING_MAX; n += 1) expect(world.change(add(`u${n}`))).toEqual([]);
   expect(world.change(add("more"))).toMatchObject([{ type: "error", kind: "ERR" }]);

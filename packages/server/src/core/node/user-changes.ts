@@ -48,12 +48,11 @@ interface PendingChange {
   reply: Reply | undefined;
 }
 
-const TOO_MANY: Reply = err(`more than ${USER_CHANGES_WAITING_MAX} changes of users wait; try again`);
-const UNKNOWN: Reply = errorReply(
-  "INDETERMINATE",
-  "the outcome is not known: the change of users may or may not take effect; look with ACL LIST",
+const TOO_MANY: Reply = err(
+  `${USER_CHANGES_WAITING_MAX} ACL changes are already pending on this node; try again later`,
 );
-const NOT_DONE: Reply = errorReply("CLUSTERDOWN", "The users could not be changed in time: nothing was changed");
+const UNKNOWN: Reply = errorReply("INDETERMINATE", "the ACL change may or may not take effect; check with ACL LIST");
+const NOT_DONE: Reply = errorReply("CLUSTERDOWN", "The ACL change timed out and had no effect");
 
 /**
  * Runs the changes of users that are requested on this node, one at a time, with optimistic concurrency control. A

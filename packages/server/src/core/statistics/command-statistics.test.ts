@@ -14,7 +14,7 @@ function summary(statistics: CommandStatistics): unknown[] {
   return lines;
 }
 
-test("calls, failures and rejections of each command, and the time of what was run", () => {
+test("calls, failures, rejections and durations are counted for each command", () => {
   const statistics = new CommandStatistics();
   statistics.record(command("set"), "ok", 100);
   statistics.record(command("set"), "failed", 20);
@@ -29,7 +29,7 @@ test("calls, failures and rejections of each command, and the time of what was r
   expect(statistics.get("set")?.durations.count).toBe(2);
 });
 
-test("EXEC is one command, whatever it is on its shard", () => {
+test("EXEC is counted as one command, whichever opcode it has", () => {
   const statistics = new CommandStatistics();
   statistics.record(transactions.read, "ok", 1);
   statistics.record(transactions.write, "ok", 2);
@@ -37,7 +37,7 @@ test("EXEC is one command, whatever it is on its shard", () => {
   expect(summary(statistics)).toEqual([["exec", 3, 0, 0, 6]]);
 });
 
-test("what happened since an earlier copy; the statistics themselves never go back", () => {
+test("`since` returns the difference from an earlier copy, and leaves the totals unchanged", () => {
   const statistics = new CommandStatistics();
   statistics.record(command("get"), "ok", 3);
   statistics.recordError("WRONGTYPE");
@@ -60,7 +60,7 @@ test("what happened since an earlier copy; the statistics themselves never go ba
   ]);
 });
 
-test("errors are counted by their first word, and there is an end to the words", () => {
+test("errors are counted by their first word, up to a limited number of kinds", () => {
   const statistics = new CommandStatistics();
   for (let n = 0; n < 1_000; n += 1) statistics.recordError(`E${n}`);
   statistics.recordError("E0");

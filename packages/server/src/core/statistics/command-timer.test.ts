@@ -37,7 +37,7 @@ function world({ redirect = false } = {}): World {
   };
 }
 
-test("a command's time ends with the pass that answers it", () => {
+test("a command's duration ends with the iteration that replies to it", () => {
   const { node, client, pass, counted } = world();
   client.send("SET", "k", "v");
   pass(2);
@@ -47,7 +47,7 @@ test("a command's time ends with the pass that answers it", () => {
   expect(counted()).toEqual({ set: [1, 0, 0, 5_000] });
 });
 
-test("all that arrive before a pass arrived with the first; behind it, time is new", () => {
+test("commands that arrive before the same iteration share an arrival time", () => {
   const { node, client, pass, counted } = world();
   client.pipeline(["SET", "a", "1"], ["SET", "b", "2"]);
   node.answerAll();
@@ -60,7 +60,7 @@ test("all that arrive before a pass arrived with the first; behind it, time is n
   expect(counted()["get"]).toEqual([1, 0, 0, 1_000]);
 });
 
-test("what ran and failed is told from what did not run", () => {
+test("failed commands are counted separately from rejected ones", () => {
   const { node, client, pass, counted, connections } = world();
   node.reply = (): Reply => ({ type: "error", kind: "WRONGTYPE", text: "no" });
   client.send("INCR", "k");
@@ -90,7 +90,7 @@ test("what ran and failed is told from what did not run", () => {
   ]);
 });
 
-test("a transaction counts, and so does each command that it ran; what could not be queued was rejected", () => {
+test("a transaction and its commands are counted, and a command that cannot be queued counts as rejected", () => {
   const { node, client, pass, counted } = world();
   for (const args of [["MULTI"], ["SET", "k", "v"], ["INCR", "k"], ["PING"], ["EXEC"]]) client.send(...args);
   node.answerAll();
@@ -109,7 +109,7 @@ test("a transaction counts, and so does each command that it ran; what could not
   expect(counted()).toMatchObject({ get: [0, 0, 1, 0], exec: [2, 1, 0, 4_000] });
 });
 
-test("a client that has gone does not make its commands undone", () => {
+test("the commands of a disconnected client are still counted", () => {
   const { node, client, pass, counted } = world();
   client.send("SET", "k", "v");
   client.connection.onClose();
@@ -118,7 +118,7 @@ test("a client that has gone does not make its commands undone", () => {
   expect(counted()).toEqual({ set: [1, 0, 0, 1_000] });
 });
 
-test("SLOWLOG hears of many slow commands at once, and of a few of those that never end; all are counted", () => {
+test("SLOWLOG takes a burst of slow commands and is then rate-limited, but all commands are counted", () => {
   const { node, client, pass, counted } = world();
   client.ask("CONFIG", "SET", "slowlog-max-len", "1000");
   const perPass = SLOW_REPORTS_MAX - 1;

@@ -17,7 +17,7 @@ afterEach(async () => front.close());
 const ask = (path: string, method = "GET"): Promise<Response> =>
   fetch(`http://127.0.0.1:${front.port}${path}`, { method });
 
-test("healthz says that the process serves, readyz that the node does", async () => {
+test("/healthz reports that the process is alive, and /readyz that the node is ready", async () => {
   expect((await ask("/healthz")).status).toBe(200);
   expect((await ask("/readyz")).status).toBe(200);
   node.ready = false;
@@ -27,11 +27,11 @@ test("healthz says that the process serves, readyz that the node does", async ()
   ];
   expect((await ask("/healthz")).status).toBe(200);
   const response = await ask("/readyz?verbose");
-  expect([response.status, await response.text()]).toEqual([503, "not ready: catching-up (/status says more)\n"]);
+  expect([response.status, await response.text()]).toEqual([503, "not ready: catching-up (see /status for details)\n"]);
   expect(((await (await ask("/status")).json()) as { problems: unknown }).problems).toEqual(node.problems);
 });
 
-test("status is the node's state and its map", async () => {
+test("/status returns the node's state and its map", async () => {
   const response = await ask("/status");
   expect(response.headers.get("content-type")).toBe("application/json; charset=utf-8");
   const status = (await response.json()) as Record<string, unknown>;
@@ -50,14 +50,14 @@ test("status is the node's state and its map", async () => {
   });
 });
 
-test("anything else is refused in words", async () => {
+test("other paths and methods are rejected with an explanation", async () => {
   expect((await ask("/nothing")).status).toBe(404);
   const post = await ask("/status", "POST");
   expect([post.status, post.headers.get("allow")]).toEqual([405, "GET, HEAD"]);
   expect((await ask("/healthz", "HEAD")).status).toBe(200);
 });
 
-test("connections had no limit: what is beyond it is closed, and who was there is served", async () => {
+test("connections beyond the limit are closed, and existing ones are still served", async () => {
   const sockets = Array.from({ length: HTTP_CONNECTIONS_MAX }, () => connect(front.port, "127.0.0.1"));
   await Promise.all(sockets.map((socket) => once(socket, "connect")));
   const beyond = connect(front.port, "127.0.0.1").resume();
@@ -68,21 +68,21 @@ test("connections had no limit: what is beyond it is closed, and who was there i
   for (const socket of sockets) socket.destroy();
 });
 
-test("a taken port is a coded error that names it", async () => {
+test("a port that is in use gives an error with a code and the port", async () => {
   await expect(startHttp(node, { host: "127.0.0.1", port: front.port })).rejects.toMatchObject({
     code: "SHERD_ADDRESS_IN_USE",
     detail: `The HTTP port 127.0.0.1:${front.port} is taken.`,
   });
 });
 
-test("metrics that cannot be made are a 500, and a warning in the node's log", async () => {
+test("a failure to collect metrics gives a 500 and a warning in the node's log", async () => {
   const metrics = { contentType: "text/plain", text: () => Promise.reject(new Error("a collector threw")) };
   const other = await startHttp(node, { host: "127.0.0.1", port: 0, metrics });
   try {
     const response = await fetch(`http://127.0.0.1:${other.port}/metrics`);
     expect([response.status, await response.text()]).toEqual([
       500,
-      "the page could not be made: the node's log says why\n",
+      "the metrics could not be collected; see the node's log\n",
     ]);
     expect(node.complaints).toMatchObject([{ key: "metrics", error: "Error: a collector threw" }]);
     expect((await fetch(`http://127.0.0.1:${other.port}/healthz`)).status).toBe(200);

@@ -25,7 +25,7 @@ export function startHttp(node: NodeApi, options: HttpOptions): Promise<Front> {
     request.resume();
     if (request.method !== "GET" && request.method !== "HEAD") {
       response.setHeader("Allow", "GET, HEAD");
-      send(response, 405, "text/plain", "only GET\n");
+      send(response, 405, "text/plain", "only GET and HEAD are supported\n");
       return;
     }
     const forbidden = PROTECTED.has(path) ? statusForbidden(node, options.access, request) : undefined;
@@ -61,17 +61,22 @@ function statusForbidden(
 
 function refuse(response: ServerResponse, code: 401 | 403 | 503): void {
   if (code === 503) {
-    send(response, code, "text/plain", "the node has not heard who may come in since it started: try again\n");
+    send(
+      response,
+      code,
+      "text/plain",
+      "the node has not loaded the current users since it started; try again shortly\n",
+    );
     return;
   }
   if (code === 403) {
-    send(response, code, "text/plain", "the user may not run INFO, which this is\n");
+    send(response, code, "text/plain", "this path requires permission to run INFO\n");
     return;
   }
   response.setHeader("www-authenticate", 'Basic realm="sherd", charset="UTF-8"');
   // Closing the connection slows down password guessing.
   response.setHeader("connection", "close");
-  send(response, code, "text/plain", "a user and a password are wanted\n");
+  send(response, code, "text/plain", "a valid user name and password are required\n");
 }
 
 function serve(node: NodeApi, path: string, response: ServerResponse): void {
@@ -95,7 +100,7 @@ function serve(node: NodeApi, path: string, response: ServerResponse): void {
 function serveReady({ ready, problems }: StatusModel, response: ServerResponse): void {
   if (ready) return send(response, 200, "text/plain", "ready\n");
   const kinds = new Set(problems.filter(({ unready }) => unready).map(({ kind }) => kind));
-  send(response, 503, "text/plain", `not ready: ${[...kinds].join(", ")} (/status says more)\n`);
+  send(response, 503, "text/plain", `not ready: ${[...kinds].join(", ")} (see /status for details)\n`);
 }
 
 function serveMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"]>, response: ServerResponse): void {
@@ -106,8 +111,8 @@ function serveMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"]
     },
     (error: unknown) => {
       // A failure of monitoring must not crash the node.
-      node.complain("metrics", "the page of metrics could not be made", { path: "/metrics", error: String(error) });
-      send(response, 500, "text/plain", "the page could not be made: the node's log says why\n");
+      node.complain("metrics", "the metrics could not be collected", { path: "/metrics", error: String(error) });
+      send(response, 500, "text/plain", "the metrics could not be collected; see the node's log\n");
     },
   );
 }

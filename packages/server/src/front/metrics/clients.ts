@@ -20,7 +20,7 @@ export const COMMANDS: readonly MetricDefinition[] = [
     name: "sherd_commands_total",
     type: "counter",
     heading: "Commands",
-    help: "Commands of Redis clients by name and result: ok; failed (run, or perhaps run, with an error); rejected (not run). Names that are not known are one: unknown.",
+    help: "Commands from Redis clients, by name and result: ok, failed (the command ran or may have run, and returned an error) or rejected (it did not run). Unknown commands are counted under the name unknown.",
     labels: ["command", "result"],
     collect: (scrape) => [
       ...statistics(scrape).flatMap(({ name, calls, failed, rejected }) => [
@@ -35,7 +35,7 @@ export const COMMANDS: readonly MetricDefinition[] = [
     name: "sherd_command_duration_seconds",
     type: "histogram",
     heading: "Commands",
-    help: "From a command's arrival to the end of the pass that answered it, for commands that were run.",
+    help: "Time from a command's arrival to the end of the event-loop iteration that replied to it. Rejected commands are not included.",
     labels: ["command"],
     collect: (scrape) =>
       statistics(scrape)
@@ -48,7 +48,7 @@ export const COMMANDS: readonly MetricDefinition[] = [
     name: "sherd_access_denied_total",
     type: "counter",
     heading: "Commands",
-    help: "What users were refused, on all ports: auth (a wrong password), command, key or channel (not in their rules).",
+    help: "Requests denied on any port, by reason: auth (wrong password), or command, key or channel (not allowed by the user's ACL rules).",
     labels: ["reason"],
     collect: ({ connections }) =>
       each(
@@ -61,7 +61,7 @@ export const COMMANDS: readonly MetricDefinition[] = [
     name: "sherd_error_replies_total",
     type: "counter",
     heading: "Commands",
-    help: "Error replies to Redis clients, by their first word.",
+    help: "Error replies to Redis clients, by the first word of the error.",
     labels: ["kind"],
     collect: ({ connections }) =>
       each(
@@ -74,7 +74,7 @@ export const COMMANDS: readonly MetricDefinition[] = [
     name: "sherd_grpc_calls_total",
     type: "counter",
     heading: "Commands",
-    help: "Calls by method and result (of KVStore the name alone, of sherd.v1 with the service): ok, missing, the first word of the error, or gRPC's status.",
+    help: "gRPC calls, by method and result. Methods of sherd.v1 include the service name; those of KVStore do not. The result is ok, missing, the first word of the error, or the gRPC status.",
     labels: ["method", "result"],
     collect: ({ grpc }) =>
       each(
@@ -87,7 +87,7 @@ export const COMMANDS: readonly MetricDefinition[] = [
     name: "sherd_grpc_call_duration_seconds",
     type: "histogram",
     heading: "Commands",
-    help: "How long calls took.",
+    help: "Duration of gRPC calls.",
     labels: ["method"],
     collect: ({ grpc }) =>
       [...grpc.durations].flatMap(([method, durations]) =>
@@ -99,21 +99,21 @@ export const COMMANDS: readonly MetricDefinition[] = [
 const { gauge, counter } = metricsUnder("Connections");
 
 export const CONNECTIONS: readonly MetricDefinition[] = [
-  gauge("sherd_connections", "Open connections of Redis clients.", ({ connections }) => connections.size),
+  gauge("sherd_connections", "Open connections from Redis clients.", ({ connections }) => connections.size),
   counter(
     "sherd_connections_accepted_total",
-    "Connections of Redis clients that were accepted.",
+    "Connections accepted from Redis clients.",
     ({ connections }) => connections.accepted,
   ),
   counter(
     "sherd_connections_rejected_total",
-    "Connections refused because there were too many.",
+    "Connections rejected because the limit on connections was reached.",
     ({ connections }) => connections.rejected,
   ),
   gauge(
     "sherd_connection_input_bytes",
-    "Memory that holds commands which have not arrived completely.",
+    "Memory used for commands that have been received only in part.",
     ({ connections }) => connections.input.takenBytes,
   ),
-  gauge("sherd_connection_output_bytes", "Replies that clients have not taken yet.", unsentBytes),
+  gauge("sherd_connection_output_bytes", "Bytes of replies that have not been sent to clients yet.", unsentBytes),
 ];

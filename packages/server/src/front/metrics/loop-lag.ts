@@ -22,7 +22,7 @@ export class LoopLag {
   constructor(registry: Registry) {
     // Replace this metric, because its collector would overwrite the other lag gauges.
     registry.removeSingleMetric(`${NAME}_seconds`);
-    const help = "How long the event loop took to come to something that was ready.";
+    const help = "Delay until the event loop ran a callback that was ready.";
     this.#now = new Gauge({ name: `${NAME}_seconds`, help, registers: [registry], aggregator: "average" });
     this.#statistics = Object.entries(STATISTICS).map(([name, statistic]) => [
       registry.getSingleMetric(`${NAME}_${name}_seconds`) as Gauge,

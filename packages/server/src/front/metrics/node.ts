@@ -8,23 +8,23 @@ export const NODE: readonly MetricDefinition[] = [
     name: "sherd_info",
     type: "gauge",
     heading: "Node",
-    help: "Always 1; the labels say which node this is, and of which version.",
+    help: "Always 1. The labels give the node's name and version.",
     labels: ["node", "version"],
     collect: ({ node, version }) => one(1, { node: node.name, version }),
   },
-  gauge("sherd_ready", "1 when the node serves and has caught up: what /readyz says; else 0.", ({ node }) =>
+  gauge("sherd_ready", "1 if the node is serving and has caught up, as reported by /readyz; otherwise 0.", ({ node }) =>
     Number(node.ready),
   ),
   {
     name: "sherd_disk_free_bytes",
     type: "gauge",
     heading: "Node",
-    help: "Free bytes of the file system that holds the node's data.",
+    help: "Free space on the file system that holds the node's data.",
     labels: [],
     // There is no sample until the disk has been checked for the first time.
     collect: ({ node }) => (node.disk.freeBytes === undefined ? [] : one(node.disk.freeBytes)),
   },
-  gauge("sherd_disk_full", "1 while the disk is nearly full and writes that add data are refused.", ({ node }) =>
+  gauge("sherd_disk_full", "1 while the disk is nearly full and writes that add data are rejected.", ({ node }) =>
     Number(node.disk.full),
   ),
   gauge("sherd_map_version", "Version of this node's copy of the cluster map.", ({ node }) => node.map.version),
@@ -32,7 +32,7 @@ export const NODE: readonly MetricDefinition[] = [
     name: "sherd_peer_up",
     type: "gauge",
     heading: "Node",
-    help: "1 while there is a connection in both directions to the other node.",
+    help: "1 while this node and the peer are connected in both directions.",
     labels: ["peer"],
     collect: ({ node }) =>
       each(
@@ -43,27 +43,23 @@ export const NODE: readonly MetricDefinition[] = [
   },
   gauge(
     "sherd_clock_offset_seconds",
-    "This machine's clock less the middle of the cluster's clocks; more than 5 s away from it, the node does not lead.",
+    "This host's clock minus the median of the cluster's clocks. A node whose offset exceeds 5 s gives up leadership.",
     ({ node }) => node.clock.offsetMs / 1_000,
   ),
-  histogram(
-    "sherd_pass_duration_seconds",
-    "How long each pass of the node's loop took.",
-    ({ node }) => node.iterations,
-  ),
+  histogram("sherd_pass_duration_seconds", "Duration of event-loop iterations.", ({ node }) => node.iterations),
   gauge(
     "sherd_requests_waiting",
-    "Requests that wait for a leader, or for a way to it.",
+    "Requests that are waiting for a reachable leader.",
     ({ node }) => node.requests.waiting,
   ),
   gauge(
     "sherd_requests_forwarded",
-    "Requests that were forwarded to another node and have no answer yet.",
+    "Requests that were forwarded to another node and have no reply yet.",
     ({ node }) => node.requests.forwardsInFlight,
   ),
   counter(
     "sherd_forwarded_requests_total",
-    "Requests that were forwarded to another node; one that came back and was forwarded again counts again.",
+    "Requests forwarded to another node. A request that is returned and forwarded again counts twice.",
     ({ node }) => node.requests.forwardsTotal,
   ),
 ];

@@ -36,7 +36,7 @@ export const SHARDS: readonly MetricDefinition[] = [
     name: "sherd_raft_role",
     type: "gauge",
     heading,
-    help: "1 for the role that this node's replica of the shard has, 0 for the others.",
+    help: "1 for the current Raft role of this node's replica of the shard, and 0 for the other roles.",
     labels: ["shard", "role"],
     collect: ({ node }) =>
       node.replicas.flatMap((replica) =>
@@ -47,56 +47,61 @@ export const SHARDS: readonly MetricDefinition[] = [
         ),
       ),
   },
-  perReplica("gauge", "sherd_raft_term", "Raft's term of the shard, as this replica knows it.", ({ term }) => term),
+  perReplica("gauge", "sherd_raft_term", "The replica's current Raft term.", ({ term }) => term),
   perReplica(
     "gauge",
     "sherd_raft_commit_index",
-    "The last entry that this replica knows to be committed.",
+    "Index of the last entry that the replica knows to be committed.",
     ({ commit }) => commit,
   ),
   perReplica(
     "gauge",
     "sherd_raft_applied_index",
-    "The last entry that this replica has applied.",
+    "Index of the last entry that the replica has applied.",
     ({ applied }) => applied,
   ),
   perReplica(
     "gauge",
     "sherd_raft_lag_entries",
-    "Entries in this replica's log that it has not applied.",
+    "Entries in the replica's log that it has not applied yet.",
     ({ lastIndex, applied }) => Math.max(0, lastIndex - applied),
   ),
   perReplica(
     "gauge",
     "sherd_raft_behind_entries",
-    "Entries that the replica lacks of what its leader had half a second ago, and of what came since; 0 when it has that.",
+    "Entries by which the replica lags its leader. 0 if it has applied everything that the leader had half a second ago.",
     ({ behind }) => behind,
   ),
   perReplica(
     "counter",
     "sherd_raft_leader_changes_total",
-    "How often the shard got another leader.",
+    "Changes of leader that the replica has seen.",
     ({ leaderChanges }) => leaderChanges,
   ),
   perReplica(
     "gauge",
     "sherd_raft_stopped",
-    "1 when the replica does not run, because its data is damaged.",
+    "1 if the replica has stopped because its data is corrupt.",
     ({ stopped }) => Number(stopped !== undefined),
   ),
   perReplica(
     "gauge",
     "sherd_replica_damaged",
-    "1 when the replica votes and does not serve, because its rows are damaged, until it is made anew.",
+    "1 if the replica's rows are corrupt. Until it is rebuilt, it votes but serves no requests.",
     ({ damaged }) => Number(damaged !== undefined),
   ),
-  perReplica("gauge", "sherd_keys", "Keys that the replica holds.", ({ keys }) => keys),
-  perReplica("gauge", "sherd_sessions", "Sessions that the replica keeps replies for.", ({ sessions }) => sessions),
+  perReplica("gauge", "sherd_keys", "Keys in the replica.", ({ keys }) => keys),
+  perReplica(
+    "gauge",
+    "sherd_sessions",
+    "Sessions for which the replica stores replies, so that retried writes take effect only once.",
+    ({ sessions }) => sessions,
+  ),
   {
     name: "sherd_snapshots_sent_total",
     type: "counter",
     heading,
-    help: "Snapshots sent to other replicas of the shard, by result: ok, failed.",
+    help: "Snapshots sent to other replicas of the shard, by result: ok or failed.",
     labels: ["shard", "result"],
     collect: ({ node }) =>
       node.replicas.flatMap((replica) => [
@@ -107,12 +112,12 @@ export const SHARDS: readonly MetricDefinition[] = [
   perReplica(
     "counter",
     "sherd_snapshots_installed_total",
-    "Snapshots that replaced the replica's rows.",
+    "Snapshots that the replica has received and installed.",
     ({ snapshots }) => snapshots.installed,
   ),
   counter(
     "sherd_damaged_replicas_cleared_total",
-    "Damaged replicas of this node whose places were given to new ones. If it grows, look after the disk.",
+    "Corrupt replicas that were removed from this node in order to be rebuilt. If this grows, check the disk.",
     ({ node }) => node.corruptReplicasRemoved,
   ),
   counter(
@@ -122,18 +127,18 @@ export const SHARDS: readonly MetricDefinition[] = [
   ),
   counter(
     "sherd_keyspace_hits_total",
-    "Keys that reads answered by this node looked for and found.",
+    "Successful key lookups by reads that this node served.",
     ({ node }) => node.keyspace.hits,
   ),
   counter(
     "sherd_keyspace_misses_total",
-    "Keys that reads answered by this node looked for and that were not there.",
+    "Lookups of missing keys by reads that this node served.",
     ({ node }) => node.keyspace.misses,
   ),
   counter(
     "sherd_expired_keys_total",
-    "Keys that had ended, and were removed or replaced by entries that this node proposed.",
+    "Expired keys that were deleted or overwritten by entries that this node proposed.",
     ({ node }) => node.keyspace.expired,
   ),
-  gauge("sherd_raft_memory_bytes", "Memory of the Raft core, for all shards.", ({ node }) => node.raftMemoryBytes),
+  gauge("sherd_raft_memory_bytes", "Memory used by the Raft core for all shards.", ({ node }) => node.raftMemoryBytes),
 ];

@@ -21,7 +21,7 @@ export const TLS: readonly MetricDefinition[] = [
     name: "sherd_tls_certificate_expiry_timestamp_seconds",
     type: "gauge",
     heading: "TLS",
-    help: "When the certificate in force ends, in seconds since 1970, by ports: clients, peers.",
+    help: "Expiry time of the certificate in use, as a Unix timestamp, by ports: clients or peers.",
     labels: ["ports"],
     collect: (scrape) =>
       perCertificate(scrape, ({ notAfterMs }, ports) => [{ labels: { ports }, value: notAfterMs / 1000 }]),
@@ -30,7 +30,7 @@ export const TLS: readonly MetricDefinition[] = [
     name: "sherd_tls_certificate_reads_total",
     type: "counter",
     heading: "TLS",
-    help: "Times that files of certificates were read again, by result: ok (in force since), failed (the old one stays).",
+    help: "Certificate reloads, by result: ok (the new certificate is in use) or failed (the old one stays in use).",
     labels: ["ports", "result"],
     collect: (scrape) =>
       perCertificate(scrape, ({ reloads, failedReloads }, ports) => results(ports, reloads, failedReloads)),
@@ -39,7 +39,7 @@ export const TLS: readonly MetricDefinition[] = [
     name: "sherd_tls_handshakes_total",
     type: "counter",
     heading: "TLS",
-    help: "Handshakes with those who connected, by result: ok, failed.",
+    help: "TLS handshakes on incoming connections, by result: ok or failed.",
     labels: ["ports", "result"],
     collect: (scrape) =>
       perCertificate(scrape, ({ handshakes, failedHandshakes }, ports) => results(ports, handshakes, failedHandshakes)),
@@ -48,7 +48,7 @@ export const TLS: readonly MetricDefinition[] = [
     name: "sherd_tls_handshakes_under_way",
     type: "gauge",
     heading: "TLS",
-    help: "Handshakes that have begun and are not done.",
+    help: "TLS handshakes in progress.",
     labels: ["ports"],
     collect: (scrape) =>
       perCertificate(scrape, ({ handshakesUnderWay }, ports) => [{ labels: { ports }, value: handshakesUnderWay }]),

@@ -6,14 +6,13 @@ import {
 } from "../../pubsub/index.ts";
 import type { Setting } from "./setting.ts";
 
-const ALWAYS_SYNCED = "every acknowledged write is synced on a majority's disks, always";
-const NOT_EVICTED = "keys are on disk and never evicted; the size of the row cache is given when the node starts";
-const AT_START = "it is given when the node starts; see `sherd config`";
-const START_UP_ONLY =
-  "a node gets addresses, files and logs when it starts; `sherd config` tells which settings it has";
-const CONSTANT = "it is a constant of this version";
-const LEADERS = "leaders are elected, and move by themselves";
-const USERS = "users are the cluster's: ACL SETUSER default >password";
+const ALWAYS_SYNCED = "every write is synced to disk on a majority of replicas before it is acknowledged";
+const NOT_EVICTED = "keys are on disk and never evicted; the size of the row cache is set when the node starts";
+const AT_START = "it is set when the node starts; see `sherd config`";
+const START_UP_ONLY = "addresses, files and logging are configured when the node starts; see `sherd config`";
+const CONSTANT = "it is fixed in this release";
+const LEADERS = "replication and failover are automatic";
+const USERS = "users are stored in the cluster; use ACL SETUSER, for example ACL SETUSER default >password";
 
 /**
  * For each class of client: the hard limit in bytes, the soft limit, and the seconds allowed above it. 0 means no
@@ -65,13 +64,13 @@ export const fixedSettings = (directory: string, debugCommand: string): Setting[
   fixed("client-query-buffer-limit", String(COMMAND_BYTES_MAX), CONSTANT),
   fixed("cluster-enabled", "yes", "every node is part of a cluster"),
   fixed("cluster-node-timeout", String(TICK_MS * ELECTION_TICKS), CONSTANT),
-  fixed("cluster-require-full-coverage", "no", "a shard without a leader does not keep others from serving"),
-  fixed("databases", String(DATABASES), "there are as many as in a Redis that is not told otherwise"),
+  fixed("cluster-require-full-coverage", "no", "a shard without a leader does not stop the other shards from serving"),
+  fixed("databases", String(DATABASES), "the number of databases is fixed at Redis' default"),
   fixed("dir", directory, AT_START),
   fixed("enable-debug-command", debugCommand, AT_START),
   fixed("io-threads", "1", CONSTANT),
   fixed("maxmemory", "0", NOT_EVICTED),
-  fixed("maxmemory-clients", "0", "buffers of clients have limits of their own; see INFO sherd"),
+  fixed("maxmemory-clients", "0", "client buffers have their own limits; see INFO sherd"),
   fixed("maxmemory-policy", "noeviction", NOT_EVICTED),
   fixed("min-replicas-to-write", "0", ALWAYS_SYNCED),
   fixed("min-slaves-to-write", "0", ALWAYS_SYNCED),

@@ -98,7 +98,7 @@ export class Settings {
             parts.length > PERCENTILES_MAX ||
             !parts.every((part) => /^\d{1,3}(\.\d{1,6})?$/.test(part) && Number(part) <= 100)
           ) {
-            return "argument must be numbers between 0.0 and 100.0, at most 16, with spaces between";
+            return "argument must be at most 16 numbers between 0.0 and 100.0, separated by spaces";
           }
           return () => void (this.percentiles = parts.map(Number));
         },

@@ -10,8 +10,8 @@ import type { StoreStats } from "../../store/index.ts";
  * The state of a node at one moment. INFO, the metrics and `NodeStatus` are all rendered from this model.
  *
  * Collecting the fields takes time linear in the number of shards and nodes. Histograms are references to the live
- * ones, not copies, and the methods compute their results when they are called. Use a model at once, and do not keep it.
- * Counters start at zero with the process.
+ * ones, not copies, and the methods compute their results when they are called. Use a model at once, and do not keep
+ * it. Counters start at zero with the process.
  */
 export interface StatusModel extends NodeObservations {
   /**

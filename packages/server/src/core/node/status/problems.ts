@@ -20,16 +20,17 @@ export function findProblems(node: NodeObservations): Problem[] {
     problems.push({ kind, unready, text });
   };
 
-  if (node.shuttingDown) add("stopping", true, "it stops, and other nodes take over from it");
+  if (node.shuttingDown)
+    add("stopping", true, "the node is shutting down and is transferring leadership to other nodes");
   if (node.bootstrapWaitsFor.length > 0) {
     const names = node.bootstrapWaitsFor.map((id) => node.map.nodes.get(id)?.name ?? id);
-    add("not-met", true, `new replicas begin when these nodes have been met: ${listed(names)}`);
+    add("not-met", true, `new replicas are waiting for a first connection to ${listed(names)}`);
   }
   if (!node.mapIsCurrent) {
     add(
       "map-unknown",
       true,
-      "the cluster map has not been heard of since the start: a majority of its nodes is needed",
+      "the current cluster map is not known yet: a majority of the nodes that replicate it must be reachable",
     );
   }
   if (node.leaderlessGroups.length > 0) {
@@ -40,18 +41,18 @@ export function findProblems(node: NodeObservations): Problem[] {
     if (stopped !== undefined) {
       add("replica-stopped", true, `the replica of ${describeGroups([group])} has stopped: ${stopped}`);
     } else if (damaged !== undefined) {
-      const what = `the replica of ${describeGroups([group])} votes and does not serve`;
+      const what = `the replica of ${describeGroups([group])} is corrupt, so it votes but serves no requests`;
       add("replica-damaged", false, `${what}; it ${rebuildOutlook(node, replica)}: ${damaged}`);
     }
   }
   problems.push(...lagProblems(node));
   const unreachable = node.peers.filter(({ up }) => !up).map(({ name }) => name);
-  if (unreachable.length > 0) add("node-unreachable", false, `not connected with ${listed(unreachable)}`);
+  if (unreachable.length > 0) add("node-unreachable", false, `not connected to ${listed(unreachable)}`);
   if (node.clock.isSkewed) {
     const seconds = Math.abs(node.clock.offsetMs / 1_000).toFixed(1);
     const direction = node.clock.offsetMs > 0 ? "ahead of" : "behind";
     const skew = `the clock is ${seconds} s ${direction} the other nodes' clocks`;
-    add("clock-off", false, `${skew}: others lead until it is right`);
+    add("clock-off", false, `${skew}: this node does not lead until it is corrected`);
   }
   return [...problems, ...diskProblems(node.disk)];
 }
@@ -89,18 +90,18 @@ function groupsNotCreated({ id, map, replicas }: NodeObservations): GroupId[] {
 /** Describes when a corrupt replica will be rebuilt. */
 function rebuildOutlook({ levels, map, peers }: NodeObservations, { group }: ReplicaState): string {
   if (levels.least === LEVEL_FIRST) {
-    return "will be made anew when the upgrade is finished (`sherd cluster upgrade --finish`)";
+    return "will be rebuilt when the upgrade is finished (`sherd cluster upgrade --finish`)";
   }
   const members = new Set(membersOf(map, group).map(({ node }) => node));
   const unreachable = peers.filter(({ node, up }) => !up && members.has(node)).map(({ name }) => name);
-  if (unreachable.length > 0) return `will be made anew when ${listed(unreachable)} can be reached`;
-  return "is being made anew from the others, or will be after other damaged ones";
+  if (unreachable.length > 0) return `will be rebuilt when ${listed(unreachable)} can be reached`;
+  return "is being rebuilt from the other replicas, or is queued behind other rebuilds";
 }
 
 function diskProblems({ full, freeBytes }: NodeObservations["disk"]): Problem[] {
   const free = freeBytes === undefined ? "" : ` (${Math.floor(freeBytes / MIB)} MiB are free)`;
   if (full) {
-    const text = `the disk is full${free}: writes that add data are refused, and other nodes lead where they can`;
+    const text = `the disk is full${free}: writes that add data are rejected, and leadership moves to other nodes where possible`;
     return [{ kind: "disk-full", unready: false, text }];
   }
   if (freeBytes === undefined || freeBytes >= DISK_LOW_BYTES) return [];

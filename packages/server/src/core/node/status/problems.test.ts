@@ -1,0 +1,86 @@
+import { expect, test } from "vitest";
+import { clusterId, groupId, index, LEVEL_NEWEST, nodeId, replicaId, term } from "../../base/index.ts";
+import { type ClusterMap, emptyMap } from "../../cluster/index.ts";
+import { Role } from "../../raft/index.ts";
+import { idleStatusModel } from "../testing/status-model.ts";
+import type { NodeObservations, ReplicaState } from "./model.ts";
+import { findProblems } from "./problems.ts";
+
+const SELF = nodeId("a".repeat(40));
+const PEER = nodeId("b".repeat(40));
+
+/** Two shards, each with a replica on both nodes. */
+const MAP: ClusterMap = {
+  ...emptyMap(clusterId("c".repeat(40))),
+  shards: [1, 2].map((shard) => ({
+    group: groupId(shard),
+    slots: [],
+    epoch: 1,
+    replicas: [SELF, PEER].map((node, at) => ({ node, replica: replicaId(10 * shard + at) })),
+  })),
+};
+
+const follower = (shard: number, changes: Partial<ReplicaState> = {}): ReplicaState => ({
+  group: groupId(shard),
+  replica: replicaId(10 * shard),
+  role: Role.follower,
+  term: term(1),
+  level: LEVEL_NEWEST,
+  leader: PEER,
+  applied: index(1),
+  commit: index(1),
+  lastIndex: index(1),
+  keys: 0,
+  behind: 0,
+  stopped: undefined,
+  damaged: undefined,
+  isCatchingUp: false,
+  leaderChanges: 0,
+  sessions: 0,
+  snapshots: { sent: 0, failed: 0, installed: 0 },
+  ...changes,
+});
+
+/** Returns the problems of a node that is healthy except for `changes`. Those that make it unready start with `!`. */
+function problemsWith(changes: Partial<NodeObservations>): string[] {
+  const node = { ...idleStatusModel(SELF, MAP), replicas: [follower(1), follower(2)], ...changes };
+  return findProblems(node).map(({ kind, unready, text }) => `${unready ? "!" : ""}${kind}: ${text}`);
+}
+
+test("a healthy node has no problems", () => {
+  expect(problemsWith({})).toEqual([]);
+});
+
+test("a replica that lags leaves the node ready, and one that is catching up does not", () => {
+  const lagging = follower(1, { behind: 5 });
+  expect(problemsWith({ replicas: [lagging, follower(2)] })).toEqual(["behind: behind in shard 1: 5 entries behind"]);
+  expect(problemsWith({ replicas: [lagging, follower(2, { isCatchingUp: true, behind: 2 })] })).toEqual([
+    "!catching-up: catching up in shard 2: 7 entries behind",
+  ]);
+});
+
+test("a replica that is stopped or has no leader is not also reported as catching up", () => {
+  const replicas = [follower(1, { isCatchingUp: true }), follower(2, { isCatchingUp: true, stopped: "bad checksum" })];
+  expect(problemsWith({ replicas, leaderlessGroups: [groupId(1)] })).toEqual([
+    "!no-leader: no leader can be reached for shard 1",
+    "!replica-stopped: the replica of shard 2 has stopped: bad checksum",
+  ]);
+});
+
+test("an assigned replica that does not exist yet counts as catching up, unless it waits at the barrier", () => {
+  const replicas = [follower(1)];
+  expect(problemsWith({ replicas })).toEqual(["!catching-up: catching up in shard 2"]);
+  expect(problemsWith({ replicas, bootstrapWaitsFor: [PEER] })).toEqual([expect.stringMatching(/^!not-met: /)]);
+});
+
+test("a corrupt replica names the unreachable members that its rebuild waits for", () => {
+  const peers = [
+    { node: PEER, name: "b", up: false },
+    { node: nodeId("d".repeat(40)), name: "d", up: false },
+  ];
+  const levels = { ...idleStatusModel(SELF, MAP).levels, least: LEVEL_NEWEST };
+  expect(problemsWith({ peers, levels, replicas: [follower(1, { damaged: "bad row" }), follower(2)] })).toEqual([
+    expect.stringMatching(/^replica-damaged: .* will be rebuilt when b can be reached: bad row$/),
+    "node-unreachable: not connected to b, d",
+  ]);
+});
