@@ -51,27 +51,27 @@ function costOfExec(...lines: string[]): number {
   return costs.of(request(transactions.grow, [encoder.finish([])]));
 }
 
-test("a write costs what it asks for beyond what its client sent: most cost nothing", () => {
+test("a write is charged for work beyond its arguments, which is none for most writes", () => {
   expect(cost(`set new ${"v".repeat(2 * MIB)}`)).toBe(0);
   expect(cost("append small x")).toBe(0);
   expect(cost("append unknown x")).toBe(0);
   expect(cost("append two x")).toBe(2 * MIB);
   expect(cost(`setrange small ${3 * MIB} x`)).toBe(3 * MIB);
-  // Others feel that it is copied and flushed.
+  // Copying and flushing a large value delays other clients.
   expect(cost("append large x")).toBe(LONG_WRITE_TIMES * VALUE_BYTES_MAX);
 });
 
-test("a bit of a bitmap costs what its value does, wherever it lies", () => {
+test("writing a bit costs as much as the whole bitmap, whatever the offset", () => {
   expect(cost(`setbit two ${8 * MIB} 1`)).toBe(2 * MIB);
   expect(cost(`setbit two ${24 * MIB} 1`)).toBe(3 * MIB);
 });
 
-test("a transaction costs what its commands do: a thousand counters little, one that looks at what it makes much", () => {
+test("a transaction is charged for its commands, including reads of the values that it creates", () => {
   expect(costOfExec(...Array.from({ length: 400 }, (_, n) => `incr counter:${n}`))).toBe(0);
   expect(costOfExec(`setrange new ${3 * MIB} x`, "append new x")).toBeGreaterThan(6 * MIB);
 });
 
-test("a value to which much was just added is as long: the replica here hears of it later", () => {
+test("a value that was just enlarged has its new length before the local replica applies the write", () => {
   cost(`setrange new ${2 * MIB} x`);
   expect(cost("append new x")).toBe(2 * MIB);
   expect(cost("incr counter")).toBe(0);

@@ -13,7 +13,10 @@ import { type GateLimits, LONG_WRITE_TIMES } from "../gate/index.ts";
 import type { StateMachine } from "../machine/index.ts";
 import type { Request } from "../replica/index.ts";
 
-/** For so long after a write that adds much, the value is taken to be as long: this node hears of it later. */
+/**
+ * For this long after a write that enlarges a value a lot, the value is assumed to have its new length. The local
+ * replica applies the write only later.
+ */
 export const GROWN_VALUE_MS = 1_000;
 
 export interface WriteCostsSite {
@@ -31,20 +34,23 @@ interface Grown {
 }
 
 /**
- * What writes of this node's clients will cost all replicas, as far as it is known here: by the lengths that this node's replica
- * knows; a value that is not known counts as none. It is a matter of politeness: what an entry may be, the shard's leader judges by
- * the most that it can be.
+ * Estimates what the writes of this node's clients will cost each replica, for admission control. The estimate uses the
+ * value lengths that the local replica knows, and takes an unknown length to be 0. It only serves fairness among
+ * clients: the shard's leader enforces the limits of an entry, using upper bounds.
  */
 export class WriteCosts implements LengthsAhead {
   readonly #site: WriteCostsSite;
-  /** Values to which much was added lately, oldest first. */
+  /** Values that were recently enlarged a lot, oldest first. */
   readonly #grown: Map<string, Grown> = new Map();
 
   constructor(site: WriteCostsSite) {
     this.#site = site;
   }
 
-  /** In bytes looked at or copied. What a client sends, it pays for itself: only what is asked for beyond that counts. 0: little. */
+  /**
+   * Returns the bytes that the write reads or copies, or 0 if it is cheap. The arguments are not counted, because
+   * sending them already slows the client down.
+   */
   of({ spec, slot, args }: Request): number {
     if (spec.commandsIn !== undefined) return this.#costly(this.#ofTransaction(spec.commandsIn(args), slot));
     return this.#written(this.#costly(this.#ofCommand(spec, slot, args)));
@@ -55,7 +61,7 @@ export class WriteCosts implements LengthsAhead {
     const growth = growthOf(spec, args);
     if (growth === 0) return weight;
     const key = args[0] as Uint8Array;
-    // Of a value that is as long already, `growth` adds nothing.
+    // `growth` adds nothing if the value is already that long.
     const bytes = weight + Math.max(0, growth - this.longest(slot, key));
     if (growth >= this.#site.gate.limits.costlyWriteBytes) this.#remember(latin1(key), growth);
     return bytes;
@@ -71,7 +77,7 @@ export class WriteCosts implements LengthsAhead {
 
   #ofTransaction(commands: CommandsIn, slot: Slot): number {
     const costs = costsIn(commands);
-    // The longest that a command in it makes: those behind it may look at that.
+    // A later command may read the longest value that an earlier command of the transaction creates.
     const lengths = costs.values.map(({ key }) => Math.max(costs.growthMost, this.longest(slot, key)));
     return workAtMost(costs, lengths) - costs.argumentBytes;
   }
@@ -83,7 +89,7 @@ export class WriteCosts implements LengthsAhead {
     return this.#grown.size === 0 ? known : Math.max(known, this.#grownLately(latin1(key)));
   }
 
-  /** That is for the leader to know. */
+  /** Only the leader tracks values that move between keys. */
   moves(): void {}
 
   #grownLately(key: string): number {
