@@ -27,7 +27,7 @@ interface World {
   readonly admin: FakeClient;
   readonly grpcPort: number;
   http(path: string, authorization?: string): Promise<number>;
-  /** What a call of the service comes to: its status, or OK. */
+  /** Returns the status of a call of the service, or OK. */
   grpc(method: "Get" | "Put" | "Delete", key: string, authorization?: string): Promise<string>;
 }
 
@@ -57,7 +57,7 @@ async function startOn(node: FakeNode, ...users: string[]): Promise<World> {
     grpc(method, key, authorization) {
       const metadata = new Metadata();
       if (authorization !== undefined) metadata.set("authorization", authorization);
-      // One field, a string, in each of the requests: its first is the key.
+      // The first field of each request is a string, the key.
       const request = Buffer.concat([Buffer.from([0x0a, key.length]), Buffer.from(key)]);
       const bytes = (value: Buffer): Buffer => value;
       return new Promise((resolve) => {
@@ -69,7 +69,7 @@ async function startOn(node: FakeNode, ...users: string[]): Promise<World> {
   };
 }
 
-test("without users nobody is asked", async () => {
+test("without users, no password is required", async () => {
   const { grpc, http } = await start();
   expect(await grpc("Put", "a")).toBe("OK");
   expect([await http("/status"), await http("/healthz")]).toEqual([200, 200]);
@@ -99,7 +99,7 @@ test("gRPC: the same users, passwords and rules as a connection's", async () => 
   expect(await grpc("Get", "app:1", basic("alice", "pw"))).toBe("UNAUTHENTICATED");
 });
 
-test("gRPC: a stranger is answered before its message has come, of which there may be megabytes", async () => {
+test("gRPC: an unauthenticated call is rejected before its message arrives", async () => {
   const { grpcPort, grpc } = await start("default >secret");
   const session = connectHttp2(`http://${HOST}:${grpcPort}`);
   closing.push(() => session.destroy());
@@ -120,7 +120,7 @@ test("gRPC: a stranger is answered before its message has come, of which there m
   expect(await grpc("Get", "a", basic("default", "secret"))).toBe("OK");
 });
 
-test("gRPC: health and reflection take small messages only, so that streams of strangers hold little", async () => {
+test("gRPC: health and reflection accept only small messages", async () => {
   const { grpcPort } = await start();
   const session = connectHttp2(`http://${HOST}:${grpcPort}`);
   closing.push(() => session.destroy());
@@ -140,7 +140,7 @@ test("gRPC: health and reflection take small messages only, so that streams of s
     expect(headers["grpc-status"]).toBe(String(status.RESOURCE_EXHAUSTED));
     stream.close();
   }
-  // Compressed it is small.
+  // The message is small when compressed.
   const stream = session.request({
     ":method": "POST",
     ":path": health,
@@ -156,7 +156,7 @@ test("gRPC: health and reflection take small messages only, so that streams of s
   expect(headers["grpc-status"]).toBe(String(status.RESOURCE_EXHAUSTED));
 });
 
-test("gRPC: guessing ends, as in RESP: too many wrong passwords in a row close the connection", async () => {
+test("gRPC: as in RESP, too many wrong passwords in a row close the connection", async () => {
   const { grpcPort } = await start("alice on >pw ~* +@all", "default >secret");
   const session = connectHttp2(`http://${HOST}:${grpcPort}`);
   session.on("error", () => {});
@@ -177,21 +177,21 @@ test("gRPC: guessing ends, as in RESP: too many wrong passwords in a row close t
   };
   const wrong = String(status.UNAUTHENTICATED);
   for (let n = 1; n < AUTH_FAILURES_MAX; n += 1) expect(await call("guess")).toBe(wrong);
-  // Somebody else's, through a proxy.
+  // A correct password, as from another user behind the same proxy.
   expect(await call("pw")).toBe("message");
   for (let n = 1; n < AUTH_FAILURES_MAX; n += 1) expect(await call("guess")).toBe(wrong);
   expect(session.closed).toBe(false);
-  // Its answer may be lost with the connection.
+  // The reply may be lost when the connection closes.
   await Promise.race([call("guess"), closed]);
   await closed;
 });
 
-test("gRPC and HTTP while the node has not heard who may come in: calls wait a moment, then are told to come again", async () => {
+test("gRPC and HTTP: while the users are loading, calls wait briefly and then get a retryable error", async () => {
   const list = [{ name: "alice", rules: `on #${testSecrets.sha256Hex(Buffer.from("pw"))} ~* &* +@all` }];
   const node = new FakeNode({ shards: 1, mapIsCurrent: false, users: { version: 5, list } });
   const { grpc, http } = await startOn(node);
   const waited = grpc("Get", "a");
-  // Known as of the last start: it does not wait, and so the one before has come.
+  // This user is known from the last run, so the call does not wait. Its reply shows that the earlier call has arrived.
   expect(await grpc("Get", "a", basic("alice", "pw"))).toBe("OK");
   expect(await grpc("Get", "a", basic("alice", "other"))).toBe("UNAVAILABLE");
   expect(node.complaints).toEqual([]);
@@ -200,14 +200,14 @@ test("gRPC and HTTP while the node has not heard who may come in: calls wait a m
   expect(await waited).toBe("UNAVAILABLE");
   expect(await grpc("Put", "a")).toBe("UNAVAILABLE");
   expect([...node.rows.keys()]).toEqual([]);
-  // How the node is can be seen by those who could last.
+  // The status stays available to the users who could see it before the restart.
   expect([await http("/status"), await http("/healthz")]).toEqual([200, 200]);
   expect(await http("/status", basic("alice", "other"))).toBe(503);
   node.hearOfMap();
   expect(await grpc("Put", "a")).toBe("OK");
 });
 
-test("gRPC: a call that waited is let in when it is heard that everybody is", async () => {
+test("gRPC: a waiting call is admitted if no password turns out to be required", async () => {
   const node = new FakeNode({ shards: 1, mapIsCurrent: false });
   const { grpc } = await startOn(node);
   const waited = grpc("Put", "a");
@@ -216,7 +216,7 @@ test("gRPC: a call that waited is let in when it is heard that everybody is", as
   expect(await waited).toBe("OK");
 });
 
-test("gRPC: a call that is tried again runs by the rules of that moment", async () => {
+test("gRPC: a retried call is checked against the current rules", async () => {
   const { grpc, node, admin } = await start("alice on >pw ~* +@all", "default >secret");
   node.reply = () => errorReply("TRYAGAIN", "not now");
   const call = grpc("Put", "a", basic("alice", "pw"));
@@ -228,7 +228,7 @@ test("gRPC: a call that is tried again runs by the rules of that moment", async 
   expect(node.rows.size).toBe(0);
 });
 
-test("HTTP: health for everybody, status for who may run INFO", async () => {
+test("HTTP: health needs no password, and status needs the permission for INFO", async () => {
   const { http } = await start("prometheus on >pw +info", "alice on >pw ~* +get", "default >secret");
   expect([await http("/healthz"), await http("/readyz"), await http("/nothing")]).toEqual([200, 200, 404]);
   expect(await http("/status")).toBe(401);

@@ -33,7 +33,7 @@ const pair = ({ cert, key }: TlsFiles): { cert: Buffer; key: Buffer } => ({
   key: readFileSync(key),
 });
 
-/** However it ends. */
+/** Resolves when the socket closes, for any reason. */
 function ended(socket: Socket): Promise<void> {
   socket.on("error", () => {}).resume();
   return new Promise((resolve) => {
@@ -64,7 +64,7 @@ test("the largest value there and back over TLS, in a pipeline with others; TLS 
   expect(ports.tls.identity.facts).toMatchObject({ handshakes: 2, failedHandshakes: 1, handshakesUnderWay: 0 });
 });
 
-test("ioredis and node-redis over TLS; who does not trust the certificate does not connect", async () => {
+test("ioredis and node-redis over TLS; a client that does not trust the certificate does not connect", async () => {
   const ports = await Ports.open();
   const [forwarding, cluster] = [await ports.resp(), await ports.resp(true)];
   const self = { respPort: forwarding.port, clusterPort: cluster.port };
@@ -112,7 +112,7 @@ test("replies that pile up while a client does not read all arrive once it does,
   expect(ports.node.executed.length).toBeLessThan(count);
   client.socket.resume();
   expect(await client.replies(count)).toHaveLength(count);
-  // As much as is held for a client, behind a small one that may not have left yet.
+  // As much as is buffered for a client, after a small reply that may not have been sent yet.
   await client.call(["SET", "k", Buffer.alloc(VALUE_BYTES_MAX)]);
   const [pong, values] = await client.call(["PING"], ["MGET", "k", "k"]);
   expect([pong, (values as Uint8Array[]).map((value) => value.length)]).toEqual([
@@ -131,7 +131,7 @@ test("a command sent before the client closed its side is answered, over TLS too
   await expect.poll(() => ports.connections.size).toBe(0);
 });
 
-test("plain text to a TLS port is closed at once, and said once", async () => {
+test("plain text on a TLS port is closed immediately, and logged once", async () => {
   const ports = await Ports.open();
   const fronts = [await ports.resp(), await ports.grpc(), await ports.http()];
   for (const { port } of fronts) {
@@ -208,7 +208,7 @@ async function put(port: number, tls: ConnectionOptions): Promise<boolean> {
   const { KVStore } = loadPackageDefinition(loadSync(PROTO, { keepCase: true, defaults: true }));
   const client = new (KVStore as ServiceClientConstructor)(`${HOST}:${port}`, grpcCredentials(tls), {
     "grpc.use_local_subchannel_pool": 1,
-    // Else gRPC gives TLS the address as the server's name, which newer versions of Node refuse.
+    // Otherwise gRPC uses the IP address as the TLS server name, which newer versions of Node reject.
     "grpc.ssl_target_name_override": "sherd.invalid",
   });
   try {
@@ -243,12 +243,12 @@ test("a client that never finishes its handshake holds nothing up, and closing d
   await expect.poll(() => ports.tls.identity.facts.handshakesUnderWay).toBe(0);
 });
 
-test("handshakes under way are bounded; those that are open go on, and room comes back", async () => {
+test("handshakes in flight are bounded; established connections continue, and places are freed", async () => {
   const ports = await Ports.open();
   const { port } = await ports.resp();
   const client = new Client(port, { ca: ports.ca });
   await client.call(["PING"]);
-  // As if so many were under way.
+  // Simulates this many handshakes in flight.
   ports.tls.identity.counts.handshakesUnderWay = TLS_HANDSHAKES_MAX;
   const turnedAway = new Client(port, { ca: ports.ca });
   expect(await turnedAway.call(["PING"])).toEqual([]);
@@ -259,20 +259,20 @@ test("handshakes under way are bounded; those that are open go on, and room come
   expect(await new Client(port, { ca: ports.ca }).call(["PING"])).toEqual(["PONG"]);
 });
 
-test("handshakes under way from one address leave room for those from others", async () => {
+test("handshakes in flight from one address leave room for other addresses", async () => {
   const ports = await Ports.open();
   const { port } = await ports.resp();
   const { underWayFrom } = ports.tls.identity;
   const open = new Client(port, { ca: ports.ca });
   await open.call(["PING"]);
   expect([...underWayFrom]).toEqual([]);
-  // As if so many were under way.
+  // Simulates this many handshakes in flight.
   underWayFrom.set(HOST, TLS_HANDSHAKES_PER_ADDRESS_MAX);
   expect(await new Client(port, { ca: ports.ca }).call(["PING"])).toEqual([]);
   expect(ports.warnings[0]?.message).toMatch(/512 TLS handshakes from its address are under way/);
   expect(await open.call(["PING"])).toEqual(["PONG"]);
   underWayFrom.set("192.0.2.1", TLS_HANDSHAKES_PER_ADDRESS_MAX);
-  // One that ends in any way makes room.
+  // A handshake that ends in any way frees its place.
   underWayFrom.set(HOST, TLS_HANDSHAKES_PER_ADDRESS_MAX - 1);
   const noise = connectPlain({ port, host: HOST });
   await once(noise, "connect");
@@ -286,7 +286,7 @@ test("garbage in every phase of a handshake closes its own connection and no oth
   const ports = await Ports.open();
   const { port } = await ports.resp();
   const client = new Client(port, { ca: ports.ca });
-  // A greeting that claims to be TLS, cut short, with noise behind it, or far too long.
+  // A TLS greeting that is truncated, followed by garbage, or far too long.
   const greetings = [
     [0x16],
     [0x16, 3, 1, 0, 5, 1, 0, 0, 1, 3],

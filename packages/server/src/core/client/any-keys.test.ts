@@ -11,7 +11,7 @@ const LOST = errorReply("INDETERMINATE", "the outcome is not known");
 /** `bar` is in the first shard, `foo` and `a` in the second. */
 const two = (): { client: FakeClient; node: FakeNode } => world({ shards: 2 });
 
-test("in one shard keys of any slots are used together, in one step", () => {
+test("a command may use any slots of one shard, atomically", () => {
   const { client, node } = world();
   expect(client.ask("MSET", "foo", "1", "bar", "2")).toBe("OK");
   expect(client.ask("MGET", "foo", "none", "bar")).toEqual(["1", null, "2"]);
@@ -21,7 +21,7 @@ test("in one shard keys of any slots are used together, in one step", () => {
   expect(node.executed).toEqual(["mset", "mget", "msetnx", "rename", "del"]);
 });
 
-test("in one shard a transaction and what it watches may have keys of any slots", () => {
+test("a transaction and its watched keys may use any slots of one shard", () => {
   const { client, another } = world();
   const run = (meanwhile: () => void): Shown => {
     client.ask("WATCH", "foo");
@@ -38,7 +38,7 @@ test("in one shard a transaction and what it watches may have keys of any slots"
   expect(client.ask("EXISTS", "a", "b", "c")).toBe(3);
 });
 
-test("keys of several WATCHes are each looked for in their own slot", () => {
+test("the keys of several WATCHes are each looked up in their own slot", () => {
   const { client, node } = world();
   const said: boolean[] = [];
   node.reply = ({ spec, slot }) => {
@@ -54,7 +54,7 @@ test("keys of several WATCHes are each looked for in their own slot", () => {
   expect(said).toEqual([false, true]);
 });
 
-test("over several shards each does its part, and the replies are as of one command", () => {
+test("a multi-shard command is split, and its replies are combined", () => {
   const { client, node } = two();
   expect(client.ask("MSET", "foo", "1", "bar", "2", "a", "3")).toBe("OK");
   expect(client.ask("MGET", "bar", "foo", "none", "a", "bar")).toEqual(["2", "1", null, "3", "2"]);
@@ -76,7 +76,7 @@ test("each shard is told when its part of a command has keys in several slots", 
   expect(said).toEqual([true, false]);
 });
 
-test("what is pipelined around a command over several shards happens in its order", () => {
+test("commands pipelined around a multi-shard command keep their order", () => {
   const { client } = two();
   client.pipeline(
     ["SET", "foo", "1"],
@@ -92,20 +92,23 @@ test.each<[string, Reply | undefined, Reply | undefined, RegExp]>([
   ["neither", NO_LEADER, NO_LEADER, /^-CLUSTERDOWN The shard has no leader$/],
   ["one", undefined, NO_LEADER, /^-INDETERMINATE some shards have done their part, but shard 2 answered: CLUSTERDOWN/],
   ["perhaps one", NO_LEADER, LOST, /^-INDETERMINATE the outcome is not known$/],
-])("an error that clients retry is not given for a write of which %s did its part", (_, first, second, error) => {
-  const { client, node } = two();
-  node.reply = ({ slot }) => (slot < 8192 ? first : second);
-  expect(client.ask("MSET", "foo", "1", "bar", "2")).toMatch(error);
-  expect(client.ask("DEL", "foo", "bar")).toMatch(error);
-});
+])(
+  "a multi-shard write is retryable only if it had no effect (%s of the shards executed it)",
+  (_, first, second, error) => {
+    const { client, node } = two();
+    node.reply = ({ slot }) => (slot < 8192 ? first : second);
+    expect(client.ask("MSET", "foo", "1", "bar", "2")).toMatch(error);
+    expect(client.ask("DEL", "foo", "bar")).toMatch(error);
+  },
+);
 
-test("a read that a shard does not answer is that shard's error", () => {
+test("a multi-shard read fails with the error of the shard that failed", () => {
   const { client, node } = two();
   node.reply = ({ slot }) => (slot < 8192 ? undefined : NO_LEADER);
   expect(client.ask("MGET", "foo", "bar")).toBe("-CLUSTERDOWN The shard has no leader");
 });
 
-test("what cannot be divided is refused, and told about the hash tag", () => {
+test("a command that cannot be split is rejected, with advice to use a hash tag", () => {
   const { client, node } = two();
   const apart = /^-CROSSSLOT .*"foo" is in shard 2, "bar" in shard 1\. Give them the same \{hash tag\}/;
   expect(client.ask("MSETNX", "foo", "1", "bar", "2")).toMatch(apart);
@@ -120,7 +123,7 @@ test("what cannot be divided is refused, and told about the hash tag", () => {
   expect(client.ask("RENAME", "foo", "a")).toBe("-ERR no such key");
 });
 
-test("WAIT asks in each shard that a divided command wrote to", () => {
+test("WAIT covers each shard that a multi-shard command wrote to", () => {
   const { client, node } = two();
   const asked: number[] = [];
   node.holding = (group) => {

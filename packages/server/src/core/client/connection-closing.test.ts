@@ -7,7 +7,7 @@ import { world } from "./testing/world.ts";
 
 const manual = { manual: true } as const;
 
-test("what is not RESP gets its answer in order, then the connection is closed", () => {
+test("a protocol error is reported in order, and then the connection is closed", () => {
   const { node, client } = world(manual);
   client.sendRaw("*2\r\n$3\r\nGET\r\n$1\r\nk\r\n*1\r\n!oops\r\n*1\r\n$4\r\nPING\r\n");
   expect(client.closed).toBe(false);
@@ -17,7 +17,7 @@ test("what is not RESP gets its answer in order, then the connection is closed",
   expect(client.closed).toBe(true);
 });
 
-test("QUIT and a half-closed connection: what was sent before is answered, then the socket closes", () => {
+test("after QUIT or a half-close, earlier commands get their replies before the socket closes", () => {
   const quitting = world(manual);
   quitting.client.pipeline(["GET", "k"], ["QUIT"], ["GET", "k"]);
   quitting.node.answer();
@@ -37,10 +37,10 @@ test("QUIT and a half-closed connection: what was sent before is answered, then 
   expect(half.client.closed).toBe(true);
 });
 
-test("a client that closes its side waits for no key any more, but gets what is being taken for it", () => {
+test("a half-close unblocks the client, which still gets an element that is already being popped", () => {
   const waiting = world(manual);
   waiting.client.send("BLPOP", "l", "0");
-  // The plain command, which finds nothing; then the shard's leader is asked to tell.
+  // The first attempt finds nothing, and the node then asks the shard's leader for a notification.
   waiting.node.answer();
   waiting.client.connection.onEnd();
   waiting.node.pass();
@@ -56,7 +56,7 @@ test("a client that closes its side waits for no key any more, but gets what is 
   expect([taking.client.take(), taking.client.closed]).toEqual([[[]], true]);
 });
 
-test("what a client is told of after it has gone is passed on to the next one", () => {
+test("a notification for a disconnected client is passed on to the next blocked client", () => {
   const { node, client } = world(manual);
   client.send("BLPOP", "l", "0");
   node.answer();
@@ -69,7 +69,7 @@ test("what a client is told of after it has gone is passed on to the next one", 
   expect(node.waiting).toHaveLength(2);
 });
 
-test("a client that waits for a key is read, within a limit, so that it is seen when it goes away", () => {
+test("a blocked client is read, within a limit, so that its disconnect is noticed", () => {
   const { node, client } = world(manual);
   client.send("BLPOP", "l", "0");
   node.answer();
@@ -80,7 +80,7 @@ test("a client that waits for a key is read, within a limit, so that it is seen 
   expect(client.paused).toBe(true);
 });
 
-test("a client that goes away leaves its commands to the node and nothing behind", () => {
+test("a disconnected client's commands still execute, and its state is freed", () => {
   const { node, client, connections } = world(manual);
   client.pipeline(["SET", "k", "1"], ["GET", "k"]);
   client.connection.onClose();
@@ -91,7 +91,7 @@ test("a client that goes away leaves its commands to the node and nothing behind
   expect(client.take()).toEqual([]);
 });
 
-test("at shutdown a connection serves on until nothing is open and its client is silent, then closes", () => {
+test("at shutdown a connection keeps serving until it is idle, and then closes", () => {
   const { node, client, after } = world(manual);
   const other = world();
   other.after(DRAIN_IDLE_MS);
@@ -109,7 +109,7 @@ test("at shutdown a connection serves on until nothing is open and its client is
   expect(client.closed).toBe(false);
   client.sendRaw("NG\r\n");
   expect(client.take()).toEqual(["PONG"]);
-  // What it sends at the sight of the reply would be lost.
+  // A command sent right after the reply would be lost.
   after(DRAIN_IDLE_MS - 1);
   expect(client.ask("PING")).toBe("PONG");
   after(DRAIN_IDLE_MS - 1);
@@ -118,10 +118,10 @@ test("at shutdown a connection serves on until nothing is open and its client is
   expect(client.closed).toBe(true);
 });
 
-test("a connection that is shut down takes nothing more, answers all that had arrived, and leaves nothing unread", () => {
+test("after the shutdown deadline a connection replies to what has arrived, and discards further input", () => {
   const { node, client } = world(manual);
   client.pipeline(["SET", "k", "1"], ["GET", "k"], ["PING"]);
-  // What cannot be taken yet is left in the system's buffers.
+  // Input that cannot be processed yet stays in the kernel's buffers.
   client.send("GET", "k");
   expect(client.paused).toBe(true);
   client.connection.beginDrain();

@@ -6,7 +6,7 @@ import { world } from "./testing/world.ts";
 const manual = { manual: true } as const;
 const row = (value: string) => ({ kind: 1, expiresAtMs: 0, version: 1, payload: Buffer.from(value) }) as const;
 
-test("replies leave in the order of the commands, whatever order they are answered in", () => {
+test("replies are sent in the order of the commands, whatever order the commands complete in", () => {
   const { node, client } = world(manual);
   node.rows.set("a", { kind: 1, expiresAtMs: 0, version: 1, payload: Buffer.from("1") });
   client.pipeline(["GET", "a"], ["NOSUCH", "x"], ["GET", "b"], ["EXISTS", "a"]);
@@ -19,7 +19,7 @@ test("replies leave in the order of the commands, whatever order they are answer
   expect(client.take()).toEqual(["1", "-ERR unknown command 'NOSUCH', with args beginning with: 'x' ", null, 1]);
 });
 
-test("all replies of a pass leave in one write", () => {
+test("all replies of an event-loop iteration are sent in one write", () => {
   const { node, client } = world(manual);
   client.pipeline(...Array.from({ length: 100 }, (_, n) => ["GET", `k${n}`]));
   node.answerAll();
@@ -29,7 +29,7 @@ test("all replies of a pass leave in one write", () => {
   expect(client.take()).toHaveLength(100);
 });
 
-test("a read waits for the connection's open writes to its shard, a write for its open reads", () => {
+test("a read waits for the connection's writes in flight to its shard, and a write for its reads", () => {
   const { node, client } = world(manual);
   client.pipeline(["SET", "k", "1"], ["SET", "k", "2"], ["GET", "k"], ["GET", "k"], ["SET", "k", "3"], ["GET", "k"]);
   expect(node.executed).toEqual(["set", "set"]);
@@ -58,7 +58,7 @@ test("another shard, and another connection, do not have to wait", () => {
   expect(node.executed).toEqual(["set", "get", "get"]);
 });
 
-test("whatever is pipelined and however it is answered: order per shard holds and every reply comes", () => {
+test("for any pipeline and completion order, the order per shard holds and every reply arrives", () => {
   const command = fc.record({ write: fc.boolean(), key: fc.constantFrom("foo", "bar", "baz") });
   fc.assert(
     fc.property(fc.array(command, { maxLength: 30 }), fc.array(fc.nat(), { maxLength: 200 }), (commands, choices) => {
@@ -96,12 +96,12 @@ test("whatever is pipelined and however it is answered: order per shard holds an
   );
 });
 
-test("two pipelined reads keep their order when the first is tried again: the second is read again after it", () => {
+test("when the first of two pipelined reads is retried, the second is repeated after it", () => {
   const { node, client } = world(manual);
   node.rows.set("k", row("old"));
   client.pipeline(["GET", "k"], ["GET", "k"], ["GET", "k"]);
   const [first] = node.waiting;
-  // The second has its answer; the third is under way, and may be answered with the old state at any moment.
+  // The second read has its reply. The third is in flight, and may still return the old state.
   node.answer(1);
   first!.retried!();
   node.rows.set("k", row("new"));
@@ -117,7 +117,7 @@ test("two pipelined reads keep their order when the first is tried again: the se
   expect(client.take()).toEqual(["newer", "newer"]);
 });
 
-test("a write waits for an earlier read that is read again; other shards' reads do not", () => {
+test("a write waits for an earlier read that is repeated; reads of other shards do not", () => {
   const { node, client } = world({ ...manual, shards: 2 });
   node.rows.set("foo", row("old"));
   client.pipeline(["GET", "foo"], ["GET", "bar"], ["GET", "foo"], ["SET", "foo", "mine"], ["GET", "foo"]);
@@ -136,7 +136,7 @@ test("a write waits for an earlier read that is read again; other shards' reads 
   expect(client.take()).toEqual(["old", null, "old", "OK", "mine"]);
 });
 
-test("an error is no older than any state: a read that was overtaken and got one keeps it", () => {
+test("an overtaken read that failed keeps its error, and is not repeated", () => {
   const { node, client } = world(manual);
   client.pipeline(["GET", "k"], ["GET", "k"]);
   node.waiting[0]!.retried!();
@@ -146,7 +146,7 @@ test("an error is no older than any state: a read that was overtaken and got one
   expect(client.take()).toEqual(["-CLUSTERDOWN The shard has no leader", "-CLUSTERDOWN The shard has no leader"]);
 });
 
-test("whatever is tried again, pipelined reads of a shard never see the past of one before them", () => {
+test("with any retries, a pipelined read never sees an older state than an earlier read of the shard", () => {
   const steps = fc.array(fc.record({ retry: fc.boolean(), at: fc.nat(), pass: fc.boolean() }), { maxLength: 60 });
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 8 }), steps, (reads, choices) => {
@@ -155,7 +155,7 @@ test("whatever is tried again, pipelined reads of a shard never see the past of 
       let state = 0;
       const lateOnes = new Set<unknown>();
       const answer = (at: number): void => {
-        // A read that is not tried again happens before those behind it do; one that is, whenever it is answered.
+        // A read that is not retried executes before later reads. A retried read executes whenever it completes.
         const request = node.waiting[at]!;
         if (lateOnes.has(request) || at === 0) node.rows.set("k", row(String((state += 1)).padStart(4, "0")));
         lateOnes.delete(request);
@@ -165,7 +165,7 @@ test("whatever is tried again, pipelined reads of a shard never see the past of 
         if (node.waiting.length === 0) node.pass();
         if (node.waiting.length === 0) break;
         const position = at % node.waiting.length;
-        // Those before it have not been answered, so that it can only be answered out of turn if they are late.
+        // The earlier reads have not completed, so this one completes out of order only if they are retried.
         for (const before of node.waiting.slice(0, retry ? position + 1 : position)) {
           lateOnes.add(before);
           before.retried!();
@@ -184,7 +184,7 @@ test("whatever is tried again, pipelined reads of a shard never see the past of 
   );
 });
 
-test("a command of the connection waits for everything before it, so that HELLO changes only what follows", () => {
+test("a local command waits for all earlier commands, so HELLO affects only later replies", () => {
   const { node, client } = world(manual);
   client.pipeline(["GET", "missing"], ["HELLO", "3"], ["GET", "missing"]);
   expect(node.executed).toEqual(["get"]);

@@ -10,7 +10,7 @@ import { world } from "./testing/world.ts";
 
 const manual = { manual: true } as const;
 
-test("with as many open commands as allowed, a client that sends more is stopped, not buffered", () => {
+test("at the limit of commands in flight, the client is paused instead of buffered", () => {
   const { node, client } = world(manual);
   const batch = Array.from({ length: CONNECTION_INFLIGHT_MAX + 10 }, () => ["GET", "k"]);
   client.pipeline(...batch);
@@ -27,13 +27,13 @@ test("with as many open commands as allowed, a client that sends more is stopped
   expect(client.take()).toHaveLength(CONNECTION_INFLIGHT_MAX + 11);
 });
 
-test("no client takes the node for itself: what each may have open falls as all have more, but never below one", () => {
+test("a client's share of commands in flight shrinks as the node fills up, but never below one", () => {
   const { node, client, another } = world(manual);
   const batch = Array.from({ length: CONNECTION_INFLIGHT_MAX }, () => ["GET", "k"]);
   const clients = [client, ...Array.from({ length: 9 }, () => another())];
   for (const one of clients) one.pipeline(...batch);
   expect(node.waiting.length).toBeLessThan(CONNECTIONS_INFLIGHT_MAX + clients.length);
-  // Who came last has few, but has its turn.
+  // The last client gets few commands, but is not starved.
   const before = node.waiting.length;
   another().pipeline(...batch);
   expect(node.waiting.length).toBeGreaterThan(before);
@@ -71,7 +71,7 @@ function largeRows(node: FakeNode, count: number): string[] {
 
 const firstCharacters = (replies: Shown[]): string => replies.map((reply) => ((reply ?? "nil") as string)[0]).join("");
 
-test("a pipeline of large values is held within bounds and read again as the client takes it", () => {
+test("a pipeline of large reads is buffered within bounds, and repeated as the client reads", () => {
   const { node, client } = world(manual);
   const names = largeRows(node, 10);
   client.slow = true;
@@ -105,7 +105,7 @@ test("replies that wait for an older one count as well", () => {
   expect(firstCharacters(client.take())).toBe("nabcde");
 });
 
-test("replies of commands that no shard runs are counted while they wait for an older one, and no longer", () => {
+test("replies of local commands are counted only while they wait for an earlier reply", () => {
   const { node, client } = world(manual);
   client.pipeline(["GET", "k"], ["NO-SUCH-COMMAND"], ["MULTI"], ["GET", "k"]);
   expect(client.connection.load.waitingBytes).toBeGreaterThan(0);
@@ -115,7 +115,7 @@ test("replies of commands that no shard runs are counted while they wait for an 
   expect(client.connection.load.waitingBytes).toBe(0);
 });
 
-test("the oldest reply is never thrown away for those that wait for it", () => {
+test("the oldest reply is never dropped because of the replies that wait for it", () => {
   const { node, client } = world(manual);
   const names = largeRows(node, 3);
   client.pipeline(...names.map((name) => ["GET", name]));
@@ -126,7 +126,7 @@ test("the oldest reply is never thrown away for those that wait for it", () => {
   expect(firstCharacters(client.take())).toBe("abc");
 });
 
-test("reads whose replies nobody has room for are executed again as the client takes those before them, in order", () => {
+test("postponed reads are repeated in order as the client reads the earlier replies", () => {
   const { node, client } = world(manual);
   const names = largeRows(node, 6);
   client.pipeline(...names.map((name) => ["GET", name]), ["SET", "a", "new"]);
@@ -144,7 +144,7 @@ test("reads whose replies nobody has room for are executed again as the client t
   expect(firstCharacters(client.take())).toBe("abcdefO");
 });
 
-test("the oldest read whose reply nobody has room for is executed again, also when its client has gone", () => {
+test("the oldest postponed read is repeated, even if its client has disconnected", () => {
   const { node, client } = world(manual);
   largeRows(node, 1);
   client.pipeline(["GET", "a"]);
@@ -182,9 +182,9 @@ test("however large the values and however slowly they are read, all replies com
   );
 });
 
-test("of a million commands that cost nothing each turn takes a few, and others have their replies between them", () => {
+test("a million cheap commands are time-sliced, so other clients get replies in between", () => {
   let nowMs = 0;
-  // Whoever looks at the clock finds that much time has passed.
+  // The clock advances a lot each time it is read.
   const { node, client, another } = world({}, { uptimeMs: () => (nowMs += 11) });
   client.pipeline(...Array.from({ length: 10 * COMMANDS_PER_CLOCK_CHECK }, () => ["PING"]));
   const first = client.take().length;

@@ -38,7 +38,7 @@ test("READONLY reaches the node with the reads that follow it", () => {
   expect(node.waiting.map(({ stale }) => stale)).toEqual([false]);
 });
 
-test("on the cluster port keys of several slots are refused with Redis' words and the keys' names", () => {
+test("on the cluster port, keys of several slots are rejected with Redis' error and the keys' names", () => {
   const { node, another } = world();
   const client = another(true);
   expect(client.ask("DEL", "foo", "ba\n\xffr")).toBe(
@@ -55,7 +55,7 @@ test("a slot that no shard owns is CLUSTERDOWN", () => {
   expect(client.ask("GET", "k")).toBe("-CLUSTERDOWN Hash slot not served");
 });
 
-test("what is too long is refused, and the connection and its other commands go on", () => {
+test("an oversized command is rejected, and the connection and its other commands continue", () => {
   const { node, client } = world();
   const value = new Uint8Array(VALUE_BYTES_MAX + 1);
   client.pipeline(["SET", "a", "1"], ["SET", "k", value], ["GET", "k".repeat(1025)], ["GET", "a"]);
@@ -70,7 +70,7 @@ test("what is too long is refused, and the connection and its other commands go 
   expect(node.rows.size).toBe(2);
 });
 
-test("Redis' texts for what cannot be a command", () => {
+test("invalid commands get Redis' error texts", () => {
   const { client } = world();
   const table: [string[], string][] = [
     [["nosuch"], "-ERR unknown command 'nosuch', with args beginning with: "],
@@ -89,7 +89,7 @@ test("Redis' texts for what cannot be a command", () => {
   expect(long).toBe(`-ERR unknown command '${"x".repeat(128)}', with args beginning with: '${"y".repeat(128)}' `);
 });
 
-test("the node takes so many connections and no more", () => {
+test("the node accepts at most maxclients connections", () => {
   const { connections, client } = world();
   for (let n = 1; n < CONNECTIONS_MAX; n += 1) expect(connections.open(client, false)).toBeDefined();
   expect(connections.open(client, false)).toBeUndefined();

@@ -6,7 +6,7 @@ import type { FakeNodeOptions } from "./testing/fake-node.ts";
 import { type World, world } from "./testing/world.ts";
 import { TRANSACTION_LOCAL_MS_MAX } from "./transactions/queued.ts";
 
-/** INFO cpu and PUBLISH take so long. */
+/** The simulated duration of INFO cpu and PUBLISH. */
 function busy(tookMs: number, options: FakeNodeOptions = {}): World {
   let nowMs = 0;
   const cpu = (): ReturnType<ServerFacts["cpu"]> => {
@@ -24,15 +24,15 @@ function busy(tookMs: number, options: FakeNodeOptions = {}): World {
   return it;
 }
 
-/** How many replies each has got since the last call. */
+/** Returns the number of replies that each client has received since the last call. */
 const got = (...clients: readonly FakeClient[]): number[] => clients.map((client) => client.take().length);
 
-test("commands that the node answers itself have their time in a pass; then connections take turns", () => {
+test("expensive local commands have a time budget per iteration, and then queue fairly", () => {
   const { node, client, another } = busy(GATE_LIMITS.passMs);
   const other = another();
   client.sendRaw("INFO cpu\r\n".repeat(4));
   other.sendRaw("INFO cpu\r\nPING\r\n");
-  // One uses up the time of a pass.
+  // One command uses up the time budget of an event-loop iteration.
   expect(got(client, other)).toEqual([1, 0]);
   const rounds: number[][] = [];
   for (let passes = 0; passes < 5; passes += 1) {
@@ -48,7 +48,7 @@ test("commands that the node answers itself have their time in a pass; then conn
   ]);
 });
 
-test("what is answered quickly, or by a shard, does not wait for them", () => {
+test("fast commands and shard commands do not wait for expensive local commands", () => {
   const { client, another } = busy(GATE_LIMITS.passMs);
   client.sendRaw("INFO cpu\r\n".repeat(4));
   const other = another();
@@ -57,7 +57,7 @@ test("what is answered quickly, or by a shard, does not wait for them", () => {
   expect(got(other)).toEqual([1]);
 });
 
-test("EXEC of such commands is one of them", () => {
+test("an EXEC with expensive local commands is expensive", () => {
   const { node, client, another } = busy(GATE_LIMITS.passMs);
   client.sendRaw("INFO cpu\r\nINFO cpu\r\n");
   const other = another();
@@ -69,7 +69,7 @@ test("EXEC of such commands is one of them", () => {
   expect(got(client, other)).toEqual([0, 4]);
 });
 
-test("a connection that closes while it waits leaves its turn to the others", () => {
+test("a connection that closes while it is queued gives its time slice to the others", () => {
   const { node, client, another } = busy(GATE_LIMITS.passMs);
   const [gone, last] = [another(), another()];
   for (const each of [client, gone, last]) each.sendRaw("INFO cpu\r\nINFO cpu\r\n");
@@ -79,13 +79,13 @@ test("a connection that closes while it waits leaves its turn to the others", ()
   expect(got(client, gone, last)).toEqual([1, 0, 2]);
 });
 
-test("as long as there is time, nobody waits", () => {
+test("no command waits while the time budget lasts", () => {
   const { client } = busy(0);
   client.sendRaw("INFO cpu\r\n".repeat(1_000));
   expect(got(client)).toEqual([1_000]);
 });
 
-test("PUBLISH is one of them while there are patterns that make it slow", () => {
+test("PUBLISH is expensive while there are patterns that make it slow", () => {
   const { node, client, another } = busy(GATE_LIMITS.passMs);
   const subscriber = another();
   const publish = "PUBLISH news x\r\n";
@@ -99,7 +99,7 @@ test("PUBLISH is one of them while there are patterns that make it slow", () => 
   expect(got(client)).toEqual([1]);
 });
 
-test("one EXEC does not publish for longer than the node may stand still, whenever the patterns came", () => {
+test("the PUBLISHes of one EXEC have a time limit, even if the patterns were added after MULTI", () => {
   const { node, client, another } = busy(TRANSACTION_LOCAL_MS_MAX);
   const commands = Array.from({ length: 300 }, () => ["PUBLISH", "news", "x"]);
   client.pipeline(["MULTI"], ...commands);
@@ -114,7 +114,7 @@ test("one EXEC does not publish for longer than the node may stand still, whenev
   expect(node.published).toHaveLength(2);
 });
 
-test("what the node answers itself in many EXECs takes turns, though a shard answers them all at once", () => {
+test("the local commands of many EXECs are time-sliced, although a shard completes them all at once", () => {
   const { node, client, another } = busy(GATE_LIMITS.passMs, { manual: true });
   const clients = [client, another(), another()];
   for (const each of clients) each.pipeline(["MULTI"], ["SET", "k", "v"], ["INFO", "cpu"], ["EXEC"]);
@@ -125,7 +125,7 @@ test("what the node answers itself in many EXECs takes turns, though a shard ans
     node.pass();
     rounds.push(got(...clients));
   }
-  // One when the shard answers, and one at the end of each pass.
+  // One runs when the shard replies, and one at the end of each iteration.
   expect(rounds).toEqual([
     [1, 1, 0],
     [0, 0, 1],

@@ -31,7 +31,7 @@ test("PING, ECHO, SELECT, AUTH, RESET", () => {
   expect(client.connection.resp).toBe(2);
 });
 
-test("HELLO describes the node and changes the protocol only when all of it is right", () => {
+test("HELLO describes the node, and changes the protocol only if all arguments are valid", () => {
   const { client } = connect();
   const greeting = client.ask("HELLO", "3", "AUTH", "default", "pw", "SETNAME", "worker");
   expect(greeting).toMatchObject({ server: "redis", proto: 3, id: 1, mode: "cluster", role: "master", modules: [] });
@@ -47,7 +47,7 @@ test("HELLO describes the node and changes the protocol only when all of it is r
   expect(client.connection.resp).toBe(2);
 });
 
-test("CLIENT remembers what a client says about itself", () => {
+test("CLIENT stores the name and library that a client sets", () => {
   const { client } = connect();
   expect(client.ask("CLIENT", "ID")).toBe(1);
   expect(client.ask("CLIENT", "SETINFO", "LIB-NAME", "ioredis")).toBe("OK");
@@ -64,7 +64,7 @@ test("CLIENT remembers what a client says about itself", () => {
   expect((client.ask("CLIENT", "HELP") as Shown[])[0]).toBe("CLIENT <subcommand> [<arg> ...]. Subcommands are:");
 });
 
-test("COMMAND INFO and DOCS with names repeated do not answer more than there is", () => {
+test("COMMAND INFO and DOCS with repeated names return a bounded reply", () => {
   const { client } = connect();
   client.ask("HELLO", "3");
   const many = (name: string): string[] => Array.from({ length: COMMAND_ARGS_MAX - 2 }, () => name);
@@ -72,10 +72,10 @@ test("COMMAND INFO and DOCS with names repeated do not answer more than there is
     /^-ERR too many command names: .* at most \d+ commands/,
   );
   expect(client.ask("COMMAND", "INFO", "get", "get")).toHaveLength(2);
-  // As a client does that asks for all it knows: what there is not costs nothing.
+  // Some clients ask about every command they know. Unknown names cost nothing.
   const unknown = client.ask("COMMAND", "INFO", ...many("nosuch")) as Shown[];
   expect([unknown.length, unknown[0]]).toEqual([COMMAND_ARGS_MAX - 2, null]);
-  // RESP2 shows a map as it is sent: names and descriptions by turns.
+  // RESP2 encodes a map as an array of alternating names and descriptions.
   client.ask("HELLO", "2");
   expect(client.ask("COMMAND", "DOCS", ...many("client"))).toHaveLength(2);
 });
@@ -113,7 +113,7 @@ test("COMMAND has ten fields for every command", () => {
   expect(client.ask("COMMAND", "DOCS", "GET")).toMatchObject({ get: { complexity: "O(1)", syntax: "GET key" } });
 });
 
-test("INFO has Redis' sections with what is true", () => {
+test("INFO has Redis' sections, with accurate values", () => {
   const { client } = connect();
   client.ask("SET", "bar", "1");
   const info = client.ask("INFO") as string;
@@ -126,7 +126,7 @@ test("INFO has Redis' sections with what is true", () => {
   expect(client.ask("DBSIZE")).toBe(1);
 });
 
-test("CLUSTER FINISH-UPGRADE gives the operator's word to the node, and its answer back", () => {
+test("CLUSTER FINISH-UPGRADE passes the request to the node, and returns its result", () => {
   const { client, node } = connect();
   expect(client.ask("CLUSTER", "FINISH-UPGRADE", "b")).toBe("OK");
   node.unfinished = "c cannot be reached";
@@ -145,14 +145,14 @@ test("CLUSTER SLOTS: each range with its leader; also without a leader", () => {
   expect(client.ask("CLUSTER", "SLOTS")).toHaveLength(3);
 });
 
-test("CLUSTER SLOTS: who leads nothing is a replica, who leads something is none", () => {
+test("CLUSTER SLOTS lists a node as a replica only if it leads no shard", () => {
   const { client } = connect(2);
   const [first, second] = client.ask("CLUSTER", "SLOTS") as [number, number, ...[string, number, string, Shown[]][]][];
   expect(first?.slice(2).map((member) => (member as Shown[])[2])).toEqual([hexId(1), hexId(3)]);
   expect(second?.slice(2).map((member) => (member as Shown[])[2])).toEqual([hexId(2), hexId(3)]);
 });
 
-test("CLUSTER SHARDS: a host's name is no ip", () => {
+test("CLUSTER SHARDS does not report a hostname as an IP address", () => {
   const client = new FakeClient(
     new Connections(new FakeNode({ nodes: [{ clusterPort: 7379, host: "node-1.example" }] }), testFacts),
     true,

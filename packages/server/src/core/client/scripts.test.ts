@@ -42,7 +42,7 @@ test("SCRIPT LOAD, EXISTS, FLUSH and KILL", () => {
   expect(client.ask("SCRIPT", "KILL")).toBe("-NOTBUSY No scripts in execution right now.");
 });
 
-test("scripts are steps of a transaction; one without keys goes where the others are", () => {
+test("scripts can run in a transaction, and one without keys runs on the shard of the other keys", () => {
   const client = connect();
   const lines = [
     ["EVAL", "return redis.call('get', 'a')", "0"],
@@ -60,7 +60,7 @@ test("scripts are steps of a transaction; one without keys goes where the others
   expect(client.ask("EXEC")).toEqual([1]);
 });
 
-test("a script may do what its user may, for each of its calls", () => {
+test("each call of a script is checked against its user's ACL rules", () => {
   const client = connect("~app:*", "&news", "+@all", "-del");
   expect(client.ask("EVAL", SET_AND_GET, "1", "other", "x")).toMatch(/^-NOPERM/);
   expect(client.ask("EVAL", SET_AND_GET, "1", "{app:1}", "x")).toMatch(/^-NOPERM/);
@@ -117,7 +117,7 @@ test("a key that a script finds is named by its bytes", () => {
     expect(client.ask("EVAL", `return redis.call('get', ${found})`, "0")).toBe("x");
 });
 
-test("a read may not look for keys: it goes on beside what is applied", () => {
+test("a read-only script may not list keys, because entries are applied while it runs", () => {
   const client = connect();
   expect(client.ask("EVAL_RO", "return redis.call('dbsize')", "0")).toBe(0);
   expect(client.ask("EVAL_RO", "return redis.call('keys', '*')", "0")).toMatch(

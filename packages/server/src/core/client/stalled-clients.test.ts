@@ -30,7 +30,7 @@ function flood({ after, node }: World, clients: readonly FakeClient[], forMs: nu
 
 const buffered = (client: FakeClient): number => client.connection.backlog.bytes;
 
-test("a pipeline that is written whole before it is read is answered in order, however it is cut", () => {
+test("a pipeline that is written completely before it is read gets its replies in order, however it is chunked", () => {
   const cuts = fc.array(fc.constantFrom(1, 7, 1_000, 65_535, 65_536, 70_000), { minLength: 1, maxLength: 8 });
   const values = Array.from({ length: 40 }, (_, n) => `${n}`.repeat(n % 3 === 0 ? 20_000 : 1));
   const commands = values.flatMap((value) => [["MULTI"], ["SET", "k", value], ["EXEC"], ["GET", "k"]]);
@@ -102,7 +102,7 @@ test("a client that never reads is closed at its limit, and the log says why", (
   });
 });
 
-test("when the node's buffer is full the largest backlog goes, and the other clients are read again", () => {
+test("when the node's buffer is full, the client with the largest backlog is closed and the others are read again", () => {
   const it = world({ manual: true }, { memoryBytes: 1024 * MIB });
   const [late, worker] = [it.another(), it.another()];
   worker.send("BLPOP", "l", "0");

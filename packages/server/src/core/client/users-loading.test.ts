@@ -10,7 +10,7 @@ const WRONG = "-WRONGPASS invalid username-password pair or user is disabled.";
 const LOADING = expect.stringMatching(/^-LOADING the node has not loaded/) as string;
 const PW = testSecrets.sha256Hex(utf8Bytes("pw"));
 
-/** A node that has just started, knows Alice as of its last start, and has not heard from the meta group. */
+/** A node that has just started. It knows Alice from its last run, and has not heard from the meta group. */
 function justStarted(rulesOfDefault = "on nopass ~* &* +@all"): World {
   const list = [
     { name: "alice", rules: `on #${PW} ~* &* +@all` },
@@ -20,7 +20,7 @@ function justStarted(rulesOfDefault = "on nopass ~* &* +@all"): World {
   return world({ mapIsCurrent: false, users: { version: 5, list } });
 }
 
-test("a moment after a start, whoever brings no password waits for the users of now, and is let in if there are none", () => {
+test("after a start, a client without a password waits for the users to load, and is admitted if there are none", () => {
   const { node, client } = justStarted();
   client.pipeline(["SET", "a", "x".repeat(UNAUTHENTICATED_ARG_BYTES_MAX + 1)], ["STRLEN", "a"]);
   client.send("PING");
@@ -31,7 +31,7 @@ test("a moment after a start, whoever brings no password waits for the users of 
   expect(client.paused).toBe(false);
 });
 
-test("a moment after a start, and a password is wanted by now: what waited is refused", () => {
+test("after a start, waiting commands are rejected if a password turns out to be required", () => {
   const { node, client } = justStarted();
   client.pipeline(["SET", "a", "1"], ["AUTH", "pw"], ["AUTH", "alice", "pw"], ["ACL", "WHOAMI"]);
   node.mapIsCurrent = true;
@@ -44,7 +44,7 @@ test("a moment after a start, and a password is wanted by now: what waited is re
   expect(node.rows.size).toBe(0);
 });
 
-test("where the meta group is not heard of for long, only a password that was known lets in", () => {
+test("while the meta group stays unreachable, only a previously known password is accepted", () => {
   const { node, client, another, after, connections } = justStarted();
   client.send("GET", "a");
   expect(client.take()).toEqual([]);
@@ -56,12 +56,12 @@ test("where the meta group is not heard of for long, only a password that was kn
   expect(client.ask("AUTH", "guest", "anything")).toEqual(LOADING);
   expect(client.ask("AUTH", "default", "")).toEqual(LOADING);
   expect(client.ask("HELLO", "3", "AUTH", "alice", "wrong")).toEqual(LOADING);
-  // As in a Redis that loads.
+  // Redis behaves the same while it is loading.
   expect(client.ask("HELLO", "3")).toMatchObject({ server: "redis", proto: 3 });
   expect(client.ask("RESET")).toBe("RESET");
   expect(client.ask("AUTH", "alice", "pw")).toBe("OK");
   expect(client.ask("GET", "a")).toBe(null);
-  // A value that is larger than those of strangers may be: nobody is a stranger for having come early.
+  // This value exceeds the limit for unauthenticated clients. Connecting early must not cost the client its connection.
   const early = another();
   const large = "x".repeat(UNAUTHENTICATED_ARG_BYTES_MAX + 1);
   early.pipeline(["SET", "a", large], ["MSET", ...Array.from({ length: 10 }, () => "x")], ["PING"]);
@@ -78,7 +78,7 @@ test("where the meta group is not heard of for long, only a password that was kn
   expect(early.ask("SET", "a", large)).toBe("OK");
 });
 
-test("who was let in by what was known last leaves when it is heard that there is no such user any more", () => {
+test("a client admitted with cached credentials is disconnected if its user turns out to be deleted", () => {
   const { node, client, after } = justStarted();
   after(LEADERLESS_HOLD_MS);
   expect(client.ask("AUTH", "alice", "pw")).toBe("OK");
@@ -91,7 +91,7 @@ test("who was let in by what was known last leaves when it is heard that there i
   expect(client.closed).toBe(true);
 });
 
-test("a node that knows that a password is wanted says so at once, and takes it", () => {
+test("a node that knows that a password is required says so immediately, and accepts it", () => {
   const { client } = justStarted(`on #${PW} ~* &* +@all`);
   expect(client.ask("GET", "a")).toBe(NOT_IN);
   expect(client.ask("HELLO", "3")).toMatch(/^-NOAUTH/);
@@ -99,7 +99,7 @@ test("a node that knows that a password is wanted says so at once, and takes it"
   expect(client.ask("GET", "a")).toBe(null);
 });
 
-test("a transaction that began before it was known who sends it is not run, nor are its commands one by one", () => {
+test("a transaction that began before the users were loaded runs neither as a whole nor command by command", () => {
   const { node, another, after } = justStarted();
   after(LEADERLESS_HOLD_MS);
   const [before, within] = [another(), another()];
@@ -112,7 +112,7 @@ test("a transaction that began before it was known who sends it is not run, nor 
   expect(node.rows.size).toBe(0);
 });
 
-test("a node that stops does not wait to hear who may come in", () => {
+test("a node that shuts down does not wait for the users to load", () => {
   const { node, client, after } = justStarted();
   client.send("GET", "a");
   client.connection.beginDrain();

@@ -19,7 +19,7 @@ function start(...users: string[]): { node: FakeNode; connect: () => FakeClient;
   return { node, connect: () => new FakeClient(connections), admin };
 }
 
-/** Alice, signed in. */
+/** A client that is authenticated as Alice. */
 function alice(rules: string): ReturnType<typeof start> & { client: FakeClient } {
   const world = start(`alice on >pw ${rules}`);
   const client = world.connect();
@@ -27,7 +27,7 @@ function alice(rules: string): ReturnType<typeof start> & { client: FakeClient }
   return { ...world, client };
 }
 
-test("without users everybody is the default user and may do everything", () => {
+test("without users, every client is the default user and has all permissions", () => {
   const client = start().connect();
   expect(client.ask("ACL", "WHOAMI")).toBe("default");
   expect(client.ask("ACL", "LIST")).toEqual(["user default on nopass ~* &* +@all"]);
@@ -37,7 +37,7 @@ test("without users everybody is the default user and may do everything", () => 
   expect(client.ask("AUTH", "nobody", "anything")).toBe(WRONG);
 });
 
-test("once the default user has a password, a connection has to say who it is", () => {
+test("once the default user has a password, a connection must authenticate", () => {
   const { connect } = start("default >secret");
   const client = connect();
   for (const command of [["GET", "a"], ["NOSUCH"], ["PING"], ["MULTI"], ["ACL", "WHOAMI"], ["WATCH", "a"]]) {
@@ -54,7 +54,7 @@ test("once the default user has a password, a connection has to say who it is", 
   expect(client.ask("CLIENT", "GETNAME")).toBe("me");
 });
 
-test("a stranger may send only little; who is known may send what everybody may", () => {
+test("an unauthenticated client has smaller input limits than an authenticated one", () => {
   const { connect } = start("default >secret");
   const many = connect();
   expect(many.ask("MSET", ...Array.from({ length: 10 }, () => "x"))).toBe(
@@ -70,7 +70,7 @@ test("a stranger may send only little; who is known may send what everybody may"
   expect(known.take()).toEqual(["OK", "OK"]);
 });
 
-test("when connections run short, those who have not said who they are make room", () => {
+test("when connections are scarce, unauthenticated clients are disconnected", () => {
   const node = new FakeNode({ shards: 1 });
   let wallMs = 1_000_000;
   const connections = new Connections(node, { ...testFacts, wallMs: () => wallMs });
@@ -82,7 +82,7 @@ test("when connections run short, those who have not said who they are make room
   const strangers = [new FakeClient(connections)];
   wallMs += UNAUTHENTICATED_MS_MAX;
   node.tick(CLIENTS_CHECK_MS);
-  // There is still room.
+  // Connections are not scarce yet.
   expect(strangers[0]?.destroyed).toBe(false);
   strangers.push(new FakeClient(connections));
   node.tick(2 * CLIENTS_CHECK_MS);
@@ -90,7 +90,7 @@ test("when connections run short, those who have not said who they are make room
   expect([admin.destroyed, known.destroyed]).toEqual([false, false]);
 });
 
-test("who was let in before the password stays", () => {
+test("a client that connected before the password was set stays authenticated", () => {
   const { admin, connect } = start();
   const before = connect();
   expect(admin.ask("ACL", "SETUSER", "default", ">secret")).toBe("OK");
@@ -98,13 +98,13 @@ test("who was let in before the password stays", () => {
   expect(connect().ask("PING")).toBe(NOT_IN);
 });
 
-test("a HELLO that fails in its last word has let nobody in", () => {
+test("a HELLO whose last argument is invalid does not authenticate", () => {
   const client = start("alice on >pw +@all ~*", "default >secret").connect();
   expect(client.ask("HELLO", "3", "AUTH", "alice", "pw", "NOSUCH")).toMatch(/^-ERR Syntax error in HELLO/);
   expect(client.ask("PING")).toBe(NOT_IN);
 });
 
-test("commands, subcommands, keys: what is not allowed is refused, and nothing has happened", () => {
+test("denied commands, subcommands and keys are rejected without effect", () => {
   const { client, node } = alice("~app:* +@all -@dangerous -del +client|id");
   expect(client.ask("SET", "app:1", "x")).toBe("OK");
   expect(client.ask("SET", "other", "x")).toBe("-NOPERM No permissions to access a key");
@@ -139,7 +139,7 @@ test("reading and writing are two permissions", () => {
   expect(client.ask("SET", "r{1}", "x")).toBe(no);
   expect(client.ask("SET", "w{1}", "x")).toBe("OK");
   expect(client.ask("GET", "w{1}")).toBe(no);
-  // What it answers is the old value.
+  // The reply is the old value.
   expect(client.ask("SET", "w{1}", "x", "GET")).toBe(no);
   expect(client.ask("SET", "b{1}", "x", "get")).toBe(null);
   expect(client.ask("GETSET", "w{1}", "x")).toBe(no);
@@ -174,7 +174,7 @@ test("rules that change between MULTI and EXEC end the transaction; those of ano
   expect(node.executed.filter((name) => name === "exec")).toHaveLength(1);
 });
 
-test("changed rules count from the next command on; a user that is gone or switched off is closed", () => {
+test("changed rules apply from the next command; clients of a deleted or disabled user are closed", () => {
   const { client, admin, connect, node } = alice("~* +@all");
   const second = connect();
   expect(second.ask("AUTH", "alice", "pw")).toBe("OK");
@@ -186,7 +186,7 @@ test("changed rules count from the next command on; a user that is gone or switc
   expect(connect().ask("AUTH", "alice", "pw")).toBe(WRONG);
 });
 
-test("who removes itself is told so, then closed", () => {
+test("a client that deletes its own user gets the reply, and is then closed", () => {
   const { client, node } = alice("~* +@all");
   client.pipeline(["ACL", "DELUSER", "alice", "nobody"], ["SET", "a", "1"]);
   node.pass();
@@ -195,7 +195,7 @@ test("who removes itself is told so, then closed", () => {
   expect(node.rows.size).toBe(0);
 });
 
-test("guessing ends: the connection is closed after so many wrong passwords", () => {
+test("a connection is closed after too many wrong passwords", () => {
   const { connect, node } = start("default >secret");
   const client = connect();
   for (let n = 0; n < AUTH_FAILURES_MAX; n += 1) {
@@ -259,7 +259,7 @@ test("DRYRUN tells what would be refused", () => {
   expect(admin.ask("ACL", "DRYRUN", "nobody", "get", "a")).toBe("-ERR User 'nobody' not found");
 });
 
-test("ACL LOG: what was refused, the same again counted together", () => {
+test("ACL LOG records denials, and counts repeated ones in one entry", () => {
   const { admin, client } = alice("~a +@all -del");
   for (let n = 0; n < 3; n += 1) client.ask("DEL", "a");
   client.ask("GET", "b");
@@ -278,7 +278,7 @@ test("ACL LOG: what was refused, the same again counted together", () => {
 });
 
 test("a name longer than any key or channel is denied without a comparison, and ACL LOG keeps its beginning only", () => {
-  // Compared with this pattern, such a name takes a node most of a minute.
+  // Matching such a name against this pattern would take most of a minute.
   const slow = `*${"a".repeat(500)}b*`;
   const { client, admin } = alice(`+@all ~${slow} &${slow}`);
   const long = new Uint8Array(VALUE_BYTES_MAX - 1_000).fill(0x61);
@@ -289,7 +289,7 @@ test("a name longer than any key or channel is denied without a comparison, and 
   expect(objects.map(({ length }) => length)).toEqual([KEY_BYTES_MAX, KEY_BYTES_MAX]);
 });
 
-test("what CLIENT PAUSE holds back is run by the rules of the moment at which it runs", () => {
+test("commands held by CLIENT PAUSE are checked against the rules at the time they run", () => {
   const { client, admin, connect, node } = alice("~* &* +@all");
   const others = [connect(), connect(), connect(), connect()] as const;
   for (const other of others) expect(other.ask("AUTH", "alice", "pw")).toBe("OK");
@@ -302,7 +302,7 @@ test("what CLIENT PAUSE holds back is run by the rules of the moment at which it
   transaction.send("EXEC");
   published.send("PUBLISH", "news", "x");
   watching.pipeline(["WATCH", "a"], ["MULTI"], ["GET", "a"], ["EXEC"]);
-  // At another node: ACL waits here, too.
+  // The change comes from another node, because the pause also holds ACL here.
   const rules = "on nopass ~* &* +@all -set -publish -watch";
   node.changeUsers(
     () => [{ name: "alice", rules }],
@@ -323,7 +323,7 @@ test("what CLIENT PAUSE holds back is run by the rules of the moment at which it
   expect([...node.rows.keys()]).toEqual([]);
 });
 
-test("a command that waits for its connection's earlier ones is checked again; who is gone runs nothing", () => {
+test("a held command is checked again, and does not run if its user was deleted", () => {
   const { client, admin, connect, node } = alice("~* +@all");
   const second = connect();
   expect(second.ask("AUTH", "alice", "pw")).toBe("OK");
@@ -342,7 +342,7 @@ test("a command that waits for its connection's earlier ones is checked again; w
   expect([second.closed, node.rows.size, node.waiting.length]).toEqual([true, 0, 0]);
 });
 
-/** Alice again, who does not take her replies; rows as large as they may be, and requests that wait to be answered. */
+/** Sets up Alice as a slow client, with values of the maximum size and requests that complete only on demand. */
 function slowReader(): ReturnType<typeof alice> & { names: readonly string[] } {
   const world = alice("~* +@all");
   const names = "abcdefghij".split("");
@@ -354,7 +354,7 @@ function slowReader(): ReturnType<typeof alice> & { names: readonly string[] } {
   return { ...world, names };
 }
 
-test("reads that are read again, since the client did not take their replies, are checked again", () => {
+test("reads that are repeated for a slow client are checked again", () => {
   const { client, admin, node, names } = slowReader();
   client.pipeline(...names.map((name) => ["GET", name]), ["PING"]);
   node.answerAll();
@@ -374,7 +374,7 @@ test("reads that are read again, since the client did not take their replies, ar
   expect(node.executed.slice(readAgain)).toEqual(["get"]);
 });
 
-test("of a user that is removed, nothing is read again", () => {
+test("no read is repeated for a deleted user", () => {
   const { client, admin, node, names } = slowReader();
   client.pipeline(...names.map((name) => ["GET", name]));
   node.answerAll();
@@ -390,7 +390,7 @@ test("of a user that is removed, nothing is read again", () => {
   expect([client.closed, node.executed.length]).toEqual([true, executed]);
 });
 
-test("what one ACL SETUSER may say is judged before its passwords are hashed and its patterns compared", () => {
+test("the limits of ACL SETUSER are checked before passwords are hashed and patterns compared", () => {
   let hashed = 0;
   const node = new FakeNode();
   const secrets = {

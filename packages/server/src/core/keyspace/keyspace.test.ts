@@ -19,7 +19,7 @@ const filled = (redirect = false) => {
   return { node, client: another(redirect) };
 };
 
-test("where the node forwards, the keys are those of the whole cluster; on the cluster port those led here", () => {
+test("the forwarding port covers the whole cluster's keys, and the cluster port those that this node leads", () => {
   const plain = filled().client;
   expect(plain.ask("DBSIZE")).toBe(3);
   expect(plain.ask("SCAN", "0")).toEqual(["0", ["bar", "{bar}2", "foo"]]);
@@ -29,7 +29,7 @@ test("where the node forwards, the keys are those of the whole cluster; on the c
   expect(cluster.ask("SCAN", "0")).toEqual(["0", ["bar", "{bar}2"]]);
   expect(cluster.ask("FLUSHALL")).toBe("OK");
   expect(cluster.ask("DBSIZE")).toBe(0);
-  // Of any slot.
+  // This holds for any slot.
   expect(cluster.ask("CLUSTER", "COUNTKEYSINSLOT", "12182")).toBe(1);
   expect(cluster.ask("CLUSTER", "GETKEYSINSLOT", "12182", "5")).toEqual(["foo"]);
 });
@@ -50,7 +50,7 @@ test("SCAN with TYPE while a leader of an older version takes the keys of one sl
   expect(client.ask("SCAN", "0", "TYPE", "string")).toEqual(["0", ["bar", "{bar}2", "foo"]]);
 });
 
-test("a cursor is the slot, and the place in it that its leader knows; it goes through a client's double", () => {
+test("a cursor encodes the slot and the leader's position in it, and survives conversion to a double", () => {
   const { node, client } = filled();
   const asked: Request[] = [];
   node.reply = (request) => {
@@ -66,12 +66,12 @@ test("a cursor is the slot, and the place in it that its leader knows; it goes t
     [false, 0],
     [false, 8192],
   ]);
-  // What nobody gave begins a slot.
+  // A cursor that was never issued starts at the beginning of its slot.
   expect(client.ask("SCAN", "18446744073709551615")).toEqual(["0", []]);
   expect(client.ask("SCAN", String(8192))).toEqual(["0", ["foo"]]);
 });
 
-test("a SCAN that finds nothing ends after so many reads, with a cursor", () => {
+test("a SCAN that finds nothing returns a cursor after a bounded number of reads", () => {
   const { node, client } = world();
   let reads = 0;
   node.reply = ({ spec }): Reply | undefined => {
@@ -84,7 +84,7 @@ test("a SCAN that finds nothing ends after so many reads, with a cursor", () => 
   expect(reads).toBe(SCAN_READS_MAX);
 });
 
-test("a shard that does not answer makes an error, of SCAN, KEYS, DBSIZE and RANDOMKEY alike", () => {
+test("SCAN, KEYS, DBSIZE and RANDOMKEY fail if a shard does not reply", () => {
   const { node, client } = filled();
   node.reply = ({ slot }) => (slot >= 8192 ? NO_LEADER : undefined);
   for (const command of ["SCAN 0", "KEYS *", "DBSIZE", "RANDOMKEY"]) {
@@ -92,7 +92,7 @@ test("a shard that does not answer makes an error, of SCAN, KEYS, DBSIZE and RAN
   }
 });
 
-test("a slot that begins again while KEYS or GETKEYSINSLOT walk over it gives no key twice", () => {
+test("KEYS and GETKEYSINSLOT return no key twice when a slot restarts", () => {
   const { node, client } = world();
   const slot = keySlot(utf8Bytes("{t}"));
   let reads = 0;
@@ -108,7 +108,7 @@ test("a slot that begins again while KEYS or GETKEYSINSLOT walk over it gives no
   expect(client.ask("CLUSTER", "GETKEYSINSLOT", String(slot), "9")).toEqual(["{t}1", "{t}2", "{t}3", "{t}4"]);
 });
 
-test("FLUSHALL of which a part took effect is no error that a client may retry by itself", () => {
+test("a partly successful FLUSHALL does not fail with a retryable error", () => {
   const answers = (first: Reply, second: Reply): Shown => {
     const { node, client } = filled();
     node.reply = ({ spec, slot }) => (spec === FLUSH ? (slot < 8192 ? first : second) : undefined);
@@ -120,7 +120,7 @@ test("FLUSHALL of which a part took effect is no error that a client may retry b
   expect(answers(OK, NO_LEADER)).toMatch(/^-INDETERMINATE some shards are empty, but shard 2 answered: CLUSTERDOWN/);
 });
 
-test("arguments that are none are refused as by Redis, and long patterns are", () => {
+test("invalid arguments get Redis' errors, and long patterns are rejected", () => {
   const { client } = world();
   const table: [string, string][] = [
     ["SCAN x", "-ERR invalid cursor"],
@@ -138,7 +138,7 @@ test("arguments that are none are refused as by Redis, and long patterns are", (
   expect(client.ask("SCAN", "0", "MATCH", long)).toBe(`-ERR the pattern is longer than ${PATTERN_BYTES_MAX} bytes`);
 });
 
-test("so many KEYS at once and no more; one whose client has gone makes room", () => {
+test("concurrent KEYS commands are limited, and a disconnect frees a place", () => {
   const { node, connections } = world({ manual: true });
   const clients = Array.from({ length: KEYS_IN_FLIGHT_MAX + 1 }, () => new FakeClient(connections));
   for (const client of clients) client.send("KEYS", "*");
@@ -150,7 +150,7 @@ test("so many KEYS at once and no more; one whose client has gone makes room", (
   expect(clients.map((client) => client.take())).toEqual([[], [[]], [[]], [[]], [[]]]);
 });
 
-test("KEYS that find more than is held say so, and point to SCAN", () => {
+test("KEYS fails above its reply limit, and recommends SCAN", () => {
   const { node, client } = world();
   const keys = Array.from({ length: 1_000 }, () => ({ type: "bulk", bytes: new Uint8Array(1_000) }) as const);
   const one = { type: "integer", value: 1 } as const;
@@ -160,13 +160,16 @@ test("KEYS that find more than is held say so, and point to SCAN", () => {
   expect(client.ask("DBSIZE")).toBe(0);
 });
 
-test("they cannot be queued behind MULTI, because shards are asked", () => {
+test("commands on the whole keyspace cannot be queued after MULTI", () => {
   const { client } = world();
   client.ask("MULTI");
   expect(client.ask("KEYS", "*")).toBe("-ERR Command not allowed inside a transaction");
 });
 
-/** The second shard is the other node's; this one does not know whose, or cannot reach it. What a request finds out is `found`. */
+/**
+ * The other node leads the second shard, but this node does not know that or cannot reach it. Requests to that shard
+ * get `found`.
+ */
 function inElection(found: Reply | undefined, unreachable = false) {
   const { node, client } = filled(true);
   const leaderOf = node.leaderOf.bind(node);
@@ -176,7 +179,7 @@ function inElection(found: Reply | undefined, unreachable = false) {
   return { node, client };
 }
 
-test("FLUSHALL on the cluster port empties shards without a known leader, too: every node would leave them out", () => {
+test("FLUSHALL on the cluster port includes shards without a known leader, which every node would otherwise skip", () => {
   for (const unreachable of [false, true]) {
     const { node, client } = inElection(undefined, unreachable);
     expect(client.ask("FLUSHALL")).toBe("OK");
@@ -187,7 +190,7 @@ test("FLUSHALL on the cluster port empties shards without a known leader, too: e
   expect(client.ask("FLUSHALL")).toMatch(/^-INDETERMINATE some shards are empty, but shard 2 answered: CLUSTERDOWN/);
 });
 
-test("reads on the cluster port wait for a shard's leader: a part is not shown as the whole, nor by two nodes", () => {
+test("reads on the cluster port wait for a shard's leader, so no shard is omitted or reported twice", () => {
   const outcomes = (found: Reply | undefined): Shown[] => {
     const { client } = inElection(found);
     return ["DBSIZE", "SCAN 0", "KEYS *"].map((command) => client.ask(...command.split(" ")));

@@ -18,7 +18,7 @@ beforeEach(() => {
 
 const DENIED = "-NOPERM No permissions to access a channel";
 
-test("a user publishes and subscribes to the channels of the rules; patterns must be rules as they are", () => {
+test("a user may use the channels in the ACL rules, and only patterns that equal a rule", () => {
   expect(alice.ask("SUBSCRIBE", "news.a")).toEqual([">", "subscribe", "news.a", 1]);
   expect(alice.ask("SUBSCRIBE", "news.b", "other")).toBe(DENIED);
   expect(alice.ask("SSUBSCRIBE", "jobs")).toEqual([">", "ssubscribe", "jobs", 1]);
@@ -28,11 +28,11 @@ test("a user publishes and subscribes to the channels of the rules; patterns mus
   expect(alice.ask("PUBLISH", "jobs", "x")).toBe(0);
   expect(alice.ask("PUBLISH", "other", "x")).toBe(DENIED);
   expect(alice.ask("SPUBLISH", "other", "x")).toBe(DENIED);
-  // Nobody needs a right to hear less.
+  // Unsubscribing needs no permission.
   expect(alice.ask("UNSUBSCRIBE", "other")).toEqual([">", "unsubscribe", "other", 2]);
 });
 
-test("who listens to what is no longer allowed is closed; who does not, stays", () => {
+test("only clients whose subscriptions are no longer allowed are closed", () => {
   alice.ask("SUBSCRIBE", "news.a");
   admin.ask("ACL", "SETUSER", "alice", "resetchannels", "&news.*");
   node.pass();

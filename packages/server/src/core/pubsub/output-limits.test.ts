@@ -41,7 +41,7 @@ const slow = (channel: string): FakeClient => {
   return it;
 };
 
-test("a subscriber that does not read is closed above the hard limit, and nobody else notices", () => {
+test("a subscriber that does not read is closed above the hard limit, without affecting other clients", () => {
   const [lazy, other] = [slow("c"), subscriber("c")];
   let sent = 0;
   while (!lazy.destroyed) {
@@ -74,7 +74,7 @@ test("a subscriber that does not read is closed when it is above the soft limit 
   expect(connections.pubsub.unread.bytes).toBe(0);
 });
 
-test("a subscriber that does not read is closed when all of them have too much, if it has the most", () => {
+test("above the total limit, the subscriber with the most unread output is closed", () => {
   const each = SUBSCRIBER_UNREAD_BYTES_MAX / 2;
   const many = Array.from({ length: SUBSCRIBERS_UNREAD_BYTES_MAX / each - 1 }, () => slow("c"));
   const most = slow("c");
@@ -87,7 +87,7 @@ test("a subscriber that does not read is closed when all of them have too much, 
   expect(connections.pubsub.unread.bytes).toBeLessThanOrEqual(SUBSCRIBERS_UNREAD_BYTES_MAX);
 });
 
-test("a subscriber that does not read takes no memory of its own for a large message that many get", () => {
+test("a large message is not copied for each slow subscriber", () => {
   const [one, two] = [slow("c"), slow("c")];
   const given: Uint8Array[] = [];
   for (const it of [one, two]) {

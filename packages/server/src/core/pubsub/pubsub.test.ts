@@ -23,7 +23,7 @@ function client(resp: 2 | 3 = 2, redirect = false): FakeClient {
   return opened;
 }
 
-/** What a client was sent by the end of this pass. */
+/** Returns what the client has received by the end of this event-loop iteration. */
 function heard(by: FakeClient): Shown[] {
   node.pass();
   return by.take();
@@ -38,8 +38,8 @@ function all(by: FakeClient, ...args: (string | Uint8Array)[]): Shown[] {
 const denied = (name: string): string =>
   `-ERR Can't execute '${name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context`;
 
-describe("a client of RESP2", () => {
-  test("gets a reply for each channel, with what it listens to by then", () => {
+describe("a RESP2 client", () => {
+  test("gets a reply for each channel, with its subscription count", () => {
     const it = client();
     expect(all(it, "SUBSCRIBE", "a", "b", "a")).toEqual([
       ["subscribe", "a", 1],
@@ -59,7 +59,7 @@ describe("a client of RESP2", () => {
     expect(all(it, "SUNSUBSCRIBE")).toEqual([["sunsubscribe", null, 0]]);
   });
 
-  test("may send little else while it listens, and everything afterwards", () => {
+  test("may send only a few commands while it is subscribed", () => {
     const it = client();
     all(it, "SUBSCRIBE", "a");
     expect(it.ask("GET", "k")).toBe(denied("get"));
@@ -77,7 +77,7 @@ describe("a client of RESP2", () => {
     expect(it.ask("GET", "k")).toBe(null);
   });
 
-  test("is let out by RESET and by QUIT", () => {
+  test("leaves subscriber mode with RESET or QUIT", () => {
     const it = client();
     all(it, "SUBSCRIBE", "a");
     all(it, "PSUBSCRIBE", "*");
@@ -89,7 +89,7 @@ describe("a client of RESP2", () => {
     expect(it.closed).toBe(true);
   });
 
-  test("that switches from RESP3 while it listens has the same rules from then on", () => {
+  test("that switches from RESP3 while it is subscribed is restricted from then on", () => {
     const it = client(3);
     all(it, "SUBSCRIBE", "a");
     expect(it.ask("GET", "k")).toBe(null);
@@ -131,7 +131,7 @@ test("a message reaches each subscription of each client once, in the order of p
   expect(node.published.map(({ message }) => message)).toEqual(["1", "2", "3"]);
 });
 
-test("shard channels are other channels, which no pattern meets", () => {
+test("shard channels are a separate namespace, which patterns do not match", () => {
   const [sharded, plain, publisher] = [client(), client(), client()];
   all(sharded, "SSUBSCRIBE", "c");
   all(plain, "SUBSCRIBE", "c");
@@ -146,7 +146,7 @@ test("shard channels are other channels, which no pattern meets", () => {
   expect(node.published.map(({ sharded: which }) => which)).toEqual([true, false]);
 });
 
-test("what another node publishes is told here, and to no third", () => {
+test("a message from another node is delivered here, and not forwarded", () => {
   const it = client();
   all(it, "SUBSCRIBE", "c");
   all(it, "SSUBSCRIBE", "c");
@@ -160,7 +160,7 @@ test("what another node publishes is told here, and to no third", () => {
   expect(node.published).toEqual([]);
 });
 
-test("a client that is gone is told nothing, and leaves nothing behind", () => {
+test("a disconnected client gets no messages, and its subscriptions are removed", () => {
   const [gone, stays] = [client(), client()];
   for (const each of [gone, stays]) {
     all(each, "SUBSCRIBE", "c");
@@ -174,7 +174,7 @@ test("a client that is gone is told nothing, and leaves nothing behind", () => {
   expect([channelCount, patternCount, shardChannelCount]).toEqual([0, 0, 0]);
 });
 
-test("PUBSUB tells of this node's subscribers", () => {
+test("PUBSUB reports this node's subscribers", () => {
   const [one, two, asks] = [client(), client(), client()];
   all(one, "SUBSCRIBE", "news.a", "other");
   all(two, "SUBSCRIBE", "news.a");
@@ -198,7 +198,7 @@ test("PUBSUB tells of this node's subscribers", () => {
   expect(info).toContain("pubsub_channels:2\r\npubsub_patterns:2\r\npubsubshard_channels:1\r\n");
 });
 
-describe("behind MULTI", () => {
+describe("inside MULTI", () => {
   test("SUBSCRIBE and PUBLISH run at EXEC, SSUBSCRIBE is refused there", () => {
     const it = client();
     it.ask("MULTI");
@@ -218,11 +218,11 @@ describe("behind MULTI", () => {
     expect(it.take()).toEqual([[[">", "subscribe", "a", 1]], [">", "subscribe", "b", 2]]);
   });
 
-  test("a message that comes before EXEC is answered waits for that in RESP2, where it would pass for the answer", () => {
+  test("in RESP2, a message waits for the reply of an EXEC in flight, for which it would be mistaken", () => {
     begin({ manual: true });
     const it = client();
     it.pipeline(["MULTI"], ["SUBSCRIBE", "c"], ["SET", "k", "v"], ["EXEC"], ["GET", "k"], ["CLIENT", "ID"]);
-    // The first shard command is open: a transaction without keys is done at once all the same.
+    // The first shard command is in flight, but a transaction without keys still runs immediately.
     const second = client();
     second.pipeline(["SET", "other", "1"], ["MULTI"], ["SUBSCRIBE", "c"], ["EXEC"]);
     expect(connections.pubsub.publish(false, utf8Bytes("c"), utf8Bytes("early"))).toBe(1);
@@ -230,7 +230,7 @@ describe("behind MULTI", () => {
     node.answerAll();
     node.pass();
     expect(second.take()).toEqual(["OK", "OK", "QUEUED", [["subscribe", "c", 1]], ["message", "c", "early"]]);
-    // What stood behind EXEC came before the client listened, and is judged when it runs.
+    // The command after EXEC arrived before the client subscribed, so it is checked when it runs.
     expect(it.take()).toEqual([
       "OK",
       "QUEUED",
@@ -252,7 +252,7 @@ describe("behind MULTI", () => {
     expect(connections.pubsub.publish(false, utf8Bytes("c"), utf8Bytes("x"))).toBe(0);
   });
 
-  test("CLIENT REPLY concerns replies: messages and what SUBSCRIBE answers are sent all the same", () => {
+  test("CLIENT REPLY does not suppress messages or subscription confirmations", () => {
     begin({ manual: true });
     const it = client();
     it.pipeline(["CLIENT", "REPLY", "SKIP"], ["SET", "k", "v"], ["MULTI"], ["SUBSCRIBE", "c"], ["EXEC"]);
@@ -289,7 +289,7 @@ describe("shard channels", () => {
       return (group !== undefined && node.leaderOf(group)?.node === node.id) === here;
     }) as string;
 
-  test("the cluster port sends clients to the leader of the channel's slot, but never away from what they have", () => {
+  test("the cluster port redirects to the leader of the channel's slot, except to unsubscribe", () => {
     begin(TWO_NODES);
     const it = client(3, true);
     const far = led(false);
@@ -334,13 +334,13 @@ describe("limits", () => {
     expect(connections.pubsub.patternCount).toBe(0);
     expect(all(it, "PSUBSCRIBE", "a")).toHaveLength(1);
     expect(it.ask("SSUBSCRIBE", "s")).toMatch(/^-ERR a connection has at most/);
-    // What it has it may ask for again.
+    // Subscribing again to an existing subscription is allowed.
     expect(all(it, "SUBSCRIBE", "c1")).toEqual([[">", "subscribe", "c1", CONNECTION_SUBSCRIPTIONS_MAX]]);
     expect(all(it, "UNSUBSCRIBE")).toHaveLength(names.length);
     expect(all(it, "SSUBSCRIBE", "s")).toHaveLength(1);
   });
 
-  test("of the memory that all subscriptions of the node take; what ends gives it back", () => {
+  test("of the memory of all subscriptions, which unsubscribing releases", () => {
     const { pubsub } = connections;
     const names = Array.from({ length: CONNECTION_SUBSCRIPTIONS_MAX }, (_, n) => String(n).padEnd(300, "."));
     const subscribers: Subscriber[] = [];
@@ -359,10 +359,10 @@ describe("limits", () => {
     expect([subscribe(), subscribe()]).toEqual([true, false]);
   });
 
-  test("of what patterns can cost a message: such with stars at their ends are cheap", () => {
+  test("of the cost of matching a message; patterns with * only at the start or end are cheap", () => {
     const it = client(3);
     const part = "x".repeat(30);
-    // With its overhead, and room for the cheap ones.
+    // This includes the pattern's overhead, and leaves room for the cheap patterns.
     const count = Math.floor(PATTERNS_STEPS_MAX / (part.length + 2) / CHANNEL_BYTES_MAX) - 1;
     const costly = Array.from({ length: count }, (_, n) => `*${String(n).padStart(2, "0")}${part}*`);
     expect(all(it, "PSUBSCRIBE", ...costly)).toHaveLength(count);
@@ -376,7 +376,7 @@ describe("limits", () => {
     expect(all(it, "PSUBSCRIBE", `*zz${part}*`)).toHaveLength(1);
   });
 
-  test("of what PUBSUB CHANNELS may compare: a pattern must not keep the node for seconds", () => {
+  test("of the work of PUBSUB CHANNELS, so that a pattern cannot block the node for seconds", () => {
     const it = client(3);
     const names = Array.from({ length: 1_000 }, (_, n) => String(n).padStart(CHANNEL_BYTES_MAX, "a"));
     all(it, "SUBSCRIBE", ...names);

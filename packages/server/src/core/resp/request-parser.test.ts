@@ -33,7 +33,7 @@ class Budget implements InputBudget {
 
 type Found = readonly string[] | { readonly refused: string } | { readonly broken: string };
 
-/** Everything that the parser finds now, arguments as latin1. */
+/** Returns everything that the parser can produce now, with arguments decoded as latin1. */
 function drain(parser: RequestParser): Found[] {
   const found: Found[] = [];
   for (;;) {
@@ -84,7 +84,7 @@ test("a count below zero is skipped, however it arrives", () => {
   expect(parse(...wire.split(""))).toEqual([["PING"]]);
 });
 
-test("what is not RESP breaks the stream, with Redis' words", () => {
+test("invalid RESP is a protocol error, with Redis' text", () => {
   const table: [string, string][] = [
     ["*x\r\n", "invalid multibulk length"],
     ["*-\r\n", "invalid multibulk length"],
@@ -122,7 +122,7 @@ function* cut(wire: Uint8Array, at: readonly number[]): Generator<Uint8Array> {
   }
 }
 
-test("however the stream is cut, the commands are the same, and views of earlier ones stay what they were", () => {
+test("the commands do not depend on chunk boundaries, and views of earlier commands stay valid", () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 10 }), cuts, (commands, at) => {
       const wire = Buffer.concat(commands.map((args) => encodeCommand(args)));
@@ -182,7 +182,7 @@ test("the refusal comes before the value does, and the value is never kept", () 
   expect(drain(parser)).toEqual([["PING"]]);
 });
 
-test("too many arguments, and too many bytes in all of them, are read past", () => {
+test("commands with too many arguments or too many bytes are skipped", () => {
   const many = encodeCommand(["DEL", ...Array.from({ length: COMMAND_ARGS_MAX }, () => "k")]);
   const parser = new RequestParser(new Budget());
   parser.push(many);
@@ -198,7 +198,7 @@ test("too many arguments, and too many bytes in all of them, are read past", () 
   expect(next).toEqual(["PING"]);
 });
 
-test("when the node has no room for incomplete commands, the one that grows is refused, and its room given back", () => {
+test("when the input budget is exhausted, the growing command is rejected and its memory released", () => {
   const budget = new Budget(1024 * 1024);
   const parser = new RequestParser(budget);
   const value = new Uint8Array(4 * 1024 * 1024);
@@ -220,7 +220,7 @@ test("when the node has no room for incomplete commands, the one that grows is r
   expect(budget.taken).toBe(0);
 });
 
-test("room that an incomplete command has not filled yet is counted with it", () => {
+test("the unused capacity of a partial command's buffer counts against the budget", () => {
   const budget = new Budget();
   const parser = new RequestParser(budget);
   const wire = encodeCommand(["SET", "k", new Uint8Array(VALUE_BYTES_MAX)]);
@@ -232,7 +232,7 @@ test("room that an incomplete command has not filled yet is counted with it", ()
   }
 });
 
-test("a large command that was taken costs nothing while its client is idle", () => {
+test("a large command that was parsed holds no memory while its client is idle", () => {
   const budget = new Budget();
   const parser = new RequestParser(budget);
   const wire = encodeCommand(["SET", "k", new Uint8Array(VALUE_BYTES_MAX)]);
@@ -251,7 +251,7 @@ test("a large command that was taken costs nothing while its client is idle", ()
   expect(drain(parser)).toEqual([["PING"]]);
 });
 
-test("a large value in small chunks costs its length, not its square", () => {
+test("a large value in small chunks takes linear time", () => {
   const budget = new Budget();
   const parser = new RequestParser(budget);
   const value = new Uint8Array(VALUE_BYTES_MAX).fill(7);
@@ -283,7 +283,7 @@ test("a command of many arguments is copied a few times, not once for each chunk
   expect(buffers.size).toBeLessThan(10);
 });
 
-test("hostile bytes are commands, refused or broken; nothing is thrown, nothing is taken on a header's word", () => {
+test("arbitrary bytes never make the parser throw, or reserve memory because of a header alone", () => {
   const noise = fc.oneof(
     fc.constantFrom(
       "*",
@@ -325,7 +325,7 @@ test("nothing that alternates can exhaust the stack", () => {
   expect(parse("\r\n*0\r\n".repeat(100_000))).toEqual([]);
 });
 
-test("a command that is refused when its last argument has arrived does not take the next one along", () => {
+test("rejecting a command whose last argument has arrived does not skip the next command", () => {
   const parser = new RequestParser(new Budget(1));
   parser.push(latin1Bytes("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$10\r\nabc"));
   expect(parser.next()).toBe(Parsed.more);

@@ -11,7 +11,7 @@ class Calls {
   }
 }
 
-test("so many at once; the others begin in the order they came", () => {
+test("calls beyond the limit start in FIFO order", () => {
   const inflight = new InFlightLimit(2);
   const calls = new Calls();
   const [a, b, c, d] = ["a", "b", "c", "d"].map((name) => calls.make(name)) as [
@@ -29,7 +29,7 @@ test("so many at once; the others begin in the order they came", () => {
   expect(calls.begun).toEqual(["a", "b", "c", "d"]);
 });
 
-test("who gives up while it waits never begins, and holds nobody up", () => {
+test("a call that is cancelled in the queue never starts, and delays no other call", () => {
   const inflight = new InFlightLimit(1);
   const calls = new Calls();
   const [a, b, c] = ["a", "b", "c"].map((name) => calls.make(name)) as [LimitedCall, LimitedCall, LimitedCall];
@@ -39,7 +39,7 @@ test("who gives up while it waits never begins, and holds nobody up", () => {
   expect(calls.begun).toEqual(["a", "c"]);
 });
 
-test("the queue has an end", () => {
+test("the queue is bounded", () => {
   const inflight = new InFlightLimit(1);
   const calls = new Calls();
   const first = calls.make("first");
@@ -61,13 +61,13 @@ test("large values are bounded by their bytes, running and waiting; one alone ma
   const small = calls.make("small", 1);
   expect(inflight.enter(small)).toBe(true);
   expect(inflight.enter(calls.make("too much", WAITING_BYTES_MAX))).toBe(false);
-  // The small one is not let past: or the large one might wait for ever.
+  // The small call must not overtake the large one, which could otherwise starve.
   expect(calls.begun).toEqual(["huge"]);
   inflight.leave(huge);
   expect(calls.begun).toEqual(["huge", "large", "small"]);
 });
 
-test("the large call at the head gives up: those behind it begin", () => {
+test("when the large call at the head of the queue is cancelled, the calls after it start", () => {
   const inflight = new InFlightLimit(100);
   const calls = new Calls();
   const running = calls.make("running", 2);
@@ -79,7 +79,7 @@ test("the large call at the head gives up: those behind it begin", () => {
   expect(calls.begun).toEqual(["running", "small"]);
 });
 
-test("calls that end while they begin do not deepen the stack", () => {
+test("calls that complete synchronously do not deepen the stack", () => {
   const inflight = new InFlightLimit(1);
   const first: LimitedCall = { bytes: 1, begin: () => {} };
   inflight.enter(first);

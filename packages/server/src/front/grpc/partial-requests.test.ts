@@ -23,7 +23,7 @@ async function session(): Promise<ClientHttp2Session> {
 
 interface Put {
   readonly stream: ClientHttp2Stream;
-  /** The status of gRPC, once the stream is closed: also when its client never ends it. */
+  /** Resolves to the gRPC status once the stream is closed, even if the client never ends it. */
   readonly status: Promise<number>;
 }
 
@@ -49,7 +49,7 @@ function message(bytes: Uint8Array, length = bytes.length): Buffer {
 
 const whole = (): Buffer => message(kvStoreService["Put"]?.requestSerialize({ Key: Buffer.from("k") }) as Buffer);
 
-test("messages that never end had no common limit: one connection could fill the memory", async () => {
+test("partial messages share one limit, so that a connection cannot fill the memory", async () => {
   const client = await session();
   const part = message(Buffer.alloc(RECEIVE_BYTES_MAX - 1), RECEIVE_BYTES_MAX);
   const most = Math.floor(PARTIAL_BYTES_MAX / part.length);
@@ -57,7 +57,7 @@ test("messages that never end had no common limit: one connection could fill the
   for (const { stream } of puts) stream.write(part);
   expect(await Promise.race(puts.map((each) => each.status))).toBe(status.RESOURCE_EXHAUSTED);
 
-  // A small one has room all the same, and what the others held is given back with them.
+  // A small message is still accepted, and the memory of the others is released when they end.
   const small = put(client);
   small.stream.end(whole());
   expect(await small.status).toBe(status.OK);
@@ -67,7 +67,7 @@ test("messages that never end had no common limit: one connection could fill the
   for (const each of again) expect(await each.status).not.toBe(status.RESOURCE_EXHAUSTED);
 });
 
-test("a call whose message does not go on is ended, and its stream closed", async () => {
+test("a call whose message stalls is ended, and its stream closed", async () => {
   vi.useFakeTimers({ toFake: ["setInterval"] });
   const client = await session();
   const stopped = put(client);

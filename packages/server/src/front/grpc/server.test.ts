@@ -17,14 +17,14 @@ import type { Front } from "../listen.ts";
 import { type CallOptions, type FinishedCall, startGrpc } from "./index.ts";
 
 const HOST = "127.0.0.1";
-/** Long enough for a machine that does much else; a test that passes does not wait for it. */
+/** A timeout that suffices on a busy host. A passing test does not wait for it. */
 const eventually = (check: () => void): Promise<void> => vi.waitFor(check, 10_000);
 const PROTO = fileURLToPath(new URL("../../../proto/kvstore.proto", import.meta.url));
 
 type Message = Record<string, string | boolean>;
 type Call = (message: Message, options?: { deadline: number }) => Promise<Message> & { cancel(): void };
 
-/** A client made from the .proto file alone, as anybody else would make it. */
+/** A client that is built only from the .proto file, like a third-party client. */
 class KvClient {
   readonly #client: Client;
   readonly get: Call;
@@ -89,7 +89,7 @@ test("put, get, delete; a missing key is no failure; an empty value exists", asy
   expect(await client.get({ Data: "k" })).toEqual(MISSING);
 });
 
-test("the largest value comes back, one byte more is refused in words, and so is a key that is too long", async () => {
+test("the largest value is returned intact; a larger value and an overlong key get clear errors", async () => {
   const client = await serve(new FakeNode());
   const largest = "x".repeat(VALUE_BYTES_MAX);
   expect(await client.put({ Key: "big", Value: largest })).toEqual(DONE);
@@ -149,7 +149,7 @@ test("an election in the middle of a call is waited out", async () => {
   expect(node.executed).toEqual(["set", "set", "set", "set"]);
 });
 
-test("without an answer a read says so and a write says that its outcome is unknown", async () => {
+test("at the deadline a read reports a timeout, and a write reports an unknown outcome", async () => {
   const node = new FakeNode({ manual: true });
   const client = await serve(node, { defaultDeadlineMs: 50 });
   const read = await client.get({ Data: "k" });
@@ -157,11 +157,11 @@ test("without an answer a read says so and a write says that its outcome is unkn
   const write = await client.put({ Key: "k", Value: "v" });
   expect(write["Success"]).toBe(false);
   expect(write["Error"]).toMatch(/^ERROR: INDETERMINATE no answer within 50 ms/);
-  // The late answers find nobody, and harm nobody.
+  // The late replies are ignored.
   node.answerAll();
 });
 
-test("a cluster that stays down is reported as what it is: nothing was done", async () => {
+test("a cluster that stays down gives an error that says that nothing was done", async () => {
   const node = new FakeNode();
   node.reply = () => errorReply("CLUSTERDOWN", "Hash slot not served");
   const client = await serve(node, { defaultDeadlineMs: 120 });
@@ -171,12 +171,12 @@ test("a cluster that stays down is reported as what it is: nothing was done", as
   });
 });
 
-test("a client's own deadline is kept to, and a call that it gave up is not tried again", async () => {
+test("a client's own deadline is respected, and an expired call is not retried", async () => {
   const node = new FakeNode();
   node.reply = () => errorReply("CLUSTERDOWN", "Hash slot not served");
   const client = await serve(node);
   const from = Date.now();
-  // DEADLINE_EXCEEDED from the client, or the server's own words, whichever is first.
+  // Either the client reports DEADLINE_EXCEEDED or the server replies, whichever happens first.
   await client.get({ Data: "k" }, { deadline: from + 150 }).catch((error: ServiceError) => expect(error.code).toBe(4));
   expect(Date.now() - from).toBeLessThan(2_000);
 });
@@ -188,7 +188,7 @@ test("many calls at once on one channel", async () => {
   expect(await Promise.all(keys.map((key) => client.get({ Data: key })))).toEqual(keys.map((key) => FOUND(key)));
 });
 
-test("beyond --max-inflight calls wait for their turn", async () => {
+test("calls beyond --max-inflight are queued", async () => {
   const node = new FakeNode({ manual: true });
   const client = await serve(node, { inflightMax: 2 });
   const replies = Promise.all(["a", "b", "c"].map((key) => client.put({ Key: key, Value: key })));
@@ -199,7 +199,7 @@ test("beyond --max-inflight calls wait for their turn", async () => {
   expect(await replies).toEqual([DONE, DONE, DONE]);
 });
 
-test("a call that waited in vain is RESOURCE_EXHAUSTED, and was never begun", async () => {
+test("a call that times out in the queue is RESOURCE_EXHAUSTED, and never starts", async () => {
   const node = new FakeNode({ manual: true });
   const finished: FinishedCall[] = [];
   const client = await serve(node, { inflightMax: 1, defaultDeadlineMs: 60, onCall: (call) => finished.push(call) });
@@ -215,7 +215,7 @@ test("a call that waited in vain is RESOURCE_EXHAUSTED, and was never begun", as
   expect(node.executed).toEqual(["set"]);
 });
 
-test("a cancelled call is not tried again; what the node works on keeps its place until the node is done", async () => {
+test("a cancelled call is not retried, and counts as in flight until the node completes it", async () => {
   const node = new FakeNode({ manual: true });
   const finished: FinishedCall[] = [];
   const client = await serve(node, { inflightMax: 1, defaultDeadlineMs: 60, onCall: (call) => finished.push(call) });
@@ -227,7 +227,7 @@ test("a cancelled call is not tried again; what the node works on keeps its plac
   await eventually(() => expect(finished).toMatchObject([{ method: "Put", result: "CANCELLED" }]));
 
   const waiting = client.get({ Data: "a" }, patient);
-  // It waits for the place of a call that nobody waits for any more.
+  // This call waits for a cancelled call that is still in flight.
   await expect(client.get({ Data: "b" })).rejects.toMatchObject({ code: status.RESOURCE_EXHAUSTED });
   expect(node.executed).toEqual(["set"]);
   node.reply = ({ spec }) => (spec.name === "set" ? errorReply("CLUSTERDOWN", "Hash slot not served") : undefined);
@@ -238,7 +238,7 @@ test("a cancelled call is not tried again; what the node works on keeps its plac
   expect(node.executed).toEqual(["set", "get"]);
 });
 
-test("every call can be logged: method, length of the key, result, time; nothing that it carried", async () => {
+test("every call can be logged with its method, key length, result and duration, but no data", async () => {
   const finished: FinishedCall[] = [];
   const node = new FakeNode();
   const client = await serve(node, { onCall: (call) => finished.push(call) });

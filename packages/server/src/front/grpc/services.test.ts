@@ -6,7 +6,7 @@ import { loadProto } from "./protos.ts";
 import { kvStoreService } from "./service.ts";
 
 const HOST = "127.0.0.1";
-/** Long enough for a machine that does much else; a test that passes does not wait for it. */
+/** A timeout that suffices on a busy host. A passing test does not wait for it. */
 const eventually = (check: () => void): Promise<void> => vi.waitFor(check, 10_000);
 const SERVING = 1;
 const NOT_SERVING = 2;
@@ -43,7 +43,7 @@ function check(client: Client, service: string): Promise<number> {
   });
 }
 
-/** What a watcher is told, and `end` when the stream has ended without an error. */
+/** Collects a watcher's messages, and `end` when the stream ends without an error. */
 function watch(client: Client, service: string): (number | string)[] {
   const { path, requestSerialize, responseDeserialize } = HEALTH["Watch"] as ServiceDefinition[string];
   const told: (number | string)[] = [];
@@ -56,7 +56,7 @@ function watch(client: Client, service: string): (number | string)[] {
 
 type Reply = Record<string, Record<string, unknown>>;
 
-/** One conversation with all requests; the replies in order. */
+/** Sends all requests on one stream, and returns the replies in order. */
 function reflect(client: Client, requests: readonly object[], version = "v1"): Promise<Reply[]> {
   const { path, requestSerialize, responseDeserialize } = REFLECTION[
     "ServerReflectionInfo"
@@ -83,7 +83,7 @@ test("health: the node and its services serve when the node is ready; others are
   await expect(check(client, "Other")).rejects.toMatchObject({ code: status.NOT_FOUND });
 });
 
-test("health: who watches is told of changes, and of the end, which it does not hold up", async () => {
+test("health: watchers get changes and the shutdown, which they do not delay", async () => {
   const node = new FakeNode();
   const { client, closeServer } = await connect(node);
   const told = watch(client, "KVStore");
@@ -126,7 +126,7 @@ test.each(["v1", "v1alpha"])("reflection %s: the services, and the file of each 
   );
 });
 
-test("reflection: what is not here is an answer, not the end of the conversation", async () => {
+test("reflection: an unknown symbol gets an error response, and the stream stays open", async () => {
   const { client } = await connect(new FakeNode());
   const replies = await reflect(client, [
     { file_containing_symbol: "constructor" },
@@ -146,7 +146,7 @@ test("reflection: what is not here is an answer, not the end of the conversation
   ]);
 });
 
-test("what the server speaks and what proto/kvstore.proto says are the same on the wire", () => {
+test("the server's schema and proto/kvstore.proto have the same wire format", () => {
   const published = loadProto("kvstore.proto").services.get("KVStore") as ServiceDefinition;
   const sample = { Data: "é", Key: "k\0", Value: "värde", Success: true, Exists: true, Error: "ERROR: x" };
   const bytes = Object.fromEntries(

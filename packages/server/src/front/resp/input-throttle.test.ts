@@ -22,14 +22,14 @@ class FakeSocket implements ThrottledSocket {
 const CHUNK_BYTES = 64 * 1024;
 const sockets = (count: number): FakeSocket[] => Array.from({ length: count }, () => new FakeSocket());
 
-test("beyond what a turn of the loop takes, sockets wait, and some go on in each of the next, in their order", async () => {
+test("above the input limit of an iteration, sockets are paused, and later resumed in FIFO order", async () => {
   const inflow = new InputThrottle();
   const fit = sockets(INPUT_TURN_BYTES_MAX / CHUNK_BYTES);
   for (const socket of fit) inflow.arrived(socket, CHUNK_BYTES);
   const late = sockets(2 * INPUT_TURN_SOCKETS_MAX + 1);
   for (const socket of late) {
     inflow.arrived(socket, CHUNK_BYTES);
-    // One chunk more was on its way.
+    // One more chunk had already been read.
     inflow.arrived(socket, CHUNK_BYTES);
   }
   expect(fit.some(({ waits }) => waits)).toBe(false);
@@ -51,7 +51,7 @@ test("small commands are never kept waiting", () => {
   expect([large.waits, small.waits]).toEqual([true, false]);
 });
 
-test("a socket reads when its turn has come and its connection wants it", () => {
+test("a socket is read only if neither the throttle nor its connection has paused it", () => {
   const socket = new Socket();
   const client = new TcpClientSocket(socket);
   client.pause();

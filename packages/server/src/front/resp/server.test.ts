@@ -131,7 +131,7 @@ test("garbage closes its own connection and no other", async () => {
   await expect.poll(() => connections.size).toBe(1);
 });
 
-test("after QUIT or a protocol error the place is free, also while the client does not close its side", async () => {
+test("after QUIT or a protocol error the connection is freed, even if the client does not close its side", async () => {
   const { front, connections } = await serve();
   connections.settings.clientsMax = 2;
   for (const [last, answer] of [
@@ -145,7 +145,7 @@ test("after QUIT or a protocol error the place is free, also while the client do
       stays.on("data", (bytes) => {
         read += bytes.toString();
       });
-      // What comes behind the last command must not cost the client the answer.
+      // Input after the last command must not make the client lose the reply.
       stays.write(`${last}PING\r\n`);
       await once(stays, "end");
       expect(read).toBe(answer);
@@ -155,7 +155,7 @@ test("after QUIT or a protocol error the place is free, also while the client do
   expect(connections.rejected).toBe(0);
 });
 
-test("one client too many is told so; one that stays all the same is cut off and does not keep the node from closing", async () => {
+test("a client above maxclients gets an error, and is cut off if it stays connected", async () => {
   const { front, connections, connect: open } = await serve();
   const taken = open();
   taken.send("PING");
@@ -176,7 +176,7 @@ test("one client too many is told so; one that stays all the same is cut off and
   await front.close();
 });
 
-test("closing answers what is open, takes nothing new, and frees the port", async () => {
+test("closing finishes the commands in flight, accepts no new ones, and frees the port", async () => {
   const { node, front, connect: open } = await serve({ manual: true });
   const client = open();
   client.send("SET", "k", "v");
@@ -191,7 +191,7 @@ test("closing answers what is open, takes nothing new, and frees the port", asyn
   await again.close();
 });
 
-test("a connection with open requests at shutdown gets all its answers", async () => {
+test("a connection with requests in flight at shutdown gets all its replies", async () => {
   const { node, front, connect: open } = await serve({ manual: true });
   const client = open();
   // The read waits for the write, and PING for both: none of these has begun when the node stops.
@@ -208,14 +208,14 @@ test("a connection with open requests at shutdown gets all its answers", async (
   await closing;
 });
 
-test("a command that is on its way at shutdown is waited for, but not for ever", async () => {
+test("shutdown waits a bounded time for a partially received command", async () => {
   const { front, connections, connect: open } = await serve();
   const [client, silent] = [open(), open()];
   const command = Buffer.from(encodeCommand(["SET", "k", "v"]));
   client.socket.write(command.subarray(0, 9));
   silent.socket.write(command.subarray(0, 9));
   await expect.poll(() => connections.size).toBe(2);
-  // Both have arrived when a third client, who came later, has its answer.
+  // Both have arrived once a third client, which connected later, has its reply.
   const third = open();
   third.send("PING");
   await third.replies(1);
@@ -235,7 +235,7 @@ test("a client that stays does not keep the node from closing", async () => {
   await client.closed;
 });
 
-test("a taken port, and an address that is not here, are coded errors", async () => {
+test("a port in use and a foreign address give coded errors", async () => {
   const { front, connections } = await serve();
   await expect(startResp(connections, { host: HOST, port: front.port, redirect: true })).rejects.toMatchObject({
     code: "SHERD_ADDRESS_IN_USE",

@@ -6,7 +6,7 @@ import { FakeNode } from "../../core/client/testing/fake-node.ts";
 import type { Front } from "../listen.ts";
 import { processFacts, startResp } from "./index.ts";
 
-/** Transactions of real clients over real sockets; the node behind is a Map. */
+/** Transactions of real clients over real sockets, against a fake node. */
 const HOST = "127.0.0.1";
 let forwarding: Front;
 let cluster: Front;

@@ -19,7 +19,7 @@ export interface Line {
   readonly fields: Record<string, unknown>;
 }
 
-/** Ports of one certificate over a fake node: real sockets, real clients, no Raft. */
+/** TLS ports that share one certificate and a fake node. Sockets and clients are real, and there is no Raft. */
 export class Ports {
   readonly authority: TestAuthority;
   readonly files: TlsFiles;
@@ -62,7 +62,7 @@ export class Ports {
     return this.lines.filter(({ level }) => level === "warn");
   }
 
-  /** What a client needs to trust the ports. */
+  /** The CA certificate that clients must trust. */
   get ca(): Buffer {
     return readFileSync(this.authority.ca);
   }
@@ -73,7 +73,7 @@ export class Ports {
   }
 }
 
-/** A RESP client that says what TLS it wants. */
+/** A RESP client with configurable TLS options. */
 export class Client {
   readonly socket: TLSSocket;
   readonly #parser: RespReplyParser = new RespReplyParser();
@@ -91,7 +91,7 @@ export class Client {
     onTestFinished(() => void this.socket.destroy());
   }
 
-  /** The replies, or fewer when the connection has ended. */
+  /** Returns the replies, or fewer of them if the connection closes. */
   async call(...commands: (string | Uint8Array)[][]): Promise<RespValue[]> {
     for (const command of commands) this.socket.write(encodeCommand(command));
     return this.replies(commands.length);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { fieldsOf, world } from "../testing/world.ts";
 import { CLIENT_PAUSE_MS_MAX } from "./client.ts";
 
-test("CLIENT LIST tells Redis' fields with what is true", () => {
+test("CLIENT LIST reports Redis' fields, with accurate values", () => {
   const { client, another, after } = world();
   client.ask("CLIENT", "SETNAME", "me");
   client.ask("CLIENT", "SETINFO", "LIB-NAME", "ioredis");
@@ -35,7 +35,7 @@ test("CLIENT LIST tells Redis' fields with what is true", () => {
     resp: "2",
   });
   expect(Number(mine["tot-mem"])).toBeGreaterThan(1_000);
-  // Redis 7.2 has these, in this order, and more of which there is nothing to tell here.
+  // Redis 7.2 has these fields in this order, and others that do not apply to sherd.
   expect(Object.keys(mine).slice(0, 9)).toEqual(["id", "addr", "laddr", "fd", "name", "age", "idle", "flags", "db"]);
   expect((other.ask("CLIENT", "LIST") as string).split("\n")).toHaveLength(3);
   expect(other.ask("CLIENT", "LIST", "TYPE", "pubsub")).toBe("");
@@ -46,7 +46,7 @@ test("CLIENT LIST tells Redis' fields with what is true", () => {
   expect(fieldsOf(other.ask("CLIENT", "INFO"))["cmd"]).toBe("client|info");
 });
 
-test("replies that a client does not read are its memory", () => {
+test("unread replies count as the client's memory", () => {
   const { client, another } = world();
   client.slow = true;
   client.send("ECHO", "x".repeat(5_000));
@@ -55,7 +55,7 @@ test("replies that a client does not read are its memory", () => {
   expect(Number(mine["tot-mem"])).toBeGreaterThan(5_000);
 });
 
-test("CLIENT KILL closes those that are meant, and nobody else", () => {
+test("CLIENT KILL closes only the matching clients", () => {
   const { client, another, connections, after } = world();
   const second = another();
   expect(client.ask("CLIENT", "KILL", "ID", String(second.connection.id))).toBe(1);
@@ -72,12 +72,12 @@ test("CLIENT KILL closes those that are meant, and nobody else", () => {
   const young = another();
   expect(young.ask("CLIENT", "KILL", "MAXAGE", "10", "SKIPME", "yes")).toBe(1);
   expect([client.destroyed, young.destroyed]).toEqual([true, false]);
-  // Itself: the answer leaves first.
+  // A client that kills itself gets the reply first.
   expect(young.ask("CLIENT", "KILL", "TYPE", "normal", "SKIPME", "no")).toBe(1);
   expect([young.closed, young.destroyed]).toEqual([true, false]);
 });
 
-test("CLIENT KILL in its old form, and with what it cannot read", () => {
+test("CLIENT KILL in its old form, and with invalid arguments", () => {
   const { client, another } = world();
   expect(client.ask("CLIENT", "KILL", "1.1.1.1:1")).toBe("-ERR No such client");
   expect(client.ask("CLIENT", "KILL", "ID", "0")).toBe("-ERR client-id should be greater than 0");
@@ -91,7 +91,7 @@ test("CLIENT KILL in its old form, and with what it cannot read", () => {
   expect([client.destroyed, other.closed]).toEqual([true, true]);
 });
 
-test("what a killed connection had under way goes on, unheard", () => {
+test("the commands in flight of a killed connection still execute", () => {
   const { node, client, another } = world({ manual: true });
   client.send("SET", "k", "v");
   const other = another();
@@ -146,7 +146,7 @@ test("CLIENT PAUSE ALL holds everything back but CLIENT itself; UNPAUSE ends it"
   const operator = another();
   expect(operator.ask("CLIENT", "PAUSE", "100000")).toBe("OK");
   client.pipeline(["PING"], ["GET", "k"]);
-  // What is held back counts as waiting: the client may close its side and still gets its answers.
+  // A held command counts as pending, so a client that half-closes still gets its replies.
   client.connection.onEnd();
   node.pass();
   expect(client.take()).toEqual([]);
@@ -157,7 +157,7 @@ test("CLIENT PAUSE ALL holds everything back but CLIENT itself; UNPAUSE ends it"
   expect(client.closed).toBe(true);
 });
 
-test("a transaction that writes is held back as a whole; one that only reads is not", () => {
+test("CLIENT PAUSE WRITE holds a transaction that writes, but not a read-only one", () => {
   const { node, client, another } = world();
   const operator = another();
   operator.ask("CLIENT", "PAUSE", "100000", "WRITE");
@@ -171,7 +171,7 @@ test("a transaction that writes is held back as a whole; one that only reads is 
   expect(client.take()).toEqual([["OK"], "PONG"]);
 });
 
-test("of two pauses the stricter and the longer counts; a node that stops pauses nobody", () => {
+test("overlapping pauses use the stricter mode and the later deadline; shutdown ends a pause", () => {
   const { node, client, another, after } = world();
   const operator = another();
   operator.ask("CLIENT", "PAUSE", "1000", "ALL");
@@ -184,7 +184,7 @@ test("of two pauses the stricter and the longer counts; a node that stops pauses
   expect(client.take()).toEqual(["PONG"]);
 });
 
-test("CLIENT UNBLOCK ends the waiting of a client, but takes nothing from it", () => {
+test("CLIENT UNBLOCK unblocks a client without losing an element that was already popped", () => {
   const { node, connections, client, another, pass } = world({ manual: true });
   const other = another();
   const unblock = (...reason: string[]): unknown => other.ask("CLIENT", "UNBLOCK", "1", ...reason);
@@ -199,7 +199,7 @@ test("CLIENT UNBLOCK ends the waiting of a client, but takes nothing from it", (
     [["ERROR"], "-UNBLOCKED client unblocked via CLIENT UNBLOCK"],
   ] as const) {
     client.send("BLPOP", "l", "0");
-    // The plain command, which finds nothing; then the shard's leader is asked to tell.
+    // The first attempt finds nothing, and the node then asks the shard's leader for a notification.
     node.answer();
     expect(fieldsOf(other.ask("CLIENT", "LIST", "ID", "1"))["flags"]).toBe("b");
     expect([unblock(...reason), answered(), unblock()]).toEqual([1, [reply], 0]);
@@ -210,11 +210,11 @@ test("CLIENT UNBLOCK ends the waiting of a client, but takes nothing from it", (
   node.waiting[0]?.complete({ type: "array", items: [] });
   expect(answered()).toEqual([[]]);
   expect(unblock()).toBe(0);
-  // What was taken may be large, and its client idle from now on.
+  // The reply may be large, and the client may stay idle from now on.
   expect([...connections.all].map(({ deferredReply: late }) => late)).toEqual([undefined, undefined]);
 });
 
-test("CLIENT UNBLOCK ends WAIT as its time would", () => {
+test("CLIENT UNBLOCK ends WAIT like a timeout", () => {
   const { node, client, another, pass } = world();
   client.ask("SET", "k", "v");
   node.holding = () => ({ applied: 10, own: 10, matched: [10, 9] });
@@ -225,7 +225,7 @@ test("CLIENT UNBLOCK ends WAIT as its time would", () => {
   expect(client.take()).toEqual([1]);
 });
 
-test("arguments of CLIENT as Redis checks them", () => {
+test("CLIENT validates its arguments as Redis does", () => {
   const { client } = world();
   const answers = {
     "pause x": "timeout is not an integer or out of range",

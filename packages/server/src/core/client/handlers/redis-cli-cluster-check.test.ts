@@ -22,13 +22,13 @@ test("redis-cli --cluster check through the forwarding port counts each key once
   const { another } = withKeys();
   const forwarded = another();
   expect(surveyed(forwarded)).toBe(2);
-  // It may ask again, and then for the number that the port gives everybody.
+  // A second DBSIZE is outside the sequence, and counts the whole cluster.
   expect(surveyed(forwarded)).toBe(2);
   expect(forwarded.ask("DBSIZE")).toBe(6);
   expect(surveyed(another(true))).toBe(2);
 });
 
-test("whoever asks for anything between them is no such program", () => {
+test("any other command in between breaks the sequence", () => {
   const { client } = withKeys();
   client.ask("INFO");
   client.ask("CLUSTER", "NODES");
@@ -38,7 +38,7 @@ test("whoever asks for anything between them is no such program", () => {
   expect(client.ask("DBSIZE")).toBe(6);
 });
 
-test("INFO tells the keys of the cluster on the forwarding port, of the node on the other", () => {
+test("INFO counts the cluster's keys on the forwarding port, and the node's keys on the cluster port", () => {
   const { client, another } = withKeys();
   expect(client.ask("INFO", "keyspace")).toMatch(/db0:keys=6,/);
   expect(another(true).ask("INFO", "keyspace")).toMatch(/db0:keys=2,/);

@@ -7,7 +7,7 @@ import { concernsKeys } from "./database.ts";
 const REFUSED = /^-ERR DB index is out of range: there are databases 0 to 15/;
 const NO_KEYS = /^-ERR no such database: .* send SELECT 0/;
 
-/** Of a store in which somebody else uses database 0. */
+/** Sets up a store in which another client uses database 0. */
 function opened(redirect = false): { client: FakeClient; node: ReturnType<typeof world>["node"] } {
   const { client: owner, node, another } = world();
   owner.ask("SET", "other", "v");
@@ -46,7 +46,7 @@ test("MOVE and COPY take keys from one database to another", () => {
   expect(client.ask("GET", "other")).toBe("v");
 });
 
-test("SWAPDB exchanges two databases, for everybody; cluster clients, who ask one node or each, may not", () => {
+test("SWAPDB swaps two databases for all clients, and is rejected on the cluster port", () => {
   const { client } = opened();
   expect(client.ask("SWAPDB", "0", "1")).toBe("OK");
   expect(client.ask("DBSIZE")).toBe(0);
@@ -81,7 +81,7 @@ test("a transaction may select databases, and watch keys of several", () => {
   expect(client.ask("EXEC")).toBeNull();
 });
 
-test("what is pipelined behind an EXEC that selects a database has its keys there", () => {
+test("commands pipelined after an EXEC that contains SELECT use the new database", () => {
   const { client, node } = world({ manual: true });
   client.pipeline(["MULTI"], ["SET", "k", "0"], ["SELECT", "1"], ["EXEC"], ["SET", "k", "1"]);
   expect(node.waiting.map(({ spec }) => spec.name)).toEqual(["exec"]);
@@ -93,7 +93,7 @@ test("what is pipelined behind an EXEC that selects a database has its keys ther
   expect(node.rows.size).toBe(2);
 });
 
-test("a client whose SELECT is refused and who goes on all the same does not remove the keys of the database before", () => {
+test("a client that ignores a failed SELECT does not delete the keys of its previous database", () => {
   for (const redirect of [false, true]) {
     const { client, node } = opened(redirect);
     expect(client.ask("SELECT", "16")).toMatch(REFUSED);
@@ -118,7 +118,7 @@ test("a client whose SELECT is refused and who goes on all the same does not rem
   }
 });
 
-test("what is no database's goes on: how clients connect, channels, INFO", () => {
+test("commands without a database still work: the handshake, pub/sub and INFO", () => {
   const { client } = opened();
   client.ask("SELECT", "16");
   expect(client.ask("PING")).toBe("PONG");
@@ -128,7 +128,7 @@ test("what is no database's goes on: how clients connect, channels, INFO", () =>
   expect(client.ask("SUBSCRIBE", "c")).toEqual(["subscribe", "c", 1]);
 });
 
-test("a database that cannot be is another one, too; HELLO and AUTH change nothing, RESET does", () => {
+test("an invalid database number also blocks keys; RESET ends that, and HELLO and AUTH do not", () => {
   for (const wanted of ["app", "-1", "99999999999", "1.0", ""]) {
     const { client } = opened();
     expect(client.ask("SELECT", wanted)).toMatch(/^-ERR/);
@@ -139,7 +139,7 @@ test("a database that cannot be is another one, too; HELLO and AUTH change nothi
   }
 });
 
-test("who only ever asks for database 0 notices nothing", () => {
+test("a client that selects only database 0 is unaffected", () => {
   const { client } = opened();
   for (const wanted of ["0", "00", "-0"]) {
     expect(client.ask("SELECT", wanted)).toBe("OK");
@@ -153,7 +153,7 @@ test("who only ever asks for database 0 notices nothing", () => {
   expect(client.ask("EXEC")).toEqual(["OK", "v"]);
 });
 
-test("a transaction with a SELECT in it that is refused runs nothing, nor does one that begins behind it", () => {
+test("a transaction that contains or follows a failed SELECT runs nothing", () => {
   const { client, node } = opened();
   client.ask("MULTI");
   client.ask("SET", "mine", "v");
@@ -183,7 +183,7 @@ test("SELECT 1 that is refused for another reason counts as well", () => {
   expect(listening.ask("FLUSHDB")).toMatch(NO_KEYS);
 });
 
-test("every command that Redis counts among those that read or write keys is refused there", () => {
+test("after a failed SELECT, every command that Redis lists as reading or writing keys is rejected", () => {
   const free = allCommands.filter((spec) => !concernsKeys(spec, [])).map(({ name }) => name);
   const without = ["get", "set", "scan", "flushall", "dbsize", "watch", "rename", "touch"];
   expect(free.filter((name) => without.includes(name))).toEqual([]);

@@ -8,7 +8,7 @@ import { ReadWindow } from "./read-window.ts";
 
 const bulk = (length: number): Reply => ({ type: "bulk", bytes: new Uint8Array(length) });
 
-/** Begins as many as it may. How many are open then. */
+/** Starts as many reads as the window allows, and returns the number in flight. */
 function fill(ahead: ReadWindow, open = 0): number {
   let count = open;
   for (; ahead.mayStart && count < CONNECTION_INFLIGHT_MAX; count += 1) ahead.started();
@@ -27,7 +27,7 @@ test("a pipeline of small values is read at full width after four rounds", () =>
   expect(widths.length).toBeLessThanOrEqual(5);
 });
 
-test("of large values no more are asked for than the connection may hold", () => {
+test("no more large values are requested than the connection can buffer", () => {
   const ahead = new ReadWindow();
   const large = bulk(VALUE_BYTES_MAX / 2);
   let open = 0;
@@ -39,7 +39,7 @@ test("of large values no more are asked for than the connection may hold", () =>
   }
 });
 
-test("of a client that does not read, hardly more is asked for than is held for it", () => {
+test("for a client that does not read, little more is requested than is buffered", () => {
   const { node, connections } = world();
   node.rows.set("large", { kind: 1, expiresAtMs: 0, version: 1, payload: new Uint8Array(VALUE_BYTES_MAX) });
   const client = new FakeClient(connections);
@@ -55,13 +55,13 @@ test("of a client that does not read, hardly more is asked for than is held for 
   expect(node.executed).toHaveLength(100);
 });
 
-test("reads that are read again behind one that was tried again count as open", () => {
+test("reads that are repeated after a retried read count as in flight", () => {
   const { node, client } = world({ manual: true });
   const large = new Uint8Array(VALUE_BYTES_MAX / 8);
   node.rows.set("large", { kind: 1, expiresAtMs: 0, version: 1, payload: large });
   const fit = Math.floor(CONNECTION_OUTPUT_BYTES_MAX / large.length);
   client.pipeline(...Array.from({ length: 10 }, () => ["GET", "large"]));
-  // All but the first have their replies; then the first is tried again.
+  // All reads but the first have their replies, and then the first is retried.
   for (let n = 0; n < 9; n += 1) node.answer(1);
   node.waiting[0]?.retried?.();
   for (let turn = 0; turn < 12; turn += 1) {

@@ -27,13 +27,13 @@ const GROUP = 1 as GroupId;
 const FOR_MS = 60_000;
 const WANTED = { replicas: 1, leaders: false };
 
-test("one question a shard, however many WAITs begin; those that began behind it share the next", () => {
+test("one query per shard is in flight, and WAITs that begin meanwhile share the next one", () => {
   const { waits, questions } = leader();
   const done: number[] = [];
   const begin = (id: number): unknown => waits.begin([GROUP], WANTED, FOR_MS, () => done.push(id));
   for (let id = 0; id < 100; id += 1) begin(id);
   expect(questions).toHaveLength(1);
-  // What it says may be older than the others' writes.
+  // This response may not cover the writes of the other clients.
   questions[0]?.({ applied: 10, own: 10, matched: [10] });
   expect(done).toEqual([0]);
   expect(questions).toHaveLength(2);
@@ -42,7 +42,7 @@ test("one question a shard, however many WAITs begin; those that began behind it
   expect([questions.length, waits.waiting]).toEqual([2, 0]);
 });
 
-test("ticks ask once for all that wait, again when no answer comes, and a late answer still counts", () => {
+test("a tick sends one query for all WAITs, resends it after a timeout, and accepts a late response", () => {
   const { waits, questions, tick } = leader();
   const done: number[] = [];
   tick(0);
@@ -61,7 +61,7 @@ test("ticks ask once for all that wait, again when no answer comes, and a late a
   expect(questions).toHaveLength(4);
 });
 
-test("a WAIT whose client has gone is not asked for", () => {
+test("no query is sent for a WAIT whose client has disconnected", () => {
   const { waits, questions, tick } = leader();
   const first = waits.begin([GROUP], WANTED, FOR_MS, () => {});
   const second = waits.begin([GROUP], WANTED, FOR_MS, () => {});

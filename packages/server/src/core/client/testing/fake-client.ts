@@ -22,7 +22,9 @@ export const testFacts: ServerFacts = {
   stall: () => {},
 };
 
-/** Values as tests like to read them: bytes as text, errors as `-text`, pushes as arrays that begin with `>`. */
+/**
+ * A reply in a form that is easy to compare: bytes as text, errors as `-text`, pushes as arrays that begin with `>`.
+ */
 export type Shown = string | number | boolean | null | readonly Shown[] | { readonly [key: string]: Shown };
 
 function shown(value: RespValue): Shown {
@@ -36,7 +38,7 @@ function shown(value: RespValue): Shown {
   return value as Shown;
 }
 
-/** A client and its socket: what it is sent piles up, as if it did not read, while `slow` is set. */
+/** A client and its socket. While `slow` is set, output accumulates as if the client did not read. */
 export class FakeClient implements ClientSocket {
   readonly remoteAddress = "127.0.0.1:5000";
   readonly localAddress = "127.0.0.1:7379";
@@ -46,7 +48,7 @@ export class FakeClient implements ClientSocket {
   paused = false;
   closed = false;
   destroyed = false;
-  /** Calls of `write`. */
+  /** The number of calls of `write`. */
   writes = 0;
   readonly #parser: RespReplyParser = new RespReplyParser();
   #replies: Shown[] = [];
@@ -65,19 +67,19 @@ export class FakeClient implements ClientSocket {
     this.connection.onData(latin1Bytes(text));
   }
 
-  /** All commands in one chunk. */
+  /** Sends all commands in one chunk. */
   pipeline(...commands: (string | Uint8Array)[][]): void {
     this.connection.onData(Buffer.concat(commands.map((args) => encodeCommand(args))));
   }
 
-  /** Replies since the last call. */
+  /** Returns the replies received since the last call. */
   take(): Shown[] {
     const replies = this.#replies;
     this.#replies = [];
     return replies;
   }
 
-  /** Sends one command and gives its reply, which must come at once. */
+  /** Sends one command and returns its reply, which must arrive immediately. */
   ask(...args: (string | Uint8Array)[]): Shown {
     this.send(...args);
     const replies = this.take();
@@ -85,7 +87,7 @@ export class FakeClient implements ClientSocket {
     return replies[0] as Shown;
   }
 
-  /** A slow client reads everything at last. */
+  /** Makes a slow client read all its output. */
   catchUp(): void {
     this.pendingBytes = 0;
     this.connection.onDrain();

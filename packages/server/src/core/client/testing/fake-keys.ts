@@ -16,8 +16,8 @@ import type { NodeApi, Request } from "../../node/index.ts";
 import type { Row } from "../../store/index.ts";
 
 /**
- * What a shard answers to questions about all of its keys, from a Map of the whole store. Undefined: the request is
- * another. A place is the number of keys of its slot that are done; patterns are not looked at.
+ * Simulates a shard's reply to a request on its whole keyspace, from a Map of the whole store. Returns undefined for
+ * other requests. A position is the number of keys already returned from its slot. Patterns are ignored.
  */
 export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Request): Reply | undefined {
   const group = node.shardOf(request.slot);

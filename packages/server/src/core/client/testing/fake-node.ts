@@ -48,19 +48,21 @@ export interface FakeNodeOptions {
   readonly shards?: number;
   /** Nodes of the cluster; this one is the first. Shard n is led by node n modulo nodes. */
   readonly nodes?: readonly { readonly clusterPort: number; readonly host?: string }[];
-  /** Requests wait for `answer` instead of being run at once. */
+  /** Requests wait for a call of `answer` instead of running immediately. */
   readonly manual?: boolean;
   /** Rows that several fake nodes share, as if they forwarded to each other. */
   readonly rows?: Map<string, Row>;
   readonly self?: number;
-  /** False: it has just started, and the meta group is not heard of. */
+  /** If false, the node has just started and has not heard from the meta group. */
   readonly mapIsCurrent?: boolean;
   readonly users?: ClusterMap["users"];
 }
 
 export const hexId = (n: number): NodeId => nodeId(n.toString(16).padStart(40, "0"));
 
-/** A node without a log, peers or a disk: commands run on a Map. It keeps what it promises about order, nothing else. */
+/**
+ * A node without a log, peers or a disk, which runs commands on a Map. It keeps only a real node's ordering guarantees.
+ */
 export class FakeNode implements NodeApi {
   readonly id: NodeId;
   map: ClusterMap;
@@ -69,14 +71,14 @@ export class FakeNode implements NodeApi {
   readonly waiting: Request[] = [];
   /** Names of commands in the order in which they were given to `execute`. */
   readonly executed: string[] = [];
-  /** Answers everything with this instead of running it. */
+  /** If set, its result replaces the execution of a request. */
   reply: ((request: Request) => Reply | undefined) | undefined;
-  /** What other nodes were told. */
+  /** The messages that were published to other nodes. */
   readonly published: { readonly sharded: boolean; readonly channel: string; readonly message: string }[] = [];
   readonly complaints: Readonly<Record<string, unknown>>[] = [];
-  /** As `FakeNodeOptions`. */
+  /** See `FakeNodeOptions.manual`. */
   manual: boolean;
-  /** For which nodes `finishUpgrade` was told not to wait, and why it says no. */
+  /** The arguments of each call of `finishUpgrade`. `unfinished` is the error that it returns. */
   readonly finished: (readonly string[])[] = [];
   unfinished: string | undefined;
   ready = true;
@@ -86,7 +88,7 @@ export class FakeNode implements NodeApi {
   activeExpiry = true;
   readonly keyspace: { hits: number; misses: number; expired: number } = { hits: 0, misses: 0, expired: 0 };
   slow: readonly LatencySource[] = [];
-  /** How far the replicas of a shard are. */
+  /** The replication progress of a shard. */
   holding: (group: GroupId) => ReplicationProgress | undefined = () => ({ applied: 1, own: 1, matched: [1, 1] });
   readonly #listeners: (() => void)[] = [];
   readonly #onTick: TickListener[] = [];
@@ -95,7 +97,7 @@ export class FakeNode implements NodeApi {
   readonly #context: CommandContext;
   readonly #scripts: ReturnType<typeof testScripts>["scripts"];
   nowMs = 0;
-  /** By which the gate measures. */
+  /** The clock of admission control. */
   clockMs: () => number = () => this.nowMs;
   readonly gate: Gate = new Gate({
     env: { monotonicMs: () => this.clockMs(), requestPass: () => this.#askForPass() },
@@ -109,7 +111,7 @@ export class FakeNode implements NodeApi {
       machine: { keyspace: { lengthOf: (_slot, key) => this.rows.get(latin1(key))?.payload.length } },
     }),
   });
-  /** Each command is an entry of its own. */
+  /** Each command counts as its own log entry. */
   #version = 0;
   #passAsked = false;
 
@@ -202,7 +204,7 @@ export class FakeNode implements NodeApi {
     return {
       node: ids[(group - 1) % ids.length] as NodeId,
       term: term(1),
-      // Every command asks who leads; few ask for this.
+      // This is a getter because it is expensive and rarely needed.
       get keys() {
         return count();
       },
@@ -227,7 +229,7 @@ export class FakeNode implements NodeApi {
     return this.#writeCosts.of(request);
   }
 
-  /** Nobody has room for the reply of the read that waits at `position`. */
+  /** Postpones the waiting read at `position`, as if no buffer had room for its reply. */
   postpone(position: number, bytes: number): void {
     const [request] = this.waiting.splice(position, 1);
     if (request?.postpone === undefined) throw new Error(`no read waits at ${position}`);
@@ -266,7 +268,7 @@ export class FakeNode implements NodeApi {
     this.#onMap.push(listener);
   }
 
-  /** As soon as the meta group has agreed: at once. */
+  /** The fake meta group commits the change immediately. */
   changeUsers(change: ChangeUsers, complete: (reply: Reply) => void): void {
     const list = change(this.map.users?.list ?? []);
     if ("kind" in list) return complete(list);
@@ -276,7 +278,7 @@ export class FakeNode implements NodeApi {
     complete(OK);
   }
 
-  /** It hears from the meta group for the first time since its start. */
+  /** Simulates the first contact with the meta group since the start. */
   hearOfMap(): void {
     this.mapIsCurrent = true;
     for (const listener of this.#onMap) listener();
@@ -290,7 +292,7 @@ export class FakeNode implements NodeApi {
     this.#onPublished.push(listener);
   }
 
-  /** Another node publishes. The bytes are its link's, and are overwritten afterwards. */
+  /** Delivers a message from another node, and then overwrites its bytes, as a real link would. */
   hear(published: Published): void {
     const channel = published.channel.slice();
     const message = published.message.slice();
@@ -316,7 +318,7 @@ export class FakeNode implements NodeApi {
     this.#askForPass();
   }
 
-  /** A pass in which a tick is due. */
+  /** Runs an event-loop iteration in which a tick is due. */
   tick(nowMs: number): void {
     this.nowMs = nowMs;
     for (const listener of this.#onTick) listener(nowMs);
@@ -344,7 +346,7 @@ export class FakeNode implements NodeApi {
     request.complete(reply);
   }
 
-  /** As a real node: soon, once. */
+  /** Like a real node, coalesces requests into one later iteration. */
   #askForPass(): void {
     if (this.manual || this.#passAsked) return;
     this.#passAsked = true;

@@ -3,23 +3,23 @@ import { Connections } from "../connections.ts";
 import { FakeClient, type Shown, testFacts } from "./fake-client.ts";
 import { FakeNode, type FakeNodeOptions } from "./fake-node.ts";
 
-/** A node's front with clocks that a test moves. */
+/** The connections of a fake node, with clocks that the test advances. */
 export interface World {
   readonly node: FakeNode;
   readonly connections: Connections;
   readonly client: FakeClient;
-  /** `redirect`: on the cluster port. */
+  /** Opens another client, on the cluster port if `redirect` is set. */
   another(redirect?: boolean): FakeClient;
-  /** All clocks move, and there is a tick. */
+  /** Advances all clocks, and runs a tick. */
   after(ms: number): void;
-  /** All clocks move, and there is a pass. */
+  /** Advances all clocks, and runs an event-loop iteration. */
   pass(afterMs: number): void;
 }
 
 export const WALL_MS = 1_700_000_000_000;
 
 export function world(options: FakeNodeOptions = {}, facts: Partial<ServerFacts> = {}): World {
-  // Not 0: ticks begin anywhere.
+  // The clock does not start at 0, because a real monotonic clock does not.
   let nowMs = 5_000;
   const node = new FakeNode(options);
   const connections = new Connections(node, {
@@ -50,7 +50,7 @@ export function world(options: FakeNodeOptions = {}, facts: Partial<ServerFacts>
   };
 }
 
-/** Small values: from then on it may have as many reads open as commands (`ReadWindow`). */
+/** Reads small values until the client's `ReadWindow` is fully open. */
 export function readBefore(node: FakeNode, client: FakeClient): void {
   node.manual = false;
   for (let replies = 0; replies < 16; replies += 1) client.ask("GET", "none");
@@ -69,7 +69,7 @@ export const fieldsOf = (line: Shown): Record<string, string> =>
       .map((field) => field.split("=") as [string, string]),
   );
 
-/** `name:value` of INFO. */
+/** Parses the `name:value` lines of INFO. */
 export const infoOf = (text: Shown): Record<string, string> =>
   Object.fromEntries(
     (text as string)

@@ -5,7 +5,7 @@ import { world } from "../testing/world.ts";
 
 const two = { shards: 2, nodes: [{ clusterPort: 7379 }, { clusterPort: 7380 }] };
 
-test("a key whose WATCH was answered MOVED is not watched: other slots are not in its way", () => {
+test("a key whose WATCH got MOVED is not watched, so it does not conflict with other slots", () => {
   const { connections, another } = world(two);
   const client = another(true);
   expect(client.ask("WATCH", "foo")).toBe("-MOVED 12182 127.0.0.1:7380");
@@ -17,7 +17,7 @@ test("a key whose WATCH was answered MOVED is not watched: other slots are not i
   expect(client.ask("EXEC")).toEqual(["OK"]);
 });
 
-test("a WATCH of another slot that is pipelined behind a refused one waits for its answer, and holds", () => {
+test("a WATCH of another slot, pipelined after one that fails, waits for that reply and then succeeds", () => {
   const { node, another } = world({ manual: true });
   const [client, other] = [another(true), another(true)];
   node.reply = ({ args }) => (args[0]?.[0] === 0x66 ? errorReply("CLUSTERDOWN", "The shard has no leader") : undefined);
@@ -46,7 +46,7 @@ test("of two slots that are both watched the second is still refused, also when 
   expect(client.take()).toEqual(["OK", expect.stringMatching(/^-CROSSSLOT/), "OK", "OK"]);
 });
 
-test("UNWATCH before the answer of a WATCH that is refused gives its memory back once", () => {
+test("UNWATCH before the reply to a failing WATCH releases the memory only once", () => {
   const { node, connections, client } = world({ manual: true });
   node.reply = () => errorReply("CLUSTERDOWN", "The shard has no leader");
   client.pipeline(["WATCH", "foo"], ["UNWATCH"]);
@@ -56,7 +56,7 @@ test("UNWATCH before the answer of a WATCH that is refused gives its memory back
   expect(connections.input.takenBytes).toBe(0);
 });
 
-test("an EXEC that is refused by the user's rules ends the transaction: what follows is not queued", () => {
+test("an EXEC that ACL rules deny ends the transaction, so later commands are not queued", () => {
   const { client } = world();
   client.ask("ACL", "SETUSER", "app", "on", "nopass", "~*", "&*", "+@all", "-exec");
   client.ask("AUTH", "app", "x");
@@ -69,7 +69,7 @@ test("an EXEC that is refused by the user's rules ends the transaction: what fol
   expect(client.ask("GET", "k")).toBeNull();
 });
 
-test("however EXEC is refused, it is EXECABORT and the transaction is over", () => {
+test("every rejected EXEC is EXECABORT, and ends the transaction", () => {
   const { client, connections } = world();
   const refused = (): Shown => {
     const reply = client.ask("EXEC");

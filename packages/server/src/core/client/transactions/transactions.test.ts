@@ -18,7 +18,7 @@ import { TRANSACTION_LOCAL_COMMANDS_MAX } from "./transactions.ts";
 
 const ABORTED = "-EXECABORT Transaction discarded because of previous errors.";
 
-test("what is queued happens at EXEC, as one request", () => {
+test("EXEC runs the queued commands as one request", () => {
   const { node, client } = world();
   expect(client.ask("MULTI")).toBe("OK");
   expect(client.ask("SET", "{k}1", "a")).toBe("QUEUED");
@@ -35,7 +35,7 @@ test("what is queued happens at EXEC, as one request", () => {
   expect(client.ask("GET", "{k}1")).toBe("ab");
 });
 
-test("a subcommand that there is not, or not with so many arguments, is refused when it is queued", () => {
+test("an unknown subcommand or a wrong number of arguments is rejected when it is queued", () => {
   const { node, client } = world();
   for (const [command, error] of [
     [["COMMAND", "COUNT", "x"], "-ERR wrong number of arguments for 'command|count' command"],
@@ -53,7 +53,7 @@ test("a subcommand that there is not, or not with so many arguments, is refused 
   expect(client.ask("EXEC")).toEqual([[]]);
 });
 
-test("a command behind MULTI that is too large to be read past the limits ends the transaction", () => {
+test("an oversized command after MULTI aborts the transaction", () => {
   const { node, client } = world();
   client.ask("MULTI");
   client.ask("SET", "{k}1", "a");
@@ -72,7 +72,7 @@ test("one command that fails does not undo the others; arguments that are wrong 
   expect(client.ask("EXEC")).toEqual(["OK", "-ERR syntax error", "-ERR no such key", "a"]);
 });
 
-test("transactions are pipelined with what stands before and behind them", () => {
+test("transactions can be pipelined with commands before and after them", () => {
   const { node, client } = world({ manual: true });
   client.pipeline(
     ["SET", "k", "1"],
@@ -105,14 +105,14 @@ test("transactions are pipelined with what stands before and behind them", () =>
   ]);
 });
 
-test("a transaction that only reads goes as a read", () => {
+test("a read-only transaction is sent as a read", () => {
   const { node, client } = world({ manual: true });
   client.pipeline(["MULTI"], ["GET", "k"], ["EXISTS", "k"], ["EXEC"], ["MULTI"], ["DEL", "k"], ["EXEC"]);
   node.answerAll();
   node.pass();
   const [read, write] = [node.executed, node.waiting.map(({ spec }) => spec.flags)];
   expect(read).toEqual(["exec", "exec"]);
-  // Deletes pass on a full disk.
+  // Deletes are allowed on a full disk.
   expect(write).toEqual([["write"]]);
   node.answerAll();
   node.pass();
@@ -129,7 +129,7 @@ test("EXEC answers null and changes nothing when a watched key was written meanw
   client.ask("SET", "k", "2");
   expect(client.ask("EXEC")).toBeNull();
   expect(client.ask("GET", "k")).toBe("1");
-  // EXEC has ended the watching.
+  // EXEC has unwatched the keys.
   client.ask("MULTI");
   client.ask("SET", "k", "3");
   expect(client.ask("EXEC")).toEqual(["OK"]);
@@ -150,7 +150,7 @@ test("WATCH ends with UNWATCH, DISCARD and RESET; one inside MULTI is an error t
   }
 });
 
-test("an EXEC that follows its WATCH at once waits for it", () => {
+test("an EXEC that is pipelined after its WATCH waits for it", () => {
   const { node, connections, client } = world({ manual: true });
   client.pipeline(["WATCH", "k"], ["MULTI"], ["GET", "k"], ["EXEC"], ["PING"]);
   expect(node.executed).toEqual(["watch"]);
@@ -189,7 +189,7 @@ test("an empty transaction; one that only watches", () => {
   expect(client.ask("EXEC")).toBeNull();
 });
 
-test("Redis' words for what is out of place", () => {
+test("misplaced transaction commands get Redis' errors", () => {
   const { client } = world();
   expect(client.ask("EXEC")).toBe("-ERR EXEC without MULTI");
   expect(client.ask("DISCARD")).toBe("-ERR DISCARD without MULTI");
@@ -233,7 +233,7 @@ test("on the cluster port a command for another node is answered MOVED when it i
   expect(client.ask("EXEC")).toBe(ABORTED);
 });
 
-test("what a connection queues is limited, and counts as input of the node until the transaction ends", () => {
+test("a transaction is limited in size, and counts against the node's input budget until it ends", () => {
   const { connections, client } = world();
   const value = new Uint8Array(VALUE_BYTES_MAX);
   client.ask("MULTI");
@@ -260,7 +260,7 @@ test("what a connection queues is limited, and counts as input of the node until
   expect(second.ask("WATCH", "k")).toBe("-ERR at most 1024 keys may be watched at a time");
 });
 
-test("commands behind MULTI that the node answers itself are limited when they are queued; fast ones are not", () => {
+test("the number of queued local commands is limited, except for fast ones", () => {
   const { node, client } = world();
   client.ask("MULTI");
   client.ask("SET", "k", "v");
@@ -270,13 +270,13 @@ test("commands behind MULTI that the node answers itself are limited when they a
   expect(client.ask("INFO")).toMatch(/^-ERR the transaction is too large: at most 128 server commands/);
   expect(client.ask("EXEC")).toBe(ABORTED);
   expect(node.executed).toEqual([]);
-  // Of one transaction.
+  // The limit applies per transaction.
   client.ask("MULTI");
   expect(client.ask("COMMAND", "COUNT")).toBe("QUEUED");
   expect(client.ask("EXEC")).toHaveLength(1);
 });
 
-test("a transaction that only reads and is read again publishes once", () => {
+test("a read-only transaction that is repeated publishes only once", () => {
   const { node, client, connections } = world({ manual: true });
   const listener = new FakeClient(connections);
   listener.ask("SUBSCRIBE", "c");
@@ -292,7 +292,7 @@ test("a transaction that only reads and is read again publishes once", () => {
   expect(listener.take()).toEqual([["message", "c", "x"]]);
 });
 
-test("large answers of the node in one EXEC: those beyond the limit are not run and say so, the rest is done", () => {
+test("local commands beyond an EXEC's reply budget fail with an error, and the others run", () => {
   const { connections, client } = world();
   // 1 MiB of names.
   const name = "c".repeat(CHANNEL_BYTES_MAX - 4);
@@ -313,7 +313,7 @@ test("large answers of the node in one EXEC: those beyond the limit are not run 
   expect([replies[0], ...replies.slice(21)]).toEqual(["OK", "x", 0, "v"]);
 });
 
-test("empty arguments that the node keeps behind MULTI count", () => {
+test("empty arguments of queued local commands count against the limit", () => {
   const { connections, client } = world();
   client.ask("MULTI");
   client.ask("PUBSUB", "NUMSUB", ...Array.from({ length: 1_000 }, () => ""));
@@ -322,7 +322,7 @@ test("empty arguments that the node keeps behind MULTI count", () => {
   expect(connections.input.takenBytes).toBe(0);
 });
 
-test("large replies of transactions that only read are held back as those of GET are", () => {
+test("large replies of read-only transactions are dropped and repeated like those of GET", () => {
   const { node, client } = world({ manual: true });
   const payload = new Uint8Array(VALUE_BYTES_MAX / 2);
   node.rows.set("k", { kind: 1, expiresAtMs: 0, version: 1, payload });
@@ -357,7 +357,7 @@ test("a transaction that has published is not answered with an error that client
   node.pass();
   expect(node.published).toHaveLength(1);
   client.take();
-  // Both were too much to hold, and are read again.
+  // Both replies were too large to buffer, so the reads are repeated.
   node.reply = () => errorReply("MOVED", "7629 127.0.0.1:7380");
   for (let turns = 0; turns < 4; turns += 1) {
     client.catchUp();
@@ -373,7 +373,7 @@ test("a transaction that has published is not answered with an error that client
   expect(node.published).toHaveLength(1);
 });
 
-test("watched keys count as input of the node until they are not watched any more", () => {
+test("watched keys count against the node's input budget until they are unwatched", () => {
   const { connections, client, another } = world();
   const key = "k".repeat(1_000);
   for (const end of [["UNWATCH"], ["RESET"], ["EXEC"]]) {
@@ -392,7 +392,7 @@ test("watched keys count as input of the node until they are not watched any mor
   expect(client.ask("WATCH", key)).toMatch(/^-ERR the node's memory for client input is full/);
 });
 
-test("transactions that idle with most of the node's memory for input are given up, the largest first", () => {
+test("idle transactions that hold most of the input budget are evicted, largest first", () => {
   const { connections, client, another, after } = world();
   const others = INPUT_BYTES_MAX * SCARCITY_THRESHOLD - 30_000;
   connections.input.reserve(others);
@@ -408,7 +408,7 @@ test("transactions that idle with most of the node's memory for input are given 
   expect(large.ask("EXEC")).toMatch(/^-EXECABORT Transaction discarded: the node needed the memory/);
   expect(client.ask("EXEC")).toEqual(["OK"]);
   expect(connections.input.takenBytes).toBe(others + 10 * (1_000 + TRANSACTION_ARGUMENT_OVERHEAD_BYTES));
-  // Whoever watched must not write as if nothing had changed.
+  // A client whose watched keys were evicted must not write as if nothing had changed.
   connections.input.reserve(30_000);
   after(CLIENTS_CHECK_MS);
   expect(connections.input.takenBytes).toBe(others + 30_000);
@@ -420,7 +420,7 @@ test("transactions that idle with most of the node's memory for input are given 
   expect(watching.ask("EXEC")).toEqual([]);
 });
 
-test("small transactions are not given up when others take the memory for input", () => {
+test("small transactions are not evicted when other clients use up the input budget", () => {
   const { connections, client, after } = world();
   client.ask("WATCH", "k");
   connections.input.reserve(INPUT_BYTES_MAX * SCARCITY_THRESHOLD);
@@ -429,7 +429,7 @@ test("small transactions are not given up when others take the memory for input"
   expect(client.ask("EXEC")).toEqual([]);
 });
 
-test("a number of SHERD.ONCE that was another transaction's: its replies, be there more or fewer", () => {
+test("a reused SHERD.ONCE number returns the earlier transaction's replies, whatever their count", () => {
   const { node, client } = world();
   for (const remembered of [0, 1, 3]) {
     node.reply = ({ spec }) =>

@@ -12,14 +12,14 @@ import { loadSync } from "@grpc/proto-loader";
 const PROTO = fileURLToPath(new URL("../../../../proto/sherd.proto", import.meta.url));
 const SERVICES = loadSync(PROTO, { keepCase: true, defaults: true, longs: String });
 
-/** As the .proto file says. */
+/** A message with the field names of the .proto file. */
 export type Message = Readonly<Record<string, unknown>>;
 
 export interface Options extends CallOptions {
   readonly metadata?: Readonly<Record<string, string>>;
 }
 
-/** A client of `sherd.v1` made from the .proto file alone, as anybody else would make it. */
+/** A client of `sherd.v1` that is built only from the .proto file, like a third-party client. */
 export class SherdClient {
   readonly #client: Client;
 
@@ -27,7 +27,7 @@ export class SherdClient {
     this.#client = new Client(address, credentials.createInsecure(), { "grpc.max_receive_message_length": 9 << 20 });
   }
 
-  /** `name`: of a method of `sherd.v1.Store`. */
+  /** Calls the method `name` of `sherd.v1.Store`. */
   call<Reply = Message>(name: string, message: Message, { metadata = {}, ...options }: Options = {}): Promise<Reply> {
     const { path, requestSerialize, responseDeserialize } = method("Store", name);
     return new Promise((resolve, reject) => {
@@ -43,7 +43,7 @@ export class SherdClient {
     });
   }
 
-  /** `service`: of `sherd.v1`. */
+  /** Opens a stream of a service in `sherd.v1`. */
   stream<Reply = Message>(
     service: string,
     name: string,

@@ -17,13 +17,13 @@ afterEach(async () => {
   for (const one of open.splice(0).reverse()) await one.close();
 });
 
-/** Answers requests that open sessions, and others as it is told. */
+/** Replies to requests that open sessions. The test supplies the other replies. */
 class World {
   readonly node = new FakeNode({ shards: 3 });
   readonly opened: Request[] = [];
   readonly closed: Request[] = [];
   readonly writes: Request[] = [];
-  /** By the shard's number. */
+  /** Indexed by shard. */
   openingAnswers: (Reply | undefined)[] = [];
   readonly replies: Reply[] = [];
   readonly connections = new Connections(this.node, { ...testFacts, secrets: testSecrets });
@@ -58,10 +58,10 @@ class World {
   }
 }
 
-/** In the shards 1, 2, 3. */
+/** These keys are in shards 1, 2 and 3. */
 const [FIRST, SECOND, THIRD] = ["b", "c", "a"].map((name) => Buffer.from(name)) as [Buffer, Buffer, Buffer];
 
-test("a write goes to its shard with the same number there, and again under the same while its outcome is not known", async () => {
+test("a write is retried with the same sequence number while its outcome is unknown", async () => {
   const world = await World.start();
   expect([FIRST, SECOND, THIRD].map((key) => world.node.shardOf(slotOfKey(key)))).toEqual([1, 2, 3]);
   const session = await world.session();
@@ -87,7 +87,7 @@ test("a write goes to its shard with the same number there, and again under the 
   );
 });
 
-test("a user who may not write any more is told that the try before may have taken effect", async () => {
+test("a user who loses write permission is told that the earlier attempt may have taken effect", async () => {
   const world = await World.start();
   const admin = new FakeClient(world.connections);
   const once = { session: await world.session(), number: 1, done_below: 1 };
@@ -104,7 +104,7 @@ test("a user who may not write any more is told that the try before may have tak
   });
 });
 
-test("a number that was given to two writes: the answer of the first is none of the second", async () => {
+test("a sequence number that is reused for another kind of write gives an error", async () => {
   const world = await World.start();
   const once = { session: await world.session(), number: 1, done_below: 1 };
   world.replies.push({ type: "nil" }, { type: "nil" }, { type: "integer", value: 7 });
@@ -160,7 +160,7 @@ test("a shard that cannot be reached is left out; one that refuses the session e
   await expect(world.session()).rejects.toMatchObject({ code: status.UNAVAILABLE });
 });
 
-test("sessions and numbers from outside may be anything", async () => {
+test("invalid session tokens and sequence numbers are rejected", async () => {
   const world = await World.start();
   const session = await world.session();
   const good = { session, number: 1, done_below: 1 };
@@ -179,7 +179,7 @@ test("sessions and numbers from outside may be anything", async () => {
       code: status.INVALID_ARGUMENT,
     });
   }
-  // All shards' keys, as one write.
+  // One write with keys in all shards.
   const words = ["DEL", "a", "b", "c"].map((word) => Buffer.from(word));
   await expect(world.client.call("Command", { words, once: good })).rejects.toMatchObject({
     code: status.INVALID_ARGUMENT,

@@ -13,7 +13,7 @@ import { BATCH_IN_FLIGHT_MAX, BATCH_OPERATIONS_MAX, BATCHES_MAX } from "../limit
 import { SherdClient } from "../testing/sherd-client.ts";
 
 const HOST = "127.0.0.1";
-/** Long enough for a machine that does much else; a test that passes does not wait for it. */
+/** A timeout that suffices on a busy host. A passing test does not wait for it. */
 const eventually = (check: () => void): Promise<void> => vi.waitFor(check, 10_000);
 
 const open: { close(): unknown }[] = [];
@@ -68,7 +68,7 @@ test("any command, with the keys of several shards, and what it answers", async 
   await expect(run()).rejects.toMatchObject({ code: status.INVALID_ARGUMENT });
 });
 
-test("what fails has a status, and the store's word for the cause in its details", async () => {
+test("a failure has a gRPC status, and the RESP error kind in its details", async () => {
   const node = new FakeNode();
   const client = await serve(node, { defaultDeadlineMs: 60 });
   const failed = async (message: object = { key }) => {
@@ -95,7 +95,7 @@ test("what fails has a status, and the store's word for the cause in its details
   await expect(client.call("Get", { key })).rejects.toMatchObject({ code: status.DEADLINE_EXCEEDED });
 });
 
-test("a script may do what its user may", async () => {
+test("a script is checked against its user's ACL rules", async () => {
   const node = new FakeNode();
   const connections = new Connections(node, { ...testFacts, secrets: testSecrets });
   new FakeClient(connections).ask("ACL", "SETUSER", "app", "on", ">secret", "~a*", "+eval", "+get");
@@ -118,7 +118,7 @@ test("a script may do what its user may", async () => {
   expect(restricted.spec).not.toBe(free.spec);
 });
 
-test("a batch: each operation by itself, the results in order, however many run at once", async () => {
+test("a batch: operations are independent, and results are in order whatever the concurrency", async () => {
   const client = await serve(new FakeNode());
   const put = (n: number) => ({ put: { key: bytes(`${n}`), value: bytes(`v${n}`) } });
   const many = Array.from({ length: BATCH_OPERATIONS_MAX }, (_, n) => put(n));
@@ -146,7 +146,7 @@ test("a batch: each operation by itself, the results in order, however many run 
   });
 });
 
-test("a batch: so many operations at a time, and none after its client has gone", async () => {
+test("a batch: operations in flight are limited, and none starts after the client cancels", async () => {
   const node = new FakeNode({ manual: true });
   const finished: FinishedCall[] = [];
   const client = await serve(node, { onCall: (call) => finished.push(call) });
@@ -159,7 +159,7 @@ test("a batch: so many operations at a time, and none after its client has gone"
   expect(node.executed).toHaveLength(BATCH_IN_FLIGHT_MAX);
 });
 
-test("so many batches at once; the others wait for their turn, within their deadlines", async () => {
+test("concurrent batches are limited, and the others queue within their deadlines", async () => {
   const node = new FakeNode({ manual: true });
   const finished: FinishedCall[] = [];
   const client = await serve(node, { defaultDeadlineMs: 60_000, onCall: (call) => finished.push(call) });
@@ -167,7 +167,7 @@ test("so many batches at once; the others wait for their turn, within their dead
   const running = Array.from({ length: BATCHES_MAX }, batch);
   await eventually(() => expect(node.waiting).toHaveLength(BATCHES_MAX));
   const impatient = client.call("Batch", { operations: [{ get: { key } }] }, { deadline: Date.now() + 200 });
-  // In the server's words, or in those of the client's library, whichever is first.
+  // Either the server or the client library reports the error, whichever happens first.
   await expect(impatient).rejects.toMatchObject({ code: expect.toBeOneOf([4, 8]) });
   await eventually(() => expect(finished).toHaveLength(1));
   const next = batch();
@@ -178,7 +178,7 @@ test("so many batches at once; the others wait for their turn, within their dead
   expect(node.executed).not.toContain("get");
 });
 
-test("a batch: values that find no room in its reply are refused, the others arrive", async () => {
+test("a batch: values that do not fit into the reply fail, and the others are returned", async () => {
   const client = await serve(new FakeNode());
   const large = Buffer.alloc(VALUE_BYTES_MAX / 2, "x");
   for (const name of ["a", "b", "c"]) await client.call("Put", { key: bytes(name), value: large });
@@ -188,7 +188,7 @@ test("a batch: values that find no room in its reply are refused, the others arr
   expect(results[2]).toMatchObject({ error: { code: status.RESOURCE_EXHAUSTED } });
 });
 
-test("users: a call, an operation of a batch, and a stream are what their commands are", async () => {
+test("ACL: calls, batch operations and streams need the permissions of their commands", async () => {
   const node = new FakeNode();
   const connections = new Connections(node, { ...testFacts, secrets: testSecrets });
   const admin = new FakeClient(connections);
@@ -214,7 +214,7 @@ test("users: a call, an operation of a batch, and a stream are what their comman
   const ended = (service: string, name: string): Promise<unknown> =>
     new Promise((resolve) => client.stream(service, name, {}, { metadata }).on("error", resolve).resume());
   expect(await ended("Store", "Scan")).toMatchObject(denied);
-  // It may watch, until its rules change.
+  // The user may watch until the ACL rules change.
   const watching = ended("Cluster", "Watch");
   await eventually(() => expect(finished.at(-1)).toMatchObject({ method: "sherd.v1.Store/Scan" }));
   admin.ask("ACL", "SETUSER", "reader", "-cluster|shards");

@@ -36,7 +36,7 @@ function pagesOf(stream: ClientReadableStream<Page>): Promise<{ pages: Page[]; e
 
 const keysIn = (pages: readonly Page[]): string[] => pages.flatMap(({ keys }) => keys.map(String)).sort();
 
-test("scan: the keys of all shards; one that breaks goes on where its last page ended", async () => {
+test("scan: covers all shards, and resumes an interrupted stream after its last page", async () => {
   const node = new FakeNode({ shards: 3 });
   const client = await serve(node);
   const names = Array.from({ length: 2_000 }, (_, n) => `key:${n}`).sort();
@@ -60,7 +60,7 @@ test("scan: the keys of all shards; one that breaks goes on where its last page 
   expect(keysIn([...broken.pages, ...rest.pages])).toEqual(names);
 });
 
-test("scan: a prefix stands for itself, whatever means something in a pattern", async () => {
+test("scan: glob characters in a prefix are matched literally", async () => {
   const node = new FakeNode();
   const patterns: string[] = [];
   node.reply = ({ spec, args }) => {
