@@ -111,8 +111,8 @@ export class CommandIntake {
   /** Whether another command may start, given the limits on commands in flight and on unread replies. */
   get mayStart(): boolean {
     if (this.#deferred !== undefined || this.#isSelecting()) return false;
-    const { isBackedUp: unread, readsToRepeat: repeats, length } = this.#replies;
-    if (unread || repeats > 0 || length >= CONNECTION_INFLIGHT_MAX) return false;
+    const { isBackedUp, readsToRepeat, length } = this.#replies;
+    if (isBackedUp || readsToRepeat > 0 || length >= CONNECTION_INFLIGHT_MAX) return false;
     const left = CONNECTIONS_INFLIGHT_MAX - this.#shared.requestsInFlight;
     return length === 0 || length < left;
   }

@@ -81,10 +81,10 @@ export class Connections extends SharedState {
     this.timer.onPassEnd();
     this.timeSlice.begin();
     if (this.scheduled.length > 0) {
-      const { scheduled: listed } = this;
+      const { scheduled } = this;
       // Clients with more to do schedule themselves again, for the next iteration.
       this.scheduled = [];
-      for (const client of listed) client.onIterationEnd();
+      for (const client of scheduled) client.onIterationEnd();
     }
     this.timer.onPassOver();
     this.timeSlice.begin();

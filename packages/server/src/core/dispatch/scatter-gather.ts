@@ -42,10 +42,10 @@ function sum(_: Parts, replies: Replies): Reply {
 
 function inKeyOrder(parts: Parts, replies: Replies): Reply {
   const items: Reply[] = [];
-  for (const [group, { positions: places }] of parts) {
+  for (const [group, { positions }] of parts) {
     const reply = replies.get(group);
     assert(reply?.type === "array", "a shard answers with a value for each key");
-    for (const [at, place] of places.entries()) items[place] = reply.items[at] ?? NIL;
+    for (const [at, position] of positions.entries()) items[position] = reply.items[at] ?? NIL;
   }
   return array(items);
 }
@@ -66,14 +66,14 @@ const TOO_LONG: Reply = err(`values are more than ${REPLY_BYTES_MAX} bytes toget
 function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi): Parts | Reply {
   const { step } = spec.keys;
   const parts = new Map<GroupId, Part>();
-  for (const [place, key] of keysOf(spec, args).entries()) {
+  for (const [position, key] of keysOf(spec, args).entries()) {
     const slot = slotOfKey(key);
     const group = node.shardOf(slot);
     if (group === undefined) return SLOT_NOT_SERVED;
     const part = parts.get(group) ?? { slot, args: [], positions: [] };
     parts.set(group, part);
-    part.args.push(...args.slice(place * step, (place + 1) * step));
-    part.positions.push(place);
+    part.args.push(...args.slice(position * step, (position + 1) * step));
+    part.positions.push(position);
   }
   for (const part of parts.values()) {
     const admitted = admit(spec, part.args, (slot) => node.shardOf(slot));

@@ -76,11 +76,11 @@ class BlockedClient {
   }
 
   /** Sends the command. After a notification, `told` restricts it to this client's share of one key. */
-  attempt(told?: KeyTold): void {
-    const args = told === undefined ? this.#args : this.#blocking.from(told.at, told.most);
+  attempt(ready?: KeyTold): void {
+    const args = ready === undefined ? this.#args : this.#blocking.from(ready.at, ready.most);
     this.#execute(this.#spec, args, (reply) => {
       if (reply.type !== "nil" && reply.type !== "nilArray") {
-        if (told !== undefined && reply.type === "error") this.#passOn(told);
+        if (ready !== undefined && reply.type === "error") this.#passOn(ready);
         this.#finish(reply);
       } else if (this.#unblocked !== undefined) this.#finish(this.#unblocked);
       else this.#awaitKey();
@@ -110,10 +110,10 @@ class BlockedClient {
     const askedMs = this.#all.nowMs;
     const waitedMs = askedMs - this.#sinceMs;
     this.#askLeader(this.#blocking, waitedMs, timeoutMs === 0 ? undefined : timeoutMs - waitedMs, (reply) => {
-      const told = decodeKeyTold(reply);
+      const ready = decodeKeyTold(reply);
       // The client may have disconnected meanwhile.
-      if (this.#isOver) return told && this.#passOn(told);
-      if (told !== undefined) return this.attempt(told);
+      if (this.#isOver) return ready && this.#passOn(ready);
+      if (ready !== undefined) return this.attempt(ready);
       // Back off, because an error or a leader that steps down replies immediately.
       if (this.#all.nowMs - askedMs < RETRY_MS) this.retryAtMs = askedMs + RETRY_MS;
       else this.#awaitKey();
@@ -160,12 +160,12 @@ class BlockedClients {
   constructor(node: NodeApi) {
     this.node = node;
     node.onTick((nowMs) => {
-      let againMs = Number.POSITIVE_INFINITY;
+      let nextMs = Number.POSITIVE_INFINITY;
       for (const wait of this.#open) {
-        if (wait.tick(nowMs)) againMs = Math.min(againMs, wait.nextMs);
+        if (wait.tick(nowMs)) nextMs = Math.min(nextMs, wait.nextMs);
         else this.#open.delete(wait);
       }
-      return againMs;
+      return nextMs;
     });
   }
 

@@ -211,7 +211,7 @@ test("CLIENT UNBLOCK unblocks a client without losing an element that was alread
   expect(answered()).toEqual([[]]);
   expect(unblock()).toBe(0);
   // The reply may be large, and the client may stay idle from now on.
-  expect([...connections.all].map(({ deferredReply: late }) => late)).toEqual([undefined, undefined]);
+  expect([...connections.all].map(({ deferredReply }) => deferredReply)).toEqual([undefined, undefined]);
 });
 
 test("CLIENT UNBLOCK ends WAIT like a timeout", () => {

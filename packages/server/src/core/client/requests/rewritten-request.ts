@@ -1,6 +1,6 @@
 import type { User } from "../../access/index.ts";
 import type { GroupId, Slot } from "../../base/index.ts";
-import type { CommandSpec, Reply } from "../../command/index.ts";
+import type { CommandSpec } from "../../command/index.ts";
 import type { ShardCommand } from "../../dispatch/index.ts";
 import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
 import { InFlightRequest, type RequestOwner } from "./in-flight-request.ts";

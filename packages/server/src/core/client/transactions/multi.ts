@@ -120,16 +120,16 @@ export class Multi {
    * databases are encoded with their commands.
    */
   addLocation(location: KeyLocation): void {
-    const { location: at } = this;
-    if (at?.key === undefined) this.location = location;
-    if (at?.key === undefined || location.key === undefined) return;
-    if (hashSlotOf(location.slot) === hashSlotOf(at.slot) && !saysAnySlots(location.slot)) return;
+    const { location: first } = this;
+    if (first?.key === undefined) this.location = location;
+    if (first?.key === undefined || location.key === undefined) return;
+    if (hashSlotOf(location.slot) === hashSlotOf(first.slot) && !saysAnySlots(location.slot)) return;
     this.crossSlotError ??= apart(
-      { key: at.key, slot: at.slot },
+      { key: first.key, slot: first.slot },
       { key: location.key, slot: location.slot },
       this.#shardOf,
     );
-    this.location = { ...at, slot: inAnySlots(at.slot) };
+    this.location = { ...first, slot: inAnySlots(first.slot) };
   }
 
   #take(args: readonly Uint8Array[], overheadBytes: number, queued: Queued): ErrorReply | undefined {

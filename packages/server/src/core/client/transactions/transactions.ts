@@ -181,14 +181,14 @@ export class Transactions implements HeldTransaction {
     if ((flags.includes("noscript") && spec.family !== "pubsub") || waits === true) return NOT_INSIDE;
     const limited = !flags.includes("fast");
     if (limited && multi.expensiveLocalCount >= TRANSACTION_LOCAL_COMMANDS_MAX) return TOO_MANY_FOR_NODE;
-    const { localBudget: costly } = multi;
+    const { localBudget } = multi;
     const run = (): Reply => {
       const reply = this.#localCommands.execute(spec, own, this.#client);
       assert(!(reply instanceof DeferredReply), "only commands that set `waits` defer their replies");
       return reply;
     };
     // The cost is decided at EXEC, because the cost of PUBLISH depends on the pattern subscriptions at that time.
-    const runInBudget = (): Reply => (isExpensive(named ?? spec, this.#shared.pubsub) ? costly.run(run) : run());
+    const runInBudget = (): Reply => (isExpensive(named ?? spec, this.#shared.pubsub) ? localBudget.run(run) : run());
     const notAdded = multi.addLocal(own, runInBudget);
     if (limited && notAdded === undefined) multi.expensiveLocalCount += 1;
     return notAdded;
@@ -207,9 +207,9 @@ export class Transactions implements HeldTransaction {
     // Redirect a cluster client immediately, so that it does not queue commands on a node that will not run them.
     const moved = redirect && !(stale && !isWrite(spec)) ? movedTo(node, slot, group) : undefined;
     if (moved !== undefined) return moved;
-    const place = { key: keysOf(spec, args)[0], slot, group };
+    const keyLocation = { key: keysOf(spec, args)[0], slot, group };
     const script = withAclRules(user, spec, args);
-    return multi.add(script?.spec ?? spec, script?.args ?? args, place);
+    return multi.add(script?.spec ?? spec, script?.args ?? args, keyLocation);
   }
 
   #watch(args: readonly Uint8Array[]): Reply | InFlightRequest | undefined {
@@ -233,7 +233,7 @@ export class Transactions implements HeldTransaction {
     const multi = this.#multi;
     if (multi === undefined) return err("EXEC without MULTI");
     if (this.#watches.isInFlight) return undefined;
-    const { versions, untilMs, locations: places } = this.#watches;
+    const { versions, untilMs, locations } = this.#watches;
     const evicted = this.#evicted;
     const admission = this.hasExpensiveLocalCommands ? this.#shared.node.gate : undefined;
     this.end();
@@ -242,12 +242,12 @@ export class Transactions implements HeldTransaction {
     if (multi.user === undefined) return MULTI_WHILE_LOADING;
     // The commands were checked when they were queued, against ACL rules that have changed since.
     if (multi.user !== this.#client.user) return RULES_CHANGED;
-    for (const place of places) multi.addLocation(place);
+    for (const keyLocation of locations) multi.addLocation(keyLocation);
     if (multi.crossSlotError !== undefined) return multi.crossSlotError;
     if (multi.location === undefined) return merge(multi.queue, []);
     const argument = multi.encoder.finish(versions, untilMs);
     if (argument.length > TRANSACTION_BYTES_MAX) return TOO_LARGE;
-    const { user, spec: shardSpec, location: at, queue } = multi;
+    const { user, spec: shardSpec, location, queue } = multi;
     // Reuse the cost estimate, to avoid a second scan of possibly thousands of commands.
     const commands = shardSpec.commandsIn?.([argument]);
     if (commands !== undefined) commands.costs = multi.costs;
@@ -257,8 +257,8 @@ export class Transactions implements HeldTransaction {
       user,
       shardSpec,
       argument,
-      at.slot,
-      at.group,
+      location.slot,
+      location.group,
       arrivedUs,
       queue,
       admission,
