@@ -18,7 +18,7 @@ afterEach(() => resp.stop());
 const bench = (...args: readonly string[]): Promise<CliResult> =>
   runCli(register, ["bench", "--workers", "3", "--iterations", "100", "--keys", "30", ...args]);
 
-test("a report for people: what was run, where, and what came out", async () => {
+test("the text report shows the workload, the target and the results", async () => {
   const { code, out, err } = await bench("--port", `${resp.port}`, "--seed", "9");
   expect(out).toContain(`resp at 127.0.0.1:${resp.port}, through this one node`);
   expect(out).toContain("3 workers x 100 operations, pipeline 1; put 50 %, get 25 %, delete 25 %; known keys");
@@ -30,20 +30,20 @@ test("a report for people: what was run, where, and what came out", async () => 
   expect(code).toBe(0);
 });
 
-test("what the store holds is left alone, and nothing is left behind", async () => {
+test("existing keys are untouched, and the benchmark's keys are deleted", async () => {
   map.set("theirs", "value");
   expect(await bench("--port", `${resp.port}`)).toMatchObject({ code: 0 });
   expect([...map]).toEqual([["theirs", "value"]]);
 });
 
-test("the time can be given instead of a number of operations", async () => {
+test("a duration can replace the number of operations", async () => {
   const { code, out } = await runCli(register, ["bench", "--port", `${resp.port}`, "--seconds", "1", "--keys", "10"]);
   expect(out).toContain("5 workers x 1 s, pipeline 1");
   expect(code).toBe(0);
   expect(map.size).toBe(0);
 });
 
-test("the same as JSON, alone on standard output", async () => {
+test("--json prints only the report on standard output", async () => {
   const { out } = await bench("--port", `${resp.port}`, "--seed", "9", "--pipeline", "8", "--json");
   const report = JSON.parse(out) as BenchReport;
   expect(report).toMatchObject({
@@ -59,7 +59,7 @@ test("the same as JSON, alone on standard output", async () => {
   expect(report.all.latencyMs?.max).toBeGreaterThanOrEqual(report.all.latencyMs?.p50 ?? Number.NaN);
 });
 
-test("the original's mixes, and a mix that replaces the preset's", async () => {
+test("the presets choose the mix, and --mix overrides it", async () => {
   const json = async (...args: readonly string[]): Promise<BenchReport> =>
     JSON.parse((await bench("--port", `${resp.port}`, "--json", ...args)).out) as BenchReport;
   const thirds = await json("--preset", "original-thirds");
@@ -69,7 +69,7 @@ test("the original's mixes, and a mix that replaces the preset's", async () => {
   expect(gets.operations.get.count).toBe(300);
 });
 
-test("over gRPC", async () => {
+test("the benchmark runs over gRPC", async () => {
   const grpc: GrpcStore = await grpcStore(map);
   const { code, out } = await bench("--protocol", "grpc", "--port", `${grpc.port}`, "--json");
   grpc.stop();
@@ -79,7 +79,7 @@ test("over gRPC", async () => {
   expect(code).toBe(0);
 });
 
-test("a port that redirects: the report says that it routes by slots", async () => {
+test("on a port that redirects, the report says that it routes by slot", async () => {
   const handler = storeHandler(map);
   const owner = await FakeServer.start((args, connection) =>
     args[0] === "CLUSTER" ? slotsReply([0, 16_383, owner.port]) : handler(args, connection),
@@ -97,7 +97,7 @@ test("a port that redirects: the report says that it routes by slots", async () 
   expect(code).toBe(0);
 });
 
-test("failed operations are counted by kind, and the exit code tells", async () => {
+test("failed operations are counted by kind and affect the exit code", async () => {
   let sets = 0;
   const handler = storeHandler(map);
   const failing = await FakeServer.start((args, connection) => {
@@ -118,7 +118,7 @@ test.each([
   [["--preset", "mine"], "option '--preset <name>' argument 'mine' is invalid"],
   [["--pipeline", "1e3"], "option '--pipeline <number>' argument '1e3' is invalid"],
   [["--failover"], "option '--failover' needs '--data <directory>'"],
-])("%j names the option", async (args, message) => {
+])("the error for %j names the option", async (args, message) => {
   const { code, err } = await bench(...args);
   expect(err).toContain(message);
   expect(err).not.toContain("    at ");

@@ -23,14 +23,14 @@ afterEach(async () => {
 const check = (...args: readonly string[]): Promise<CliResult> =>
   runCli(register, ["check", "--iterations", "200", ...args]);
 
-test("over RESP, a right store passes", async () => {
+test("a correct store passes over RESP", async () => {
   const { code, out, err } = await check("--port", `${resp.port}`, "--seed", "5");
   expect(out).toMatch(/^ok: 400 replies match the reference model \(.*seed 5\)\n$/);
   expect(err).toContain("check: 100 % (400 of 400)");
   expect(code).toBe(0);
 });
 
-test("over gRPC too; options that scripts gave to have the keys counted change nothing", async () => {
+test("a correct store passes over gRPC, and the obsolete options are accepted", async () => {
   const { code, out } = await check(
     "--protocol",
     "grpc",
@@ -44,7 +44,7 @@ test("over gRPC too; options that scripts gave to have the keys counted change n
   expect(code).toBe(0);
 });
 
-test("what the store holds is left alone, and nothing is left behind", async () => {
+test("existing keys are untouched, and the check's keys are deleted", async () => {
   map.set("theirs", "value");
   for (const args of [
     ["--port", `${resp.port}`],
@@ -57,7 +57,7 @@ test("what the store holds is left alone, and nothing is left behind", async () 
   expect(written.filter((command) => !/^(SET|GET|DEL) sherd-check:\w+:\{[A-Z0-9]{30,50}\}/.test(command))).toEqual([]);
 });
 
-test("a killed check with the same seed left keys behind: the next one does not meet them", async () => {
+test("keys left by a killed check with the same seed do not affect the next check", async () => {
   const handler = storeHandler(map);
   let deletes = true;
   const forgetful = await FakeServer.start((args, connection) =>
@@ -74,7 +74,7 @@ test("a killed check with the same seed left keys behind: the next one does not 
   expect(await check("--port", `${forgetful.port}`, "--seed", "5")).toMatchObject({ code: 0 });
 });
 
-test("where users have passwords every connection says whose it is, also the first", async () => {
+test("every connection authenticates, including the first", async () => {
   const handler = storeHandler(map);
   const known = new Set<unknown>();
   const guarded = await FakeServer.start((args, connection) => {
@@ -90,7 +90,7 @@ test("where users have passwords every connection says whose it is, also the fir
   expect(code).toBe(0);
 });
 
-test("the first difference is printed, with all that repeats it", async () => {
+test("the first difference is printed with the command that reproduces it", async () => {
   const handler = storeHandler(map);
   const wrong = await FakeServer.start((args, connection) =>
     wrong.commands.length === 300 ? "-ERR broken\r\n" : handler(args, connection),
@@ -107,7 +107,7 @@ test("the first difference is printed, with all that repeats it", async () => {
   );
 });
 
-test("nobody there is told at once", async () => {
+test("an unreachable store is reported immediately", async () => {
   const { code, err } = await check("--port", "1");
   expect(err).toBe(
     "SHERD_UNREACHABLE: RESP at 127.0.0.1:1: connect ECONNREFUSED 127.0.0.1:1. No node replied at the given addresses. Check that the cluster is running, that the ports are correct, and that --host names one of its nodes.\n",
@@ -115,13 +115,13 @@ test("nobody there is told at once", async () => {
   expect(code).toBe(2);
 });
 
-test("a directory without a node's data is told", async () => {
+test("a directory without a node's data is rejected", async () => {
   const { code, err } = await check("--data", "/nowhere");
   expect(err).toContain("SHERD_CONFIG_INVALID: /nowhere is not the data directory of a node.");
   expect(code).toBe(2);
 });
 
-test("wrong options name themselves", async () => {
+test("the error for an invalid option names the option", async () => {
   const { code, err } = await check("--iterations", "none");
   expect(err).toContain("option '--iterations <number>' argument 'none' is invalid. Expected an integer from 1");
   expect(code).toBe(2);

@@ -17,7 +17,7 @@ async function listening(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** Three nodes; `newest`: what each speaks. `reply`: to CLUSTER FINISH-UPGRADE, whose arguments are noted. */
+/** Starts three fake nodes that support the levels `newest`. They record CLUSTER FINISH-UPGRADE and send `reply`. */
 async function cluster(newest: readonly Level[], reply = "+OK") {
   const asked: string[] = [];
   let level = LEVEL_FIRST;
@@ -56,7 +56,7 @@ async function cluster(newest: readonly Level[], reply = "+OK") {
   return { asked, flags: ["cluster", "upgrade", "--http-port", `${httpPorts[0]}`] };
 }
 
-test("shows what each node speaks, and what is missing", async () => {
+test("upgrade shows each node's format level and what blocks the upgrade", async () => {
   const { flags } = await cluster([3, 1, 2]);
   const { code, out } = await runCli(register, flags);
   expect(code).toBe(0);
@@ -67,7 +67,7 @@ test("shows what each node speaks, and what is missing", async () => {
   );
 });
 
-test("--finish tells one node, with those that are dead, and waits until the level is in force", async () => {
+test("--finish sends the lost nodes to one node, and waits until the level is enabled", async () => {
   const { flags, asked } = await cluster([2, 3, 3]);
   const { code, out } = await runCli(register, [...flags, "--finish", "--without", "x", "--without", "y"]);
   expect(asked).toEqual(["CLUSTER FINISH-UPGRADE x y"]);
@@ -76,7 +76,7 @@ test("--finish tells one node, with those that are dead, and waits until the lev
   expect(asked).toHaveLength(1);
 });
 
-test("--finish gives the node's reason when it cannot be", async () => {
+test("--finish prints the node's reason for a rejection", async () => {
   const { flags } = await cluster([3, 3, 3], "-ERR node-3 cannot be reached");
   expect(await runCli(register, [...flags, "--finish"])).toEqual({
     code: 1,

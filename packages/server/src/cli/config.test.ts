@@ -7,7 +7,7 @@ import { addSettingFlags, type SettingFlags } from "./settings.ts";
 const resolved = (flags: SettingFlags, environment: Record<string, string> = {}) =>
   resolveSettings({ command: "node", flags, environment });
 
-/** What commander makes of a command line. */
+/** Parses a command line with commander. */
 function parsed(...args: string[]): SettingFlags {
   const command = addSettingFlags(new Command(), settingNames("node"), "node").exitOverride();
   return command
@@ -16,7 +16,7 @@ function parsed(...args: string[]): SettingFlags {
     .opts();
 }
 
-test("a person sees every setting, its value and where it comes from", () => {
+test("the table shows every setting with its value and source", () => {
   const lines = asText(resolved({ cacheMib: 3 }, { SHERD_NAME: "a" })).split("\n");
   expect(lines[0]).toMatch(/^SETTING +VALUE +FROM$/);
   expect(lines.find((line) => line.startsWith("cacheMib "))).toMatch(/^cacheMib +3 +--cache-mib$/);
@@ -25,7 +25,7 @@ test("a person sees every setting, its value and where it comes from", () => {
   expect(lines).toHaveLength(settingNames("node").length + 2);
 });
 
-test("a program gets the same as JSON", () => {
+test("--json shows the same settings", () => {
   const { command, settings } = JSON.parse(asJson(resolved({ cacheMib: 3 }))) as {
     command: string;
     settings: Record<SettingName, object>;
@@ -35,7 +35,7 @@ test("a program gets the same as JSON", () => {
   expect(settings.respPort).toEqual({ value: null, from: { kind: "default" } });
 });
 
-test("nobody sees a secret", () => {
+test("secrets are not printed", () => {
   const secrets = settingNames("node").filter((name) => SETTINGS[name].secret === true);
   expect(secrets).not.toEqual([]);
   for (const name of secrets) {
@@ -45,7 +45,7 @@ test("nobody sees a secret", () => {
   }
 });
 
-test("flags are checked as they are read; what was not given is not there", () => {
+test("flags are validated while they are parsed, and omitted flags stay undefined", () => {
   expect(parsed()).toEqual({});
   expect(parsed("--cache-mib", "7", "--log-requests", "--seeds", "a:1,b:2")).toEqual({
     cacheMib: 7,

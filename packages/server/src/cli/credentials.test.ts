@@ -10,7 +10,7 @@ import { runCli } from "./testing/run-cli.ts";
 
 afterEach(() => vi.unstubAllEnvs());
 
-/** Lets in whoever has the password. */
+/** Starts a fake server that requires a password. */
 async function store(): Promise<FakeServer> {
   const server = await FakeServer.start((args) => {
     if (args[0] === "AUTH") return args[2] === "pw" ? OK : "-WRONGPASS invalid username-password pair\r\n";
@@ -21,7 +21,7 @@ async function store(): Promise<FakeServer> {
   return server;
 }
 
-test("flags weigh more than the environment; a user alone is half of it", () => {
+test("flags override the environment, and a user without a password is an error", () => {
   expect(credentialsOf({}, {})).toBeUndefined();
   expect(credentialsOf({}, { SHERD_PASSWORD: "", SHERD_USER: "alice" })).toBeUndefined();
   expect(credentialsOf({}, { SHERD_PASSWORD: "pw" })).toEqual({ username: "default", password: "pw" });
@@ -32,7 +32,7 @@ test("flags weigh more than the environment; a user alone is half of it", () => 
   expect(basicAuthorization({ username: "a", password: "b:c" })).toBe("Basic YTpiOmM=");
 });
 
-test("a subcommand names itself before it asks", async () => {
+test("a subcommand authenticates before its first command", async () => {
   const server = await store();
   vi.stubEnv("SHERD_PASSWORD", "pw");
   expect(await runCli(registerKv, ["put", "k", "v", "--port", `${server.port}`, "--user", "alice"])).toMatchObject({
@@ -41,19 +41,19 @@ test("a subcommand names itself before it asks", async () => {
   expect(server.commands).toEqual(["AUTH alice pw", "AUTH alice pw", "SET k v"]);
 });
 
-test("a wrong password is told as such", async () => {
+test("a wrong password is reported as such", async () => {
   const server = await store();
   const { code, err } = await runCli(registerKv, ["get", "k", "--port", `${server.port}`, "--password", "no"]);
   expect(code).toBe(2);
   expect(err).toMatch(/SHERD_NOT_ADMITTED: RESP at 127\.0\.0\.1:\d+: WRONGPASS invalid username-password pair\./);
-  // As a shell takes it from a file with the line ends of Windows.
+  // A shell reads this value from a file with Windows line endings.
   vi.stubEnv("SHERD_PASSWORD", "pw\r");
   expect((await runCli(registerKv, ["get", "k", "--port", `${server.port}`])).err).toMatch(
     /may contain an unintended character: its character 3 is U\+000D, which cannot be seen\./,
   );
 });
 
-test("acl load sends the users of a file, with hashes for passwords", async () => {
+test("acl load sends the users of a file with hashed passwords", async () => {
   const server = await store();
   const directory = mkdtempSync(join(tmpdir(), "sherd-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));

@@ -36,7 +36,7 @@ test.each(protocols)("put, get and delete over %s", async (protocol) => {
   expect(await sherd(protocol, "delete", "greeting")).toMatchObject({ code: 0 });
 });
 
-test("set and del are put and delete", async () => {
+test("set and del are aliases of put and delete", async () => {
   expect(await sherd("resp", "set", "greeting", "hello")).toEqual({ code: 0, out: "", err: "" });
   expect([...map]).toEqual([["greeting", "hello"]]);
   expect(await sherd("resp", "del", "greeting")).toEqual({ code: 0, out: "", err: "" });
@@ -54,7 +54,7 @@ test("values are printed byte for byte", async () => {
   expect((await sherd("resp", "get", "bytes")).out).toBe(value);
 });
 
-test("what the store refuses is told in its own words, with exit code 2", async () => {
+test("an error of the store is printed unchanged, with exit code 2", async () => {
   const { code, err } = await sherd("grpc", "put", "refused", "x");
   expect(err).toContain('SHERD_OPERATION_FAILED: put of "refused": CLUSTERDOWN no leader.');
   expect(code).toBe(2);
@@ -72,7 +72,7 @@ test("an unreachable store is an error, not a missing key", async () => {
   expect(code).toBe(2);
 });
 
-test("gRPC cannot carry bytes that are no UTF-8: refused before anything is sent", async () => {
+test("bytes that are not UTF-8 are rejected before they are sent over gRPC", async () => {
   const stdin = Readable.from([Buffer.from([0xff, 0xfe])]);
   const original = Object.getOwnPropertyDescriptor(process, "stdin") as PropertyDescriptor;
   Object.defineProperty(process, "stdin", { value: stdin, configurable: true });
@@ -86,7 +86,7 @@ test("gRPC cannot carry bytes that are no UTF-8: refused before anything is sent
   expect(map.size).toBe(0);
 });
 
-test("a value from standard input keeps its bytes and its bound", async () => {
+test("a value from standard input is read byte for byte, up to the size limit", async () => {
   const bytes = await readValue(Readable.from([Buffer.from([0, 0xff]), Buffer.from("\n")]));
   expect([...bytes]).toEqual([0, 0xff, 10]);
   const whole = Buffer.alloc(VALUE_BYTES_MAX);

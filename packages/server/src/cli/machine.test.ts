@@ -19,7 +19,7 @@ const file = checkClusterFile(
 
 type State = NodeState | "removed" | undefined;
 
-/** A daemon that has one node of `demo`, and does at once what it is asked. Undefined: it answers nothing. */
+/** Starts a fake agent with one node of `demo` that completes requests immediately. With no state, it never replies. */
 async function daemon(name: string, state: State): Promise<{ address: string; asked: string[] }> {
   const asked: string[] = [];
   let now = state === "removed" ? "refused" : state;
@@ -46,7 +46,7 @@ async function daemon(name: string, state: State): Promise<{ address: string; as
   return { address: `${HOST}:${(server.address() as AddressInfo).port}`, asked };
 }
 
-/** Three machines in these states, and how they are asked. */
+/** Starts three fake agents with nodes in the given states, and returns a function that runs subcommands on them. */
 async function machines(...states: State[]) {
   const daemons = await Promise.all(states.map((state, at) => daemon(`n${at + 1}`, state)));
   const addresses = daemons.map(({ address }) => address).join(",");
@@ -56,7 +56,7 @@ async function machines(...states: State[]) {
   };
 }
 
-test("a verb reaches the machine that has the node", async () => {
+test("a subcommand goes to the host that has the node", async () => {
   const { run, asked } = await machines("ready", "hangs", "ready");
   const listed = await run("list");
   expect(listed.out.split("\n").map((line) => line.split(/ +/).slice(0, 2))).toEqual([
@@ -72,7 +72,7 @@ test("a verb reaches the machine that has the node", async () => {
   expect(asked()).toEqual([[], ["kill"], []]);
 });
 
-test("a machine that is gone is no reason not to stop a node elsewhere, but a cluster is not taken for whole", async () => {
+test("an unreachable host does not prevent stopping a node elsewhere, but does prevent stopping the cluster", async () => {
   const { run, asked } = await machines("ready", "ready", undefined);
   expect(await run("list", "--json")).toMatchObject({
     code: 1,
@@ -83,7 +83,7 @@ test("a machine that is gone is no reason not to stop a node elsewhere, but a cl
   expect(asked()).toEqual([["stop"], [], []]);
 });
 
-test("restarting goes node by node, and not while another one is away", async () => {
+test("restart handles one node at a time, and not while another node is not ready", async () => {
   const whole = await machines("ready", "ready", "ready");
   expect(await whole.run("restart", "demo")).toMatchObject({ code: 0 });
   expect(whole.asked()).toEqual([
@@ -96,14 +96,14 @@ test("restarting goes node by node, and not while another one is away", async ()
   expect(broken.asked()).toEqual([[], [], []]);
 });
 
-test("a node that was removed from the cluster is listed so, and does not hold up a restart", async () => {
+test("a removed node is listed as removed, and does not block a restart", async () => {
   const { run, asked } = await machines("ready", "ready", "removed");
   expect((await run("list")).out).toMatch(/^demo\/n3 +removed /m);
   expect(await run("restart", "demo")).toMatchObject({ code: 0 });
   expect(asked()).toEqual([["stop", "start"], ["stop", "start"], []]);
 });
 
-test("data is not removed while a part of the cluster runs", async () => {
+test("no data is deleted while part of the cluster is running", async () => {
   const { run, asked } = await machines("stopped", "stopped", "ready");
   expect(await run("remove", "demo", "--delete-data")).toMatchObject({ code: 2 });
   expect(asked()).toEqual([[], [], []]);
@@ -112,6 +112,6 @@ test("data is not removed while a part of the cluster runs", async () => {
   expect(asked()).toEqual([["remove"], [], []]);
 });
 
-test("a daemon without a place for data is refused", async () => {
+test("the agent does not start without --storage", async () => {
   expect((await runCli(register, ["machine"])).err).toContain("--storage");
 });

@@ -6,7 +6,7 @@ import { commandByName, findSubcommand } from "../core/command/index.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
 
-/** As `main.ts` has it. */
+/** Builds the program with the same subcommands as `main.ts`. */
 async function program(): Promise<Command> {
   const main = readFileSync(new URL("main.ts", import.meta.url), "utf8");
   const sherd = new Command("sherd");
@@ -31,7 +31,7 @@ const messages = (): [string, string][] =>
     withoutComments(textOf(file)),
   ]);
 
-/** What stands behind `sherd` in code: in backticks, and in the blocks of a page where a command line begins. */
+/** Extracts the arguments of `sherd` command lines from inline code and code blocks. */
 function linesFor(text: string): string[] {
   const blocks = text.match(/^```.*?^```/gms) ?? [];
   const begins = /(?:^ *(?:\$ )?(?:[A-Z_]+=\S+ )*|&& )(?:npx )?sherd ([^\n|#]+)/gm;
@@ -41,7 +41,7 @@ function linesFor(text: string): string[] {
   ].map(([, line]) => line as string);
 }
 
-/** What is wrong with a command line behind `sherd`. */
+/** Returns the problem with the arguments of a `sherd` command line, if there is one. */
 function problemOf(sherd: Command, words: readonly string[]): string | undefined {
   let command = sherd;
   let at = 0;
@@ -52,7 +52,7 @@ function problemOf(sherd: Command, words: readonly string[]): string | undefined
     if (next === undefined) break;
     command = next;
   }
-  // `sherd ${command}` in a message is whatever there is.
+  // A placeholder such as `sherd ${command}` matches any subcommand.
   if (command === sherd && !/^(-|\$)/.test(words[0] ?? "")) return `there is no \`sherd ${words[0]}\``;
   const flags = words.slice(at).flatMap((word) => /^--[a-z][a-z-]*/.exec(word) ?? []);
   const known = ["--help", "--version", ...command.options.flatMap(({ long }) => long ?? [])];
@@ -60,7 +60,7 @@ function problemOf(sherd: Command, words: readonly string[]): string | undefined
   return unknown && `\`sherd ${command.name()}\` has no ${unknown}`;
 }
 
-test("messages and the manual name only subcommands and options of sherd that there are", async () => {
+test("messages and the manual mention only existing subcommands and options of sherd", async () => {
   const sherd = await program();
   const manual = ["README.md", ...filesIn("docs", ".md")].map((file): [string, string] => [file, textOf(file)]);
   const wrong: string[] = [];
@@ -76,7 +76,7 @@ test("messages and the manual name only subcommands and options of sherd that th
   expect(found).toBeGreaterThan(30);
 });
 
-test("messages name only subcommands of Redis' commands that there are", () => {
+test("messages mention only existing subcommands of Redis commands", () => {
   const wrong: string[] = [];
   let found = 0;
   for (const [file, text] of messages()) {

@@ -3,7 +3,7 @@ import { parseClusterFile } from "../daemon/index.ts";
 import { register } from "./plan.ts";
 import { runCli } from "./testing/run-cli.ts";
 
-test("plan: a node a machine, or several, whose ports follow one another", async () => {
+test("plan gives consecutive ports to nodes on the same host", async () => {
   const { code, out, err } = await runCli(register, ["plan", "--nodes", "a=10.0.0.1,b=10.0.0.2,c=10.0.0.1,d=10.0.0.1"]);
   expect({ code, err }).toEqual({ code: 0, err: "" });
   const { nodes, replicas } = parseClusterFile(out, "printed");
@@ -16,7 +16,7 @@ test("plan: a node a machine, or several, whose ports follow one another", async
   ]);
 });
 
-test("plan: a name that is there twice is refused", async () => {
+test("plan rejects a duplicate node name", async () => {
   const { code, err } = await runCli(register, ["plan", "--nodes", "a=127.0.0.1,a=127.0.0.1"]);
   expect(code).toBe(2);
   expect(err).toContain("the node name a is used twice");

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { startProgress } from "./progress.ts";
 
-test("without a terminal: a line every tenth, with the rate of the last moments", () => {
+test("without a terminal, a line with the recent rate is printed for every 10 %", () => {
   let nowMs = 0;
   const written: string[] = [];
   const output = { write: (text: string) => written.push(text) > 0 } as unknown as NodeJS.WriteStream;

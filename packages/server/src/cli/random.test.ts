@@ -3,13 +3,13 @@ import { SeededRandom } from "./random.ts";
 
 const draw = (random: SeededRandom, count: number): number[] => Array.from({ length: count }, () => random.u32());
 
-test("the same seed and stream repeat; another of either does not", () => {
+test("the same seed and stream give the same sequence, and others do not", () => {
   expect(draw(new SeededRandom(7, 1), 50)).toEqual(draw(new SeededRandom(7, 1), 50));
   expect(draw(new SeededRandom(7, 1), 50)).not.toEqual(draw(new SeededRandom(7, 2), 50));
   expect(draw(new SeededRandom(7, 1), 50)).not.toEqual(draw(new SeededRandom(8, 1), 50));
 });
 
-test("the sequence of a seed never changes: printed seeds must repeat in later versions", () => {
+test("the sequence of a seed never changes, so printed seeds work in later versions", () => {
   expect(draw(new SeededRandom(1), 3)).toMatchInlineSnapshot(`
     [
       2466671647,
@@ -20,7 +20,7 @@ test("the sequence of a seed never changes: printed seeds must repeat in later v
   expect(new SeededRandom(1).text(20).toString()).toMatchInlineSnapshot(`"5AMV2PS2GXMUHQU2IA7C"`);
 });
 
-test("numbers spread over their range and stay in it", () => {
+test("numbers cover their range and stay within it", () => {
   const random = new SeededRandom(3);
   const counts = new Array<number>(10).fill(0);
   for (let i = 0; i < 100_000; i += 1) {
@@ -32,7 +32,7 @@ test("numbers spread over their range and stay in it", () => {
   expect(seen).toEqual(new Set([30, 31, 32]));
 });
 
-test("texts have the wanted length, and hardly ever repeat", () => {
+test("random strings have the requested length and rarely repeat", () => {
   const random = new SeededRandom(3);
   const texts = Array.from({ length: 10_000 }, () => random.text(8).toString());
   expect(texts.every((text) => /^[A-Z0-9]{8}$/.test(text))).toBe(true);

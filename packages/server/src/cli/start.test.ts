@@ -15,7 +15,7 @@ const file = checkClusterFile(
   "test",
 );
 
-test("what is printed can be pasted, however the program was called", () => {
+test("the printed command works for each way of running the program", () => {
   expect(selfCommand("/home/a/sherd/packages/server/dist/cli/main.js", "/home/a/sherd")).toBe(
     "node packages/server/dist/cli/main.js",
   );
@@ -29,7 +29,7 @@ test("what is printed can be pasted, however the program was called", () => {
   expect(selfCommand("/usr/local/bin/sherd", "/home/a")).toBe("sherd");
 });
 
-test("a ready cluster says where it listens and what to try", () => {
+test("a ready cluster prints its addresses and example commands", () => {
   const text = describeReady(file, new Set(["node-1", "node-2", "node-3"]), 1_234, "sherd");
   expect(text.split("\n")[0]).toBe("Ready after 1.2 s.");
   expect(text).toContain("redis-cli -h 127.0.0.1 -p 6379 set greeting hello");
@@ -37,7 +37,7 @@ test("a ready cluster says where it listens and what to try", () => {
   expect(text).toContain("  sherd status --host 127.0.0.1 --http-port 7080");
 });
 
-test("with a node missing, the others are shown and used", () => {
+test("if a node is not ready, the other nodes are listed and used in the examples", () => {
   const text = describeReady(file, new Set(["node-2", "node-3"]), 1_000, "sherd");
   expect(text.split("\n")[0]).toBe("2 of 3 nodes ready.");
   expect(text).toContain("redis-cli -h 127.0.0.2");

@@ -7,7 +7,7 @@ import { formatStatus } from "./status.ts";
 
 const OLDER = LEVEL_NEWEST - 1;
 
-/** The status of groups at `level`, on nodes whose directories are `marked` so. Undefined: the node does not answer. */
+/** Formats the status of groups at `level`, on nodes with the directory levels `marked` (undefined if unreachable). */
 function statusText(level: Level, marked: readonly (Level | undefined)[]): string {
   const map = bootstrapPlan(fileWith(marked.map((_, at) => at + 1)));
   const answers = [...map.nodes.keys()].flatMap((node, at) => {

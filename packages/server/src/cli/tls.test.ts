@@ -15,7 +15,7 @@ import { clientTls } from "./tls-options.ts";
 
 const HOST = "127.0.0.1";
 
-/** The ports of a fake node that wants certificates of its clients, and a client that has one. */
+/** Starts a fake node that requires client certificates, and creates a certificate for the client. */
 async function serve({
   plain = false,
 } = {}): Promise<{ resp: number; grpc: number; http: number; flags: string[]; client: IssuedFiles }> {
@@ -52,7 +52,7 @@ async function serve({
 }
 
 test.each(["resp", "grpc"] as const)(
-  "put and get over TLS, by %s; without a certificate there is no store",
+  "put and get work over TLS with %s, and fail without a certificate",
   async (protocol) => {
     const ports = await serve();
     const where = ["--protocol", protocol, "--port", `${ports[protocol]}`];
@@ -68,23 +68,20 @@ test.each(["resp", "grpc"] as const)(
   },
 );
 
-test.each(["resp", "grpc", "http"] as const)(
-  "TLS at a port that speaks plain text, by %s: said, and what to do",
-  async (port) => {
-    const ports = await serve({ plain: true });
-    const where =
-      port === "http"
-        ? ["status", "--http-port", `${ports.http}`]
-        : ["get", "k", "--protocol", port, "--port", `${ports[port]}`];
-    const { code, err } = await runCli(port === "http" ? registerStatus : registerKv, [...where, "--tls"]);
-    expect(code).toBe(2);
-    expect(err).toBe(
-      `${new SherdError("SHERD_TLS_MISMATCH", `127.0.0.1:${ports[port]} does not use TLS, but the connection was made with TLS.`).message}\n`,
-    );
-  },
-);
+test.each(["resp", "grpc", "http"] as const)("TLS on a plaintext port is reported with advice: %s", async (port) => {
+  const ports = await serve({ plain: true });
+  const where =
+    port === "http"
+      ? ["status", "--http-port", `${ports.http}`]
+      : ["get", "k", "--protocol", port, "--port", `${ports[port]}`];
+  const { code, err } = await runCli(port === "http" ? registerStatus : registerKv, [...where, "--tls"]);
+  expect(code).toBe(2);
+  expect(err).toBe(
+    `${new SherdError("SHERD_TLS_MISMATCH", `127.0.0.1:${ports[port]} does not use TLS, but the connection was made with TLS.`).message}\n`,
+  );
+});
 
-test("status and check over TLS", async () => {
+test("status and check work over TLS", async () => {
   const ports = await serve();
   const status = await runCli(registerStatus, ["status", "--http-port", `${ports.http}`, "--json", ...ports.flags]);
   expect(status.err).toBe("");
@@ -103,7 +100,7 @@ test("status and check over TLS", async () => {
   expect(check).toMatchObject({ code: 0, out: expect.stringContaining("40 replies match") });
 });
 
-test("files that do not fit are told before anything is sent", async () => {
+test("mismatched certificate files are reported before connecting", async () => {
   const { client } = await serve();
   const other = await (await TestAuthority.create()).issue("other");
   expect(clientTls({})).toBeUndefined();
@@ -117,13 +114,13 @@ test("files that do not fit are told before anything is sent", async () => {
   );
 });
 
-test("files are the same whoever saved them", async () => {
+test("certificate files work in every encoding and with any line endings", async () => {
   const authority = await TestAuthority.create();
   const ca = authority.write("saved.pem", Buffer.from(`\ufeff${authority.text.replaceAll("\n", "\r\n")}`, "utf16le"));
   expect(clientTls({ ca })?.ca?.toString()).toBe(authority.text);
 });
 
-test("what `sherd start` says to try speaks TLS where the ports do", () => {
+test("the examples that `sherd start` prints use TLS if the ports do", () => {
   const node = { name: "node-1", host: HOST, respPort: 1, clusterPort: 2, grpcPort: 3, peerPort: 4, httpPort: 5 };
   const file = { cluster: "c".repeat(40), shards: 1, replicas: 1, nodes: [node] };
   const said = (clientAuth: "no" | "require", ca?: string): string =>

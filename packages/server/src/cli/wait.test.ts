@@ -10,7 +10,7 @@ import { fileWith, statusOf } from "../daemon/testing/status-answers.ts";
 import { runCli } from "./testing/run-cli.ts";
 import { register } from "./wait.ts";
 
-/** HTTP ports of three nodes; `change` may alter what the third one says when it is asked for the nth time. */
+/** Starts the HTTP ports of three fake nodes. `change` can alter the third node's status for the nth request. */
 async function cluster(change: (status: NodeStatus, asked: number) => NodeStatus): Promise<{ flags: string[] }> {
   let map: ClusterMap | undefined;
   let asked = 0;
@@ -36,7 +36,7 @@ const catchingUp = (status: NodeStatus): NodeStatus => ({
   problems: [{ kind: "catching-up", unready: true, text: "catching up in shard 1: 900 entries behind" }],
 });
 
-test("wait --ready: until every node is ready, and says for whom", async () => {
+test("wait --ready waits until every node is ready, and prints which nodes it waits for", async () => {
   const { flags } = await cluster((status, asked) => (asked < 3 ? catchingUp(status) : status));
   expect(await runCli(register, [...flags, "--ready"])).toEqual({
     code: 0,
@@ -45,7 +45,7 @@ test("wait --ready: until every node is ready, and says for whom", async () => {
   });
 });
 
-test("wait --ready: when it takes too long, says why", async () => {
+test("wait --ready prints the reasons on a timeout", async () => {
   const { flags } = await cluster(catchingUp);
   expect(await runCli(register, [...flags, "--ready", "--timeout", "1"])).toEqual({
     code: 1,
@@ -54,9 +54,9 @@ test("wait --ready: when it takes too long, says why", async () => {
   });
 });
 
-test("wait alone: until every shard has a leader, whoever catches up", async () => {
+test("plain wait returns once every shard has a leader, even if a node is catching up", async () => {
   const { flags } = await cluster((status, asked) => (asked < 2 ? { ...status, groups: [] } : catchingUp(status)));
-  // The third node leads the group of the cluster map.
+  // The third node leads the meta group.
   expect(await runCli(register, flags)).toEqual({
     code: 0,
     out: "Every shard has a leader.\n",
@@ -64,7 +64,7 @@ test("wait alone: until every shard has a leader, whoever catches up", async () 
   });
 });
 
-test("a node that does not answer yet is waited for", async () => {
+test("wait keeps polling an unreachable node", async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;

@@ -3,7 +3,7 @@ import { cacheMibFor } from "./cache-size.ts";
 
 const GIB = 1024 ** 3;
 
-test("nodes share a quarter of the machine's memory, within what a cache can be", () => {
+test("nodes share a quarter of the host's memory, within the cache's limits", () => {
   expect(cacheMibFor(1, 8 * GIB)).toBe(2_048);
   expect(cacheMibFor(3, 24 * GIB)).toBe(2_048);
   expect(cacheMibFor(3, GIB / 2)).toBe(64);

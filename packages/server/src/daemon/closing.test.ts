@@ -7,7 +7,7 @@ import type { RunningNode } from "./node-config.ts";
 import { freePort, HOST, OneNode } from "./testing/one-node.ts";
 import { within } from "./within.ts";
 
-/** Far above what closing takes: only what never ends is late. */
+/** Far longer than closing takes, so that only a real hang times out. */
 const STUCK_MS = 60_000;
 
 let one: OneNode;
@@ -16,13 +16,13 @@ beforeEach(async () => {
 });
 afterEach(() => one.dispose());
 
-/** Of a node that does not close, the failure names the part. */
+/** Closes the node. On a timeout, the failure names the component that hangs. */
 async function close(node: RunningNode): Promise<void> {
   const ended = await within(STUCK_MS, node.close());
   expect([ended, node.closing]).toEqual(["done", undefined]);
 }
 
-test("a node closes at whatever moment after its start it is told to, and starts again", async () => {
+test("a node can be closed at any time after its start, and starts again", async () => {
   for (let turns = 0; turns <= 512; turns = turns === 0 ? 1 : turns * 4) {
     const node = await startNode(one.config({}));
     for (let turn = 0; turn < turns; turn += 1) await nextTurn();
@@ -33,7 +33,7 @@ test("a node closes at whatever moment after its start it is told to, and starts
   await close(node);
 });
 
-/** A client that says `words` and hangs then: it neither reads nor closes its side. */
+/** Connects a client that sends `words` and then neither reads nor closes its socket. */
 async function hangingClient(port: number, words: string): Promise<Socket> {
   const socket = connect({ port, host: HOST, allowHalfOpen: true }).pause();
   socket.on("error", () => {});
@@ -45,7 +45,7 @@ async function hangingClient(port: number, words: string): Promise<Socket> {
 const HTTP2_PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const HTTP2_SETTINGS = "\0\0\0\x04\0\0\0\0\0";
 
-test("clients that hang do not keep a node open", async () => {
+test("hung clients do not prevent a node from closing", async () => {
   const [respPort, clusterPort, grpcPort, httpPort, peerPort] = await Promise.all(Array.from({ length: 5 }, freePort));
   const ports = { respPort, clusterPort, grpcPort, httpPort, peerPort } as Record<string, number>;
   const node = await startNode(one.config(ports));

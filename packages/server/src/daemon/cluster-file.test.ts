@@ -39,13 +39,13 @@ function refusal(action: () => unknown): SherdError {
   throw new Error("nothing was refused");
 }
 
-test("ports may be left out", () => {
+test("ports are optional", () => {
   const file = parse(three);
   expect(addressesOf(nodeOfFile(file, "a", "cluster.json"))).toEqual({ host: "10.0.0.1", ...DEFAULT_PORTS });
   expect(nodeOfFile(file, "b", "cluster.json").respPort).toBe(7001);
 });
 
-test("what is written is read back", () => {
+test("a formatted file parses to the same value", () => {
   const file = parse(three);
   expect(parseClusterFile(formatClusterFile(file), "again")).toEqual(file);
 });
@@ -89,7 +89,7 @@ test.each([
   expect(error.detail).toContain("cluster.json");
 });
 
-test("a file is the same whoever saved it", () => {
+test("a cluster file works in every encoding and with any line endings", () => {
   const text = formatClusterFile(parse(three));
   for (const [way, bytes] of savedWays(text)) {
     expect(parseClusterFile(textOf(bytes, { from: "cluster.json", code: "SHERD_CLUSTER_FILE" }), way)).toEqual(
@@ -98,7 +98,7 @@ test("a file is the same whoever saved it", () => {
   }
 });
 
-test("property: what JSON reads is read as JSON reads it", () => {
+test("property: valid JSON parses as it does with JSON.parse", () => {
   fc.assert(
     fc.property(
       fc.jsonValue({ stringUnit: "binary", maxDepth: 2 }),
@@ -126,24 +126,24 @@ test.each([
   ],
   ['{\n  "cluster": "a', "2:14: invalid JSON: the closing quotation mark is missing."],
   ['{ "shards": 5', "1:14: invalid JSON: Flow map must end with a }."],
-])("%j is refused with its place", (text, message) => {
+])("%j is rejected with its position", (text, message) => {
   expect(refusal(() => parseClusterFile(text, "cluster.json")).detail).toBe(`cluster.json:${message}`);
 });
 
-test("a value that is refused has its line, and what nobody sees in it is named", () => {
+test("an invalid value is reported with its line and any invisible character", () => {
   const text = formatClusterFile(parse(three)).replace('"10.0.0.2"', '"10.0.0.2\u00a0"');
   expect(refusal(() => parseClusterFile(text, "cluster.json")).detail).toMatch(
     /^cluster\.json:7:24: nodes\[1\]\.host: .* \(its character 9 is U\+00A0, which cannot be seen\)\.$/,
   );
 });
 
-test("a node that the file does not have is refused with those it has", () => {
+test("the error for an unknown node lists the nodes of the file", () => {
   expect(refusal(() => nodeOfFile(parse(three), "z", "cluster.json")).detail).toBe(
     "cluster.json has no node called z; it has a, b, c.",
   );
 });
 
-test("a file that cannot be read is refused by its path", () => {
+test("the error for an unreadable file names its path", () => {
   const directory = mkdtempSync(join(tmpdir(), "sherd-"));
   try {
     const path = join(directory, "cluster.json");

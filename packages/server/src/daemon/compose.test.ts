@@ -12,7 +12,7 @@ beforeEach(async () => {
 });
 afterEach(() => one.dispose());
 
-test("a start that fails at its last port leaves nothing open: another one of the same process succeeds", async () => {
+test("a start that fails at its last port releases everything, so the next start in the process succeeds", async () => {
   const taken = await takenPort();
   const ports = { peerPort: await freePort(), httpPort: taken.port };
   await expect(startNode(one.config(ports))).rejects.toMatchObject({ code: "SHERD_ADDRESS_IN_USE" });
@@ -24,14 +24,14 @@ test("a start that fails at its last port leaves nothing open: another one of th
   await node.close();
 });
 
-test("a new cluster, here of one node, has the newest formats in force by itself", async () => {
+test("a new single-node cluster enables the newest format level automatically", async () => {
   const node = await startNode(one.config({}));
   await expect.poll(() => node.status().groups.map(({ level }) => level)).toEqual(Array(3).fill(LEVEL_NEWEST));
   await expect.poll(() => node.status().levels).toMatchObject({ marked: LEVEL_NEWEST, least: LEVEL_NEWEST });
   await node.close();
 });
 
-test("a node with certificates answers over TLS, replaces them when told, and its metrics say until when they hold", async () => {
+test("a node with certificates uses TLS, reloads them on request, and reports their expiry in its metrics", async () => {
   const authority = await TestAuthority.create();
   const files = await authority.issue("a");
   const httpPort = await freePort();
@@ -65,7 +65,7 @@ function body(options: RequestOptions): Promise<string> {
   });
 }
 
-test("a node that would listen to strangers is refused before anything is opened", async () => {
+test("a node that would be exposed without protection fails before anything is opened", async () => {
   await expect(startNode({ ...one.config({}), listenHost: "0.0.0.0" })).rejects.toMatchObject({
     code: "SHERD_INSECURE",
   });

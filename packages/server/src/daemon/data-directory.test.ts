@@ -10,13 +10,13 @@ const FILE = parseClusterFile(
   "cluster.json",
 );
 
-test("other users of the machine cannot read values and hashes of passwords, unless the administrator lets them", async () => {
+test("other users of the host cannot read a data directory, unless the administrator allows it", async () => {
   const parent = mkdtempSync(join(tmpdir(), "sherd-"));
   onTestFinished(() => rmSync(parent, { recursive: true }));
   const path = join(parent, "a");
   await (await openDataDirectory(path, FILE, "a")).release();
   expect(statSync(path).mode & 0o777).toBe(0o700);
-  // A group that collects logs, say.
+  // An administrator may grant access to a group, for example to collect logs.
   chmodSync(path, 0o750);
   await (await openDataDirectory(path, FILE, "a")).release();
   expect(statSync(path).mode & 0o777).toBe(0o750);

@@ -45,7 +45,7 @@ function refusal(action: () => unknown): SherdError {
 
 class Crash extends Error {}
 
-/** Real files; the process "ends" before call number `at`. */
+/** Uses real files, and simulates a crash before call number `at`. */
 function crashingBefore(at: number): { disk: FileSystem; calls: string[] } {
   const calls: string[] = [];
   const disk = new Proxy(fs, {
@@ -61,7 +61,7 @@ function crashingBefore(at: number): { disk: FileSystem; calls: string[] } {
   return { disk, calls };
 }
 
-test("a new directory is made, and found again with a higher boot counter", () => {
+test("a new directory is created, and reopened with a higher boot counter", () => {
   const first = open();
   expect(readdirSync(path).sort()).toEqual(["identity.json", "log", "logs", "store"]);
   expect(first.plan).toEqual(bootstrapPlan(file));
@@ -70,7 +70,7 @@ test("a new directory is made, and found again with a higher boot counter", () =
   expect(open().bootCounter).toBe(3);
 });
 
-test("a creation interrupted before any call to the disk continues at the next start", () => {
+test("creation resumes at the next start after a crash at any file system call", () => {
   let interrupted = 0;
   for (let at = 0; ; at += 1) {
     rmSync(join(root, "data"), { recursive: true, force: true });
@@ -89,7 +89,7 @@ test("a creation interrupted before any call to the disk continues at the next s
   expect(interrupted).toBeGreaterThan(20);
 });
 
-test("a start interrupted before any call to the disk keeps the directory, and a counter is never used twice", () => {
+test("a crash at any file system call of a start keeps the directory, and no boot counter is used twice", () => {
   const first = open();
   let at = 0;
   let used = first.bootCounter as number;
@@ -109,7 +109,7 @@ test("a start interrupted before any call to the disk keeps the directory, and a
   expect(at).toBeGreaterThan(8);
 });
 
-test("the identity is synced before it gets its name, and its name before the node goes on", () => {
+test("the identity is synced before its rename, and the directory is synced before the node continues", () => {
   open();
   const { disk, calls } = crashingBefore(Number.POSITIVE_INFINITY);
   open("node-1", file, disk);
@@ -141,13 +141,13 @@ test.each([
   expect(error.detail).toMatch(message);
 });
 
-test("changed addresses in the file are fine, and the plan stays as it was", () => {
+test("addresses in the file may change, and the stored plan is kept", () => {
   const first = open();
   const moved = { ...file, nodes: file.nodes.map((node) => ({ ...node, host: "10.1.1.1", peerPort: 9000 })) };
   expect(open("node-1", moved).plan).toEqual(first.plan);
 });
 
-test("another format is refused with both numbers, a damaged identity by its path", () => {
+test("the error for an unknown format has both versions, and the error for a corrupt identity has its path", () => {
   open();
   const identityPath = join(path, "identity.json");
   const text = readFileSync(identityPath, "utf8");
@@ -169,7 +169,7 @@ test("a directory is marked with the newest level from the start, so that older 
   expect(JSON.parse(readFileSync(join(path, "identity.json"), "utf8"))).toMatchObject({ format: 3, least: 1 });
 });
 
-test("a directory of an older version stays as that version writes it, until it is marked", () => {
+test("a directory of an older version keeps that version's layout until its level is raised", () => {
   const { levels: _, ...first } = open();
   const identityPath = join(path, "identity.json");
   const fields = ["format", "cluster", "node", "name", "directory", "bootCounter", "plan"];
@@ -181,7 +181,7 @@ test("a directory of an older version stays as that version writes it, until it 
   expect(open().levels).toEqual(finished);
 });
 
-test("a directory with other files is refused and left as it is", () => {
+test("a directory with foreign files is rejected and left unchanged", () => {
   mkdirSync(path, { recursive: true });
   writeFileSync(join(path, "thesis.doc"), "three years of work");
   const error = refusal(open);
@@ -190,7 +190,7 @@ test("a directory with other files is refused and left as it is", () => {
   expect(readdirSync(path)).toEqual(["thesis.doc"]);
 });
 
-test("a log without an identity is refused: a new identity would make it another node's", () => {
+test("a log without an identity is rejected, because a new identity would assign it to another node", () => {
   open();
   writeFileSync(join(path, "log", "0001"), "entries");
   rmSync(join(path, "identity.json"));

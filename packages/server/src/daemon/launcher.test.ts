@@ -50,7 +50,7 @@ const events = (name: string): { event: string; pid: number }[] =>
 const eventNames = (name: string): string[] => events(name).map(({ event }) => event);
 const pidOf = (name: string): number => events(name).at(-1)?.pid as number;
 
-test("all nodes start, serve, and stop when told", async () => {
+test("all nodes start, become ready, and stop on request", async () => {
   launcher.start();
   await launcher.settled;
   expect(launcher.serving).toEqual(["node-1", "node-2", "node-3"]);
@@ -59,14 +59,14 @@ test("all nodes start, serve, and stop when told", async () => {
   expect(said).toEqual([]);
 });
 
-test("what all nodes say of their settings is said once", async () => {
+test("a warning that all nodes report is printed once", async () => {
   behave({ "node-1": "warn", "node-2": "warn", "node-3": "warn" });
   launcher.start();
   await launcher.settled;
   expect(said).toEqual(["a setting is passed over"]);
 });
 
-test("a node that is killed comes back while the others go on", async () => {
+test("a killed node is restarted while the others keep running", async () => {
   launcher.start();
   await launcher.settled;
   const before = pidOf("node-2");
@@ -80,7 +80,7 @@ test("a node that is killed comes back while the others go on", async () => {
   expect(eventNames("node-1")).toEqual(["start-serve", "ready"]);
 });
 
-test("a node that refuses is named with its reason and not started again; the others serve", async () => {
+test("a node that refuses to start is reported and not restarted, and the others become ready", async () => {
   behave({ "node-3": "refuse" });
   launcher.start();
   await launcher.settled;
@@ -93,14 +93,14 @@ test("a node that refuses is named with its reason and not started again; the ot
   expect(eventNames("node-3")).toEqual(["start-refuse"]);
 });
 
-test("the launcher ends when every node was refused", async () => {
+test("the launcher finishes when every node has refused to start", async () => {
   behave({ "node-1": "refuse", "node-2": "refuse", "node-3": "refuse" });
   launcher.start();
   await launcher.ended;
   expect(launcher.serving).toEqual([]);
 });
 
-test("a node that crashes at its start is tried again, later each time", async () => {
+test("a node that crashes on startup is restarted with increasing delays", async () => {
   behave({ "node-1": "crash" });
   launcher.start();
   await vi.waitFor(() => expect(eventNames("node-1").length).toBeGreaterThanOrEqual(3), 20_000);
@@ -112,7 +112,7 @@ test("a node that crashes at its start is tried again, later each time", async (
   ]);
 });
 
-test("a node whose event loop stands still is killed and comes back", async () => {
+test("a node whose event loop is blocked is killed and restarted", async () => {
   behave({ "node-1": "hang" });
   launcher.start();
   await vi.waitFor(() => expect(eventNames("node-1")).toContain("ready"), 20_000);
@@ -122,7 +122,7 @@ test("a node whose event loop stands still is killed and comes back", async () =
   expect(said[0]).toMatch(/^node-1 has not responded for \d+ s; killing it$/);
 });
 
-test("a stopped process (SIGSTOP) is killed and comes back", async () => {
+test("a stopped process (SIGSTOP) is killed and restarted", async () => {
   launcher.start();
   await launcher.settled;
   process.kill(pidOf("node-2"), "SIGSTOP");
@@ -130,7 +130,7 @@ test("a stopped process (SIGSTOP) is killed and comes back", async () => {
   expect(said[1]).toBe("node-2 was killed by SIGKILL; restarting it now");
 });
 
-test("nodes that do not hear are ended by kill", async () => {
+test("kill stops nodes that ignore the request to stop", async () => {
   behave({ "node-1": "deaf" });
   launcher.start();
   await launcher.settled;

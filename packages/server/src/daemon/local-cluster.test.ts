@@ -23,7 +23,7 @@ async function begin(options: Partial<LocalClusterOptions> = {}): Promise<LocalC
   return cluster;
 }
 
-test("the first start makes three nodes with ports one beside the other, the second finds them", async () => {
+test("the first start creates three nodes with consecutive ports, and the second start reuses them", async () => {
   const first = await begin();
   expect(first.created).toBe(true);
   expect(first.file).toMatchObject({ shards: 5, replicas: 3 });
@@ -37,7 +37,7 @@ test("the first start makes three nodes with ports one beside the other, the sec
   expect(second.file).toEqual(first.file);
 });
 
-test("a later start may choose other ports, which stay until others are chosen", async () => {
+test("a later start may change the ports, and the change persists", async () => {
   const first = await begin();
   const moved = await begin({ host: "127.0.0.5", ports: { respPort: 7_600 } });
   expect(moved.file.cluster).toBe(first.file.cluster);
@@ -45,14 +45,14 @@ test("a later start may choose other ports, which stay until others are chosen",
   expect((await begin()).file).toEqual(moved.file);
 });
 
-test("one node alone gets one replica; more replicas than nodes are refused when asked for", async () => {
+test("a single node gets one replica, and requesting more replicas than nodes is an error", async () => {
   await expect(open({ nodes: 1, replicas: 3 })).rejects.toThrow(
     /replicas: 3 replicas need 3 nodes, but there are only 1/,
   );
   expect((await begin({ nodes: 1 })).file).toMatchObject({ replicas: 1, shards: 5 });
 });
 
-test("a host that is none is refused under the name of its option, and no directory is made", async () => {
+test("the error for an invalid host names the option, and no directory is created", async () => {
   await expect(open({ host: "local host" })).rejects.toMatchObject({
     code: "SHERD_CONFIG_INVALID",
     detail: '--host "local host": a host name or an IP address.',
@@ -64,7 +64,7 @@ test.each([
   ["nodes", { nodes: 2 }, "has 3 nodes, not 2"],
   ["shards", { shards: 6 }, "was created with --shards 5, so it cannot start with --shards 6"],
   ["replicas", { replicas: 1 }, "was created with --replicas 3, so it cannot start with --replicas 1"],
-])("other %s than it began with are refused", async (_, options, message) => {
+])("changing the %s of an existing cluster is rejected", async (_, options, message) => {
   await begin();
   await expect(open(options)).rejects.toThrow(message);
   expect((await begin({ nodes: 3, shards: 5, replicas: 3 })).created).toBe(false);
@@ -77,17 +77,17 @@ test("a second start on the same data is refused while the first runs", async ()
   await (await open()).release();
 });
 
-test("a directory with other files is refused and left alone", async () => {
+test("a directory with foreign files is rejected and left unchanged", async () => {
   writeFileSync(join(root, "letter.txt"), "dear sir");
   await expect(open({ data: root })).rejects.toThrow(/SHERD_DATA_FOREIGN_FILE: .* contains letter\.txt/);
   expect(readdirSync(root)).toEqual(["letter.txt"]);
 });
 
-test("ports that collide with each other are refused by name", async () => {
+test("the error for colliding ports names them", async () => {
   await expect(open({ ports: { respPort: 7_099 } })).rejects.toThrow(/127\.0\.0\.1:7100 is already/);
 });
 
-test("a busy port is named with its node and option before anything is started", async () => {
+test("a port in use is reported with its node and option before anything starts", async () => {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as { port: number };

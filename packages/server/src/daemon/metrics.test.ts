@@ -8,7 +8,7 @@ import { startNode } from "./compose.ts";
 import type { RunningNode } from "./node-config.ts";
 import { freePort, HOST, OneNode } from "./testing/one-node.ts";
 
-/** Name with labels, as on the page, to value. */
+/** Maps a metric's name and labels, as printed, to its value. */
 type Page = ReadonlyMap<string, number>;
 
 let one: OneNode;
@@ -61,7 +61,7 @@ afterAll(async () => {
   await one.dispose();
 });
 
-test("every metric is on the page of a node, typed and explained, and nothing else of ours", () => {
+test("a node exposes exactly the defined metrics, each with its type and help", () => {
   for (const { name, type, help } of metricDefinitions) {
     expect(text).toContain(`# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`);
   }
@@ -72,7 +72,7 @@ test("every metric is on the page of a node, typed and explained, and nothing el
   }
 });
 
-test("names and units are Prometheus'", () => {
+test("names and units follow the Prometheus conventions", () => {
   for (const { name, type, help, labels } of metricDefinitions) {
     expect(name).toMatch(/^sherd_[a-z_]+$/);
     expect(name.endsWith("_total"), name).toBe(type === "counter");
@@ -83,7 +83,7 @@ test("names and units are Prometheus'", () => {
   }
 });
 
-test("commands by name and result, with how long they took", () => {
+test("commands are counted by name and result, with their durations", () => {
   const total = (command: string, result: string): number | undefined =>
     page.get(`sherd_commands_total{command="${command}",result="${result}"}`);
   expect([total("set", "ok"), total("set", "failed"), total("set", "rejected")]).toEqual([10, 0, 0]);
@@ -98,7 +98,7 @@ test("commands by name and result, with how long they took", () => {
   expect(took).toBeLessThan(10);
 });
 
-test("buckets hold what is below them, so they grow", () => {
+test("histogram buckets are cumulative", () => {
   const counts = [...page]
     .filter(([name]) => name.startsWith("sherd_log_sync_duration_seconds_bucket"))
     .map(([name, value]) => ({ le: Number(/le="([^"]*)"/.exec(name)?.[1]?.replace("+Inf", "Infinity")), value }));
@@ -113,7 +113,7 @@ test("buckets hold what is below them, so they grow", () => {
   expect(counts.at(-1)?.value).toBeGreaterThan(0);
 });
 
-test("the node, its shards and its process", () => {
+test("the metrics cover the node, its shards and its process", () => {
   expect(page.get("sherd_ready")).toBe(1);
   expect(page.get('sherd_raft_role{shard="1",role="leader"}')).toBe(1);
   expect(page.get('sherd_raft_role{shard="meta",role="follower"}')).toBe(0);
@@ -126,7 +126,7 @@ test("the node, its shards and its process", () => {
   expect(page.has("nodejs_eventloop_lag_p99_seconds")).toBe(true);
 });
 
-test("what clients make up does not make lines", async () => {
+test("names invented by clients create no new series", async () => {
   const before = page.size;
   const client = await RespConnection.open({ host: HOST, port: ports.respPort });
   for (let n = 0; n < 100; n += 1) await ask(client, `NOSUCH${n}`);
@@ -138,17 +138,17 @@ test("what clients make up does not make lines", async () => {
   expect(before).toBeGreaterThan(0);
 });
 
-test("docs/run/metrics.md is what the definitions say", () => {
+test("docs/run/metrics.md matches the definitions", () => {
   expect(committed("run/metrics.md"), "stale; run `node scripts/generate-docs.mjs`").toBe(
     metricsPage(metricDefinitions),
   );
 });
 
-/** Metrics that an expression of Prometheus asks for. */
+/** Returns the metrics that a PromQL expression uses. */
 const askedBy = (expr: string): readonly string[] => expr.match(/\b(?:sherd|process|nodejs)_[a-z0-9_]+/g) ?? [];
 const familyOf = (name: string): string => name.replace(/_(bucket|sum|count)$/, "");
 
-/** By the page's own declarations: the first line of a metric may come with its first event (garbage collection). */
+/** Checks the page's declarations, because a metric such as garbage collection has no sample before its first event. */
 function exists(name: string): boolean {
   const type = new RegExp(`^# TYPE (?:${name}|${familyOf(name)}) (\\S+)$`, "m").exec(text)?.[1];
   return type === "histogram" ? familyOf(name) !== name : type !== undefined;
@@ -159,7 +159,7 @@ interface Panel {
   readonly targets?: readonly { readonly expr: string }[];
 }
 
-test("the dashboard asks for nothing that a node does not have, and shows everything of ours", () => {
+test("the dashboard uses only existing metrics, and covers all of sherd's metrics", () => {
   const { panels } = JSON.parse(committed("run/grafana/sherd.json")) as { panels: readonly Panel[] };
   const asked = new Set<string>();
   for (const { title, targets } of panels) {
@@ -180,13 +180,13 @@ interface Alert {
   readonly annotations: Readonly<Record<string, string>>;
 }
 
-test("alerts ask for metrics that a node has, and speak of labels that these have", () => {
+test("the alerts use only existing metrics and labels", () => {
   const { groups } = parseYaml(committed("run/prometheus/sherd.rules.yml")) as { groups: { rules: Alert[] }[] };
   const alerts = groups.flatMap(({ rules }) => rules);
   expect(alerts.length).toBeGreaterThan(10);
   for (const { alert, expr, annotations } of alerts) {
     const asked = askedBy(expr);
-    // `up` is Prometheus' own.
+    // Prometheus itself provides `up`.
     expect(asked.length > 0 || expr.startsWith("up{"), alert).toBe(true);
     expect(asked.filter((name) => !exists(name))).toEqual([]);
     const labels = metricDefinitions

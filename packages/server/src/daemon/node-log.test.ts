@@ -9,7 +9,7 @@ import { envOf, logTo, openNodeLog } from "./node-log.ts";
 
 const id = nodeId("a".repeat(40));
 
-test("a log grows over starts, is rotated by size, and keeps a bounded number of files", async () => {
+test("the log is appended to across starts, is rotated by size, and keeps a bounded number of files", async () => {
   const directory = mkdtempSync(join(tmpdir(), "sherd-log-"));
   try {
     const filler = "x".repeat(1024 * 1024);
@@ -33,7 +33,7 @@ test("a log grows over starts, is rotated by size, and keeps a bounded number of
   }
 });
 
-test("every line is JSON and says when, how bad, which node, which part of it, and which shard where there is one", async () => {
+test("every line is JSON with time, level, node, component and, where it applies, shard", async () => {
   const directory = mkdtempSync(join(tmpdir(), "sherd-log-"));
   try {
     const log = openNodeLog({ directory, name: "a", id, level: "info", echo: false, quiet: true });
@@ -66,7 +66,7 @@ test("every line is JSON and says when, how bad, which node, which part of it, a
   }
 });
 
-test("last words are in the file when the call returns, behind what earlier starts wrote", async () => {
+test("a fatal error is in the file when the call returns, after the lines of earlier starts", async () => {
   const directory = mkdtempSync(join(tmpdir(), "sherd-log-"));
   try {
     const first = openNodeLog({ directory, name: "a", id, level: "info", echo: false });

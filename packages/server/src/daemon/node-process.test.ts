@@ -15,7 +15,7 @@ import { EXIT_REFUSED } from "./supervision.ts";
 
 class Exit extends Error {}
 
-/** A process that can be told anything and notes how it ended. Its `exit` returns, unless nothing may follow it. */
+/** A fake process that receives events and records its exit. Its `exit` returns, unless no code may run after it. */
 class FakeProcess extends EventEmitter implements HostProcess {
   readonly sent: string[] = [];
   connected: boolean | undefined;
@@ -97,7 +97,7 @@ beforeEach(() => {
 afterEach(() => {
   vi.useRealTimers();
 });
-/** A process that ends at once leaves its log to the system. Here it lives on, and has to close it itself. */
+/** A real process leaves its log file to the system when it exits. This process lives on, and must close the logs. */
 const logs: NodeLog[] = [];
 afterAll(async () => {
   await Promise.all(logs.map((log) => log.close()));
@@ -126,7 +126,7 @@ const run = (given: Partial<NodeOptions> = {}, start = startFake): Promise<void>
 
 const log = (): string => readFileSync(join(root, "a", "logs", "node.log"), "utf8");
 
-test("a node gets its own addresses from the options before the file, and the others' as seeds", async () => {
+test("the options override a node's addresses in the file, and the other nodes become seeds", async () => {
   await run({ addresses: { host: "127.0.0.9", grpcPort: 9_000 }, seeds: ["10.0.0.7:7100"] });
   expect(config?.addresses).toMatchObject({ host: "127.0.0.9", grpcPort: 9_000, respPort: 6_379 });
   expect(config?.listenHost).toBe("127.0.0.9");
@@ -151,7 +151,7 @@ test.each<[string, Partial<NodeOptions>, RegExp]>([
     { seeds: Array.from({ length: 65 }, (_, at) => `h${at}:1`) },
     /^--seeds lists 65 addresses, but the limit is 64/,
   ],
-])("%s is refused under the name of its option", (_, given, detail) => {
+])("the error for %s names the option", (_, given, detail) => {
   try {
     checkNodeOptions(options(given));
   } catch (error) {
@@ -161,20 +161,20 @@ test.each<[string, Partial<NodeOptions>, RegExp]>([
   expect.unreachable("nothing was refused");
 });
 
-test("options that are refused end the node for good before anything is written", async () => {
+test("invalid options exit the node permanently before anything is written", async () => {
   await run({ addresses: { host: "a b" } });
   expect(await host.ended).toBe(EXIT_REFUSED);
   expect(config).toBeUndefined();
   expect(readdirSync(root)).toEqual(["cluster.json"]);
 });
 
-test("a node listens on all addresses when told so, and finds others by the seeds it was given", async () => {
+test("a node listens on all addresses on request, and uses the given seeds", async () => {
   await run({ listenHost: "::", seeds: ["[fe80::1]:7100", "other.example:7100"] });
   expect(config?.listenHost).toBe("::");
   expect(config?.seeds.slice(0, 2)).toEqual(["[fe80::1]:7100", "other.example:7100"]);
 });
 
-test("a file with more nodes than there may be seeds starts: some of them are enough", async () => {
+test("a node starts from a file with more nodes than the limit for seeds", async () => {
   const nodes = Array.from({ length: NODES_MAX }, (_, at) => ({ name: `n${at}`, host: `10.0.0.${at}` }));
   const file = { cluster: "e".repeat(40), shards: 5, replicas: 3, nodes };
   writeFileSync(join(root, "cluster.json"), formatClusterFile(checkClusterFile(file, "test")));
@@ -183,14 +183,14 @@ test("a file with more nodes than there may be seeds starts: some of them are en
   expect(config?.seeds[0]).toBe("10.0.1.1:7100");
 });
 
-test("the launcher hears when the node listens and when it is ready, and that its loop turns", async () => {
+test("the launcher receives the listening, ready and heartbeat messages", async () => {
   await run();
   expect(host.sent).toEqual(["listening", "ready"]);
   vi.advanceTimersByTime(3_000);
   expect(host.sent).toEqual(["listening", "ready", "heartbeat", "heartbeat", "heartbeat"]);
 });
 
-test("SIGTERM hands leaderships over, closes, releases the directory and ends cleanly", async () => {
+test("SIGTERM transfers leadership, closes the node, releases the directory and exits cleanly", async () => {
   await run();
   host.emit("SIGTERM", "SIGTERM");
   expect(await host.ended).toBe(0);
@@ -199,7 +199,7 @@ test("SIGTERM hands leaderships over, closes, releases the directory and ends cl
   expect(log()).toContain("a has stopped");
 });
 
-test("with TLS SIGHUP reads the certificates again; without it is as the end of the terminal", async () => {
+test("SIGHUP reloads the certificates with TLS, and stops the node without TLS", async () => {
   const files = { cert: "c.pem", key: "c.key", ca: "ca.pem" };
   await run({ tls: { peers: files }, supervised: false });
   expect(config?.tls).toEqual({ peers: files });
@@ -214,7 +214,7 @@ test("with TLS SIGHUP reads the certificates again; without it is as the end of 
   expect(await host.ended).toBe(0);
 });
 
-test("a hand-over that does not end is given up after a bounded time", async () => {
+test("a leadership transfer that does not finish times out", async () => {
   node.handOverEnds = false;
   await run();
   const before = performance.now();
@@ -227,14 +227,14 @@ test("a hand-over that does not end is given up after a bounded time", async () 
 test.each([
   ["message", { kind: "stop" }],
   ["disconnect", undefined],
-])("when all nodes stop (%s), nothing is handed over", async (event, argument) => {
+])("when all nodes stop (%s), leadership is not transferred", async (event, argument) => {
   await run();
   host.emit(event, argument);
   expect(await host.ended).toBe(0);
   expect(node.calls).toEqual(["close"]);
 });
 
-test("a node whose launcher died before it listened ends", async () => {
+test("a node exits if its launcher died before the node listened", async () => {
   host.connected = false;
   host.exitThrows = true;
   await expect(run()).rejects.toThrow(Exit);
@@ -242,7 +242,7 @@ test("a node whose launcher died before it listened ends", async () => {
   expect(config).toBeUndefined();
 });
 
-test("the launcher hears of settings that are not in force, and of nothing that passes", async () => {
+test("the launcher is warned about ignored settings, but not about transient problems", async () => {
   node.problems = [
     { kind: "setting-ignored", unready: false, text: "requirePass is not in force" },
     { kind: "node-unreachable", unready: false, text: "not connected with b" },
@@ -251,7 +251,7 @@ test("the launcher hears of settings that are not in force, and of nothing that 
   expect(host.warnings).toEqual(["requirePass is not in force"]);
 });
 
-test("a launcher's node leaves Ctrl-C to the launcher", async () => {
+test("a supervised node leaves Ctrl-C to the launcher", async () => {
   await run();
   host.emit("SIGINT", "SIGINT");
   host.emit("message", { kind: "stop" });
@@ -259,7 +259,7 @@ test("a launcher's node leaves Ctrl-C to the launcher", async () => {
   expect(log()).not.toContain("because of SIGINT");
 });
 
-test("an exception that nobody handled is logged and ends the process in the same step", async () => {
+test("an unhandled exception is logged and exits the process immediately", async () => {
   await run();
   host.emit("uncaughtException", new Error("a broken promise to itself"));
   expect(await host.ended).toBe(1);
@@ -271,13 +271,13 @@ test.each([
   ["damage", new SherdError("SHERD_LOG_DAMAGED", "log/0001 at 4096."), 3],
   ["a port that is not free yet", new SherdError("SHERD_ADDRESS_IN_USE", "127.0.0.1:6379."), 1],
   ["a bug", new Error("undefined is not a function"), 1],
-])("a start that fails with %s ends with the code that says whether to try again", async (_, error, code) => {
+])("after a start fails with %s, the exit code says whether to retry", async (_, error, code) => {
   await run({}, () => Promise.reject(error));
   expect(await host.ended).toBe(code);
   expect(log()).toContain(error.message);
 });
 
-test("a refusal before there is a log ends with the code of a refusal", async () => {
+test("a rejection before the log is open exits with EXIT_REFUSED", async () => {
   await run({ name: "z" });
   expect(await host.ended).toBe(3);
   expect(existsSync(join(root, "z"))).toBe(false);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Opened } from "./opened.ts";
 
-test("what was opened last closes first, also when one fails to close; the first failure is told", async () => {
+test("resources close in reverse order even if one fails, and the first failure is thrown", async () => {
   const told: string[] = [];
   const opened = new Opened((what) => told.push(what));
   const closed: string[] = [];
@@ -22,7 +22,7 @@ test("what was opened last closes first, also when one fails to close; the first
   expect(closed).toHaveLength(3);
 });
 
-test("it says which part has not closed yet", async () => {
+test("closing names the resource that is being closed", async () => {
   const opened = new Opened();
   let end: () => void = () => {};
   opened.add("the network", () => {});

@@ -52,7 +52,7 @@ test("every slot belongs to exactly one shard, and shards differ by one slot at 
   );
 });
 
-test("three shards have the borders of a Redis Cluster of three masters", () => {
+test("three shards have the slot ranges of a Redis Cluster with three masters", () => {
   expect(slotRanges(3)).toEqual([
     { from: 0, to: 5460 },
     { from: 5461, to: 10922 },
@@ -120,7 +120,7 @@ test("addresses change neither node ids nor the cluster id; anything else the pl
   expect(ids.has(plan.clusterId)).toBe(false);
 });
 
-test("one node alone holds everything", () => {
+test("a single node holds all replicas", () => {
   const plan = bootstrapPlan(fileOf(1, 5, 1));
   expect(plan.metaReplicas).toHaveLength(1);
   expect(new Set(replicasOf(plan).map((replica) => replica.node)).size).toBe(1);

@@ -20,7 +20,7 @@ beforeEach(async () => {
 });
 afterEach(() => one.dispose());
 
-/** As a client that shows a password; the answer to a command. */
+/** Authenticates and returns the reply to a command. */
 async function as(username: string, password: string, ...command: string[]): Promise<unknown> {
   const connection = await RespConnection.open({ host: HOST, port: config.addresses.respPort, username, password });
   try {
@@ -30,21 +30,21 @@ async function as(username: string, password: string, ...command: string[]): Pro
   }
 }
 
-test("who owns a node's data gets in again while it runs, and nobody else's password changes", async () => {
+test("the owner of a running node's directory regains access, and other passwords are unchanged", async () => {
   const node = await startNode(config);
   await node.ready;
   const { password: first, addresses } = await askForRescue(config.dataDirectory);
   expect(addresses).toEqual(config.addresses);
   expect(await as("rescue", first, "ACL", "SETUSER", "default", ">new")).toBe("OK");
   for (const password of ["forgotten", "new"]) expect(await as("default", password, "SET", "k", "v")).toBe("OK");
-  // Lost again: the new password takes the place of the first.
+  // After a second rescue, the new password replaces the first.
   const { password: second } = await askForRescue(config.dataDirectory);
   await expect(as("rescue", first, "PING")).rejects.toThrow("WRONGPASS");
   expect(await as("rescue", second, "ACL", "DELUSER", "rescue")).toBe(1);
   await node.close();
 });
 
-test("a file that holds something else makes no user; one that cannot be served now is left for later", async () => {
+test("an invalid request file creates no user, and a request that fails is retried later", async () => {
   const said: string[] = [];
   const node: ConstructorParameters<typeof RescueWatch>[1] = {
     changeUsers: (_, complete) => complete(errorReply("CLUSTERDOWN", "not now")),
@@ -65,7 +65,7 @@ test("a file that holds something else makes no user; one that cannot be served 
   ]);
 });
 
-test("without a running node, or in another directory, nothing is left behind", async () => {
+test("without a running node, or in the wrong directory, no request file remains", async () => {
   const before = readdirSync(config.dataDirectory);
   await expect(askForRescue(config.dataDirectory, 200)).rejects.toThrow(/did not create the user within 0\.2 s/);
   expect(readdirSync(config.dataDirectory)).toEqual(before);

@@ -3,7 +3,7 @@ import { checkSharedSettings } from "./shared-settings.ts";
 
 const on = (newOn?: string) => ({ newOn, warn: expect.unreachable });
 
-test("what every node would refuse is refused before any of them starts", async () => {
+test("settings that every node would reject are rejected before any node starts", async () => {
   await expect(checkSharedSettings({ aclFile: "/nowhere" }, on())).rejects.toMatchObject({
     code: "SHERD_CONFIG_INVALID",
   });
@@ -13,7 +13,7 @@ test("what every node would refuse is refused before any of them starts", async 
   await expect(checkSharedSettings({}, on("192.0.2.1"))).rejects.toMatchObject({ code: "SHERD_INSECURE" });
 });
 
-test("a cluster that is there may have passwords that the settings do not tell", async () => {
+test("an existing cluster may have passwords that are not in the settings", async () => {
   await expect(checkSharedSettings({}, on())).resolves.toBeUndefined();
   await expect(checkSharedSettings({ insecure: true }, on("192.0.2.1"))).resolves.toBeUndefined();
   await expect(checkSharedSettings({}, on("127.0.0.1"))).resolves.toBeUndefined();

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { SAME_SIGNAL_MS } from "./limits.ts";
 import { onStopSignals } from "./stop-signals.ts";
 
-test("one Ctrl-C that arrives three times stops once; a later one ends at once", () => {
+test("a Ctrl-C that is delivered three times stops once, and a later one exits immediately", () => {
   const source = new EventEmitter();
   const heard: string[] = [];
   let nowMs = 0;

@@ -7,7 +7,7 @@ const started = (): Supervision => new Supervision("node-1", limits);
 const delayOf = (orders: ReturnType<Supervision["exited"]>): number | undefined =>
   orders.find((order) => order.kind === "start")?.afterMs;
 
-test("a node that served well and crashed is started again at once", () => {
+test("a stable node that crashes is restarted immediately", () => {
   const node = started();
   node.ready(1_000);
   expect(node.state).toBe("serving");
@@ -18,14 +18,14 @@ test("a node that served well and crashed is started again at once", () => {
   expect(node.state).toBe("starting");
 });
 
-test("a node that ends again and again waits longer each time, up to a bound, and never for ever", () => {
+test("the restart delay of a crashing node grows up to a limit", () => {
   const node = started();
   const delays = Array.from({ length: 10 }, () => delayOf(node.exited(0, EXIT_FAILED, null)));
   expect(delays.slice(0, RESTART_BACKOFF_MS.length)).toEqual(RESTART_BACKOFF_MS);
   expect(new Set(delays.slice(RESTART_BACKOFF_MS.length))).toEqual(new Set([RESTART_BACKOFF_MS.at(-1)]));
 });
 
-test("serving for a moment does not earn an immediate restart, serving well does", () => {
+test("the backoff is reset only after a node has been ready for long enough", () => {
   const node = started();
   expect(delayOf(node.exited(0, EXIT_FAILED, null))).toBe(0);
   node.ready(100);
@@ -34,7 +34,7 @@ test("serving for a moment does not earn an immediate restart, serving well does
   expect(delayOf(node.exited(1_000 + SERVED_WELL_MS, null, "SIGSEGV"))).toBe(0);
 });
 
-test("a node that serves each time, and is killed soon, never waits long", () => {
+test("a node that becomes ready each time has a short restart delay", () => {
   const node = started();
   const delays = Array.from({ length: 10 }, (_, at) => {
     node.ready(at * SERVED_WELL_MS);
@@ -43,13 +43,13 @@ test("a node that serves each time, and is killed soon, never waits long", () =>
   expect(delays).toEqual([0, ...Array.from({ length: 9 }, () => SERVED_BACKOFF_MS)]);
 });
 
-test("an end with code 0 that nobody asked for is a crash too", () => {
+test("an unrequested exit with code 0 counts as a crash", () => {
   const node = started();
   node.ready(0);
   expect(delayOf(node.exited(SERVED_WELL_MS, EXIT_CLEAN, null))).toBe(0);
 });
 
-test("a node that refuses to start is left alone", () => {
+test("a node that refuses to start is not restarted", () => {
   const node = started();
   expect(node.exited(0, EXIT_REFUSED, null)).toEqual([
     { kind: "say", text: "node-1 will not be restarted until the problem is fixed" },
@@ -58,7 +58,7 @@ test("a node that refuses to start is left alone", () => {
   expect(node.look()).toEqual([]);
 });
 
-test("a serving node that falls silent is killed once, and then started again", () => {
+test("a ready node without heartbeats is killed once and then restarted", () => {
   const node = started();
   node.ready(0);
   node.heartbeat();
@@ -69,7 +69,7 @@ test("a serving node that falls silent is killed once, and then started again", 
   for (let look = 0; look < limits.silentLooksMax; look += 1) expect(node.look()).toEqual([]);
 });
 
-test("a heartbeat ends the silence", () => {
+test("a heartbeat resets the count of missed polls", () => {
   const node = started();
   node.ready(0);
   for (let look = 0; look < 50; look += 1) {
@@ -78,13 +78,13 @@ test("a heartbeat ends the silence", () => {
   }
 });
 
-test("a node that recovers may be silent for longer than one that serves", () => {
+test("a starting node may miss more heartbeats than a ready node", () => {
   const node = started();
   for (let look = 0; look < limits.silentLooksStartingMax; look += 1) expect(node.look()).toEqual([]);
   expect(node.look().map((order) => order.kind)).toEqual(["say", "kill"]);
 });
 
-test("a node that was told to stop is neither killed for silence nor started again", () => {
+test("a node that was told to stop is neither killed as hung nor restarted", () => {
   const node = started();
   node.ready(0);
   node.stopping();

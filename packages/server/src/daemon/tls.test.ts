@@ -6,12 +6,12 @@ import { NodeTls, tlsSettings } from "./tls.ts";
 const PAIR = { tlsCert: "c.pem", tlsKey: "c.key" };
 const CLIENT_FILES = { cert: "c.pem", key: "c.key", ca: undefined };
 
-test("without settings all is plain text; a certificate alone is for clients, who need none", () => {
+test("TLS is off by default, and a certificate alone enables it for clients without client certificates", () => {
   expect(tlsSettings({})).toEqual({ clients: undefined, peers: undefined });
   expect(tlsSettings(PAIR)).toEqual({ clients: { files: CLIENT_FILES, clientAuth: "no" }, peers: undefined });
 });
 
-test("with an authority clients show certificates unless told otherwise, and nodes use the same files", () => {
+test("with a CA, clients need certificates by default, and nodes use the same files", () => {
   const files = { cert: "c.pem", key: "c.key", ca: "ca.pem" };
   expect(tlsSettings({ ...PAIR, tlsCa: "ca.pem" })).toEqual({
     clients: { files, clientAuth: "require" },
@@ -23,7 +23,7 @@ test("with an authority clients show certificates unless told otherwise, and nod
   }
 });
 
-test("nodes may have files of their own, with or without TLS for clients", () => {
+test("nodes may have their own certificate files, with or without TLS for clients", () => {
   const own = { peerTlsCert: "p.pem", peerTlsKey: "p.key", peerTlsCa: "p-ca.pem" };
   const peers = { cert: "p.pem", key: "p.key", ca: "p-ca.pem" };
   expect(tlsSettings(own)).toEqual({ clients: undefined, peers });
@@ -44,7 +44,7 @@ test.each([
   expect(() => tlsSettings(values)).toThrow(expect.objectContaining({ code: "SHERD_CONFIG_INVALID", detail }));
 });
 
-test("the certificates of both kinds of ports are opened, read again and told of; a bad one refuses the start", async () => {
+test("client and peer certificates are loaded, reloaded and reported, and an invalid one fails the start", async () => {
   const authority = await TestAuthority.create();
   const [clients, peers] = [await authority.issue("c"), await authority.issue("p")];
   const tls = await NodeTls.open({ clients: { files: clients, clientAuth: "no" }, peers }, () => undefined);
@@ -60,7 +60,7 @@ test("the certificates of both kinds of ports are opened, read again and told of
   await expect(NodeTls.open(missing, () => undefined)).rejects.toMatchObject({ code: "SHERD_TLS_CERTIFICATE" });
 });
 
-// --- the gate
+// --- Exposure
 
 const files = { cert: "c", key: "k", ca: "a" };
 const both = { clients: { files, clientAuth: "require" as const }, peers: files };
@@ -70,7 +70,7 @@ test.each(["127.0.0.1", "127.9.9.9", "::1", "localhost"])("on %s nothing is aske
 });
 
 test.each(["0.0.0.0", "::", "10.0.0.1", "2001:db8::1", "::ffff:10.0.0.1", "no..host"])(
-  "on %s a node without TLS and passwords refuses to start, unless told that it may",
+  "on %s a node without TLS and passwords starts only with --insecure",
   async (listenHost) => {
     const refused = (detail: RegExp): unknown =>
       expect.objectContaining({ code: "SHERD_INSECURE", detail: expect.stringMatching(detail) });

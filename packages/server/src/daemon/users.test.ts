@@ -24,7 +24,7 @@ const usersOf = (settings: UserSettings) => usersOfSettings(settings, unexpected
 
 const PW = "30c952fab122c3f9759f02a6d95c3758b246b4fee239957b2d4fee46e26170c4";
 
-test("users of a file, and the default user's password", () => {
+test("the initial users come from the ACL file and requirePass", () => {
   expect(usersOf({})).toBeUndefined();
   const aclFile = fileWith("# ours\nuser alice on >pw ~a* +get\n");
   const alice = { name: "alice", rules: `on #${PW} ~a* resetchannels -@all +get` };
@@ -36,7 +36,7 @@ test("users of a file, and the default user's password", () => {
   expect(hasPasswords([alice, byDefault])).toBe(true);
 });
 
-test("what is wrong is named with its line, without a password", () => {
+test("an error has the line number and no password", () => {
   const refused = (text: string): unknown => {
     try {
       return usersOf({ aclFile: fileWith(text), requirePass: "secret" });
@@ -50,7 +50,7 @@ test("what is wrong is named with its line, without a password", () => {
   expect(() => usersOf({ aclFile: "/nowhere" })).toThrow(/\/nowhere cannot be read/);
 });
 
-test("an ACL file is the same whoever saved it; a password in a code page is refused, not guessed", () => {
+test("an ACL file works in every supported encoding, and a password in a legacy code page is rejected", () => {
   const text = "# für alle\nuser alice on >café ~a* +get\n";
   const rules = "on #850f7dc43910ff890f8879c0ed26fe697c93a067ad93a7d50f466a7028a9bf4e ~a* resetchannels -@all +get";
   for (const [way, bytes] of savedWays(text)) {
@@ -60,7 +60,7 @@ test("an ACL file is the same whoever saved it; a password in a code page is ref
   expect(() => usersOf({ aclFile })).toThrow(/aclFile: .*users\.acl:2:19: the byte 0xE9 is not UTF-8/);
 });
 
-test("what nobody sees in a password is taken, and told; where it makes a line wrong, it is named as the cause", () => {
+test("an invisible character in a password causes a warning, and is named if it makes the line invalid", () => {
   const aclFile = fileWith('# \u00a0\nuser a on >pw\u00a0~a* +get\nuser b on >"s3cret" >cafe\u0301\n');
   const warnings: string[] = [];
   expect(usersOfSettings({ aclFile }, (warning) => warnings.push(warning))).toHaveLength(2);
@@ -76,7 +76,7 @@ test("what nobody sees in a password is taken, and told; where it makes a line w
   );
 });
 
-test("settings are in force as long as they let in whom they say, to what they say", () => {
+test("configured users count as effective while their passwords and permissions still apply", () => {
   const given = usersOf({ aclFile: fileWith("user alice on >pw ~a* +get\n"), requirePass: "pw" }) ?? [];
   const [alice, byDefault] = given as [UserInfo, UserInfo];
   expect(notInForce(given, given)).toEqual([]);
@@ -89,7 +89,7 @@ test("settings are in force as long as they let in whom they say, to what they s
   expect(notInForce(given, [{ ...alice, rules: alice.rules.replace("+get", "+set") }])).toEqual(["alice", "default"]);
 });
 
-/** A disk that is a map. */
+/** Returns a disk that is backed by a map. */
 function diskOf(files: Map<string, Uint8Array>): Disk {
   const disk: Pick<Disk, "readFile" | "writeFile"> = {
     readFile: (path) => files.get(path),
@@ -98,7 +98,7 @@ function diskOf(files: Map<string, Uint8Array>): Disk {
   return disk as Disk;
 }
 
-test("a node starts with the users that it knew last, not with those of its settings", () => {
+test("a node starts with its saved users instead of those in its settings", () => {
   const plan = emptyMap(clusterId("ab".repeat(20)));
   const given = [{ name: "default", rules: `on #${PW} ~* &* +@all` }];
   const files = new Map<string, Uint8Array>();
@@ -106,7 +106,7 @@ test("a node starts with the users that it knew last, not with those of its sett
   expect(first.startFrom(plan, undefined)).toBe(plan);
   const start = first.startFrom(plan, given);
   expect(start.users).toEqual({ version: 0, list: given });
-  // They are no decision of the cluster yet.
+  // The cluster has not committed these users yet.
   first.onMap(start);
   expect(files.size).toBe(0);
   const users = { version: 7, list: [{ name: "alice", rules: "on nopass ~\u00ff* &* +@all" }] };
@@ -117,7 +117,7 @@ test("a node starts with the users that it knew last, not with those of its sett
   expect(new SavedUsers(diskOf(files)).startFrom(plan, given)).toEqual({ ...plan, users });
 });
 
-test("a file that cannot be read stops the start: passed over, it would let everybody in", () => {
+test("an unreadable users file fails the start, because ignoring it would disable authentication", () => {
   const open = (text: string): SavedUsers => new SavedUsers(diskOf(new Map([["users", Buffer.from(text)]])));
   for (const text of ["", "{", "{}", '{"format":2,"version":1,"list":[]}', '{"format":1,"version":1,"list":[{}]}']) {
     expect(() => open(text), text).toThrow(/SHERD_DATA_FORMAT/);

@@ -21,7 +21,7 @@ test("a gap that is still open counts up to now", () => {
   expect(new GapMeter().longest(1_100)).toBe(0);
 });
 
-test("the longest gap is that of the sorted times, whatever they are", () => {
+test("the longest gap is the largest difference between consecutive acknowledgements", () => {
   fc.assert(
     fc.property(fc.array(fc.nat({ max: 10_000 }), { minLength: 2 }), (times) => {
       const sorted = times.toSorted((left, right) => left - right);
@@ -55,13 +55,13 @@ test.each([
   expect(judge(key, found)).toEqual({ key: "k", acked: key.acked, found });
 });
 
-test("a spread of an even and an odd count, and of nothing", () => {
+test("the spread is correct for an even count, an odd count and no values", () => {
   expect(spread([3, 1, 2])).toEqual({ count: 3, min: 1, median: 2, max: 3 });
   expect(spread([4, 1, 2, 3])).toEqual({ count: 4, min: 1, median: 2.5, max: 4 });
   expect(spread([])).toBeNull();
 });
 
-test("kills are summed up over the shards that lost their leader, and over the others", () => {
+test("the summary separates the shards that lost their leader from the others", () => {
   const kill = (led: Record<string, number>, other: Record<string, number>, wholeAfterMs: number): Kill => ({
     node: "node-1",
     ledGapsMs: led,

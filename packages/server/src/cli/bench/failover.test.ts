@@ -20,7 +20,9 @@ interface FakeNode {
   readonly run: LocalNode;
 }
 
-/** Three nodes that share one map: a killed leader's shards move to the next node after a while, and it comes back. */
+/**
+ * Three fake nodes that share one map. A killed leader's shards move to the next node after a delay, and it restarts.
+ */
 class FakeCluster implements LocalNodes {
   readonly map = new Map<string, string>();
   readonly leaders = [0, 1];
@@ -93,7 +95,7 @@ afterEach(async () => {
   cluster = undefined;
 });
 
-test("leaders are killed one after the other; the gaps are those of the elections, and nothing is lost", async () => {
+test("leaders are killed in turn, the gaps match the elections, and no write is lost", async () => {
   cluster = await new FakeCluster().start();
   cluster.map.set("theirs", "value");
   const said: string[] = [];
@@ -102,7 +104,7 @@ test("leaders are killed one after the other; the gaps are those of the election
   expect(report).toMatchObject({ shards: 2, writers: 4, lost: [] });
   expect(report.acknowledged).toBeGreaterThan(100);
   expect(report.keysReadBack).toBeGreaterThanOrEqual(4);
-  // The one that ran longest first; the one that leads both shards by then has run longest of the leaders.
+  // The longest-running leader is killed first. Later, the node that leads both shards is the only candidate.
   expect(report.kills.map(({ node }) => node)).toEqual(["node-1", "node-2", "node-3"]);
   for (const { ledGapsMs, wholeAfterMs } of report.kills) {
     // Timers of this process may fire a little early, measured by its own clock.
@@ -121,7 +123,7 @@ test("leaders are killed one after the other; the gaps are those of the election
 
 test("a store that loses acknowledged writes in a failover is caught", async () => {
   cluster = await new FakeCluster((map) => map.clear()).start();
-  // Writers on the other shard go on and write their keys again: what is lost for good is on the killed leader's shard.
+  // Writers on the other shard overwrite their keys, so only the killed leader's shard shows a lasting loss.
   const report = await runFailover(cluster, 2, 4, () => {});
   const noLoss = report.lost.length === 0;
   const text = formatFailover(report, thisMachine());
@@ -130,7 +132,7 @@ test("a store that loses acknowledged writes in a failover is caught", async () 
   expect(text).toMatch(/acknowledged \d+, found nothing/);
 });
 
-test("a node that is not started again is told, by name", async () => {
+test("the error names a node that is not restarted", async () => {
   cluster = await new FakeCluster().start();
   const nodes: LocalNodes = {
     list: () => (cluster as FakeCluster).list(),
@@ -160,7 +162,7 @@ test("a tag's slot lies in its shard", () => {
   }
 });
 
-test("a number survives its value, and nothing else is taken for one", () => {
+test("a number round-trips through its value, and other values decode to null", () => {
   for (const number of [1, 9, 123_456_789]) expect(decodeNumber(Buffer.from(encodeNumber(number)))).toBe(number);
   expect(encodeNumber(5)).toHaveLength(80);
   for (const text of ["", "5", "x", "5 y", "-5 x"]) expect(decodeNumber(Buffer.from(text))).toBeNull();

@@ -19,7 +19,7 @@ const silent: LoadEvents = {
   },
 };
 
-test("phases follow each other; only one is measured, and in the end the keys are removed", async () => {
+test("the phases run in order, only one is measured, and the keys are deleted at the end", async () => {
   const targets = [new MapTarget(), new MapTarget(), new MapTarget()];
   const phases: [string, number][] = [];
   const progress = new Map<string, number>();
@@ -47,7 +47,7 @@ test("phases follow each other; only one is measured, and in the end the keys ar
   }
 });
 
-test("when the time is over the measuring ends, and the keys are removed all the same", async () => {
+test("the time limit ends the measurement, and the keys are still deleted", async () => {
   const target = new MapTarget();
   const result = await runLoad([target], { ...plan, iterations: 1_000_000_000, warmup: 0, limitMs: 50 }, silent);
   expect(result.cut).toBe(true);
@@ -55,7 +55,7 @@ test("when the time is over the measuring ends, and the keys are removed all the
   expect(target.map.size).toBe(0);
 });
 
-test("a stop that is asked for ends the loading, too", async () => {
+test("a stop request also ends the loading phase", async () => {
   const stop: Stop = { asked: false, atMs: 0 };
   const target = new MapTarget((_, nth) => {
     stop.asked ||= nth === 10;
@@ -66,7 +66,7 @@ test("a stop that is asked for ends the loading, too", async () => {
   expect(target.map.size).toBe(0);
 });
 
-test("keys that cannot be removed are told", async () => {
+test("keys that cannot be deleted are reported", async () => {
   const told: string[] = [];
   const target = new MapTarget(({ name }) =>
     name === "delete" ? { type: "failed", kind: "READONLY", text: "READONLY no" } : undefined,
@@ -76,7 +76,7 @@ test("keys that cannot be removed are told", async () => {
   expect(told).toEqual([expect.stringContaining("READONLY no")]);
 });
 
-test("hits really hit, and original really misses", async () => {
+test("the preset hits finds its keys, and the preset original misses", async () => {
   const run = async (preset: "hits" | "original"): Promise<(number | null)[]> => {
     const workload = { ...plan.workload, ...PRESETS[preset] };
     const { statistics, elapsedMs } = await runLoad([new MapTarget()], { ...plan, workload }, silent);
@@ -117,7 +117,7 @@ test("errors are counted and the run goes on", async () => {
   expect(statistics.summary(1)).toMatchObject({ errors: { BUSY: 50 }, all: { count: 450 } });
 });
 
-test("keys that cannot be loaded end the run: figures of hits would be wrong", async () => {
+test("a failure to load the keys aborts the run, because the hit statistics would be wrong", async () => {
   const target = new MapTarget(() => ({ type: "failed", kind: "READONLY", text: "READONLY no" }));
   const events = { ...silent, onKeysLeft: () => {} };
   await expect(runLoad([target], plan, events)).rejects.toThrow(/SHERD_OPERATION_FAILED.*READONLY no/);

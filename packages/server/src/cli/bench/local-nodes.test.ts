@@ -37,21 +37,21 @@ test("nodes are the directories with a run file", () => {
   ]);
 });
 
-test("a directory without nodes, and a damaged run file, are told by name", () => {
+test("the errors name a directory without nodes and a corrupt run file", () => {
   expect(() => localNodes(data).list()).toThrow(`SHERD_LOCAL_CLUSTER: ${data} contains no node that has been started.`);
   writeRunFile("node-1", "{ damaged");
   expect(() => localNodes(data).list()).toThrow(`${join(data, "node-1", "run.json")} is not a node's run file`);
 });
 
 test("a process that does not hold the node's lock is never killed, whatever the run file says", async () => {
-  // This very process: were it killed, the test would notice.
+  // This is the test's own process, so a kill would be noticed.
   writeRunFile("node-1", runFile(process.pid));
   const nodes = localNodes(data);
   const [node] = nodes.list() as [LocalNode];
   await expect(nodes.kill(node)).rejects.toThrow(`node-1 is no longer running as process ${process.pid}`);
 });
 
-test("ready is what /readyz says; a node that is down is not", async () => {
+test("readiness follows /readyz, and a node that is down is not ready", async () => {
   let status = 503;
   const paths: (string | undefined)[] = [];
   const server = createServer((request, response) => {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { DELETED, DELETED_NOTHING, DELETED_UNTOLD, MISSING, STORED } from "../target/types.ts";
 import { Statistics } from "./statistics.ts";
 
-test("percentiles of a known distribution, per operation and over all", () => {
+test("the percentiles of a known distribution are correct, per operation and overall", () => {
   const statistics = new Statistics();
   // 1 ms to 1000 ms, once each: the 99th percentile is 990 ms.
   for (let ms = 1; ms <= 1_000; ms += 1) statistics.record("put", STORED, 5, 5 + ms);
@@ -24,14 +24,14 @@ test("percentiles of a known distribution, per operation and over all", () => {
   expect(all.latencyMs?.max).toBeCloseTo(2_000, -1);
 });
 
-test("no percentile lies above the largest value", () => {
+test("no percentile exceeds the largest value", () => {
   const statistics = new Statistics();
   for (const ms of [647.111, 647.213, 647.537]) statistics.record("put", STORED, 0, ms);
   const { latencyMs } = statistics.summary(1).all;
   expect(latencyMs?.p999).toBe(latencyMs?.max);
 });
 
-test("failures are counted by kind, and in no latency", () => {
+test("failures are counted by kind and excluded from the latencies", () => {
   const statistics = new Statistics();
   const failed = (kind: string): void =>
     statistics.record("get", { type: "failed", kind, text: `${kind} it is` }, 0, 60_000);
@@ -49,7 +49,7 @@ test("failures are counted by kind, and in no latency", () => {
   expect(statistics.firstError).toBe("CLUSTERDOWN it is");
 });
 
-test("hits are counted; where the protocol does not tell, nothing is claimed", () => {
+test("hits are counted only if the protocol reports them", () => {
   const statistics = new Statistics();
   statistics.record("get", { type: "value", bytes: new Uint8Array(1) }, 0, 1);
   statistics.record("get", MISSING, 0, 1);
@@ -64,7 +64,7 @@ test("hits are counted; where the protocol does not tell, nothing is claimed", (
   expect(statistics.summary(1).operations.delete.found).toBeNull();
 });
 
-test("a latency beyond the histogram's end is kept at its end", () => {
+test("a latency beyond the histogram's range is clamped", () => {
   const statistics = new Statistics();
   statistics.record("put", STORED, 0, 10 * 60_000);
   expect(statistics.summary(1).all.latencyMs?.max).toBeCloseTo(120_000, -3);

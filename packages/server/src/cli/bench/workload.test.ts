@@ -25,19 +25,19 @@ function issue(workload: Workload, count: number, seed = 1, worker = 0): Issued[
 const share = (issued: readonly Issued[], name: OperationName): number =>
   issued.filter((operation) => operation.name === name).length / issued.length;
 
-test("the mix is kept", () => {
+test("the operations follow the mix", () => {
   const issued = issue({ ...base, ...PRESETS["original-thirds"] }, 30_000);
   for (const name of ["put", "get", "delete"] as const) expect(share(issued, name)).toBeCloseTo(1 / 3, 1);
   expect(share(issue({ ...base, mix: { put: 0, get: 1, delete: 0 } }, 100), "get")).toBe(0.99);
 });
 
-test("original: every operation takes a key nobody has seen", () => {
+test("original: every operation uses a new key", () => {
   const issued = issue({ ...base, ...PRESETS.original }, 10_000);
   expect(new Set(issued.map(({ key }) => key)).size).toBe(10_000);
   expect(share(issued, "get")).toBeCloseTo(0.25, 1);
 });
 
-test("hits: gets and deletes take keys that are there", () => {
+test("hits: gets and deletes use existing keys", () => {
   const there = new Set<string>();
   const issued = issue(base, 10_000);
   for (const { name, key } of issued) {
@@ -49,24 +49,24 @@ test("hits: gets and deletes take keys that are there", () => {
   expect(share(issued, "delete")).toBeCloseTo(0.25, 1);
 });
 
-test("hits: a key whose put is not acknowledged is not taken", () => {
+test("hits: a key is not used before its put is acknowledged", () => {
   const source = new OperationSource({ ...base, mix: { put: 0, get: 1, delete: 0 } }, 1, 0);
   expect([source.next(), source.next()]).toEqual(["put", "put"]);
   source.stored(source.key);
   expect(source.next()).toBe("get");
 });
 
-test("a seed repeats a worker; workers of one run differ", () => {
+test("a seed reproduces a worker's operations, and the workers of one run differ", () => {
   expect(issue(base, 500, 9, 3)).toEqual(issue(base, 500, 9, 3));
   expect(issue(base, 500, 9, 3)).not.toEqual(issue(base, 500, 9, 4));
 });
 
-test("keys are within their bounds, both ends included", () => {
+test("key lengths cover their inclusive range", () => {
   const lengths = new Set(issue({ ...base, keyBytes: { min: 8, max: 10 } }, 1_000).map(({ key }) => key.length));
   expect([...lengths].sort((left, right) => left - right)).toEqual([8, 9, 10]);
 });
 
-test("keys say whose they are, and all that were put can be named again", () => {
+test("keys have the benchmark's prefix, and the keys of all puts can be regenerated", () => {
   for (const keyBytes of [base.keyBytes, { min: 8, max: 30 }]) {
     const source = new OperationSource({ ...base, keyBytes }, 5, 2);
     const put = new Set<string>();

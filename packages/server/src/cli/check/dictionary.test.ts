@@ -5,7 +5,7 @@ import { Dictionary } from "./dictionary.ts";
 
 const step = fc.record({ put: fc.boolean(), key: fc.integer({ min: 0, max: 9 }).map(String), value: fc.string() });
 
-test("it holds what a Map holds, and a random key is one that is there", () => {
+test("the model matches a Map, and a random key always exists", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), fc.nat(), (steps, seed) => {
       const random = new SeededRandom(seed);

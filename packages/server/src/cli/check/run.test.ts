@@ -14,7 +14,7 @@ async function check(fault?: Fault): Promise<{ difference: Difference | undefine
   return { difference, target, last };
 }
 
-test("a right store passes: puts at first, then the mix of the issue", async () => {
+test("a correct store passes the initial puts and the random mix", async () => {
   const { difference, target, last } = await check();
   expect(difference).toBeUndefined();
   expect(last).toBe(2_000);
@@ -26,18 +26,18 @@ test("a right store passes: puts at first, then the mix of the issue", async () 
   expect(count("get", 1_000) / 1_000).toBeCloseTo(0.5, 1);
 });
 
-test("the seed repeats the operations", async () => {
+test("a seed reproduces the operations", async () => {
   expect((await check()).target.operations).toEqual((await check()).target.operations);
 });
 
-test("keys and values have the lengths of the original's check", async () => {
+test("keys and values have the expected lengths", async () => {
   for (const operation of (await check()).target.operations) {
     expect(operation.key).toMatch(/^[A-Z0-9]{30,50}$/);
     if (operation.name === "put") expect(operation.value).toMatch(/^[A-Z0-9]{60,100}$/);
   }
 });
 
-/** Every wrong store is caught at the operation in which the wrong first shows. */
+/** Each faulty store is caught at the first operation that exposes its fault. */
 const wrongStores: readonly (readonly [name: string, Fault])[] = [
   ["loses a write it acknowledged", (_, nth, map) => void (nth === 1_000 && map.clear())],
   ["keeps the old value", (op, _, map) => (op.name === "put" && map.has(op.key) ? { type: "stored" } : undefined)],
@@ -64,7 +64,7 @@ test.each(wrongStores)("a store that %s fails", async (_, fault) => {
   expect(difference?.expected).not.toBe(difference?.got);
 });
 
-test("the difference says what was asked, expected and answered", async () => {
+test("a difference has the operation, the expected reply and the actual reply", async () => {
   const { difference, target } = await check((_, nth) => (nth === 3 ? MISSING : undefined));
   const key = target.operations[2]?.key;
   expect(difference).toEqual({
@@ -77,14 +77,14 @@ test("the difference says what was asked, expected and answered", async () => {
   });
 });
 
-test("an error is never excused, however it is worded", async () => {
+test("every error counts as a difference", async () => {
   const { difference } = await check((_, nth) =>
     nth === 7 ? { type: "failed", kind: "TRYAGAIN", text: "TRYAGAIN in a moment" } : undefined,
   );
   expect(difference).toMatchObject({ operation: 7, got: "an error: TRYAGAIN in a moment" });
 });
 
-test("a protocol that does not tell whether a deleted key was there is not held against the store", async () => {
+test("a delete passes if the protocol does not report whether the key existed", async () => {
   const { difference } = await check((op, _, map) => {
     if (op.name !== "delete") return undefined;
     map.delete(op.key);
@@ -93,7 +93,7 @@ test("a protocol that does not tell whether a deleted key was there is not held 
   expect(difference).toBeUndefined();
 });
 
-test("one iteration is enough to begin with, and an emptied store does not stop it", async () => {
+test("the check works with one iteration, and with a store that becomes empty", async () => {
   for (let seed = 0; seed < 20; seed += 1) {
     const target = new MapTarget();
     expect(await runCheck(target, { iterations: 2, seed }, () => {})).toBeUndefined();

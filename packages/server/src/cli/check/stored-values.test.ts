@@ -8,7 +8,7 @@ import type { World } from "../../core/store/testing/world.ts";
 import { checkValueIds } from "./shared-ids.ts";
 import { StoredValues, type ValueProblem, type ValuesChecked } from "./stored-values.ts";
 
-/** An engine that answers by itself, as a real one does. */
+/** Wraps the fake engine so that it completes its requests without being driven, like a real one. */
 const answering = (world: World): Engine =>
   ({
     range(options, done) {
@@ -35,7 +35,7 @@ async function check({ world }: Replica): Promise<{ problems: string[]; checked:
 const numbered = (count: number, make: (n: number) => string): string =>
   Array.from({ length: count }, (_, n) => make(n)).join(" ");
 
-/** Values of all kinds, with pages that are to be cleared, in two databases. */
+/** Returns a replica with values of all types in two databases, and with pages that await garbage collection. */
 function filled(): Replica {
   const log = new Entries().raise();
   const long = "x".repeat(5_000);
@@ -59,7 +59,7 @@ function filled(): Replica {
   return replica;
 }
 
-test("whole values are found whole, also while pages wait to be cleared", async () => {
+test("intact values pass, even while pages await garbage collection", async () => {
   const replica = filled();
   const { problems, checked } = await check(replica);
   expect(problems).toEqual([]);
@@ -68,7 +68,7 @@ test("whole values are found whole, also while pages wait to be cleared", async 
   expect(replica.machine.hasCutPages).toBe(true);
 });
 
-/** Names of all pages, and what the engine has under them. */
+/** Returns the engine's key and value of every page. */
 async function pagesOf({ world }: Replica): Promise<(readonly [Uint8Array, Uint8Array])[]> {
   const everything = { from: new Uint8Array(0), to: new Uint8Array(8).fill(255), rowsMax: 1e9, bytesMax: 1e9 };
   const rows = world.get<readonly (readonly [Uint8Array, Uint8Array])[]>((done) =>
@@ -83,16 +83,16 @@ const write = ({ world }: Replica, change: (batch: ReturnType<Engine["batch"]>) 
   world.get<number>((done) => batch.write(done));
 };
 
-test("a page that is missing is told with its key", async () => {
+test("a missing page is reported with its key", async () => {
   const replica = filled();
-  // Those of the first value come first.
+  // The pages of the first value come first.
   const [gone] = (await pagesOf(replica))[10] as [Uint8Array, Uint8Array];
   write(replica, (batch) => batch.delete(gone));
   const { problems } = await check(replica);
   expect(problems).toEqual([expect.stringMatching(/^\{k\}hash: its page \d+ is missing or corrupt$/)]);
 });
 
-test("a page that belongs to nobody is told", async () => {
+test("a leaked page is reported", async () => {
   const replica = filled();
   const [[key, value]] = (await pagesOf(replica)) as [[Uint8Array, Uint8Array]];
   const other = key.slice();
@@ -103,11 +103,11 @@ test("a page that belongs to nobody is told", async () => {
   expect(problems).toEqual([expect.stringMatching(/^-: 1 of \d+ pages of value \d+ belong to no key/)]);
 });
 
-test("a page that stands in the place of another is told: its members are not in order, or not as many", async () => {
+test("a misplaced page is reported as a wrong order or element count", async () => {
   const replica = filled();
   const pages = await pagesOf(replica);
   const [[, value], [key]] = [pages[10], pages[11]] as [[Uint8Array, Uint8Array], [Uint8Array, Uint8Array]];
-  // With the checksum that belongs there.
+  // Give the page the checksum that is valid for its new key.
   const made = value.slice();
   const view = new DataView(made.buffer);
   const seed = replica.world.env.checksum(key.subarray(4));
@@ -119,7 +119,7 @@ test("a page that stands in the place of another is told: its members are not in
   ]);
 });
 
-test("value ids that level 2 gave out twice are reported, with the harm that they have done", async () => {
+test("value ids that format level 2 assigned twice are reported with their effect", async () => {
   const log = new Entries().raise(LEVEL_2);
   const replica = new Replica(1 << 30);
   const after = async (...lines: string[]): Promise<string[]> => {

@@ -6,7 +6,7 @@ import { ClusterMaking } from "./making.ts";
 
 const HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5"];
 
-/** Five machines, and a cluster on the first three that has a node elsewhere, too. */
+/** Creates five hosts, and a cluster on the first three that also has a node on an unlisted host. */
 async function three(): Promise<{ fakes: FakeMachines; growing: Growing }> {
   const fakes = new FakeMachines(HOSTS);
   const machines = fakes.machines.slice(0, 3);
@@ -19,7 +19,7 @@ async function three(): Promise<{ fakes: FakeMachines; growing: Growing }> {
   return { fakes, growing: { machines: fakes.machines, location: "demo", cluster } };
 }
 
-test("machines that have nothing of the cluster get a node under a new name, and the same again changes nothing", async () => {
+test("each host without a node gets one with a new name, and a second run changes nothing", async () => {
   const { fakes, growing } = await three();
   const added = await grow(fakes.ask, growing);
   expect(added.map(({ machine, report }) => [machine.host, report.name, report.addresses.respPort])).toEqual([
@@ -30,7 +30,7 @@ test("machines that have nothing of the cluster get a node under a new name, and
   expect(await grow(fakes.ask, growing)).toEqual([]);
 });
 
-test("a node that an interrupted attempt placed is started by the next one", async () => {
+test("a node that an interrupted attempt created is started by the next attempt", async () => {
   const { fakes, growing } = await three();
   fakes.started = { state: "refused", problem: "no token" };
   await expect(grow(fakes.ask, growing)).rejects.toThrow("is refused: no token");
@@ -39,7 +39,7 @@ test("a node that an interrupted attempt placed is started by the next one", asy
   expect(fakes.states()).toEqual(["ready", "ready", "ready", "ready", "ready"]);
 });
 
-test("without a machine that has a node, nobody knows the cluster", async () => {
+test("growing fails if no listed host has a node of the cluster", async () => {
   const { fakes, growing } = await three();
   const machines = [fakes.machines[3] as MachineAddress];
   await expect(grow(fakes.ask, { ...growing, machines })).rejects.toThrow("SHERD_MACHINE_NO_NODE");

@@ -6,7 +6,7 @@ import { ClusterMaking } from "./making.ts";
 const HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
 const go = () => false;
 
-test("every machine gets the same file and its own node, and the same again changes nothing", async () => {
+test("every host gets the same file and its own node, and a second run changes nothing", async () => {
   const fakes = new FakeMachines(HOSTS);
   const making = await ClusterMaking.plan(fakes.ask, fakes.wanted());
   await making.make(go);
@@ -17,7 +17,7 @@ test("every machine gets the same file and its own node, and the same again chan
   await expect(ClusterMaking.plan(fakes.ask, fakes.wanted({ shards: 6 }))).rejects.toThrow("SHERD_LOCATION_TAKEN");
 });
 
-test("when one machine refuses, the others are as before", async () => {
+test("if one host rejects the cluster, the other hosts are rolled back", async () => {
   const fakes = new FakeMachines(HOSTS);
   fakes.refusing = "10.0.0.2";
   const making = await ClusterMaking.plan(fakes.ask, fakes.wanted());
@@ -26,7 +26,7 @@ test("when one machine refuses, the others are as before", async () => {
   expect(fakes.states()).toEqual([undefined, undefined, undefined]);
 });
 
-test("when nodes refuse to start, they are stopped and removed; not if they may hold data", async () => {
+test("nodes that refuse to start are stopped and removed, unless they may hold data", async () => {
   const fakes = new FakeMachines(HOSTS);
   fakes.started = { state: "refused", problem: "no certificate" };
   const making = await ClusterMaking.plan(fakes.ask, fakes.wanted());
@@ -41,7 +41,7 @@ test("when nodes refuse to start, they are stopped and removed; not if they may 
   expect(fakes.states()).toEqual(["refused", "refused", "refused"]);
 });
 
-test("an attempt that was cut off half way is finished by the next one, with the same file", async () => {
+test("an interrupted attempt is completed by the next one, with the same file", async () => {
   const fakes = new FakeMachines(HOSTS);
   const first = await ClusterMaking.plan(fakes.ask, fakes.wanted());
   await fakes.ask(fakes.machines[1] as MachineAddress, "add", {
@@ -55,7 +55,7 @@ test("an attempt that was cut off half way is finished by the next one, with the
   expect(fakes.states()).toEqual(["ready", "ready", "ready"]);
 });
 
-test("Ctrl-C ends it, and nothing is left", async () => {
+test("Ctrl-C aborts the creation and rolls it back", async () => {
   const fakes = new FakeMachines(HOSTS);
   const making = await ClusterMaking.plan(fakes.ask, fakes.wanted());
   await expect(making.make(() => true)).rejects.toThrow("SHERD_INTERRUPTED");
@@ -63,7 +63,7 @@ test("Ctrl-C ends it, and nothing is left", async () => {
   expect(fakes.states()).toEqual([undefined, undefined, undefined]);
 });
 
-test("one machine under two addresses, and loopback among others, are refused", async () => {
+test("two addresses of one host are rejected, and so is loopback mixed with other addresses", async () => {
   const fakes = new FakeMachines(HOSTS);
   const machines = [HOSTS[0], HOSTS[1], HOSTS[0]].map((host, at) => ({ host: host as string, port: 7940 + at }));
   await expect(ClusterMaking.plan(fakes.ask, fakes.wanted({ machines }))).rejects.toThrow("are the same host");

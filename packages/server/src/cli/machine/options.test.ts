@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { parseMachines } from "./options.ts";
 
-test("machines are addresses with or without a port", () => {
+test("an agent's address may omit the port", () => {
   expect(parseMachines("10.0.0.1, db-b.example:7941,[2001:db8::1]:7942,[2001:db8::1]")).toEqual([
     { host: "10.0.0.1", port: 7940 },
     { host: "db-b.example", port: 7941 },
@@ -10,7 +10,7 @@ test("machines are addresses with or without a port", () => {
   ]);
 });
 
-test("what is no address, or is there twice, is refused", () => {
+test("invalid and duplicate addresses are rejected", () => {
   for (const wrong of [
     "",
     "a:b",

@@ -7,10 +7,10 @@ import { readdress } from "./readdressing.ts";
 
 const HOSTS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
 
-test("nodes of a machine that is named by another address are stopped and move; the others are left alone", async () => {
+test("the nodes of a host with a new address are stopped and updated, and other nodes keep running", async () => {
   const fakes = new FakeMachines(HOSTS);
   await (await ClusterMaking.plan(fakes.ask, fakes.wanted())).make(() => false);
-  // The same machine, which has another address since.
+  // The same host now has another address.
   fakes.parts.set("10.0.0.9", fakes.parts.get("10.0.0.2") as never);
   const machines = ["10.0.0.1", "10.0.0.9", "10.0.0.3"].map((host): MachineAddress => ({ host, port: 7940 }));
   const moved = await readdress(fakes.ask, machines, "demo");
@@ -21,7 +21,7 @@ test("nodes of a machine that is named by another address are stopped and move; 
   await expect(readdress(fakes.ask, machines, "other")).rejects.toThrow("SHERD_MACHINE_NO_NODE");
 });
 
-test("an attempt that fails half way leaves no node stopped, and the next one does all that is left", async () => {
+test("a failed attempt leaves no node stopped, and the next attempt completes the change", async () => {
   const fakes = new FakeMachines(HOSTS);
   await (await ClusterMaking.plan(fakes.ask, fakes.wanted())).make(() => false);
   fakes.parts.set("10.0.0.8", fakes.parts.get("10.0.0.1") as never);

@@ -10,7 +10,7 @@ interface Part {
   readonly nodes: Map<string, NodeReport>;
 }
 
-/** Machines as a making sees them. What a test sets decides what becomes of nodes that are started. */
+/** Fake host agents for tests of cluster creation. A test chooses the state that started nodes reach. */
 export class FakeMachines {
   readonly machines: readonly MachineAddress[];
   readonly parts = new Map<string, Map<string, Part>>();

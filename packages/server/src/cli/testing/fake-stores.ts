@@ -1,4 +1,6 @@
-/** Stores for tests of the tools: a map in memory, reached directly, over RESP or over gRPC. Deliberately wrong where a test says so. */
+/**
+ * Fake stores for tests of the tools: an in-memory map, accessed directly or over RESP or gRPC, with injected faults.
+ */
 import { fileURLToPath } from "node:url";
 import {
   Server,
@@ -23,12 +25,14 @@ export type Operation =
   | { readonly name: "put"; readonly key: string; readonly value: string }
   | { readonly name: "get" | "delete"; readonly key: string };
 
-/** Replaces the answer of the nth operation (from 1), or does something wrong to the map. Undefined: all is well. */
+/**
+ * Replaces the reply of the nth operation (from 1), or corrupts the map. Returns undefined to keep the normal reply.
+ */
 export type Fault = (operation: Operation, nth: number, map: Map<string, string>) => Answer | undefined;
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 
-/** Answers in a later turn, as the contract of targets asks. */
+/** Replies asynchronously, as `KeyValueTarget` requires. */
 export class MapTarget implements KeyValueTarget {
   readonly route = "in memory";
   readonly map = new Map<string, string>();
@@ -70,7 +74,7 @@ function perform(map: Map<string, string>, operation: Operation): Answer {
   return value === undefined ? MISSING : { type: "value", bytes: Buffer.from(value, "latin1") };
 }
 
-/** SET, GET, DEL, DBSIZE and, as a server that is no cluster does, an error to all else. */
+/** Implements SET, GET, DEL and DBSIZE. Other commands get an error, as cluster commands do on a standalone server. */
 export function storeHandler(map: Map<string, string>): FakeHandler {
   return ([name = "", key = "", value = ""]) => {
     switch (name) {
@@ -108,7 +112,7 @@ export interface GrpcStore {
   stop(): void;
 }
 
-/** `refuse`: the store's error for a key; undefined lets it through. */
+/** `refuse` returns the store's error for a key, or undefined to accept the operation. */
 export function grpcStore(
   map: Map<string, string>,
   refuse: (key: string) => string | undefined = () => undefined,

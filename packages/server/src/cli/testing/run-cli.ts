@@ -1,4 +1,4 @@
-/** Runs a subcommand inside the test's process, with its output caught. */
+/** Runs a subcommand inside the test's process and captures its output. */
 import { Command, CommanderError } from "commander";
 import { vi } from "vitest";
 import { EXIT } from "../exit.ts";

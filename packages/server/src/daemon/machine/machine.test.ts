@@ -27,7 +27,7 @@ let built: string;
 let program: string;
 let storage: string;
 let said: string[];
-/** That nodes were started with. */
+/** The join tokens that the nodes were started with. */
 let tokens: (string | undefined)[];
 let machine: Machine;
 beforeAll(async () => {
@@ -71,7 +71,7 @@ const becomes = async (state: NodeState): Promise<NodeReport> => {
   return report();
 };
 
-test("a node is started, comes back when it dies, and stays away when it is stopped or killed", async () => {
+test("a node is restarted after a crash, but not after stop or kill", async () => {
   expect(await report()).toMatchObject({ state: "stopped", begun: false });
   await machine.start(n1);
   const { pid } = await becomes("ready");
@@ -87,7 +87,7 @@ test("a node is started, comes back when it dies, and stays away when it is stop
   expect((await machine.logs(n1)).text).toBe("the fake log\n");
 });
 
-test("the next daemon finds the same process, says when it hangs, ends it, and misses it when it is gone", async () => {
+test("the next agent adopts a running process, detects that it hangs, stops it, and notices its exit", async () => {
   await machine.start(n1);
   const { pid } = await becomes("ready");
   await machine.close();
@@ -109,7 +109,7 @@ test("the next daemon finds the same process, says when it hangs, ends it, and m
     .toBe("ready");
 });
 
-test("one that hangs is killed after a while, and comes back", async () => {
+test("a hung node is killed after a timeout and restarted", async () => {
   await machine.close();
   machine = await open(3);
   await machine.start(n1);
@@ -121,7 +121,7 @@ test("one that hangs is killed after a while, and comes back", async () => {
   expect(said).toContain("demo/n1 has not responded for 3 s; killing it");
 });
 
-test("who only asks how a node is does not bring the moment nearer at which it counts as hanging", async () => {
+test("status requests do not shorten the timeout for a hung node", async () => {
   const data = join(storage, "demo", "data");
   const node = new HostedNode({
     label: "alone",
@@ -143,7 +143,7 @@ test("who only asks how a node is does not bring the moment nearer at which it c
   expect(said).toEqual(["alone has not responded for 2 s; killing it"]);
 });
 
-test("what is wished outlives the daemon: a stopped node stays stopped, one that was only shut down comes back", async () => {
+test("the desired state survives the agent: a stopped node stays stopped, and one that was shut down restarts", async () => {
   await machine.start(n1);
   await becomes("ready");
   expect(await machine.stopAll()).toBe(1);
@@ -165,7 +165,7 @@ test("a node that was removed from its cluster is reported as removed, not as a 
   expect(said.at(-1)).toBe("demo/n1 was removed from the cluster and stays stopped");
 });
 
-test("one that refuses is left alone, one that keeps dying is tried again; both say why", async () => {
+test("a node that refuses to start stays down, a crashing node is restarted, and both report the cause", async () => {
   behave("refuse");
   await machine.start(n1);
   expect(await becomes("refused")).toMatchObject({ problem: "exited with code 3: the fake log is damaged" });
@@ -181,7 +181,7 @@ test("one that refuses is left alone, one that keeps dying is tried again; both 
   await becomes("ready");
 });
 
-test("one that is only added again is the same; another cluster, or a file in the way, is refused", async () => {
+test("adding the same cluster again is a no-op, and another cluster or an existing file is rejected", async () => {
   expect(await machine.add({ location: "demo", file, nodes: ["n1"] })).toEqual({ made: false });
   await expect(machine.add({ location: "demo", file, nodes: ["n2"] })).rejects.toThrow("SHERD_LOCATION_TAKEN");
   await expect(machine.add({ location: "lock", file, nodes: ["n2"] })).rejects.toThrow("SHERD_LOCATION_TAKEN");
@@ -189,7 +189,7 @@ test("one that is only added again is the same; another cluster, or a file in th
   expect((await machine.list()).clusters).toHaveLength(1);
 });
 
-test("nothing is removed that runs, and data only by the word for it", async () => {
+test("a running node is not removed, and data is deleted only on an explicit request", async () => {
   await machine.start(n1);
   await becomes("ready");
   await expect(machine.remove({ location: "demo", data: true })).rejects.toThrow("demo/n1 is ready");
@@ -201,7 +201,7 @@ test("nothing is removed that runs, and data only by the word for it", async () 
   await expect(machine.start(n1)).rejects.toThrow("SHERD_MACHINE_NO_NODE");
 });
 
-test("a node that joins a cluster is told so at every start, and goes alone", async () => {
+test("a joining node gets its join options at every start, and can be removed separately", async () => {
   const node = { ...(file.nodes[1] as ClusterFileNode), name: "n9" };
   const joining = { join: "127.0.0.1:7100", token: "secret" };
   const n9 = { location: "demo", name: "n9" };
@@ -223,7 +223,7 @@ test("a node that joins a cluster is told so at every start, and goes alone", as
   expect((await machine.list()).clusters[0]?.nodes.map(({ name }) => name)).toEqual(["n1"]);
 });
 
-test("a machine with another address: nodes that do not run move there, and know where the others are", async () => {
+test("readdress updates the hosts of stopped nodes and the addresses of their peers", async () => {
   const node = { ...(file.nodes[1] as ClusterFileNode), name: "n9" };
   await machine.join({ location: "demo", node, joining: { join: "127.0.0.1:7100" } });
   const nodes = [...file.nodes, node].map((one) => ({ ...one, host: "127.0.0.7" }));
@@ -243,6 +243,6 @@ test("a machine with another address: nodes that do not run move there, and know
   expect(cluster?.nodes.map(({ addresses }) => addresses.host)).toEqual(["127.0.0.7", "127.0.0.7"]);
 });
 
-test("a second daemon on the same directory is refused", async () => {
+test("a second agent on the same directory is rejected", async () => {
   await expect(open()).rejects.toThrow("SHERD_DATA_IN_USE");
 });

@@ -48,7 +48,7 @@ async function service(tls?: TlsPort): Promise<{ address: MachineAddress; storag
 const post = (address: MachineAddress, path: string, body: string, headers: Record<string, string> = {}) =>
   askHttp({ ...address, path, post: body, headers, timeoutMs: 20_000, answerBytesMax: 10_000 });
 
-test("names that would lead out of the storage directory are refused", async () => {
+test("names that would escape the storage directory are rejected", async () => {
   const { address, storage } = await service();
   for (const location of ["../demo", "..", ".", "", "a/b", "a\\b", "/tmp/x", ".hidden", "a\0b", "a".repeat(64)]) {
     await expect(askMachine(address, "add", { location, file, nodes: ["n1"] })).rejects.toThrow(
@@ -63,7 +63,7 @@ test("names that would lead out of the storage directory are refused", async () 
   expect(readdirSync(join(storage, ".."))).toEqual(["storage"]);
 });
 
-test("what is no request of ours is refused: of pages in browsers, too long, half, unknown", async () => {
+test("browser, oversized, truncated and unknown requests are rejected", async () => {
   const { address, said } = await service();
   expect(await post(address, "/list", "{}")).toMatchObject({ status: 200 });
   expect(await post(address, "/list", "{}", { origin: "http://evil.example" })).toMatchObject({ status: 403 });
@@ -79,14 +79,14 @@ test("what is no request of ours is refused: of pages in browsers, too long, hal
   expect(said).toEqual([]);
 });
 
-test("errors keep their code on the way, and who changes something is told", async () => {
+test("errors keep their code over HTTP, and changes are logged with the client's address", async () => {
   const { address, said } = await service();
   const place: MachineCalls["stop"]["ask"] = { location: "demo", name: "n1" };
   await expect(askMachine(address, "stop", place)).rejects.toMatchObject({ code: "SHERD_MACHINE_NO_NODE" });
   expect(said).toEqual(["127.0.0.1 requests: stop demo/n1"]);
 });
 
-test("the daemon ends as it was asked to, also when who asked has gone before its nodes have stopped", async () => {
+test("the agent shuts down even if the client disconnects before the nodes have stopped", async () => {
   let stopped: (nodes: number) => void = () => {};
   const machine = {
     list: async () => ({ id: "m", version: "", clusters: [] }),
@@ -108,13 +108,13 @@ test("the daemon ends as it was asked to, also when who asked has gone before it
   const asking = request({ ...address, path: "/shutdown", method: "POST", agent: false, signal: asker.signal });
   asking.on("error", () => {}).end('{"nodes":true}');
   await gone;
-  // Answered when the service has seen the end of the other connection.
+  // Once these requests are answered, the service has seen the other connection close.
   for (let times = 0; times < 2; times += 1) await askMachine(address, "list", {});
   stopped(3);
   await ended;
 });
 
-test("what does not answer, and what is something else, is named", async () => {
+test("the errors distinguish an unreachable agent from another HTTP server", async () => {
   const silent = createServer((socket) => socket.destroy());
   const other = createHttpServer((_, response) => response.end("<p>hello</p>"));
   const addresses = await Promise.all(
@@ -130,7 +130,7 @@ test("what does not answer, and what is something else, is named", async () => {
   }
 });
 
-test("with certificates, nodes' are let in, and neither clients' nor none", async () => {
+test("with TLS, only clients with a node certificate are accepted", async () => {
   const authority = await TestAuthority.create();
   const server = await authority.issue("machine");
   const identity = await TlsIdentity.open({ files: server, use: "node", name: "machine", log: () => {} });

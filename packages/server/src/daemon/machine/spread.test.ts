@@ -11,7 +11,7 @@ const fileOf = (machines: number, replicas: number, shards = 5): ReturnType<type
   return checkClusterFile({ cluster: "a".repeat(40), shards, replicas, nodes }, "the test's cluster");
 };
 
-test("with a machine for each replica, no two replicas of a shard share one", () => {
+test("with one host per replica, no two replicas of a shard share a host", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 7 }),
@@ -27,14 +27,14 @@ test("with a machine for each replica, no two replicas of a shard share one", ()
   );
 });
 
-test("any machine may fail if there are three replicas and as many machines", () => {
+test("with three replicas on three hosts, any one host may fail", () => {
   expect(shardsStoppedBy(fileOf(3, 3)).size).toBe(0);
   expect(shardsStoppedBy(fileOf(5, 3)).size).toBe(0);
-  // Two, two and one: three of five are left.
+  // The hosts have two, two and one replicas, so at least three of five remain.
   expect(shardsStoppedBy(fileOf(3, 5)).size).toBe(0);
 });
 
-test("which machine takes shards with it is known", () => {
+test("the hosts whose failure would stop shards are identified", () => {
   expect([...shardsStoppedBy(fileOf(2, 3))]).toEqual([["10.0.0.1", 5]]);
   expect([...shardsStoppedBy(fileOf(1, 3))]).toEqual([["10.0.0.1", 5]]);
   expect([...shardsStoppedBy(fileOf(2, 2))]).toEqual([
@@ -45,7 +45,7 @@ test("which machine takes shards with it is known", () => {
   expect([...alone.values()]).toEqual([1, 1, 1, 1, 1]);
 });
 
-test("nodes of a machine have ports that no other one there has", () => {
+test("the nodes of a host have distinct ports", () => {
   const taken = PORT_NAMES.map((which) => DEFAULT_PORTS[which]);
   const nodes = spreadNodes([site(1, taken), site(2)], 3, DEFAULT_PORTS).map(({ node }) => node);
   expect(nodes.map(({ name, host, respPort }) => [name, host, respPort])).toEqual([

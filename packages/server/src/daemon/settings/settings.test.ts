@@ -38,13 +38,13 @@ interface Given {
 const resolved = ({ flags = {}, environment = {}, file, command = "node" }: Given) =>
   resolveSettings({ command, flags, environment, file });
 
-/** Value and source of one setting. */
+/** Returns the value and source of one setting. */
 function force(given: Given, name: SettingName): unknown[] {
   const found = resolved(given).all.find((one) => one.name === name);
   return found === undefined ? [] : [found.value, sourceText(found.source)];
 }
 
-/** The refusal of a file, without the directory and without the advice. */
+/** Returns the error lines for a file, without its directory and without the advice. */
 function refusal(text: string, command: CommandName = "node"): string[] {
   const path = fileWith(text);
   try {
@@ -60,7 +60,7 @@ function refusal(text: string, command: CommandName = "node"): string[] {
   return [];
 }
 
-test("a flag weighs more than a variable, a variable more than the file, the file more than the default", () => {
+test("a flag overrides a variable, a variable overrides the file, and the file overrides the default", () => {
   const file = fileWith("# about memory\ncacheMib: 3\n");
   const environment = { SHERD_CACHE_MIB: "2" };
   expect(force({ flags: { cacheMib: 1 }, environment, file }, "cacheMib")).toEqual([1, "--cache-mib"]);
@@ -70,25 +70,25 @@ test("a flag weighs more than a variable, a variable more than the file, the fil
   expect(force({ environment: { SHERD_CACHE_MIB: "", SHERD_CONFIG: file } }, "cacheMib")).toEqual([3, `${file}:2:11`]);
 });
 
-test("a flag that says no weighs more than a file that says yes", () => {
+test("a negated flag overrides true in the file", () => {
   const file = fileWith("logRequests: true\n");
   expect(force({ file }, "logRequests")[0]).toBe(true);
   expect(force({ file, flags: { logRequests: false } }, "logRequests")[0]).toBe(false);
   expect(force({ file, environment: { SHERD_LOG_REQUESTS: "off" } }, "logRequests")[0]).toBe(false);
 });
 
-test("values of every type, in a file", () => {
+test("a file can set values of every type", () => {
   const file = fileWith(
     "cluster: cluster.json\nname: a\nhost: 10.0.0.1\nlisten: 0.0.0.0\nseeds:\n  - 10.0.0.2:7100\n  - '[::1]:7100'\nlogLevel: debug\n",
   );
   const { values } = resolved({ file });
   expect(values).toMatchObject({ name: "a", listen: "0.0.0.0", logLevel: "debug" });
   expect(values.seeds).toEqual(["10.0.0.2:7100", "[::1]:7100"]);
-  // As seen from the file, wherever the program was started.
+  // The path is relative to the file, not to the working directory.
   expect(values.cluster).toBe(join(file, "..", "cluster.json"));
 });
 
-test("what is wrong in a file is named with its line and column, all of it at once", () => {
+test("all problems in a file are reported at once, with line and column", () => {
   expect(refusal("name: a\ncachMib: 3\nlogLevel: loud\n  \nhttpPort: 70000\nmaxInflight:\nseeds: [a]\n")).toEqual([
     'sherd.yaml:2:1: unknown setting "cachMib"; did you mean cacheMib?',
     'sherd.yaml:3:11: logLevel: expected one of debug, info, warn, error, not "loud"',
@@ -103,7 +103,7 @@ test("what is wrong in a file is named with its line and column, all of it at on
   expect(refusal("colour: red\n")).toEqual(['sherd.yaml:1:1: unknown setting "colour".']);
 });
 
-test("a file that is not one", () => {
+test("a malformed file is rejected", () => {
   expect(refusal("name: [a\n")[0]).toMatch(/^sherd\.yaml:\d:\d: invalid YAML: /);
   expect(refusal("name: a\nname: b\n")).toEqual(["sherd.yaml:2:1: this setting is defined twice."]);
   expect(refusal("- a\n")).toEqual(["sherd.yaml:1:1: expected lines such as `cacheMib: 128`."]);
@@ -112,7 +112,7 @@ test("a file that is not one", () => {
   expect(() => resolved({ file: "/nowhere/sherd.yaml" })).toThrow(/\/nowhere\/sherd\.yaml cannot be read/);
 });
 
-test("a file is the same whoever saved it; a byte that is not UTF-8 is refused with its place", () => {
+test("a file works in every supported encoding, and an invalid byte is reported with its position", () => {
   const file = fileWith("");
   const text = "# für alle\ncacheMib: 3\nlogRequests: true\nseeds:\n  - 10.0.0.2:7100\nrequirePass: café 12\n";
   const values = { cacheMib: 3, logRequests: true, seeds: ["10.0.0.2:7100"], requirePass: "café 12" };
@@ -126,7 +126,7 @@ test("a file is the same whoever saved it; a byte that is not UTF-8 is refused w
   expect(() => resolved({ file })).toThrow(/sherd\.yaml:6:17: the byte 0xE9 is not UTF-8/);
 });
 
-test("what YAML takes for a number or a word of its own is the text or the value that was meant", () => {
+test("a value that YAML parses as a number or keyword is converted to the setting's type", () => {
   const valuesOf = (text: string): SettingValues => resolved({ file: fileWith(text) }).values;
   for (const password of ["123456", "0123", "1e3", "0x1F", "true", "yes", "2024-01-01", "1_000", ".5"]) {
     expect(valuesOf(`requirePass: ${password}\n`).requirePass).toBe(password);
@@ -140,7 +140,7 @@ test("what YAML takes for a number or a word of its own is the text or the value
   });
 });
 
-test("a password that YAML would read as something else is refused, and not shown", () => {
+test("a password that YAML would misread is rejected and not printed", () => {
   const passwords = ["~", "#s3cret", "&s3cret", "&s3 cret", "*s3cret", "!s3cret", "!s3 cret", "%s3cret", "@s3cret"];
   for (const password of [
     ...passwords,
@@ -158,7 +158,7 @@ test("a password that YAML would read as something else is refused, and not show
   }
 });
 
-test("what nobody can see is named where it is the cause", () => {
+test("an invisible character is named if it causes an error", () => {
   const unseen = "U+00A0 at sherd.yaml:2:10 is not an ordinary space.";
   expect(refusal("name: a\ncacheMib:\u00a0128\n")[0]).toContain(unseen);
   expect(refusal("\ncacheMib:\u00a0128\n")).toEqual([
@@ -169,7 +169,7 @@ test("what nobody can see is named where it is the cause", () => {
   ]);
 });
 
-test("a password is taken as it is, and whoever cannot see what it is gets told", () => {
+test("a password is used verbatim, with a warning about invisible characters", () => {
   const file = fileWith("requirePass: s3\u00a0cret\n");
   expect(resolved({ file })).toMatchObject({
     values: { requirePass: "s3\u00a0cret" },
@@ -186,7 +186,7 @@ test("a password is taken as it is, and whoever cannot see what it is gets told"
   });
 });
 
-test("variables from a file with the line ends of Windows", () => {
+test("variables from a file with Windows line endings are accepted", () => {
   const environment = {
     SHERD_CACHE_MIB: "3\r",
     SHERD_DATA: "/no-such/data\r",
@@ -207,12 +207,12 @@ test("~ is the home directory in files, variables and flags", () => {
   expect(() => resolved({ file: "~/no-such/sherd.yaml" })).toThrow(join(homedir(), "no-such/sherd.yaml"));
 });
 
-test("what belongs to the other command is not taken silently", () => {
+test("a setting of another command is rejected", () => {
   expect(refusal("nodes: 5\n", "node")).toEqual(["sherd.yaml:1:1: nodes is a setting of `sherd start` only."]);
   expect(refusal("nodes: 5\n", "start")).toEqual([]);
 });
 
-test("variables are refused by name; those that begin like ours and are not known are warned of", () => {
+test("the error for an invalid variable names it, and unknown SHERD_ variables cause a warning", () => {
   expect(() => resolved({ environment: { SHERD_CACHE_MIB: "1e3" } })).toThrow(
     'SHERD_CONFIG_INVALID: SHERD_CACHE_MIB: expected an integer from 1 to 65536, not "1e3".',
   );
@@ -229,7 +229,7 @@ test("variables are refused by name; those that begin like ours and are not know
   ]);
 });
 
-test("what Kubernetes says of a service called sherd is no mistake of anybody", () => {
+test("the variables of a Kubernetes service named sherd cause no warning", () => {
   const environment = {
     SHERD_SERVICE_HOST: "10.0.0.1",
     SHERD_SERVICE_PORT: "6379",
@@ -242,7 +242,7 @@ test("what Kubernetes says of a service called sherd is no mistake of anybody", 
   expect(resolved({ environment }).warnings).toEqual([]);
 });
 
-test("what must be set is asked for by all its names", () => {
+test("the error for a missing setting names its flag and its variable", () => {
   expect(() => requireSettings(resolved({ flags: { name: "a" } }))).toThrow(
     "cluster is not set: use --cluster, SHERD_CLUSTER or a configuration file",
   );
@@ -253,7 +253,7 @@ test("what must be set is asked for by all its names", () => {
   requireSettings(resolved({ command: "start" }));
 });
 
-test("`sherd start` hands on what is for every node, and nothing that was for the cluster", () => {
+test("`sherd start` passes on the settings of every node, but not those of the cluster", () => {
   const file = fileWith("cacheMib: 7\nhost: 10.0.0.9\n");
   const environment = { PATH: "/bin", SHERD_RESP_PORT: "7000", SHERD_CONFIG: file, SHERD_GRPC_DEADLINE_MS: "250" };
   const start = resolved({ command: "start", environment, flags: { logRequests: true } });
@@ -265,7 +265,7 @@ test("`sherd start` hands on what is for every node, and nothing that was for th
   });
 });
 
-test("every row: its names are its own, its default is a value, and a text gives the same value", () => {
+test("every setting has unique names and a valid default, and round-trips through text", () => {
   const variables = new Set(settingNames().map(variableName));
   expect(variables.size).toBe(settingNames().length);
   for (const name of settingNames()) {
@@ -279,7 +279,7 @@ test("every row: its names are its own, its default is a value, and a text gives
   }
 });
 
-test("docs/run/configuration.md is what the table says", () => {
+test("docs/run/configuration.md matches the table", () => {
   const committed = readFileSync(new URL("../../../../../docs/run/configuration.md", import.meta.url), "utf8");
   expect(committed, "stale; run `node scripts/generate-docs.mjs`").toBe(configurationPage(settings));
 });

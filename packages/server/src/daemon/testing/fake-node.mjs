@@ -1,5 +1,5 @@
-// Stands in for `sherd node` under the launcher. What it does is told by a JSON file in its data directory, so that a
-// test can change its mind between two starts: {"node-1": "serve" | "refuse" | "crash" | "hang" | "deaf" | "mute" | "warn"}.
+// A fake `sherd node` for tests of the launcher. It reads its behaviour from a JSON file in its data directory, so a
+// test can change it between starts: {"node-1": "serve" | "refuse" | "crash" | "hang" | "deaf" | "mute" | "warn"}.
 import { appendFileSync, existsSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -36,11 +36,11 @@ if (behaviour === "refuse") {
 } else if (behaviour === "crash") {
   process.exit(1);
 } else {
-  // In this order: who hears that it is ready may kill it at once.
+  // Record this before sending the message, because the test may kill the process as soon as it is ready.
   note("ready");
   process.send({ kind: "ready", warnings: behaviour === "warn" ? ["a setting is passed over"] : [] });
   if (behaviour === "hang") {
-    // A loop that does not turn: no heartbeat, no message heard, no signal handled.
+    // Block the event loop, so that no heartbeat is sent and no message or signal is handled.
     for (;;) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000_000);
   }
   setInterval(() => process.send({ kind: "heartbeat" }), 20);

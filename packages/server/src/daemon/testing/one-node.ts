@@ -12,7 +12,7 @@ import type { NodeConfig } from "../node-config.ts";
 export const HOST = "127.0.0.1";
 const ANY_PORTS = { respPort: 0, clusterPort: 0, grpcPort: 0, peerPort: 0, httpPort: 0 };
 
-/** The data directory of a cluster of one node with two shards, and what that node is started with. */
+/** The data directory and configuration of a single-node cluster with two shards. */
 export class OneNode {
   readonly #root: string;
   readonly #file: ClusterFile;
@@ -31,7 +31,7 @@ export class OneNode {
     return new OneNode(root, file, await openDataDirectory(join(root, "a"), file, "a"));
   }
 
-  /** Ports that are not given are any that are free. */
+  /** Ports that are not given are picked by the system. */
   config(ports: Partial<typeof ANY_PORTS>): NodeConfig {
     const { identity, levels, path } = this.#directory;
     const [node] = this.#file.nodes;
@@ -63,7 +63,7 @@ export class OneNode {
   }
 }
 
-/** A port that is taken until `free` resolves. */
+/** Returns a port that is in use until `free` resolves. */
 export async function takenPort(): Promise<{ readonly port: number; readonly free: () => Promise<void> }> {
   const server = createServer().listen(0, HOST);
   await once(server, "listening");

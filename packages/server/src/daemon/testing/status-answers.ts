@@ -1,4 +1,4 @@
-/** What the nodes of a cluster answer when they are asked for their status. */
+/** Fake replies of nodes to a status request. */
 import { index, LEVEL_NEWEST, type NodeId, term } from "../../core/base/index.ts";
 import { type ClusterMap, NEW_MARKS } from "../../core/cluster/index.ts";
 import type { GroupStatus, NodeStatus } from "../../core/node/index.ts";
@@ -18,7 +18,7 @@ export function fileWith(httpPorts: readonly number[]): ClusterFile {
   return checkClusterFile({ cluster: "f".repeat(40), shards: 2, replicas: 3, nodes }, "test");
 }
 
-/** As if the first replica of each group leads it in term 3, with 10 entries committed. */
+/** Returns a status in which the first replica of each group leads it in term 3, with 10 entries committed. */
 export function statusOf(
   map: ClusterMap,
   node: NodeId,

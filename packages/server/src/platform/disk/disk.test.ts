@@ -22,7 +22,7 @@ afterEach(() => rmSync(root, { recursive: true }));
 
 const done = (start: (done: () => void) => void): Promise<void> => new Promise((resolve) => start(resolve));
 
-test("directories are made with their parents and listed in order; a missing one is empty", () => {
+test("directories are created with their parents and listed in order, and a missing one is empty", () => {
   disk.makeDirectory("a/b/c");
   disk.makeDirectory("a/b/c");
   disk.writeFile("a/b/2", new Uint8Array(0));
@@ -31,7 +31,7 @@ test("directories are made with their parents and listed in order; a missing one
   expect(disk.list("none")).toEqual([]);
 });
 
-test("a small file is replaced as a whole, and nothing stays beside it", () => {
+test("a small file is replaced atomically, and no temporary file remains", () => {
   expect(disk.readFile("plan")).toBeUndefined();
   disk.writeFile("plan", new Uint8Array([1, 2, 3]));
   disk.writeFile("plan", new Uint8Array([4]));
@@ -41,7 +41,7 @@ test("a small file is replaced as a whole, and nothing stays beside it", () => {
   expect(disk.list("")).toEqual([]);
 });
 
-test("a zeroed file has its size and takes writes at any place, whose parts lie one behind the other", async () => {
+test("a zeroed file has the requested size and accepts vectored writes at any offset", async () => {
   await done((created) => disk.createZeroed("segment", 2_500_000, created));
   expect(disk.size("segment")).toBe(2_500_000);
   const file = disk.open("segment");
@@ -59,7 +59,7 @@ test("a zeroed file has its size and takes writes at any place, whose parts lie 
   expect(statSync(join(root, "segment")).size).toBe(2_500_000);
 });
 
-test("a zeroed file that is not wanted any more is not finished", async () => {
+test("creating a zeroed file can be cancelled", async () => {
   const bytes = 1 << 30;
   const whole = await new Promise<boolean>((resolve) => {
     const stop = disk.createZeroed("segment", bytes, resolve);
@@ -69,7 +69,7 @@ test("a zeroed file that is not wanted any more is not finished", async () => {
   expect(disk.size("segment")).toBeLessThan(bytes);
 });
 
-test("closing a file waits for what it still does", async () => {
+test("closing a file waits for its operations in flight", async () => {
   await done((created) => disk.createZeroed("segment", 4096, created));
   const file = disk.open("segment");
   const written = done((ended) => file.write(0, [new Uint8Array([7])], ended));
@@ -86,7 +86,7 @@ test("failures name the file and say what to do", async () => {
 });
 
 test.skipIf(!existsSync("/dev/full"))(
-  "a full disk has an error of its own, at open files and at small ones",
+  "a full disk has its own error code, for open files and for small files",
   async () => {
     const fatal = await new Promise<SherdError>((resolve) => {
       const full = openPlatformDisk("/dev", { fatal: (error) => resolve(error as SherdError) as never });
@@ -97,6 +97,6 @@ test.skipIf(!existsSync("/dev/full"))(
   },
 );
 
-test("free space is told", async () => {
+test("free space is reported", async () => {
   expect(await new Promise<number>((resolve) => disk.freeBytes(resolve))).toBeGreaterThan(0);
 });

@@ -1,4 +1,4 @@
-/** The lock as other platforms take it, under their rules for addresses, with the sockets of Linux. */
+/** Tests the lock strategies of other platforms, with their address limits, on Linux sockets. */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";

@@ -13,7 +13,7 @@ let program: string;
 let directory: string;
 const children: ChildProcess[] = [];
 
-// Bundling and starting processes takes its time on a machine that is busy with other tests.
+// Bundling and starting processes is slow on a host that is busy with other tests.
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
 beforeAll(async () => {
@@ -35,17 +35,17 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** A process that tries to take the lock, and its first line. */
+/** Starts a process that tries to take the lock, and returns it with its first line of output. */
 async function start(): Promise<{ child: ChildProcess; said: string }> {
   const child = spawn(process.execPath, [program, directory], { stdio: ["pipe", "pipe", "inherit"] });
   children.push(child);
   const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream });
-  // Ends also when the process does: one that dies without a word must not be waited for.
+  // The loop also ends when the process exits, so a process that dies silently does not hang the test.
   for await (const said of lines) return { child, said };
   throw new Error("the process said nothing");
 }
 
-test("a second process is refused and told who holds the directory", async () => {
+test("a second process is rejected with the holder's process id", async () => {
   const first = await start();
   expect(first.said).toBe("held");
   await expect(lockDirectory(directory)).rejects.toThrow(
@@ -61,7 +61,7 @@ test("a second lock in the same process is refused", async () => {
   await (await lockDirectory(directory)).release();
 });
 
-test("kill -9 of the holder releases the lock at once, and its name is cleared away", async () => {
+test("kill -9 of the holder releases the lock immediately, and its socket is deleted", async () => {
   const first = await start();
   first.child.kill("SIGKILL");
   await once(first.child, "exit");
@@ -72,7 +72,7 @@ test("kill -9 of the holder releases the lock at once, and its name is cleared a
   expect(readdirSync(join(directory, "lock"))).toEqual([]);
 });
 
-test("a stopped process still holds its lock, and is seen not to respond", async () => {
+test("a stopped process still holds its lock, and is reported as unresponsive", async () => {
   const first = await start();
   const { pid } = first.child;
   expect(await askLockHolder(directory, 20_000)).toEqual({ pid, responds: true });
@@ -86,7 +86,7 @@ test("a stopped process still holds its lock, and is seen not to respond", async
   expect(await askLockHolder(directory, 20_000)).toBeUndefined();
 });
 
-test("a process is told from another one that happens to have the holder's id", async () => {
+test("the holder is distinguished from another process with the same id", async () => {
   const first = await start();
   const other = spawn(process.execPath, ["--eval", "setTimeout(() => {}, 100_000)"]);
   children.push(other);
@@ -94,7 +94,7 @@ test("a process is told from another one that happens to have the holder's id", 
   expect(usesDirectory(other.pid as number, directory)).toBe(process.platform !== "linux");
 });
 
-test("of processes that start together over a dead one's remains, one holds the lock and all others are refused", async () => {
+test("of several processes that start together after a crash, exactly one gets the lock", async () => {
   for (let round = 0; round < 2; round += 1) {
     const answers = await Promise.all(Array.from({ length: 4 }, () => start()));
     const held = answers.filter(({ said }) => said === "held");

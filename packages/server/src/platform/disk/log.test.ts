@@ -14,7 +14,7 @@ import { openPlatformDisk } from "./index.ts";
 import { bundle } from "./testing/bundle.ts";
 
 const MIB = 1024 * 1024;
-// Some hundred writes that wait for the disk, which others may keep busy.
+// The tests make a few hundred synced writes, on a disk that other tests may keep busy.
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 let root: string;
 beforeAll(() => {
@@ -56,7 +56,7 @@ function append(log: Log, group: number, entries: readonly Entry[]): Promise<voi
 const read = (log: Log, group: number, from: number, to: number): Promise<Entry[]> =>
   new Promise((resolve) => log.read(groupId(group), index(from), index(to), MIB, resolve));
 
-test("thirty megabytes of three groups on real files: written, read back, recovered, used again", async () => {
+test("30 MB of three groups on real files are written, read back, recovered and recycled", async () => {
   const options = { segmentBytes: 4 * MIB, retainedBytesMax: 16 * MIB };
   const log = await open(root, options);
   const written: Promise<void>[] = [];
@@ -91,7 +91,7 @@ test("thirty megabytes of three groups on real files: written, read back, recove
     ).toBe(true);
     again.release(groupId(group), index(3000), index(3001));
   }
-  // What nobody needs is used again: another thirty megabytes make no new file.
+  // Obsolete segments are recycled, so another 30 MB create no new file.
   const files = readdirSync(join(root, "log")).length;
   for (let at = 3001; at <= 6000; at += 50) {
     const added = [1, 2, 3].map((group) =>
@@ -109,7 +109,7 @@ test("thirty megabytes of three groups on real files: written, read back, recove
   await new Promise<void>((resolve) => again.close(resolve));
 });
 
-test("kill -9 of a process that appends: all it acknowledged is there, in any moment it dies", async () => {
+test("every acknowledged append survives kill -9 at any moment", async () => {
   const program = await bundle(new URL("./testing/log-writer.ts", import.meta.url), root);
   const directory = mkdtempSync(join(root, "killed-"));
   let acknowledged = 0;

@@ -4,8 +4,9 @@ import { parseArgs } from "node:util";
 import { lockDirectory } from "../../../platform/disk/lock.ts";
 
 /**
- * Stands in for `sherd node` under the machine daemon. What it does stands in the file `behaviour` beside the data directories, so
- * that a test can change its mind between two starts: `serve`, `refuse`, `crash`, `removed`, or `deaf`, which serves and does not stop.
+ * A fake `sherd node` for tests of the host agent. It reads its behaviour from the file `behaviour` next to the data
+ * directories, so a test can change it between starts: `serve`, `refuse`, `crash`, `removed`, or `deaf`, which becomes
+ * ready but ignores requests to stop.
  */
 const text = { type: "string" } as const;
 const flag = { type: "boolean" } as const;

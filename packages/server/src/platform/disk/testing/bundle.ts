@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { build } from "vite";
 
-/** Makes a program for a child process out of a TypeScript source: Node 20 runs none by itself. Returns its path. */
+/** Bundles a TypeScript file for a child process, because Node 20 cannot run TypeScript. Returns the bundle's path. */
 export async function bundle(source: URL, into: string): Promise<string> {
   const name = "program.mjs";
   await build({

@@ -1,6 +1,6 @@
 import { lockDirectory } from "../lock.ts";
 
-/** Takes the lock of a directory, says so and holds it until it is killed or its input ends; or says why not. */
+/** Locks a directory and prints the outcome. It holds the lock until it is killed or its standard input ends. */
 const directory = process.argv[2] as string;
 lockDirectory(directory).then(
   () => {

@@ -5,10 +5,10 @@ import { openLog } from "../../../core/log/index.ts";
 import { EntryKind } from "../../../core/raft/index.ts";
 import { openPlatformDisk } from "../index.ts";
 
-/** Appends that wait together. One at a time would make a test of the disk's speed out of it: each waits for a sync. */
+/** The number of appends in flight. With one at a time, each would wait for a sync and the test would be slow. */
 const WAITING = 16;
 
-/** Appends entries to one group of a log, some at a time, and writes down the index of each that is acknowledged. */
+/** Appends entries to one group of a write-ahead log, several at a time, and records each acknowledged index. */
 const root = process.argv[2] as string;
 const env = {
   monotonicMs: () => performance.now(),
