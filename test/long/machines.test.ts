@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { ClusterConnections } from "@sherd/client";
 import { expect, onTestFinished, test } from "vitest";
 import type { ClusterFile, ClusterFileNode } from "../../packages/server/src/daemon/index.ts";
-import type { MachineReport, NodeReport } from "../../packages/server/src/daemon/machine/index.ts";
+import type { HostReport, NodeReport } from "../../packages/server/src/daemon/machine/index.ts";
 import { lockHolder } from "../../packages/server/src/platform/disk/index.ts";
 import { Forwarders } from "../harness/forwarders.ts";
 import { Load } from "../harness/load.ts";
@@ -84,8 +84,8 @@ class Machines {
     return output;
   }
 
-  async reports(): Promise<MachineReport[]> {
-    return JSON.parse(await this.ask("list", "--json")) as MachineReport[];
+  async reports(): Promise<HostReport[]> {
+    return JSON.parse(await this.ask("list", "--json")) as HostReport[];
   }
 
   async node(at: number): Promise<NodeReport> {

@@ -20,8 +20,8 @@ export function register(program: Command): void {
 }
 
 async function rescue(directory: string): Promise<ExitCode> {
-  const { askForRescue, RESCUE_USER } = await import("../daemon/rescue.ts");
-  const { password, addresses } = await askForRescue(directory);
+  const { requestRescue, RESCUE_USER } = await import("../daemon/rescue.ts");
+  const { password, addresses } = await requestRescue(directory);
   const redis = `redis-cli -h ${addresses.host} -p ${addresses.respPort} --user ${RESCUE_USER}`;
   process.stdout.write(
     [

@@ -14,7 +14,7 @@ import {
   targetAddress,
 } from "./options.ts";
 import { startProgress } from "./progress.ts";
-import { describeAnswer, openTarget } from "./target/index.ts";
+import { describeReply, openTarget } from "./target/index.ts";
 
 /** Bounds memory: the reference model is kept in this process and takes about 300 bytes per key. */
 const ITERATIONS_MAX = 10_000_000;
@@ -96,7 +96,7 @@ async function check(options: CheckOptions): Promise<ExitCode> {
 async function removeKeys(store: OwnKeys, prefix: string): Promise<void> {
   const failure = await store.removeAll();
   if (failure === undefined) return;
-  process.stderr.write(`Some keys with the prefix ${prefix} could not be removed: ${describeAnswer(failure)}\n`);
+  process.stderr.write(`Some keys with the prefix ${prefix} could not be removed: ${describeReply(failure)}\n`);
 }
 
 function describeDifference(difference: Difference, store: OwnKeys, address: TargetAddress, plan: CheckPlan): string {

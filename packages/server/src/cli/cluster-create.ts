@@ -2,17 +2,17 @@ import { type Command, InvalidArgumentError } from "commander";
 import { REPLICAS_PER_GROUP_MAX, SLOT_COUNT } from "../core/base/index.ts";
 import { type ClusterFile, DEFAULT_PORTS, nameSchema, PORT_NAMES, type PortName } from "../daemon/cluster-file.ts";
 import { REPLICAS_DEFAULT, SHARDS_DEFAULT } from "../daemon/local-cluster.ts";
-import { type MachineAddress, shardsStoppedBy } from "../daemon/machine/index.ts";
+import { type AgentAddress, shardsStoppedBy } from "../daemon/machine/index.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
-import { ClusterMaking } from "./machine/making.ts";
-import { type Ask, asking, machinesOption } from "./machine/options.ts";
+import { ClusterCreation } from "./machine/create-cluster.ts";
+import { type AgentClient, agentClient, machinesOption } from "./machine/options.ts";
 import { integerIn, parsePort } from "./options.ts";
 import { table } from "./text-table.ts";
 import { addTlsOptions, type TlsOptions } from "./tls-options.ts";
 
 interface CreateOptions extends TlsOptions, Partial<Record<PortName, number>> {
-  readonly machines: readonly MachineAddress[];
+  readonly machines: readonly AgentAddress[];
   readonly storageLoc: string;
   readonly shards: number;
   readonly replicas: number;
@@ -43,34 +43,34 @@ export function registerCreate(cluster: Command): void {
       parsePort,
     );
   }
-  command.action((options: CreateOptions) => runSubcommand(() => create(options, asking(options))));
+  command.action((options: CreateOptions) => runSubcommand(() => create(options, agentClient(options))));
 }
 
 export function parseName(text: string): string {
-  const judged = nameSchema.safeParse(text);
-  if (judged.success) return judged.data;
-  throw new InvalidArgumentError(`Expected ${judged.error.issues[0]?.message}.`);
+  const validated = nameSchema.safeParse(text);
+  if (validated.success) return validated.data;
+  throw new InvalidArgumentError(`Expected ${validated.error.issues[0]?.message}.`);
 }
 
-async function create(options: CreateOptions, ask: Ask): Promise<ExitCode> {
+async function create(options: CreateOptions, request: AgentClient): Promise<ExitCode> {
   const { machines, storageLoc: location, shards, replicas } = options;
   const ports = { ...DEFAULT_PORTS };
   for (const which of PORT_NAMES) Object.assign(ports, options[which] !== undefined && { [which]: options[which] });
-  const making = await ClusterMaking.plan(ask, { machines, location, shards, replicas, ports });
-  process.stdout.write(describePlan(location, making.file, machines.length));
+  const creation = await ClusterCreation.plan(request, { machines, location, shards, replicas, ports });
+  process.stdout.write(describePlan(location, creation.file, machines.length));
   let interrupted = false;
   const stop = (): void => {
     interrupted = true;
   };
   await stoppable(stop, async () => {
     try {
-      await making.make(() => interrupted);
+      await creation.create(() => interrupted);
     } catch (error) {
-      process.stderr.write(`${await making.undo()}\n`);
+      process.stderr.write(`${await creation.undo()}\n`);
       throw error;
     }
   });
-  process.stdout.write(describeNodes(making.file));
+  process.stdout.write(describeNodes(creation.file));
   return EXIT.ok;
 }
 

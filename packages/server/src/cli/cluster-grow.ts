@@ -4,19 +4,19 @@ import { socketText } from "../daemon/ports.ts";
 import { parseName } from "./cluster-create.ts";
 import { addCredentialOptions, type CredentialOptions } from "./credentials.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { grow, type RunningCluster } from "./machine/growing.ts";
+import { grow, type RunningCluster } from "./machine/grow-cluster.ts";
 import { type FoundNode, labelOf } from "./machine/nodes.ts";
-import { addMachineOptions, asking, type MachineOptions } from "./machine/options.ts";
-import { tellNode } from "./members.ts";
+import { type AgentOptions, addAgentOptions, agentClient } from "./machine/options.ts";
+import { sendClusterCommand } from "./members.ts";
 import { clusterStatus } from "./status.ts";
 
-interface GrowOptions extends MachineOptions, CredentialOptions {
+interface GrowOptions extends AgentOptions, CredentialOptions {
   readonly storageLoc: string;
 }
 
 /** Registers `sherd cluster grow`. */
 export function registerGrow(cluster: Command): void {
-  addCredentialOptions(addMachineOptions(cluster.command("grow")))
+  addCredentialOptions(addAgentOptions(cluster.command("grow")))
     .description(
       "add a node to a running cluster on each host that has none; --machines must also list a host that has one",
     )
@@ -26,7 +26,7 @@ export function registerGrow(cluster: Command): void {
 
 async function run(options: GrowOptions): Promise<ExitCode> {
   const { machines, storageLoc: location } = options;
-  const added = await grow(asking(options), { machines, location, cluster: (node) => askNode(node, options) });
+  const added = await grow(agentClient(options), { machines, location, cluster: (node) => askNode(node, options) });
   const names = added.map(labelOf).join(", ");
   process.stdout.write(`${names === "" ? "Every host already has a node." : `Added and ready: ${names}`}\n`);
   return EXIT.ok;
@@ -37,7 +37,7 @@ async function askNode({ report }: FoundNode, options: GrowOptions): Promise<Run
   const { host, httpPort, peerPort } = addresses;
   const asked = { ...options, host, httpPort };
   const { nodes } = await clusterStatus(asked);
-  const reply = await tellNode({ name, addresses }, asked, ["JOIN-TOKEN"]);
+  const reply = await sendClusterCommand({ name, addresses }, asked, ["JOIN-TOKEN"]);
   if ("refusal" in reply) throw new SherdError("SHERD_OPERATION_FAILED", `${name}: ${reply.refusal}.`);
   const joining = { join: socketText(host, peerPort), token: reply.text };
   return { names: nodes.map((node) => node.name), joining };

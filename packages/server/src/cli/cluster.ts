@@ -5,7 +5,7 @@ import type { ClusterStatus, NodeSummary } from "../daemon/status-summary.ts";
 import { registerCreate } from "./cluster-create.ts";
 import { registerGrow } from "./cluster-grow.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
-import { registerMembers, tellNode } from "./members.ts";
+import { registerMembers, sendClusterCommand } from "./members.ts";
 import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts";
 import { table } from "./text-table.ts";
 
@@ -70,7 +70,7 @@ const isFinished = ({ groups }: ClusterStatus): boolean => groups.every(({ level
 async function finish({ nodes }: ClusterStatus, options: UpgradeOptions): Promise<string | undefined> {
   const node = nodes.find(({ levels }) => levels !== undefined && levels.newest >= LEVEL_NEWEST);
   if (node === undefined) return "no reachable node runs this version of sherd: start it on all nodes";
-  const reply = await tellNode(node, options, ["FINISH-UPGRADE", ...options.without]);
+  const reply = await sendClusterCommand(node, options, ["FINISH-UPGRADE", ...options.without]);
   return "refusal" in reply ? reply.refusal : undefined;
 }
 

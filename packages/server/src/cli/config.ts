@@ -2,8 +2,8 @@ import { Argument, type Command } from "commander";
 import {
   type CommandName,
   defaultText,
+  type EffectiveSetting,
   flagName,
-  type InForce,
   type Resolved,
   SETTINGS,
   type SettingName,
@@ -63,7 +63,7 @@ export function asJson(resolved: Resolved): string {
   return `${JSON.stringify({ command: resolved.command, settings: byName }, undefined, 2)}\n`;
 }
 
-function shown({ name, value }: InForce, command: CommandName): string {
+function shown({ name, value }: EffectiveSetting, command: CommandName): string {
   if (value === undefined) return `(${defaultText(name, command) ?? "not set"})`;
   return SETTINGS[name].secret === true ? "(secret)" : textOf(value);
 }

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { SherdError, utf8Bytes, VALUE_BYTES_MAX } from "../core/base/index.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { addTargetOptions, type TargetOptions, targetAddress } from "./options.ts";
-import { type Answer, answerOf, type KeyValueTarget, openTarget } from "./target/index.ts";
+import { type KeyValueTarget, openTarget, replyOf, type TargetReply } from "./target/index.ts";
 import { describeBytes, sentence } from "./target/types.ts";
 
 export function register(program: Command): void {
@@ -44,29 +44,29 @@ async function withTarget(
 }
 
 async function get(target: KeyValueTarget, key: string): Promise<ExitCode> {
-  const answer = await answerOf((done) => target.get(utf8Bytes(key), done));
-  if (answer.type === "missing") return EXIT.no;
-  if (answer.type !== "value") throw failed("get", key, answer);
-  await write(answer.bytes);
+  const reply = await replyOf((done) => target.get(utf8Bytes(key), done));
+  if (reply.type === "missing") return EXIT.no;
+  if (reply.type !== "value") throw failed("get", key, reply);
+  await write(reply.bytes);
   // A newline separates the value from the prompt on a terminal. A pipe or file gets exactly the value.
   if (process.stdout.isTTY) await write(utf8Bytes("\n"));
   return EXIT.ok;
 }
 
 async function put(target: KeyValueTarget, key: string, value: Uint8Array): Promise<ExitCode> {
-  const answer = await answerOf((done) => target.put(utf8Bytes(key), value, done));
-  if (answer.type !== "stored") throw failed("put", key, answer);
+  const reply = await replyOf((done) => target.put(utf8Bytes(key), value, done));
+  if (reply.type !== "stored") throw failed("put", key, reply);
   return EXIT.ok;
 }
 
 async function remove(target: KeyValueTarget, key: string): Promise<ExitCode> {
-  const answer = await answerOf((done) => target.delete(utf8Bytes(key), done));
-  if (answer.type !== "deleted") throw failed("delete", key, answer);
+  const reply = await replyOf((done) => target.delete(utf8Bytes(key), done));
+  if (reply.type !== "deleted") throw failed("delete", key, reply);
   return EXIT.ok;
 }
 
-function failed(action: string, key: string, answer: Answer): SherdError {
-  const text = answer.type === "failed" ? answer.text : `the reply was "${answer.type}"`;
+function failed(action: string, key: string, reply: TargetReply): SherdError {
+  const text = reply.type === "failed" ? reply.text : `the reply was "${reply.type}"`;
   return new SherdError("SHERD_OPERATION_FAILED", `${action} of ${describeBytes(utf8Bytes(key))}: ${sentence(text)}`);
 }
 

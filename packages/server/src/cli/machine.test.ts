@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { type ClusterFileNode, checkClusterFile } from "../daemon/cluster-file.ts";
-import type { MachineReport, NodeState } from "../daemon/machine/index.ts";
+import type { HostReport, NodeState } from "../daemon/machine/index.ts";
 import { register } from "./machine.ts";
 import { runCli } from "./testing/run-cli.ts";
 
@@ -38,7 +38,7 @@ async function daemon(name: string, state: State): Promise<{ address: string; as
       failures: 0,
       ...(state === "removed" && { removed: true as const }),
     };
-    const report: MachineReport = { id: name, version: "1", clusters: [{ location: "demo", file, nodes: [node] }] };
+    const report: HostReport = { id: name, version: "1", clusters: [{ location: "demo", file, nodes: [node] }] };
     request.resume().once("end", () => response.end(JSON.stringify(call === "list" ? report : node)));
   });
   await new Promise<void>((resolve) => server.listen(0, HOST, resolve));

@@ -1,14 +1,14 @@
 import type { Command } from "commander";
 import { SherdError } from "../core/base/index.ts";
-import { MACHINE_PORT } from "../daemon/machine/index.ts";
+import { AGENT_PORT_DEFAULT } from "../daemon/machine/index.ts";
 import { settingNames } from "../daemon/settings/index.ts";
 import { runSubcommand } from "./exit.ts";
-import type { DaemonOptions } from "./machine/daemon.ts";
-import { registerVerbs } from "./machine/verbs.ts";
+import { registerAgentCommands } from "./machine/commands.ts";
+import type { RunAgentOptions } from "./machine/run-agent.ts";
 import { integerIn } from "./options.ts";
 import { addSettingFlags, type SettingFlags, settingsOf } from "./settings.ts";
 
-interface MachineCommandOptions extends Omit<SettingFlags, "host">, Omit<DaemonOptions, "storage"> {
+interface MachineCommandOptions extends Omit<SettingFlags, "host">, Omit<RunAgentOptions, "storage"> {
   readonly storage?: string;
 }
 
@@ -20,7 +20,7 @@ export function register(program: Command): void {
     .enablePositionalOptions()
     .option("--storage <path>", "directory for the nodes' data, with a subdirectory per cluster (required)")
     .option("--host <host>", "address to listen on; 0.0.0.0 for all addresses", "127.0.0.1")
-    .option("--port <number>", "port to listen on; 0 picks a free port", integerIn(0, 65_535), MACHINE_PORT)
+    .option("--port <number>", "port to listen on; 0 picks a free port", integerIn(0, 65_535), AGENT_PORT_DEFAULT)
     .option("--stop-nodes", "stop the nodes when a signal stops the agent (default: they keep running)");
   addSettingFlags(machine, settingNames("machine"), "machine").action((options: MachineCommandOptions) =>
     runSubcommand(async () => {
@@ -30,9 +30,9 @@ export function register(program: Command): void {
           "`sherd machine` needs --storage DIR to run the host agent, or a subcommand to send a request to one.";
         throw new SherdError("SHERD_CONFIG_INVALID", detail);
       }
-      const { runDaemon } = await import("./machine/daemon.ts");
-      return runDaemon({ ...options, storage }, settingsOf("machine", options));
+      const { runAgent } = await import("./machine/run-agent.ts");
+      return runAgent({ ...options, storage }, settingsOf("machine", options));
     }),
   );
-  registerVerbs(machine);
+  registerAgentCommands(machine);
 }

@@ -8,17 +8,17 @@ import { addStatusOptions, clusterStatus, type StatusOptions } from "./status.ts
 import { clientTls } from "./tls-options.ts";
 
 /** A subcommand that changes the membership of one node. */
-interface Verb {
+interface NodeCommand {
   readonly name: string;
   readonly description: string;
   readonly command: string;
   /** Returns the success message, which says what happens next and what the operator still has to do. */
   readonly done: (node: string) => string;
-  readonly undo?: Pick<Verb, "command" | "done">;
+  readonly undo?: Pick<NodeCommand, "command" | "done">;
 }
 
 const FOLLOW = "`sherd status` shows the progress.";
-const VERBS: readonly Verb[] = [
+const NODE_COMMANDS: readonly NodeCommand[] = [
   {
     name: "replace",
     description: "let a node whose data directory is lost or corrupt rejoin under its name with an empty directory",
@@ -42,15 +42,18 @@ const VERBS: readonly Verb[] = [
 ];
 
 export function registerMembers(cluster: Command): void {
-  for (const verb of VERBS) {
+  for (const nodeCommand of NODE_COMMANDS) {
     const command = addStatusOptions(
-      cluster.command(verb.name).argument("<name>", "node name, as shown by `sherd status`"),
+      cluster.command(nodeCommand.name).argument("<name>", "node name, as shown by `sherd status`"),
     );
-    if (verb.undo !== undefined) command.option("--undo", "let the node receive replicas again");
-    command.description(verb.description).action((node: string, options: StatusOptions & { readonly undo?: true }) => {
-      const { command: word, done } = options.undo === true && verb.undo !== undefined ? verb.undo : verb;
-      return runSubcommand(() => tell(options, [word, node], () => done(node)));
-    });
+    if (nodeCommand.undo !== undefined) command.option("--undo", "let the node receive replicas again");
+    command
+      .description(nodeCommand.description)
+      .action((node: string, options: StatusOptions & { readonly undo?: true }) => {
+        const { command: word, done } =
+          options.undo === true && nodeCommand.undo !== undefined ? nodeCommand.undo : nodeCommand;
+        return runSubcommand(() => changeMembership(options, [word, node], () => done(node)));
+      });
   }
   addStatusOptions(cluster.command("heal"))
     .description("configure the automatic replacement of replicas on nodes that stay down")
@@ -61,7 +64,7 @@ export function registerMembers(cluster: Command): void {
     )
     .action((options: StatusOptions & { readonly replaceAfter: number | "off" }) =>
       runSubcommand(() =>
-        tell(options, ["REPLACE-AFTER", `${options.replaceAfter}`], () =>
+        changeMembership(options, ["REPLACE-AFTER", `${options.replaceAfter}`], () =>
           options.replaceAfter === "off"
             ? "The replicas of a node that is down are now moved only on an operator's command."
             : `The replicas of a node are now moved to other nodes after it has been down for ${options.replaceAfter} seconds.`,
@@ -70,7 +73,9 @@ export function registerMembers(cluster: Command): void {
     );
   addStatusOptions(cluster.command("token"))
     .description("print a token that lets new nodes join for one day (`sherd node --join`)")
-    .action((options: StatusOptions) => runSubcommand(() => tell(options, ["JOIN-TOKEN"], (token) => token)));
+    .action((options: StatusOptions) =>
+      runSubcommand(() => changeMembership(options, ["JOIN-TOKEN"], (token) => token)),
+    );
 }
 
 const SECONDS_OF: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
@@ -96,9 +101,9 @@ function finishFirst([word, node]: readonly string[]): string {
 /**
  * Sends the command to the leader of the meta group if there is one, because other nodes may be partitioned from it.
  */
-async function tell(
+async function changeMembership(
   options: StatusOptions,
-  words: readonly string[],
+  args: readonly string[],
   done: (reply: string) => string,
 ): Promise<ExitCode> {
   const status = await clusterStatus(options);
@@ -107,9 +112,9 @@ async function tell(
   const reply =
     node === undefined
       ? { refusal: "no reachable node runs this version of sherd" }
-      : await tellNode(node, options, words);
+      : await sendClusterCommand(node, options, args);
   if ("refusal" in reply) {
-    process.stderr.write(`${describeRefusal(reply.refusal, status, words)}.\n`);
+    process.stderr.write(`${describeRefusal(reply.refusal, status, args)}.\n`);
     return EXIT.no;
   }
   process.stdout.write(`${done(reply.text)}\n`);
@@ -120,12 +125,12 @@ const mapLeader = ({ groups }: ClusterStatus): string | undefined =>
   groups.find(({ group }) => group === META_GROUP)?.leader;
 
 /** `status` is from just before the command was sent. */
-function describeRefusal(refusal: string, status: ClusterStatus, words: readonly string[]): string {
+function describeRefusal(refusal: string, status: ClusterStatus, args: readonly string[]): string {
   if (refusal.startsWith("INDETERMINATE ")) {
     return `The change may or may not take effect: ${noQuorum(status)}. It is safe to run the command again`;
   }
   if (refusal.startsWith("CLUSTERDOWN ")) return `Nothing was changed: ${noQuorum(status)}`;
-  return `Nothing was changed: ${needsUpgradeTo(LEVEL_2, status) ? finishFirst(words) : refusal}`;
+  return `Nothing was changed: ${needsUpgradeTo(LEVEL_2, status) ? finishFirst(args) : refusal}`;
 }
 
 function noQuorum({ nodes }: ClusterStatus): string {
@@ -138,16 +143,16 @@ function noQuorum({ nodes }: ClusterStatus): string {
 }
 
 /** Sends a CLUSTER subcommand to one node. Returns the text of the reply, or the text of the error as `refusal`. */
-export async function tellNode(
+export async function sendClusterCommand(
   { name, addresses }: Pick<NodeSummary, "name" | "addresses">,
   options: StatusOptions,
-  words: readonly string[],
+  args: readonly string[],
 ): Promise<{ readonly text: string } | { readonly refusal: string }> {
   const { openConnection } = await import("./target/resp.ts");
   const { host, respPort: port } = addresses;
   const connection = await openConnection({ host, port, tls: clientTls(options), credentials: credentialsOf(options) });
   try {
-    const reply = await connection.call(["CLUSTER", ...words]);
+    const reply = await connection.call(["CLUSTER", ...args]);
     if (reply instanceof RespError) return { refusal: reply.message.replace(/^ERR /, "") };
     if (reply instanceof Uint8Array) return { text: Buffer.from(reply).toString() };
     return typeof reply === "string" ? { text: reply } : { refusal: `${name} sent an unexpected reply` };

@@ -46,9 +46,9 @@ function withDefault(help: string, name: SettingName, meant: CommandName): strin
 }
 
 function parse(name: SettingName, text: string): unknown {
-  const judged = fromText(name, text);
-  if (isValue(judged)) return judged.value;
-  throw new InvalidArgumentError(`${judged.problem[0]?.toUpperCase()}${judged.problem.slice(1)}.`);
+  const validated = fromText(name, text);
+  if (isValue(validated)) return validated.value;
+  throw new InvalidArgumentError(`${validated.problem[0]?.toUpperCase()}${validated.problem.slice(1)}.`);
 }
 
 /** Returns the effective settings. Throws SHERD_CONFIG_INVALID. */

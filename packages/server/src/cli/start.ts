@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import { cacheMibFor } from "../daemon/cache-size.ts";
 import type { ClusterFile, LocalCluster } from "../daemon/index.ts";
-import { handedOn, type Resolved, settingNames, variableName } from "../daemon/settings/index.ts";
+import { nodeEnvironment, type Resolved, settingNames, variableName } from "../daemon/settings/index.ts";
 import { type TlsSettings, tlsSettings } from "../daemon/tls.ts";
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { addSettingFlags, printWarnings, type SettingFlags, settingsOf } from "./settings.ts";
@@ -46,9 +46,9 @@ async function start(resolved: Resolved): Promise<ExitCode> {
       environment: {
         // The default comes first, so that an explicit setting overrides it.
         [variableName("cacheMib")]: String(cacheMibFor(cluster.file.nodes.length)),
-        ...handedOn(resolved, process.env),
+        ...nodeEnvironment(resolved, process.env),
       },
-      say: print,
+      print,
     });
     let asked = false;
     onStopSignals(

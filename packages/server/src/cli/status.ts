@@ -10,7 +10,7 @@ import { addCredentialOptions, basicAuthorization, type CredentialOptions, crede
 import { EXIT, runSubcommand } from "./exit.ts";
 import { parsePort } from "./options.ts";
 import { table } from "./text-table.ts";
-import { tellingTlsMismatch } from "./tls-mismatch.ts";
+import { diagnoseTlsMismatch } from "./tls-mismatch.ts";
 import { addTlsOptions, clientTls, type TlsOptions } from "./tls-options.ts";
 
 export interface StatusOptions extends TlsOptions, CredentialOptions {
@@ -47,7 +47,7 @@ export async function clusterStatus(options: StatusOptions): Promise<ClusterStat
   const authorization = credentials && basicAuthorization(credentials);
   const tls = clientTls(options);
   const { host, httpPort } = options;
-  return tellingTlsMismatch({ host, port: httpPort, tls }, () => askCluster(host, httpPort, { tls, authorization }));
+  return diagnoseTlsMismatch({ host, port: httpPort, tls }, () => askCluster(host, httpPort, { tls, authorization }));
 }
 
 const UPGRADE_WARNING = [

@@ -20,7 +20,7 @@ const TLS_RECORDS: readonly number[] = [0x16, 0x15];
  * Runs `open`. If it fails, probes the port and throws SHERD_TLS_MISMATCH if only one side uses TLS. Libraries report
  * that mistake only as a closed connection, a timeout or an obscure OpenSSL error.
  */
-export async function tellingTlsMismatch<T>(address: PortAddress, open: () => Promise<T>): Promise<T> {
+export async function diagnoseTlsMismatch<T>(address: PortAddress, open: () => Promise<T>): Promise<T> {
   try {
     return await open();
   } catch (error) {

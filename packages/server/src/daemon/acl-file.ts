@@ -14,7 +14,7 @@ export interface AclFile {
 /** `namedBy` is the setting that provided the path. Throws SHERD_CONFIG_INVALID with the file and line. */
 export function readAclFile(path: string, namedBy?: string): AclFile {
   const text = readTextFile(path, { code: "SHERD_CONFIG_INVALID", namedBy });
-  const odd = oddWords(text);
+  const odd = suspiciousWords(text);
   const suspicion = "may contain an unintended character";
   const parsed = parseAclFile(utf8Bytes(text), platformSecrets);
   if ("problem" in parsed) {
@@ -31,14 +31,14 @@ export function readAclFile(path: string, namedBy?: string): AclFile {
   return { users: parsed.users, warnings };
 }
 
-interface OddWord {
+interface SuspiciousWord {
   readonly line: number;
   readonly column: number;
   readonly oddity: string;
 }
 
-function oddWords(text: string): OddWord[] {
-  const odd: OddWord[] = [];
+function suspiciousWords(text: string): SuspiciousWord[] {
+  const odd: SuspiciousWord[] = [];
   for (const [at, line] of text.split("\n").entries()) {
     if (/^[ \t]*#/.test(line)) continue;
     // The `>` or `<` before a password is not part of the password.

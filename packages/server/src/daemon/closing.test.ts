@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { startNode } from "./compose.ts";
 import type { RunningNode } from "./node-config.ts";
 import { freePort, HOST, OneNode } from "./testing/one-node.ts";
-import { within } from "./within.ts";
+import { withTimeout } from "./timeout.ts";
 
 /** Far longer than closing takes, so that only a real hang times out. */
 const STUCK_MS = 60_000;
@@ -18,7 +18,7 @@ afterEach(() => one.dispose());
 
 /** Closes the node. On a timeout, the failure names the component that hangs. */
 async function close(node: RunningNode): Promise<void> {
-  const ended = await within(STUCK_MS, node.close());
+  const ended = await withTimeout(STUCK_MS, node.close());
   expect([ended, node.closing]).toEqual(["done", undefined]);
 }
 

@@ -196,7 +196,7 @@ export function addressesOf(node: ClusterFileNode): NodeAddresses {
 const hexDigest = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 40);
 
 /** Returns the nodes that bootstrapped the cluster. */
-export const foundersOf = ({ nodes }: Pick<ClusterFile, "nodes">): readonly ClusterFileNode[] =>
+export const originalNodesOf = ({ nodes }: Pick<ClusterFile, "nodes">): readonly ClusterFileNode[] =>
   nodes.filter(({ joined }) => joined === undefined);
 
 /** Returns a join token derived from the cluster file. It proves that a node has the file, which is kept private. */
@@ -212,7 +212,7 @@ export const nodeIdOf = (file: Pick<ClusterFile, "cluster">, nodeName: string): 
  * of electing leaders in groups whose membership they disagree on.
  */
 export function clusterIdOf(file: ClusterFile): ClusterId {
-  const names = foundersOf(file)
+  const names = originalNodesOf(file)
     .map((node) => node.name)
     .sort();
   return clusterId(hexDigest(JSON.stringify([file.cluster, file.shards, file.replicas, names])));

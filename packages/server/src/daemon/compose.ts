@@ -24,24 +24,24 @@ import { openLevelEngine } from "../platform/leveldb/index.ts";
 import { LoopTimer } from "../platform/loop-timer.ts";
 import { bindNetwork, type PlatformNetwork } from "../platform/net/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
-import { ChangedMark } from "./changed-mark.ts";
+import { CleanupStack } from "./cleanup-stack.ts";
 import { checkExposure } from "./exposure.ts";
 import { openFronts } from "./fronts.ts";
 import { BOOTSTRAPPED, REMOVED } from "./identity.ts";
+import { joinOrBootstrap } from "./join.ts";
 import { CLOSE_MS_MAX, CLOSE_SLOW_MS } from "./limits.ts";
-import { findPlace } from "./newcomer.ts";
+import { MembershipMarker } from "./membership-marker.ts";
 import type { NodeConfig, RunningNode, StartNode } from "./node-config.ts";
 import { envOf, logTo } from "./node-log.ts";
-import { Opened } from "./opened.ts";
 import { RescueWatch } from "./rescue.ts";
+import { withTimeout } from "./timeout.ts";
 import { NodeTls } from "./tls.ts";
-import { notInForce, SavedUsers } from "./users.ts";
-import { within } from "./within.ts";
+import { ignoredUsers, SavedUsers } from "./users.ts";
 
 const WASM = new URL("../../wasm/raft-core.wasm", import.meta.url);
 const LUA = new URL("../../wasm/lua.wasm", import.meta.url);
 /** The interval at which a stopping node checks whether its leadership transfers are complete. */
-const HAND_OVER_POLL_MS = TICK_MS;
+const LEADERSHIP_TRANSFER_POLL_MS = TICK_MS;
 
 /** The components of a node, in the order in which they are opened. */
 interface Parts {
@@ -61,17 +61,17 @@ interface Parts {
 /** Assembles a node from core, platform and front. On failure it releases everything that it opened, and rejects. */
 export const startNode: StartNode = async (config) => {
   checkPlatform();
-  const opened = new Opened((what, ms) => {
+  const cleanup = new CleanupStack((what, ms) => {
     if (ms >= CLOSE_SLOW_MS) config.logger.info({ component: "node", ms: Math.round(ms) }, `closing ${what} was slow`);
   });
   try {
-    const parts = await openParts(config, opened);
-    const node = new ComposedNode(parts, opened);
+    const parts = await openParts(config, cleanup);
+    const node = new ComposedNode(parts, cleanup);
     const fronts = await openFronts(config, parts.node, parts.tls);
-    opened.add("the client ports", () => fronts.close());
+    cleanup.add("the client ports", () => fronts.close());
     return node;
   } catch (error) {
-    await giveUp(opened, config.logger);
+    await cleanUpFailedStart(cleanup, config.logger);
     throw error;
   }
 };
@@ -79,23 +79,23 @@ export const startNode: StartNode = async (config) => {
 /**
  * Cleans up after a failed start. Cleanup errors are only logged, so that they do not hide the cause of the failure.
  */
-async function giveUp(opened: Opened, logger: NodeConfig["logger"]): Promise<void> {
+async function cleanUpFailedStart(cleanup: CleanupStack, logger: NodeConfig["logger"]): Promise<void> {
   try {
-    const closed = await within(CLOSE_MS_MAX, opened.close());
+    const closed = await withTimeout(CLOSE_MS_MAX, cleanup.close());
     if (closed === "late")
       logger.warn(
         { component: "node" },
-        `cleanup after a failed start timed out after ${CLOSE_MS_MAX} ms; ${opened.closing}`,
+        `cleanup after a failed start timed out after ${CLOSE_MS_MAX} ms; ${cleanup.closing}`,
       );
   } catch (error) {
     logger.warn({ component: "node", error: String(error) }, "cleanup after a failed start failed");
   }
 }
 
-async function openParts(given: NodeConfig, opened: Opened): Promise<Parts> {
+async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Parts> {
   const { logger, fatal } = given;
   const scheduler = new PassScheduler();
-  opened.add("the event loop scheduler", () => scheduler.stop());
+  cleanup.add("the event loop scheduler", () => scheduler.stop());
   const env = platformEnv({
     fatal,
     log: logTo(logger),
@@ -107,7 +107,7 @@ async function openParts(given: NodeConfig, opened: Opened): Promise<Parts> {
   const usersOf = (plan: ClusterMap): ClusterMap => savedUsers.startFrom(savedMap.startFrom(plan), given.users);
   await checkExposure({ ...given, passwords: hasPasswords(usersOf(given.plan).users?.list ?? []) });
   const tls = await NodeTls.open(given.tls ?? {}, envOf("tls", env).log);
-  opened.add("the certificates", () => tls.close());
+  cleanup.add("the certificates", () => tls.close());
   // Bind early, so that an address in use is detected before the log and the store are opened.
   const network = await bindNetwork({
     host: given.listenHost,
@@ -115,21 +115,21 @@ async function openParts(given: NodeConfig, opened: Opened): Promise<Parts> {
     log: envOf("peer", env).log,
     tls: tls.peers,
   });
-  opened.add("the peer port", () => network.close());
-  const config = await findPlace(given, envOf("peer", env), network);
+  cleanup.add("the peer port", () => network.close());
+  const config = await joinOrBootstrap(given, envOf("peer", env), network);
   const map = usersOf(config.plan);
-  const events = new LateEvents(fatal, config, disk);
+  const events = new EventForwarder(fatal, config, disk);
   const engine = await openLevelEngine(env, { path: join(config.dataDirectory, "store") });
   // This is a no-op if the store was opened, because the store closes the engine.
-  opened.add("the storage engine", () => new Promise<void>((resolve) => engine.close(resolve)));
+  cleanup.add("the storage engine", () => new Promise<void>((resolve) => engine.close(resolve)));
   const log = await new Promise<Log>((resolve) =>
     openLog(envOf("log", env), disk, { directory: "log" }, events, resolve),
   );
-  opened.add("the write-ahead log", () => new Promise<void>((resolve) => log.close(resolve)));
+  cleanup.add("the write-ahead log", () => new Promise<void>((resolve) => log.close(resolve)));
   const store = await openStoreOn(envOf("store", env), engine, config.cacheBytes, scheduler);
-  opened.add("the store", () => new Promise<void>((resolve) => store.close(resolve)));
+  cleanup.add("the store", () => new Promise<void>((resolve) => store.close(resolve)));
   // A final flush saves replaying the applied entries at the next start. Unapplied entries stay in the log.
-  opened.add("the store's last batch", () => flushStore(store, scheduler));
+  cleanup.add("the store's last batch", () => flushStore(store, scheduler));
   const bootstrapped = disk.readFile(BOOTSTRAPPED) !== undefined;
   if (bootstrapped && log.created) {
     throw new SherdError(
@@ -152,7 +152,7 @@ async function openParts(given: NodeConfig, opened: Opened): Promise<Parts> {
     raft,
     events,
     bootstrapped,
-    opened,
+    cleanup,
     map,
     savedMap,
     savedUsers,
@@ -187,9 +187,9 @@ function flushStore(store: Store, scheduler: PassScheduler): Promise<void> {
 
 async function openNodeOn(
   parts: Omit<Parts, "scheduler" | "peers" | "node"> & {
-    readonly events: LateEvents;
+    readonly events: EventForwarder;
     readonly bootstrapped: boolean;
-    readonly opened: Opened;
+    readonly cleanup: CleanupStack;
     readonly map: ClusterMap;
     readonly savedMap: SavedMap;
     readonly savedUsers: SavedUsers;
@@ -211,11 +211,11 @@ async function openNodeOn(
     name: config.name,
     addresses: config.addresses,
   };
-  const changedMark = new ChangedMark(config.dataDirectory, envOf("node", env).log);
-  changedMark.onMap(parts.map);
+  const membershipMarker = new MembershipMarker(config.dataDirectory, envOf("node", env).log);
+  membershipMarker.onMap(parts.map);
   const options = { self: identity, map: parts.map, seeds: config.seeds, levels: config.levels };
   const peers = openPeers(envOf("peer", env), parts.network, parts.disk, options, events);
-  parts.opened.add("the peer connections", () => peers.close());
+  parts.cleanup.add("the peer connections", () => peers.close());
   const node = await new Promise<Node>((resolve, reject) =>
     openNode(
       {
@@ -234,7 +234,7 @@ async function openNodeOn(
         ),
         onMap: (map) => {
           parts.savedMap.onMap(map);
-          changedMark.onMap(map);
+          membershipMarker.onMap(map);
           parts.savedUsers.onMap(map);
           peers.update(map);
         },
@@ -256,7 +256,7 @@ async function openNodeOn(
  * Forwards the events of the write-ahead log and the peer transport, which are opened before the node. Events that
  * occur before `attach` are dropped, and the node queries that state when it opens.
  */
-class LateEvents implements LogHandler, PeersHandler {
+class EventForwarder implements LogHandler, PeersHandler {
   readonly #fatal: (error: Error) => never;
   readonly #config: NodeConfig;
   readonly #disk: Disk;
@@ -301,28 +301,28 @@ class LateEvents implements LogHandler, PeersHandler {
 class ComposedNode implements RunningNode {
   readonly ready: Promise<void>;
   readonly #parts: Parts;
-  readonly #opened: Opened;
+  readonly #cleanup: CleanupStack;
   #isReady = false;
   #closing = false;
 
   /** Starts the node's clock. `cleanup` runs when the node is closed. */
-  constructor(parts: Parts, opened: Opened) {
+  constructor(parts: Parts, cleanup: CleanupStack) {
     this.#parts = parts;
-    this.#opened = opened;
+    this.#cleanup = cleanup;
     const { node, peers, env, scheduler } = parts;
     let markReady: () => void = () => {};
     this.ready = new Promise((resolve) => {
       markReady = resolve;
     });
     const rescue = new RescueWatch(parts.config.dataDirectory, node);
-    let lookedMs = env.monotonicMs();
+    let checkedMs = env.monotonicMs();
     const timer = new LoopTimer(() => {
       clock.onTimer();
       // These checks run with the ticks, so that they cause no extra wakeups in an idle process.
-      if (env.monotonicMs() - lookedMs >= DISK_CHECK_MS) {
-        lookedMs = env.monotonicMs();
+      if (env.monotonicMs() - checkedMs >= DISK_CHECK_MS) {
+        checkedMs = env.monotonicMs();
         this.#checkDisk();
-        void rescue.look();
+        void rescue.poll();
       }
       if (!this.#isReady && node.status().ready) {
         this.#isReady = true;
@@ -338,16 +338,16 @@ class ComposedNode implements RunningNode {
     this.#checkDisk();
     node.onMap(() => this.#checkUsers());
     this.#checkUsers();
-    opened.add("the clock", () => timer.stop());
+    cleanup.add("the clock", () => timer.stop());
   }
 
   status(): ReturnType<Node["status"]> {
     return this.#parts.node.status();
   }
 
-  async handOver(): Promise<void> {
+  async transferLeadership(): Promise<void> {
     while (!this.#closing && this.#parts.node.handOver() > 0) {
-      await new Promise((resolve) => setTimeout(resolve, HAND_OVER_POLL_MS));
+      await new Promise((resolve) => setTimeout(resolve, LEADERSHIP_TRANSFER_POLL_MS));
     }
   }
 
@@ -365,18 +365,18 @@ class ComposedNode implements RunningNode {
 
   close(): Promise<void> {
     this.#closing = true;
-    return this.#opened.close();
+    return this.#cleanup.close();
   }
 
   get closing(): string | undefined {
-    return this.#opened.closing;
+    return this.#cleanup.closing;
   }
 
   /** Warns if the configured users differ from the cluster's. The settings provide only the initial users. */
   #checkUsers(): void {
     const { config, node, env } = this.#parts;
     const { users } = node.map;
-    const names = users === undefined ? [] : notInForce(config.users ?? [], users.list);
+    const names = users === undefined ? [] : ignoredUsers(config.users ?? [], users.list);
     const text = `requirePass or aclFile is ignored for ${names.join(", ")}, because the cluster has stored users. Change them with ACL SETUSER or \`sherd acl load\`, or remove the setting`;
     const { collector } = node.components;
     const before = collector.daemonProblems.length;

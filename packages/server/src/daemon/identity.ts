@@ -17,7 +17,7 @@ import {
   SherdError,
 } from "../core/base/index.ts";
 import { type ClusterMap, emptyMap, type LevelMarks, NEW_MARKS } from "../core/cluster/index.ts";
-import { type ClusterFile, clusterIdOf, describeIssues, foundersOf, nodeIdOf } from "./cluster-file.ts";
+import { type ClusterFile, clusterIdOf, describeIssues, nodeIdOf, originalNodesOf } from "./cluster-file.ts";
 import { BESIDE, ensureDirectory, type FileSystem, writeFileDurably } from "./durable-file.ts";
 import { bootstrapPlan } from "./plan.ts";
 import { clusterMapSchema, clusterMapToJson } from "./plan-json.ts";
@@ -141,7 +141,7 @@ export function openIdentity(
 function newIdentity(file: ClusterFile | undefined, name: string): Identity {
   const directory = directoryId(randomBytes(20).toString("hex"));
   const made = { name, directory, bootCounter: bootCounter(1), levels: NEW_MARKS };
-  if (file === undefined || !foundersOf(file).some((node) => node.name === name)) {
+  if (file === undefined || !originalNodesOf(file).some((node) => node.name === name)) {
     const cluster = file?.cluster ?? NO_CLUSTER;
     return { ...made, cluster, node: memberIdOf(directory), plan: emptyMap(NO_CLUSTER) };
   }

@@ -28,8 +28,8 @@ beforeEach(() => {
     clusterFile: join(data, "cluster.json"),
     data,
     nodeCommand: [process.execPath, fakeNode],
-    say: (line) => said.push(line),
-    limits: { silentLooksMax: 60, silentLooksStartingMax: 400 },
+    print: (line) => said.push(line),
+    limits: { missedPollsMax: 60, missedPollsStartingMax: 400 },
     watchMs: 50,
   });
 });

@@ -5,8 +5,8 @@ import type { ClusterFile } from "./cluster-file.ts";
 import { wasRemoved } from "./identity.ts";
 import { STOP_MS_MAX, WATCH_MS } from "./limits.ts";
 import type { LauncherMessage, NodeMessage } from "./node-process.ts";
-import { EXIT_REFUSED, type Order, Supervision, type SupervisionLimits } from "./supervision.ts";
-import { within } from "./within.ts";
+import { type Action, EXIT_REFUSED, Supervision, type SupervisionLimits } from "./supervision.ts";
+import { withTimeout } from "./timeout.ts";
 
 export interface LauncherOptions {
   readonly file: ClusterFile;
@@ -17,7 +17,7 @@ export interface LauncherOptions {
   /** The nodes' environment. The default is the environment of this process. */
   readonly environment?: NodeJS.ProcessEnv;
   /** Prints one line for the user. */
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
   readonly limits?: SupervisionLimits;
   readonly watchMs?: number;
 }
@@ -25,7 +25,7 @@ export interface LauncherOptions {
 /** Runs the nodes of a cluster as child processes, and restarts them when they exit or hang. */
 export class Launcher {
   readonly #nodes: SupervisedNode[];
-  readonly #say: (line: string) => void;
+  readonly #print: (line: string) => void;
   readonly #watchMs: number;
   readonly #warnings: Set<string> = new Set();
   #watch: NodeJS.Timeout | undefined;
@@ -41,7 +41,7 @@ export class Launcher {
   });
 
   constructor(options: LauncherOptions) {
-    this.#say = options.say;
+    this.#print = options.print;
     this.#watchMs = options.watchMs ?? WATCH_MS;
     const watcher: NodeWatcher = { changed: () => this.#changed(), warn: (text) => this.#warn(text) };
     this.#nodes = options.file.nodes.map((node) => new SupervisedNode(node.name, options, watcher));
@@ -50,7 +50,7 @@ export class Launcher {
   start(): void {
     for (const node of this.#nodes) node.start();
     this.#watch = setInterval(() => {
-      for (const node of this.#nodes) node.look();
+      for (const node of this.#nodes) node.poll();
     }, this.#watchMs);
   }
 
@@ -62,9 +62,9 @@ export class Launcher {
   /** Stops all nodes gracefully, and kills those that exceed `STOP_MS_MAX`. Resolves when all processes have exited. */
   async stop(): Promise<void> {
     for (const node of this.#nodes) node.stop();
-    if ((await within(STOP_MS_MAX, this.ended)) === "done") return;
+    if ((await withTimeout(STOP_MS_MAX, this.ended)) === "done") return;
     for (const node of this.#nodes) {
-      if (node.running) this.#say(`${node.name} has not stopped within ${STOP_MS_MAX / 1000} s; killing it`);
+      if (node.running) this.#print(`${node.name} has not stopped within ${STOP_MS_MAX / 1000} s; killing it`);
     }
     this.kill();
     await this.ended;
@@ -79,7 +79,7 @@ export class Launcher {
   #warn(text: string): void {
     if (this.#warnings.has(text)) return;
     this.#warnings.add(text);
-    this.#say(text);
+    this.#print(text);
   }
 
   #changed(): void {
@@ -126,19 +126,19 @@ class SupervisedNode {
     args.push("--supervised", "--patient");
     const child = spawn(program, args, { stdio: ["ignore", "ignore", "pipe", "ipc"], env: environment });
     this.#process = child;
-    child.on("message", (message: NodeMessage) => this.#heard(message));
+    child.on("message", (message: NodeMessage) => this.#onMessage(message));
     child.on("error", (error) => {
-      this.#options.say(`${this.name}: ${error.message}`);
+      this.#options.print(`${this.name}: ${error.message}`);
       // A process that failed to spawn may emit no "close" event.
       if (child.pid === undefined) this.#exited(1, null);
     });
     // "close" is used instead of "exit", so that the node's last output is printed first.
     child.on("close", (code, signal) => this.#exited(code, signal));
-    if (child.stderr !== null) createInterface({ input: child.stderr }).on("line", (line) => this.#options.say(line));
+    if (child.stderr !== null) createInterface({ input: child.stderr }).on("line", (line) => this.#options.print(line));
   }
 
-  look(): void {
-    if (this.running) this.#follow(this.supervision.look());
+  poll(): void {
+    if (this.running) this.#carryOut(this.supervision.poll());
   }
 
   stop(): void {
@@ -159,15 +159,15 @@ class SupervisedNode {
     this.#process?.kill("SIGKILL");
   }
 
-  #heard(message: NodeMessage): void {
+  #onMessage(message: NodeMessage): void {
     this.supervision.heartbeat();
     if (message.kind === "waiting") {
-      this.#options.say(message.text);
+      this.#options.print(message.text);
       this.supervision.waiting();
       this.#watcher.changed();
     }
     if (message.kind !== "ready") return;
-    if (this.supervision.state === "waiting") this.#options.say(`${this.name} is ready`);
+    if (this.supervision.state === "waiting") this.#options.print(`${this.name} is ready`);
     for (const warning of message.warnings) this.#watcher.warn(warning);
     this.supervision.ready(performance.now());
     this.#watcher.changed();
@@ -176,16 +176,16 @@ class SupervisedNode {
   #exited(code: number | null, signal: NodeJS.Signals | null): void {
     this.#process = undefined;
     const removed = code === EXIT_REFUSED && wasRemoved(join(this.#options.data, this.name));
-    this.#follow(removed ? this.supervision.removed() : this.supervision.exited(performance.now(), code, signal));
+    this.#carryOut(removed ? this.supervision.removed() : this.supervision.exited(performance.now(), code, signal));
     this.#watcher.changed();
   }
 
-  #follow(orders: readonly Order[]): void {
-    for (const order of orders) {
-      if (order.kind === "say") this.#options.say(order.text);
-      else if (order.kind === "kill") this.kill();
-      else if (order.afterMs === 0) this.start();
-      else this.#restart = setTimeout(() => this.start(), order.afterMs);
+  #carryOut(actions: readonly Action[]): void {
+    for (const action of actions) {
+      if (action.kind === "print") this.#options.print(action.text);
+      else if (action.kind === "kill") this.kill();
+      else if (action.afterMs === 0) this.start();
+      else this.#restart = setTimeout(() => this.start(), action.afterMs);
     }
   }
 }

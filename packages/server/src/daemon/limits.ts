@@ -3,7 +3,7 @@ import { LOG_WRITE_HANG_MS } from "../core/base/index.ts";
 
 // --- Stopping one node
 /** A leadership transfer takes a few round trips. Beyond this time, an ordinary election is faster. */
-export const HAND_OVER_MS_MAX = 3_000;
+export const LEADERSHIP_TRANSFER_MS_MAX = 3_000;
 /**
  * Closing flushes the memtable and seals the write-ahead log. Beyond this time the disk is considered hung. No
  * acknowledged write depends on a clean close.
@@ -19,7 +19,7 @@ export const SAME_SIGNAL_MS = 500;
 /** The time to wait for the diagnostic log to be written before the process exits. */
 export const LOG_DRAIN_MS_MAX = 1_000;
 /** The time to wait for the fatal log line when the disk hangs. The log file is probably on the same disk. */
-export const LAST_WORDS_MS_MAX = 500;
+export const FATAL_LOG_MS_MAX = 500;
 /** The time that an embedded node's thread may take to exit after a fatal error. Beyond it, the disk is hung. */
 export const THREAD_END_MS_MAX = 2_000;
 
@@ -32,17 +32,17 @@ export const WATCH_MS = 1_000;
  * The number of polls without a heartbeat after which a ready node is killed as hung. It exceeds the node's own timeout
  * for a hung disk, so that the node can report that cause itself.
  */
-export const SILENT_LOOKS_MAX: number = (LOG_WRITE_HANG_MS + 5_000) / WATCH_MS;
+export const MISSED_POLLS_MAX: number = (LOG_WRITE_HANG_MS + 5_000) / WATCH_MS;
 /** The same limit for a node that is not ready yet. Recovery reads the write-ahead log without yielding. */
-export const SILENT_LOOKS_STARTING_MAX: number = 120_000 / WATCH_MS;
+export const MISSED_POLLS_STARTING_MAX: number = 120_000 / WATCH_MS;
 /** The delays before consecutive restarts. The first restart after a crash is immediate. */
 export const RESTART_BACKOFF_MS: readonly number[] = [0, 500, 1_000, 2_000, 4_000, 8_000, 10_000];
 /** After a node has been ready for this long, its restart backoff is reset. */
-export const SERVED_WELL_MS = 10_000;
+export const STABLE_MS = 10_000;
 /** The maximum restart delay of a node that became ready. Even a node that crashes repeatedly is useful in between. */
-export const SERVED_BACKOFF_MS = 500;
+export const READY_BACKOFF_MS_MAX = 500;
 /** The time that a node may take to stop before it is killed. It exceeds the node's own timeouts. */
-export const STOP_MS_MAX: number = HAND_OVER_MS_MAX + CLOSE_MS_MAX + 2_000;
+export const STOP_MS_MAX: number = LEADERSHIP_TRANSFER_MS_MAX + CLOSE_MS_MAX + 2_000;
 
 // --- The diagnostic log
 export const LOG_FILE_BYTES_MAX: number = 10 * 1024 * 1024;

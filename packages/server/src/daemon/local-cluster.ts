@@ -3,7 +3,6 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { SherdError } from "../core/base/index.ts";
 import { lockDirectory } from "../platform/disk/index.ts";
-import { isChangedMark } from "./changed-mark.ts";
 import {
   type ClusterFile,
   type ClusterFileNode,
@@ -18,6 +17,7 @@ import {
 import { usingDirectory } from "./data-directory.ts";
 import { BESIDE, ensureDirectory, writeFileDurably } from "./durable-file.ts";
 import { LOCK_DIRECTORY, wasRemoved } from "./identity.ts";
+import { isMembershipMarker } from "./membership-marker.ts";
 import { ANY_PORT, withFreePorts } from "./ports.ts";
 
 export const LOCAL_NODES_DEFAULT = 3;
@@ -81,7 +81,7 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
 function checkForeign(data: string): void {
   if (!existsSync(data) || existsSync(join(data, CLUSTER_FILE))) return;
   const ours = (name: string): boolean =>
-    name === LOCK_DIRECTORY || name === CLUSTER_FILE + BESIDE || isChangedMark(name);
+    name === LOCK_DIRECTORY || name === CLUSTER_FILE + BESIDE || isMembershipMarker(name);
   const foreign = readdirSync(data).filter((name) => !ours(name));
   if (foreign.length === 0) return;
   throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${data} has no ${CLUSTER_FILE}, but contains ${foreign[0]}.`);

@@ -28,7 +28,7 @@ export interface GivenSettings {
 }
 
 /** The state of a node whose directory is not part of a cluster yet. */
-export interface Newcomer {
+export interface JoinState {
   /** The ids from the node's cluster file, if it has one. */
   readonly plan: Knock["plan"];
   readonly token: string | undefined;
@@ -64,7 +64,7 @@ export interface NodeConfig extends GivenSettings {
   /** The peer addresses at which other nodes may be found, as `host:port` or `[host]:port`. */
   readonly seeds: readonly string[];
   /** Set if the directory is new. The node then sends join requests before it opens its storage. */
-  readonly newcomer?: Newcomer | undefined;
+  readonly joinState?: JoinState | undefined;
   readonly logger: Logger;
   /** The size of the row cache. */
   readonly cacheBytes: number;
@@ -80,7 +80,7 @@ export interface RunningNode {
   /** Resolves when this node serves requests and knows a leader for every shard. */
   readonly ready: Promise<void>;
   /** Transfers leadership to other replicas. Resolves when the node leads no group that another replica could lead. */
-  handOver(): Promise<void>;
+  transferLeadership(): Promise<void>;
   /**
    * Reloads the certificates and keys. If a file is invalid, the error is logged and the old certificate stays in use.
    */

@@ -45,7 +45,7 @@ test("every line is JSON with time, level, node, component and, where it applies
     env.log("info", "the map changed", { group: groupId(0) });
     env.log("debug", "below the level");
     await log.close();
-    log.lastWords("stopped by an error", new SherdError("SHERD_DISK_FULL", "There is no room."));
+    log.logFatal("stopped by an error", new SherdError("SHERD_DISK_FULL", "There is no room."));
     const lines = readFileSync(join(directory, "node.log"), "utf8").trim().split("\n");
     const parsed = lines.map((line) => JSON.parse(line) as Record<string, unknown>);
     for (const { time, node, id: said } of parsed) {
@@ -73,7 +73,7 @@ test("a fatal error is in the file when the call returns, after the lines of ear
     first.logger.info("first start");
     await first.close();
     const second = openNodeLog({ directory, name: "a", id, level: "info", echo: false });
-    second.lastWords("stopped by an error", new Error("the reason"));
+    second.logFatal("stopped by an error", new Error("the reason"));
     const lines = readFileSync(join(directory, "node.log"), "utf8")
       .trim()
       .split("\n")

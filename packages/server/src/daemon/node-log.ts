@@ -4,8 +4,8 @@ import { type Logger, multistream, pino } from "pino";
 import { createStream } from "rotating-file-stream";
 import { type GroupId, META_GROUP, type NodeId, SherdError } from "../core/base/index.ts";
 import type { Env } from "../core/env/index.ts";
-import { LAST_WORDS_MS_MAX, LOG_DRAIN_MS_MAX, LOG_FILE_BYTES_MAX, LOG_FILES_MAX } from "./limits.ts";
-import { within } from "./within.ts";
+import { FATAL_LOG_MS_MAX, LOG_DRAIN_MS_MAX, LOG_FILE_BYTES_MAX, LOG_FILES_MAX } from "./limits.ts";
+import { withTimeout } from "./timeout.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
@@ -18,7 +18,7 @@ export interface NodeLog {
    * Writes a fatal error to stderr and to the file synchronously, so the process can exit right afterwards. If
    * `diskHangs` is true, it waits at most FATAL_LOG_MS_MAX for the file.
    */
-  lastWords(message: string, error: unknown, diskHangs?: boolean): void;
+  logFatal(message: string, error: unknown, diskHangs?: boolean): void;
   /** Resolves when all lines are in the file, or after LOG_DRAIN_MS_MAX. */
   close(): Promise<void>;
 }
@@ -53,8 +53,10 @@ export function openNodeLog(options: {
     rotate: LOG_FILES_MAX,
   });
   // A failure of the diagnostic log must not stop the node. It is reported once, and the node continues without a log.
-  file.on("error", (error) => say(`${options.name}: the log ${path} cannot be written any more: ${error.message}`));
-  file.on("warning", (error) => say(`${options.name}: rotating ${path}: ${error.message}`));
+  file.on("error", (error) =>
+    printError(`${options.name}: the log ${path} cannot be written any more: ${error.message}`),
+  );
+  file.on("warning", (error) => printError(`${options.name}: rotating ${path}: ${error.message}`));
   const streams = [{ level: options.level, stream: file as NodeJS.WritableStream }];
   if (options.echo) streams.push({ level: "warn", stream: errorStream(options.format ?? "text") });
   const base = { node: options.name, id: options.id };
@@ -70,7 +72,7 @@ export function openNodeLog(options: {
   return {
     logger,
     process: logger.child(PROCESS),
-    lastWords: (message, error, diskHangs = false) => {
+    logFatal: (message, error, diskHangs = false) => {
       const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
       // The stack trace goes to the file. The user needs only the message, which includes the advice of a coded error.
       const short = error instanceof Error ? error.message : detail;
@@ -78,21 +80,22 @@ export function openNodeLog(options: {
       const code = error instanceof SherdError ? error.code : undefined;
       const line = JSON.stringify({ level: "fatal", time, ...base, ...PROCESS, code, err: detail, msg: message });
       const isText = options.format !== "json" || !options.echo;
-      if (options.quiet !== true) say(isText ? `${options.name}: ${message}: ${short} (details in ${path})` : line);
+      if (options.quiet !== true)
+        printError(isText ? `${options.name}: ${message}: ${short} (details in ${path})` : line);
       if (diskHangs) {
         // Write through the thread pool, so that the hung disk blocks a pool thread instead of this one.
         file.write(`${line}\n`);
-        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LAST_WORDS_MS_MAX);
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, FATAL_LOG_MS_MAX);
         return;
       }
       try {
         appendFileSync(path, `${line}\n`);
       } catch (cause) {
-        say(`${options.name}: the log ${path} cannot be written: ${(cause as Error).message}`);
+        printError(`${options.name}: the log ${path} cannot be written: ${(cause as Error).message}`);
       }
     },
     close: async () => {
-      await within(LOG_DRAIN_MS_MAX, new Promise<void>((resolve) => file.end(() => resolve())));
+      await withTimeout(LOG_DRAIN_MS_MAX, new Promise<void>((resolve) => file.end(() => resolve())));
     },
   };
 }
@@ -100,7 +103,7 @@ export function openNodeLog(options: {
 /**
  * Writes a line to stderr synchronously. `process.stderr` can be asynchronous, and the process may be about to exit.
  */
-export function say(line: string): void {
+export function printError(line: string): void {
   try {
     writeSync(2, `${line}\n`);
   } catch {
@@ -113,7 +116,7 @@ export function say(line: string): void {
 function errorStream(format: LogFormat): NodeJS.WritableStream {
   const stream = {
     write(line: string): boolean {
-      say(format === "json" ? line.trimEnd() : textOf(line));
+      printError(format === "json" ? line.trimEnd() : textOf(line));
       return true;
     },
   };

@@ -7,7 +7,7 @@ import { LEVEL_NEWEST, NODES_MAX, nodeId, SEEDS_MAX, SherdError } from "../core/
 import { NEW_MARKS } from "../core/cluster/index.ts";
 import type { NodeStatus, Problem } from "../core/node/index.ts";
 import { checkClusterFile, formatClusterFile } from "./cluster-file.ts";
-import { HAND_OVER_MS_MAX } from "./limits.ts";
+import { LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
 import type { NodeConfig, RunningNode } from "./node-config.ts";
 import { type NodeLog, openNodeLog } from "./node-log.ts";
 import { checkNodeOptions, type HostProcess, type NodeMessage, type NodeOptions, runNode } from "./node-process.ts";
@@ -39,7 +39,7 @@ class FakeProcess extends EventEmitter implements HostProcess {
 class FakeNode implements RunningNode {
   readonly calls: string[] = [];
   ready: Promise<void> = Promise.resolve();
-  handOverEnds = true;
+  transferFinishes = true;
   problems: readonly Problem[] = [];
   status(): NodeStatus {
     const { problems } = this;
@@ -55,9 +55,9 @@ class FakeNode implements RunningNode {
       problems,
     };
   }
-  handOver(): Promise<void> {
-    this.calls.push("handOver");
-    return this.handOverEnds ? Promise.resolve() : new Promise(() => {});
+  transferLeadership(): Promise<void> {
+    this.calls.push("transferLeadership");
+    return this.transferFinishes ? Promise.resolve() : new Promise(() => {});
   }
   readonly certificates = {};
   reloadCertificates(): Promise<void> {
@@ -194,7 +194,7 @@ test("SIGTERM transfers leadership, closes the node, releases the directory and 
   await run();
   host.emit("SIGTERM", "SIGTERM");
   expect(await host.ended).toBe(0);
-  expect(node.calls).toEqual(["handOver", "close"]);
+  expect(node.calls).toEqual(["transferLeadership", "close"]);
   expect(readdirSync(join(root, "a", "lock"))).toEqual([]);
   expect(log()).toContain("a has stopped");
 });
@@ -215,13 +215,13 @@ test("SIGHUP reloads the certificates with TLS, and stops the node without TLS",
 });
 
 test("a leadership transfer that does not finish times out", async () => {
-  node.handOverEnds = false;
+  node.transferFinishes = false;
   await run();
   const before = performance.now();
   host.emit("SIGTERM", "SIGTERM");
   expect(await host.ended).toBe(0);
-  expect(performance.now() - before).toBeGreaterThanOrEqual(HAND_OVER_MS_MAX - 50);
-  expect(node.calls).toEqual(["handOver", "close"]);
+  expect(performance.now() - before).toBeGreaterThanOrEqual(LEADERSHIP_TRANSFER_MS_MAX - 50);
+  expect(node.calls).toEqual(["transferLeadership", "close"]);
 });
 
 test.each([

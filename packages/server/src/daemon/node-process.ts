@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { ROW_CACHE_BYTES_DEFAULT, SEEDS_MAX, SherdError } from "../core/base/index.ts";
 import type { NodeAddresses } from "../core/cluster/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
-import { changedMark } from "./changed-mark.ts";
 import {
   addressesOf,
   type ClusterFile,
@@ -18,14 +17,15 @@ import {
 } from "./cluster-file.ts";
 import { type DataDirectory, openDataDirectory, type RunFile } from "./data-directory.ts";
 import { dataPaths } from "./identity.ts";
-import { CLOSE_MS_MAX, HAND_OVER_MS_MAX, HEARTBEAT_MS } from "./limits.ts";
-import type { GivenSettings, Newcomer, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
-import { type LogFormat, type LogLevel, type NodeLog, openNodeLog, say } from "./node-log.ts";
+import { CLOSE_MS_MAX, HEARTBEAT_MS, LEADERSHIP_TRANSFER_MS_MAX } from "./limits.ts";
+import { membershipMarkerPath } from "./membership-marker.ts";
+import type { GivenSettings, JoinState, NodeConfig, RunningNode, StartNode } from "./node-config.ts";
+import { type LogFormat, type LogLevel, type NodeLog, openNodeLog, printError } from "./node-log.ts";
 import { socketText, withFreePorts } from "./ports.ts";
 import { onStopSignals } from "./stop-signals.ts";
 import { EXIT_CLEAN, EXIT_FAILED, EXIT_REFUSED } from "./supervision.ts";
+import { withTimeout } from "./timeout.ts";
 import { type UserSettings, usersOfSettings } from "./users.ts";
-import { within } from "./within.ts";
 
 /** The parsed command line of one node. */
 export interface NodeOptions extends GivenSettings {
@@ -102,7 +102,7 @@ export async function runNode(
     // There is no diagnostic log yet, because nothing may be written to a directory that is rejected.
     if (host.failed !== undefined) host.failed(error);
     else
-      say(
+      printError(
         `${options.name}: ${error instanceof SherdError ? error.message : ((error as Error).stack ?? String(error))}`,
       );
     host.exit(exitCodeOf(error));
@@ -154,7 +154,7 @@ async function run(
     listenHost: options.listenHost ?? addresses.host,
     plan: identity.plan,
     seeds: seedsOf(file, options),
-    newcomer: directory.isNew ? newcomer(directory, file, options, lifecycle) : undefined,
+    joinState: directory.isNew ? joinState(directory, file, options, lifecycle) : undefined,
     logger: log.logger,
     cacheBytes: options.cacheBytes ?? ROW_CACHE_BYTES_DEFAULT,
     ...(users !== undefined && { users }),
@@ -171,16 +171,16 @@ async function run(
   lifecycle.ready(Date.now() - startedAtMs);
 }
 
-function newcomer(
+function joinState(
   { identity, enter }: DataDirectory,
   file: ClusterFile | undefined,
   options: NodeOptions,
   lifecycle: NodeLifecycle,
-): Newcomer {
+): JoinState {
   const { join, patient = false } = options;
   return {
     plan: identity.plan.nodes.size === 0 ? undefined : { cluster: identity.plan.clusterId, node: identity.node },
-    begun: file === undefined ? undefined : whyBegun(file, options),
+    begun: file === undefined ? undefined : bootstrapEvidence(file, options),
     token: join?.token ?? (file === undefined ? undefined : proofOf(file.cluster)),
     waits: (why) => {
       if (patient) lifecycle.waits(why);
@@ -193,11 +193,11 @@ function newcomer(
   };
 }
 
-function whyBegun(file: ClusterFile, { clusterFile, data }: NodeOptions): string | undefined {
+function bootstrapEvidence(file: ClusterFile, { clusterFile, data }: NodeOptions): string | undefined {
   if (file.begun === true) return `${clusterFile} says that the cluster is already bootstrapped`;
   const later = file.nodes.find(({ joined }) => joined === true);
   if (later !== undefined) return `${clusterFile} says that ${later.name} joined the cluster after its bootstrap`;
-  const mark = changedMark(data, clusterIdOf(file));
+  const mark = membershipMarkerPath(data, clusterIdOf(file));
   return existsSync(mark) ? `${mark} says that the cluster's membership has changed since its bootstrap` : undefined;
 }
 
@@ -284,7 +284,7 @@ class NodeLifecycle {
   readonly fatal = (error: unknown): never => {
     const diskHangs = error instanceof SherdError && error.code === "SHERD_DISK_HANGS";
     const removed = error instanceof SherdError && error.code === "SHERD_NODE_REMOVED";
-    this.#log.lastWords(removed ? "has left the cluster" : "stopped by an error", error, diskHangs);
+    this.#log.logFatal(removed ? "has left the cluster" : "stopped by an error", error, diskHangs);
     this.#host.failed?.(error);
     // The node bootstrapped while no existing member was reachable. After a restart it finds them and waits for an
     // operator, so the exit code must allow a restart.
@@ -303,7 +303,7 @@ class NodeLifecycle {
     this.#host.on("unhandledRejection", this.fatal);
     const stopNow = (signal: NodeJS.Signals): void => {
       const diskHangs = this.#node?.diskHangs === true;
-      this.#log.lastWords(
+      this.#log.logFatal(
         `stopped immediately by a second ${signal}`,
         "the node will recover at its next start",
         diskHangs,
@@ -329,16 +329,16 @@ class NodeLifecycle {
     this.#host.on("message", (message) => {
       const order = message as LauncherMessage;
       if (order.kind === "stop") this.stop("a request from the launcher", order.handOver === true);
-      else if (this.#node !== undefined) this.#tell({ ...order, status: this.#node.status() });
+      else if (this.#node !== undefined) this.#send({ ...order, status: this.#node.status() });
     });
     this.#host.on("disconnect", () => this.stop("the launcher's exit", false));
     if (this.#host.connected === false) this.stop("the launcher's exit", false);
-    setInterval(() => this.#tell({ kind: "heartbeat" }), HEARTBEAT_MS);
+    setInterval(() => this.#send({ kind: "heartbeat" }), HEARTBEAT_MS);
   }
 
   listens(node: RunningNode): void {
     this.#node = node;
-    this.#tell({ kind: "listening" });
+    this.#send({ kind: "listening" });
   }
 
   /** Reports why the node waits. Each reason is reported once, because the wait can last for days. */
@@ -348,14 +348,14 @@ class NodeLifecycle {
     this.#waitsFor = text;
     this.#log.process.warn(text);
     this.#note({ waitsFor: text });
-    this.#tell({ kind: "waiting", text });
+    this.#send({ kind: "waiting", text });
   }
 
   ready(tookMs: number): void {
     this.inform(`${this.#options.name} is ready after ${tookMs} ms`);
     this.#note({ readyAtMs: Date.now(), waitsFor: undefined });
     const ignored = this.#node?.status().problems.filter(({ kind }) => kind === "setting-ignored") ?? [];
-    this.#tell({ kind: "ready", warnings: ignored.map(({ text }) => text) });
+    this.#send({ kind: "ready", warnings: ignored.map(({ text }) => text) });
   }
 
   #note(news: Partial<RunFile>): void {
@@ -369,7 +369,7 @@ class NodeLifecycle {
 
   inform(text: string): void {
     this.#log.process.info(text);
-    if (!this.#options.supervised) say(text);
+    if (!this.#options.supervised) printError(text);
   }
 
   stop(why: string, handOver: boolean): void {
@@ -388,10 +388,10 @@ class NodeLifecycle {
   }
 
   async #close(node: RunningNode, handOver: boolean): Promise<void> {
-    if (handOver && (await within(HAND_OVER_MS_MAX, node.handOver())) === "late") {
-      this.#log.process.warn(`leadership transfer did not finish within ${HAND_OVER_MS_MAX} ms`);
+    if (handOver && (await withTimeout(LEADERSHIP_TRANSFER_MS_MAX, node.transferLeadership())) === "late") {
+      this.#log.process.warn(`leadership transfer did not finish within ${LEADERSHIP_TRANSFER_MS_MAX} ms`);
     }
-    if ((await within(CLOSE_MS_MAX, node.close())) === "late") {
+    if ((await withTimeout(CLOSE_MS_MAX, node.close())) === "late") {
       const what = node.closing === undefined ? "" : `: ${node.closing}`;
       throw new SherdError("SHERD_DISK_HANGS", `Closing did not finish within ${CLOSE_MS_MAX} ms${what}.`);
     }
@@ -401,7 +401,7 @@ class NodeLifecycle {
     this.#host.exit(EXIT_CLEAN);
   }
 
-  #tell(message: NodeMessage): void {
+  #send(message: NodeMessage): void {
     // A failed send means that the launcher is gone, which the `disconnect` handler deals with.
     this.#host.send?.(message, () => {});
   }

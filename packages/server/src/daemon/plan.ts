@@ -16,7 +16,7 @@ import {
   type ShardInfo,
   type SlotRange,
 } from "../core/cluster/index.ts";
-import { addressesOf, type ClusterFile, clusterIdOf, foundersOf, nodeIdOf } from "./cluster-file.ts";
+import { addressesOf, type ClusterFile, clusterIdOf, nodeIdOf, originalNodesOf } from "./cluster-file.ts";
 
 interface Load {
   readonly node: NodeId;
@@ -30,7 +30,7 @@ interface Load {
  * each group is its preferred leader.
  */
 export function bootstrapPlan(file: ClusterFile): ClusterMap {
-  const sorted = [...foundersOf(file)].sort((a, b) => (a.name < b.name ? -1 : 1));
+  const sorted = [...originalNodesOf(file)].sort((a, b) => (a.name < b.name ? -1 : 1));
   const nodes = new Map<NodeId, NodeInfo>();
   const loads: Load[] = [];
   for (const node of sorted) {

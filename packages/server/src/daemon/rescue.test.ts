@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { errorReply } from "../core/command/index.ts";
 import { startNode } from "./compose.ts";
 import type { NodeConfig } from "./node-config.ts";
-import { askForRescue, RescueWatch } from "./rescue.ts";
+import { RescueWatch, requestRescue } from "./rescue.ts";
 import { freePort, HOST, OneNode } from "./testing/one-node.ts";
 import { usersOfSettings } from "./users.ts";
 
@@ -33,12 +33,12 @@ async function as(username: string, password: string, ...command: string[]): Pro
 test("the owner of a running node's directory regains access, and other passwords are unchanged", async () => {
   const node = await startNode(config);
   await node.ready;
-  const { password: first, addresses } = await askForRescue(config.dataDirectory);
+  const { password: first, addresses } = await requestRescue(config.dataDirectory);
   expect(addresses).toEqual(config.addresses);
   expect(await as("rescue", first, "ACL", "SETUSER", "default", ">new")).toBe("OK");
   for (const password of ["forgotten", "new"]) expect(await as("default", password, "SET", "k", "v")).toBe("OK");
   // After a second rescue, the new password replaces the first.
-  const { password: second } = await askForRescue(config.dataDirectory);
+  const { password: second } = await requestRescue(config.dataDirectory);
   await expect(as("rescue", first, "PING")).rejects.toThrow("WRONGPASS");
   expect(await as("rescue", second, "ACL", "DELUSER", "rescue")).toBe(1);
   await node.close();
@@ -51,12 +51,12 @@ test("an invalid request file creates no user, and a request that fails is retri
     complain: (_, message) => void said.push(message),
   };
   const watch = new RescueWatch(config.dataDirectory, node);
-  await watch.look();
+  await watch.poll();
   expect(said).toEqual([]);
   const path = join(config.dataDirectory, "rescue");
   for (const text of ["on nopass ~* &* +@all", "0".repeat(64)]) {
     writeFileSync(path, text);
-    await watch.look();
+    await watch.poll();
     expect(existsSync(path)).toBe(true);
   }
   expect(said).toEqual([
@@ -67,9 +67,9 @@ test("an invalid request file creates no user, and a request that fails is retri
 
 test("without a running node, or in the wrong directory, no request file remains", async () => {
   const before = readdirSync(config.dataDirectory);
-  await expect(askForRescue(config.dataDirectory, 200)).rejects.toThrow(/did not create the user within 0\.2 s/);
+  await expect(requestRescue(config.dataDirectory, 200)).rejects.toThrow(/did not create the user within 0\.2 s/);
   expect(readdirSync(config.dataDirectory)).toEqual(before);
   const parent = join(config.dataDirectory, "..");
-  await expect(askForRescue(parent)).rejects.toThrow(/is not the data directory of a node/);
+  await expect(requestRescue(parent)).rejects.toThrow(/is not the data directory of a node/);
   expect(existsSync(join(parent, "rescue"))).toBe(false);
 });

@@ -26,13 +26,13 @@ export const RESCUE_USER = "rescue";
 const REQUEST = /^[0-9a-f]{64}$/;
 const POLL_MS = 100;
 /** A change of users takes at most REQUEST_MS_MAX, and the node polls for the file once a second. */
-const TAKEN_MS_MAX: number = REQUEST_MS_MAX + 5_000;
+const RESCUE_MS_MAX: number = REQUEST_MS_MAX + 5_000;
 
 /** Polls for a rescue request on behalf of a running node. */
 export class RescueWatch {
   readonly #path: string;
   readonly #node: Pick<NodeApi, "changeUsers" | "complain">;
-  #looking = false;
+  #polling = false;
 
   constructor(dataDirectory: string, node: Pick<NodeApi, "changeUsers" | "complain">) {
     this.#path = dataPaths(dataDirectory).rescue;
@@ -40,15 +40,15 @@ export class RescueWatch {
   }
 
   /** Handles the request file, if there is one. Problems are logged, and the next poll tries again. */
-  async look(): Promise<void> {
-    if (this.#looking) return;
-    this.#looking = true;
+  async poll(): Promise<void> {
+    if (this.#polling) return;
+    this.#polling = true;
     try {
       await this.#take();
     } catch (error) {
       this.#complain(`${this.#path} cannot be used: ${(error as Error).message}`);
     } finally {
-      this.#looking = false;
+      this.#polling = false;
     }
   }
 
@@ -83,7 +83,7 @@ export interface Rescued {
  * SHERD_CONFIG_INVALID if the directory is not a data directory. Throws SHERD_OPERATION_FAILED on a timeout, after it
  * has deleted the request file.
  */
-export async function askForRescue(dataDirectory: string, withinMs: number = TAKEN_MS_MAX): Promise<Rescued> {
+export async function requestRescue(dataDirectory: string, withinMs: number = RESCUE_MS_MAX): Promise<Rescued> {
   const { identity, runFile, rescue: path } = dataPaths(dataDirectory);
   return usingDirectory(dataDirectory, async () => {
     if (!existsSync(identity)) {

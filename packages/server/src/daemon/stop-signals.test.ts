@@ -5,18 +5,18 @@ import { onStopSignals } from "./stop-signals.ts";
 
 test("a Ctrl-C that is delivered three times stops once, and a later one exits immediately", () => {
   const source = new EventEmitter();
-  const heard: string[] = [];
+  const onMessage: string[] = [];
   let nowMs = 0;
   onStopSignals(
     source,
     ["SIGINT", "SIGTERM"],
-    (signal) => heard.push(`stop ${signal}`),
-    (signal) => heard.push(`now ${signal}`),
+    (signal) => onMessage.push(`stop ${signal}`),
+    (signal) => onMessage.push(`now ${signal}`),
     () => nowMs,
   );
   for (nowMs of [1_000, 1_002, 1_000 + SAME_SIGNAL_MS - 1]) source.emit("SIGINT", "SIGINT");
-  expect(heard).toEqual(["stop SIGINT"]);
+  expect(onMessage).toEqual(["stop SIGINT"]);
   nowMs = 1_000 + SAME_SIGNAL_MS;
   source.emit("SIGTERM", "SIGTERM");
-  expect(heard).toEqual(["stop SIGINT", "now SIGTERM"]);
+  expect(onMessage).toEqual(["stop SIGINT", "now SIGTERM"]);
 });

@@ -1,17 +1,17 @@
 import {
+  MISSED_POLLS_MAX,
+  MISSED_POLLS_STARTING_MAX,
+  READY_BACKOFF_MS_MAX,
   RESTART_BACKOFF_MS,
-  SERVED_BACKOFF_MS,
-  SERVED_WELL_MS,
-  SILENT_LOOKS_MAX,
-  SILENT_LOOKS_STARTING_MAX,
+  STABLE_MS,
   WATCH_MS,
 } from "./limits.ts";
 
 /** An action that the supervisor must take for a node. */
-export type Order =
+export type Action =
   | { readonly kind: "start"; readonly afterMs: number }
   | { readonly kind: "kill" }
-  | { readonly kind: "say"; readonly text: string };
+  | { readonly kind: "print"; readonly text: string };
 
 export type NodeState =
   /** The process is running or about to start, and the node is not ready yet. */
@@ -31,13 +31,13 @@ export const EXIT_FAILED = 1;
 export const EXIT_REFUSED = 3;
 
 export interface SupervisionLimits {
-  readonly silentLooksMax: number;
-  readonly silentLooksStartingMax: number;
+  readonly missedPollsMax: number;
+  readonly missedPollsStartingMax: number;
 }
 
 const DEFAULTS: SupervisionLimits = {
-  silentLooksMax: SILENT_LOOKS_MAX,
-  silentLooksStartingMax: SILENT_LOOKS_STARTING_MAX,
+  missedPollsMax: MISSED_POLLS_MAX,
+  missedPollsStartingMax: MISSED_POLLS_STARTING_MAX,
 };
 
 /**
@@ -51,7 +51,7 @@ export class Supervision {
   readonly #name: string;
   readonly #limits: SupervisionLimits;
   #state: NodeState = "starting";
-  #silentLooks = 0;
+  #missedPolls = 0;
   /** The number of consecutive exits before the node had been ready for STABLE_MS. */
   #failures = 0;
   #servingSinceMs = 0;
@@ -68,11 +68,11 @@ export class Supervision {
 
   /** Returns the number of consecutive early exits, or 0 once the node has been ready for STABLE_MS. */
   failures(nowMs: number): number {
-    return this.#servedWell(nowMs) ? 0 : this.#failures;
+    return this.#isStable(nowMs) ? 0 : this.#failures;
   }
 
   heartbeat(): void {
-    this.#silentLooks = 0;
+    this.#missedPolls = 0;
   }
 
   ready(nowMs: number): void {
@@ -90,52 +90,52 @@ export class Supervision {
   }
 
   /** The supervisor must call this every `WATCH_MS`. */
-  look(): Order[] {
+  poll(): Action[] {
     if (this.#killed || this.#state === "refused" || this.#state === "stopped") return [];
-    this.#silentLooks += 1;
-    const max = this.#state === "serving" ? this.#limits.silentLooksMax : this.#limits.silentLooksStartingMax;
-    if (this.#silentLooks <= max) return [];
+    this.#missedPolls += 1;
+    const max = this.#state === "serving" ? this.#limits.missedPollsMax : this.#limits.missedPollsStartingMax;
+    if (this.#missedPolls <= max) return [];
     this.#killed = true;
     const seconds = Math.round((max * WATCH_MS) / 1000);
-    return [{ kind: "say", text: `${this.#name} has not responded for ${seconds} s; killing it` }, { kind: "kill" }];
+    return [{ kind: "print", text: `${this.#name} has not responded for ${seconds} s; killing it` }, { kind: "kill" }];
   }
 
   /** Records that the process exited because the node was removed from its cluster. */
-  removed(): Order[] {
+  removed(): Action[] {
     if (this.#state === "stopped") return [];
     this.#state = "refused";
-    return [{ kind: "say", text: `${this.#name} was removed from the cluster and stays stopped` }];
+    return [{ kind: "print", text: `${this.#name} was removed from the cluster and stays stopped` }];
   }
 
   /** Records an exit. Code and signal are both null if the process was not a child of the supervisor. */
-  exited(nowMs: number, code: number | null, signal: NodeJS.Signals | null): Order[] {
+  exited(nowMs: number, code: number | null, signal: NodeJS.Signals | null): Action[] {
     if (this.#state === "stopped") return [];
     if (code === EXIT_REFUSED) {
       this.#state = "refused";
-      return [{ kind: "say", text: `${this.#name} will not be restarted until the problem is fixed` }];
+      return [{ kind: "print", text: `${this.#name} will not be restarted until the problem is fixed` }];
     }
-    const servedWell = this.#servedWell(nowMs);
+    const isStable = this.#isStable(nowMs);
     const waits = RESTART_BACKOFF_MS;
-    const longest = this.#state === "serving" ? SERVED_BACKOFF_MS : Number.POSITIVE_INFINITY;
-    const wait = waits[Math.min(servedWell ? 0 : this.#failures, waits.length - 1)] as number;
+    const longest = this.#state === "serving" ? READY_BACKOFF_MS_MAX : Number.POSITIVE_INFINITY;
+    const wait = waits[Math.min(isStable ? 0 : this.#failures, waits.length - 1)] as number;
     const afterMs = Math.min(wait, longest);
-    this.#failures = servedWell ? 1 : this.#failures + 1;
+    this.#failures = isStable ? 1 : this.#failures + 1;
     this.#state = "starting";
-    this.#silentLooks = 0;
+    this.#missedPolls = 0;
     this.#killed = false;
     const when = afterMs === 0 ? "now" : `in ${afterMs / 1000} s`;
     return [
-      { kind: "say", text: `${this.#name} ${endText(code, signal)}; restarting it ${when}` },
+      { kind: "print", text: `${this.#name} ${describeExit(code, signal)}; restarting it ${when}` },
       { kind: "start", afterMs },
     ];
   }
 
-  #servedWell(nowMs: number): boolean {
-    return this.#state === "serving" && nowMs - this.#servingSinceMs >= SERVED_WELL_MS;
+  #isStable(nowMs: number): boolean {
+    return this.#state === "serving" && nowMs - this.#servingSinceMs >= STABLE_MS;
   }
 }
 
-export function endText(code: number | null, signal: NodeJS.Signals | null): string {
+export function describeExit(code: number | null, signal: NodeJS.Signals | null): string {
   if (signal !== null) return `was killed by ${signal}`;
   return code === null ? "exited" : `exited with code ${code}`;
 }

@@ -7,7 +7,7 @@ import { clusterId } from "../core/base/index.ts";
 import { emptyMap, type UserInfo } from "../core/cluster/index.ts";
 import type { Disk } from "../core/env/index.ts";
 import { savedWays } from "../platform/testing/saved-ways.ts";
-import { notInForce, SavedUsers, type UserSettings, usersOfSettings } from "./users.ts";
+import { ignoredUsers, SavedUsers, type UserSettings, usersOfSettings } from "./users.ts";
 
 function fileWith(text: string | Uint8Array): string {
   const directory = mkdtempSync(join(tmpdir(), "sherd-"));
@@ -79,14 +79,14 @@ test("an invisible character in a password causes a warning, and is named if it 
 test("configured users count as effective while their passwords and permissions still apply", () => {
   const given = usersOf({ aclFile: fileWith("user alice on >pw ~a* +get\n"), requirePass: "pw" }) ?? [];
   const [alice, byDefault] = given as [UserInfo, UserInfo];
-  expect(notInForce(given, given)).toEqual([]);
+  expect(ignoredUsers(given, given)).toEqual([]);
   const otherHash = `#${"0".repeat(64)}`;
   const both = { ...byDefault, rules: `on #${PW} ${otherHash} ~* &* +@all` };
-  expect(notInForce(given, [alice, both])).toEqual([]);
+  expect(ignoredUsers(given, [alice, both])).toEqual([]);
   const changed = { ...byDefault, rules: `on ${otherHash} ~* &* +@all` };
   const open = { ...byDefault, rules: "on nopass ~* &* +@all" };
-  for (const other of [changed, open]) expect(notInForce(given, [alice, other])).toEqual(["default"]);
-  expect(notInForce(given, [{ ...alice, rules: alice.rules.replace("+get", "+set") }])).toEqual(["alice", "default"]);
+  for (const other of [changed, open]) expect(ignoredUsers(given, [alice, other])).toEqual(["default"]);
+  expect(ignoredUsers(given, [{ ...alice, rules: alice.rules.replace("+get", "+set") }])).toEqual(["alice", "default"]);
 });
 
 /** Returns a disk that is backed by a map. */

@@ -41,7 +41,7 @@ export function usersOfSettings(
  * Returns the names of the configured users that differ from the effective users. Additional passwords are not a
  * difference, because the configured passwords still work.
  */
-export function notInForce(given: readonly UserInfo[], inForce: readonly UserInfo[]): string[] {
+export function ignoredUsers(given: readonly UserInfo[], inForce: readonly UserInfo[]): string[] {
   const differs = ({ name, rules }: UserInfo): boolean => {
     const [wanted, found] = [readUser({ name, rules }), inForce.find((user) => user.name === name)];
     if (found === undefined) return true;

@@ -25,8 +25,10 @@ export class YamlText {
     // Only the first error is reported, because later ones usually follow from it.
     this.problems =
       first === undefined
-        ? this.#secondTimes()
-        : [`${this.place(first.offset)}: invalid ${language}: ${first.why}${this.unseenAt(first.offset)}`];
+        ? this.#duplicateKeys()
+        : [
+            `${this.place(first.offset)}: invalid ${language}: ${first.why}${this.invisibleCharacterHint(first.offset)}`,
+          ];
   }
 
   /** Formats an offset as file, line and column, such as `sherd.yaml:3:11`. */
@@ -48,7 +50,7 @@ export class YamlText {
    * Looks for an invisible character, such as a no-break space, in the line of `offset` and the line before it. Such a
    * character often explains a syntax error. Returns a suffix for the message, which is empty if there is none.
    */
-  unseenAt(offset: number): string {
+  invisibleCharacterHint(offset: number): string {
     const from = this.#text.lastIndexOf("\n", this.#text.lastIndexOf("\n", offset - 1) - 1) + 1;
     const end = this.#text.indexOf("\n", offset);
     const near = this.#text.slice(from, end < 0 ? undefined : end).replace(/[\n\t]/g, " ");
@@ -56,7 +58,7 @@ export class YamlText {
     return unseen === undefined ? "" : `; ${unseen.name} at ${this.place(from + unseen.at)} is not an ordinary space`;
   }
 
-  #secondTimes(): string[] {
+  #duplicateKeys(): string[] {
     const twice = this.document.errors.filter(({ code }) => code === "DUPLICATE_KEY");
     return twice.map(({ pos: [offset] }) => `${this.place(offset)}: this setting is defined twice`);
   }

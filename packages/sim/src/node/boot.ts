@@ -128,7 +128,7 @@ export class Boot {
     else this.#findPlace(parts, bound, knocks, open);
   }
 
-  /** As `daemon/newcomer.ts` does it; but nobody lets a simulated directory in by this way. */
+  /** As `daemon/join.ts` does it; but nobody lets a simulated directory in by this way. */
   #findPlace(at: Pick<Parts, "env" | "self">, network: Network, knocks: Knocks, begin: () => void): void {
     const { plan, seeds } = this.#options;
     const { env, self } = at;

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { GapMeter, judge, type Kill, spread, summarizeKills } from "./failover-analysis.ts";
+import { findLostWrite, GapMeter, type Kill, spread, summarizeKills } from "./failover-analysis.ts";
 
 test("the gap of a kill counts from the last acknowledgement before it", () => {
   const meter = new GapMeter();
@@ -42,7 +42,7 @@ test.each([
   [written(0, 1), null],
   [written(0, 1), 1],
 ])("%j may hold %s", (key, found) => {
-  expect(judge(key, found)).toBeUndefined();
+  expect(findLostWrite(key, found)).toBeUndefined();
 });
 
 test.each([
@@ -52,7 +52,7 @@ test.each([
   [written(7, 8), 9],
   [written(0, 1), 2],
 ])("%j must not hold %s", (key, found) => {
-  expect(judge(key, found)).toEqual({ key: "k", acked: key.acked, found });
+  expect(findLostWrite(key, found)).toEqual({ key: "k", acked: key.acked, found });
 });
 
 test("the spread is correct for an even count, an odd count and no values", () => {

@@ -49,7 +49,7 @@ export interface LostWrite {
  * writer abandons a key after an unknown outcome, so a write that takes effect late cannot be mistaken for a lost
  * write.
  */
-export function judge(written: WrittenKey, found: number | null): LostWrite | undefined {
+export function findLostWrite(written: WrittenKey, found: number | null): LostWrite | undefined {
   const kept = found === null ? written.acked === 0 : found >= written.acked && found <= written.attempted;
   return kept ? undefined : { key: written.key, acked: written.acked, found };
 }

@@ -6,7 +6,7 @@ import { formatFailover, runFailover } from "./failover.ts";
 import type { Kill } from "./failover-analysis.ts";
 import { decodeNumber, encodeNumber, tagOfShard } from "./failover-writer.ts";
 import type { LocalNode, LocalNodes } from "./local-nodes.ts";
-import { thisMachine } from "./report.ts";
+import { hostInfo } from "./report.ts";
 
 const SHARDS = [
   { from: 0, to: 8_191 },
@@ -115,7 +115,7 @@ test("leaders are killed in turn, the gaps match the elections, and no write is 
   expect([Object.keys(ledGapsMs), Object.keys(otherGapsMs)]).toEqual([["0-8191"], ["8192-16383"]]);
   expect(otherGapsMs["8192-16383"]).toBeLessThan(ledGapsMs["0-8191"] as number);
   expect(said).toHaveLength(4);
-  const text = formatFailover(report, thisMachine());
+  const text = formatFailover(report, hostInfo());
   expect(text).toContain("3 kills (SIGKILL) of leaders, 4 writers on 2 shards");
   expect(text).toMatch(/shards that lost their leader: min \d+, median \d+, max \d+ ms \(\d\)/);
   expect(text).toContain("none lost");
@@ -126,7 +126,7 @@ test("a store that loses acknowledged writes in a failover is caught", async () 
   // Writers on the other shard overwrite their keys, so only the killed leader's shard shows a lasting loss.
   const report = await runFailover(cluster, 2, 4, () => {});
   const noLoss = report.lost.length === 0;
-  const text = formatFailover(report, thisMachine());
+  const text = formatFailover(report, hostInfo());
   expect(noLoss, text).toBe(false);
   expect(text).toContain("KEYS LOST WRITES");
   expect(text).toMatch(/acknowledged \d+, found nothing/);
@@ -139,7 +139,7 @@ test("the error names a node that is not restarted", async () => {
     kill: () => Promise.resolve(),
     isReady: (node) => Promise.resolve(node.name !== "node-2"),
   };
-  await expect(runFailover(nodes, 1, 2, () => {}, { wholeMsMax: 200 })).rejects.toThrow(
+  await expect(runFailover(nodes, 1, 2, () => {}, { recoveryMsMax: 200 })).rejects.toThrow(
     "SHERD_NOT_WHOLE: 0.2 s before the first kill: node-2 is not ready.",
   );
 });

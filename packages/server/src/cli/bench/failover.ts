@@ -4,8 +4,8 @@ import type { Credentials } from "../credentials.ts";
 import { EXIT, type ExitCode } from "../exit.ts";
 import type { ClientTls } from "../tls-options.ts";
 import {
+  findLostWrite,
   GapMeter,
-  judge,
   type Kill,
   type LostWrite,
   type Spread,
@@ -14,12 +14,12 @@ import {
 } from "./failover-analysis.ts";
 import { decodeNumber, FailoverWriter, type Shard } from "./failover-writer.ts";
 import { type LocalNode, type LocalNodes, localNodes } from "./local-nodes.ts";
-import { type Machine, thisMachine } from "./report.ts";
+import { type HostInfo, hostInfo } from "./report.ts";
 
 /** The time that the cluster may take to recover, including the restarted node's replay of its write-ahead log. */
-const WHOLE_AGAIN_MS_MAX = 60_000;
+const RECOVERY_MS_MAX = 60_000;
 /** Readiness is polled, because another process offers no event for it. */
-const LOOK_INTERVAL_MS = 50;
+const POLL_MS = 50;
 /** The delay is short, so that a gap measures the cluster and not the client's backoff. */
 const RETRY_DELAY_MS = 10;
 /** The number of keys that are read back or deleted concurrently. */
@@ -45,10 +45,10 @@ export interface FailoverReport {
 }
 
 export async function benchFailover(options: FailoverOptions): Promise<ExitCode> {
-  const machine = thisMachine();
+  const machine = hostInfo();
   const startedAt = new Date().toISOString();
-  const say = (line: string): void => void process.stderr.write(`${line}\n`);
-  const report = await runFailover(localNodes(options.data, options.tls), options.kills, options.workers, say, {
+  const print = (line: string): void => void process.stderr.write(`${line}\n`);
+  const report = await runFailover(localNodes(options.data, options.tls), options.kills, options.workers, print, {
     tls: options.tls,
     credentials: options.credentials,
   });
@@ -65,7 +65,7 @@ export async function benchFailover(options: FailoverOptions): Promise<ExitCode>
 }
 
 interface RunSettings extends Pick<FailoverOptions, "tls" | "credentials"> {
-  readonly wholeMsMax: number;
+  readonly recoveryMsMax: number;
 }
 
 /**
@@ -76,28 +76,28 @@ export async function runFailover(
   nodes: LocalNodes,
   kills: number,
   workers: number,
-  say: (line: string) => void,
-  { wholeMsMax = WHOLE_AGAIN_MS_MAX, tls, credentials }: Partial<RunSettings> = {},
+  print: (line: string) => void,
+  { recoveryMsMax = RECOVERY_MS_MAX, tls, credentials }: Partial<RunSettings> = {},
 ): Promise<FailoverReport> {
   const clientOptions: ClusterOptions = {
     seeds: nodes.list().map(({ addresses }) => ({ host: addresses.host, port: addresses.clusterPort })),
     retryDelayMsMin: RETRY_DELAY_MS,
     retryDelayMsMax: RETRY_DELAY_MS,
-    retryMsMax: wholeMsMax,
+    retryMsMax: recoveryMsMax,
     connection: { tls, ...credentials },
   };
   const watcher = new ClusterConnections(clientOptions);
-  const run = new FailoverRun(nodes, watcher, await shardsOf(watcher), wholeMsMax);
+  const run = new FailoverRun(nodes, watcher, await shardsOf(watcher), recoveryMsMax);
   const writers = startWriters(run, workers, clientOptions);
   try {
-    const work = run.killAll(kills, say);
+    const work = run.killAll(kills, print);
     // A writer finishes early only by failing, which aborts the run.
     await Promise.race([work, Promise.all(writers.map(({ ended }) => ended)).then(() => work)]);
     for (const { writer } of writers) writer.stop();
     await Promise.all(writers.map(({ ended }) => ended));
     const written = writers.flatMap(({ writer }) => writer.keys);
     const keys = written.filter(({ acked }) => acked > 0);
-    say(`reading back ${keys.length} keys`);
+    print(`reading back ${keys.length} keys`);
     const lost = await readBack(watcher, keys);
     await removeKeys(watcher, written, lost);
     return {
@@ -140,11 +140,11 @@ class FailoverRun {
   readonly kills: Kill[] = [];
   readonly #nodes: LocalNodes;
   readonly #watcher: ClusterConnections;
-  readonly #wholeMsMax: number;
+  readonly #recoveryMsMax: number;
   readonly #meters = new Map<string, GapMeter>();
 
-  constructor(nodes: LocalNodes, watcher: ClusterConnections, shards: readonly Shard[], wholeMsMax: number) {
-    this.#wholeMsMax = wholeMsMax;
+  constructor(nodes: LocalNodes, watcher: ClusterConnections, shards: readonly Shard[], recoveryMsMax: number) {
+    this.#recoveryMsMax = recoveryMsMax;
     this.#nodes = nodes;
     this.#watcher = watcher;
     this.shards = shards;
@@ -155,14 +155,14 @@ class FailoverRun {
     return this.#meters.get(shard.name) as GapMeter;
   }
 
-  async killAll(kills: number, say: (line: string) => void): Promise<void> {
-    await this.#untilWhole("before the first kill");
+  async killAll(kills: number, print: (line: string) => void): Promise<void> {
+    await this.#untilHealthy("before the first kill");
     for (let i = 1; i <= kills; i += 1) {
       const kill = await this.#killOne();
       this.kills.push(kill);
       const gap = Math.max(...Object.values(kill.ledGapsMs)).toFixed(0);
       const led = Object.keys(kill.ledGapsMs).length;
-      say(
+      print(
         `kill ${i} of ${kills}: ${kill.node}, leader of ${led} shards: longest gap ${gap} ms, healthy after ${kill.wholeAfterMs.toFixed(0)} ms`,
       );
     }
@@ -173,7 +173,7 @@ class FailoverRun {
     for (const meter of this.#meters.values()) meter.begin();
     const killedMs = performance.now();
     await this.#nodes.kill(node);
-    await this.#untilWhole(`after ${node.name} was killed`, node);
+    await this.#untilHealthy(`after ${node.name} was killed`, node);
     const nowMs = performance.now();
     const gapsOf = (shards: readonly Shard[]): Record<string, number> =>
       Object.fromEntries(shards.map((shard) => [shard.name, this.meterOf(shard).longest(nowMs)]));
@@ -211,16 +211,16 @@ class FailoverRun {
   /**
    * Waits until every node is ready, the killed node has a new process, and every shard has then acknowledged a write.
    */
-  async #untilWhole(when: string, killed?: LocalNode): Promise<void> {
-    const deadlineMs = performance.now() + this.#wholeMsMax;
+  async #untilHealthy(when: string, killed?: LocalNode): Promise<void> {
+    const deadlineMs = performance.now() + this.#recoveryMsMax;
     const look = async (missing: () => Promise<string | undefined>): Promise<void> => {
       for (;;) {
         const reason = await missing();
         if (reason === undefined) return;
         if (performance.now() > deadlineMs) {
-          throw new SherdError("SHERD_NOT_WHOLE", `${this.#wholeMsMax / 1000} s ${when}: ${reason}.`);
+          throw new SherdError("SHERD_NOT_WHOLE", `${this.#recoveryMsMax / 1000} s ${when}: ${reason}.`);
         }
-        await new Promise((resolve) => setTimeout(resolve, LOOK_INTERVAL_MS));
+        await new Promise((resolve) => setTimeout(resolve, POLL_MS));
       }
     };
     await look(() => this.#notReady(killed));
@@ -245,7 +245,7 @@ async function readBack(watcher: ClusterConnections, keys: readonly WrittenKey[]
   for (let at = 0; at < keys.length; at += VERIFY_BATCH) {
     const batch = keys.slice(at, at + VERIFY_BATCH);
     const verdicts = await Promise.all(
-      batch.map(async (written) => judge(written, await readNumber(watcher, written.key))),
+      batch.map(async (written) => findLostWrite(written, await readNumber(watcher, written.key))),
     );
     lost.push(...verdicts.filter((verdict) => verdict !== undefined));
   }
@@ -298,7 +298,7 @@ function formatSpread(name: string, values: Spread | null): string {
   return `${name}: min ${min.toFixed(0)}, median ${median.toFixed(0)}, max ${max.toFixed(0)} ms (${count})`;
 }
 
-export function formatFailover(report: FailoverReport, machine: Machine): string {
+export function formatFailover(report: FailoverReport, machine: HostInfo): string {
   const summary = summarizeKills(report.kills);
   const failures = Object.entries(report.failures).map(([kind, times]) => `${kind} ${times}`);
   const lines = [

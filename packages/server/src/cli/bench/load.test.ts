@@ -14,8 +14,8 @@ const plan: LoadPlan = {
 const silent: LoadEvents = {
   onPhase: () => {},
   onProgress: () => {},
-  onKeysLeft: (answer) => {
-    throw new Error(`Keys stayed: ${answer}`);
+  onKeysLeft: (reply) => {
+    throw new Error(`Keys stayed: ${reply}`);
   },
 };
 
@@ -72,7 +72,7 @@ test("keys that cannot be deleted are reported", async () => {
     name === "delete" ? { type: "failed", kind: "READONLY", text: "READONLY no" } : undefined,
   );
   const workload = { ...plan.workload, mix: { put: 0, get: 1, delete: 0 } };
-  await runLoad([target], { ...plan, workload }, { ...silent, onKeysLeft: (answer) => void told.push(answer) });
+  await runLoad([target], { ...plan, workload }, { ...silent, onKeysLeft: (reply) => void told.push(reply) });
   expect(told).toEqual([expect.stringContaining("READONLY no")]);
 });
 
@@ -96,9 +96,9 @@ test("a pipeline sends its batch at once and waits for all of it", async () => {
   target.put = (key, value, done) => {
     open += 1;
     most = Math.max(most, open);
-    put(key, value, (answer) => {
+    put(key, value, (reply) => {
       open -= 1;
-      done(answer);
+      done(reply);
     });
   };
   const workload = { ...plan.workload, loadedKeys: 0, mix: { put: 1, get: 0, delete: 0 } };

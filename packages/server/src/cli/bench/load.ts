@@ -1,5 +1,5 @@
 import { SherdError } from "../../core/base/index.ts";
-import { type Answer, answerOf, describeAnswer, type KeyValueTarget } from "../target/index.ts";
+import { describeReply, type KeyValueTarget, replyOf, type TargetReply } from "../target/index.ts";
 import { Statistics } from "./statistics.ts";
 import { OperationSource, type Workload } from "./workload.ts";
 
@@ -42,7 +42,7 @@ export interface LoadEvents {
   /** Called every 250 ms and at the end of a phase. */
   onProgress(operations: number): void;
   /** Called with the first error if the cleanup could not delete all keys. */
-  onKeysLeft(answer: string): void;
+  onKeysLeft(reply: string): void;
 }
 
 /** The stop condition that workers check before each batch: an explicit request or a deadline. */
@@ -96,8 +96,8 @@ async function removeKeys(workers: readonly LoadWorker[], events: LoadEvents): P
     events.onProgress(removed);
   };
   const failures = await Promise.all(workers.map((worker) => worker.removeKeys(onRemoved)));
-  const failure = failures.find((answer) => answer !== undefined);
-  if (failure !== undefined) events.onKeysLeft(describeAnswer(failure));
+  const failure = failures.find((reply) => reply !== undefined);
+  if (failure !== undefined) events.onKeysLeft(describeReply(failure));
 }
 
 async function runPhase(
@@ -163,13 +163,13 @@ class LoadWorker {
   }
 
   /** Deletes this worker's keys. Stops at the first failure and returns it. */
-  async removeKeys(onRemoved: (count: number) => void): Promise<Answer | undefined> {
+  async removeKeys(onRemoved: (count: number) => void): Promise<TargetReply | undefined> {
     const keys = this.#source.putKeys();
     for (;;) {
       const batch = [...take(keys, REMOVED_AT_ONCE)];
       if (batch.length === 0) return undefined;
-      const answers = await Promise.all(batch.map((key) => answerOf((done) => this.#target.delete(key, done))));
-      const failure = answers.find(({ type }) => type !== "deleted");
+      const replies = await Promise.all(batch.map((key) => replyOf((done) => this.#target.delete(key, done))));
+      const failure = replies.find(({ type }) => type !== "deleted");
       if (failure !== undefined) return failure;
       onRemoved(batch.length);
     }
@@ -200,19 +200,19 @@ class LoadWorker {
     const key = source.key;
     const startedMs = performance.now();
     if (operation === "put") {
-      this.#target.put(key, source.value, (answer) => {
-        statistics.record("put", answer, startedMs, performance.now());
-        if (answer.type === "stored") source.stored(key);
+      this.#target.put(key, source.value, (reply) => {
+        statistics.record("put", reply, startedMs, performance.now());
+        if (reply.type === "stored") source.stored(key);
         answered();
       });
     } else if (operation === "get") {
-      this.#target.get(key, (answer) => {
-        statistics.record("get", answer, startedMs, performance.now());
+      this.#target.get(key, (reply) => {
+        statistics.record("get", reply, startedMs, performance.now());
         answered();
       });
     } else {
-      this.#target.delete(key, (answer) => {
-        statistics.record("delete", answer, startedMs, performance.now());
+      this.#target.delete(key, (reply) => {
+        statistics.record("delete", reply, startedMs, performance.now());
         answered();
       });
     }

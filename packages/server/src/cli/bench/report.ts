@@ -4,7 +4,7 @@ import type { OperationSummary, Summary } from "./statistics.ts";
 import { OPERATIONS } from "./workload.ts";
 
 /** The host of the load generator. It also runs the store, unless `--host` names another host. */
-export interface Machine {
+export interface HostInfo {
   readonly cores: number;
   readonly cpu: string;
   readonly memoryBytes: number;
@@ -14,7 +14,7 @@ export interface Machine {
   readonly loadAverage: number;
 }
 
-export function thisMachine(): Machine {
+export function hostInfo(): HostInfo {
   return {
     cores: availableParallelism(),
     cpu: cpus()[0]?.model.trim() ?? "unknown",
@@ -29,7 +29,7 @@ export function thisMachine(): Machine {
 export interface BenchReport extends Summary {
   readonly version: string;
   readonly startedAt: string;
-  readonly machine: Machine;
+  readonly machine: HostInfo;
   readonly target: {
     readonly protocol: string;
     readonly host: string;

@@ -6,7 +6,7 @@ import type { TargetAddress } from "../options.ts";
 import { type Progress, startProgress } from "../progress.ts";
 import { type KeyValueTarget, openTarget } from "../target/index.ts";
 import { type LoadEvents, type LoadPlan, runLoad, type Stop } from "./load.ts";
-import { formatReport, makeReport, thisMachine } from "./report.ts";
+import { formatReport, hostInfo, makeReport } from "./report.ts";
 
 /** Opens a connection per worker, runs the load and prints the report. Returns `EXIT.no` if any operation failed. */
 export async function benchLoad(
@@ -15,7 +15,7 @@ export async function benchLoad(
   plan: LoadPlan,
   json: boolean,
 ): Promise<ExitCode> {
-  const machine = thisMachine();
+  const machine = hostInfo();
   const targets: KeyValueTarget[] = [];
   let progress: Progress | undefined;
   try {
@@ -27,8 +27,7 @@ export async function benchLoad(
         progress = startProgress(phase, operations);
       },
       onProgress: (operations) => progress?.update(operations),
-      onKeysLeft: (answer) =>
-        void process.stderr.write(`Some keys of this benchmark could not be removed: ${answer}\n`),
+      onKeysLeft: (reply) => void process.stderr.write(`Some keys of this benchmark could not be removed: ${reply}\n`),
     };
     const stop: Stop = { asked: false, atMs: Number.POSITIVE_INFINITY };
     const ask = (): void => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DELETED, DELETED_NOTHING, DELETED_UNTOLD, MISSING, STORED } from "../target/types.ts";
+import { DELETED, DELETED_NOTHING, DELETED_UNKNOWN, MISSING, STORED } from "../target/types.ts";
 import { Statistics } from "./statistics.ts";
 
 test("the percentiles of a known distribution are correct, per operation and overall", () => {
@@ -60,7 +60,7 @@ test("hits are counted only if the protocol reports them", () => {
     get: { count: 2, found: 1 },
     delete: { count: 2, found: 1 },
   });
-  statistics.record("delete", DELETED_UNTOLD, 0, 1);
+  statistics.record("delete", DELETED_UNKNOWN, 0, 1);
   expect(statistics.summary(1).operations.delete.found).toBeNull();
 });
 

@@ -1,5 +1,5 @@
 import { build, type Histogram } from "hdr-histogram-js";
-import type { Answer } from "../target/index.ts";
+import type { TargetReply } from "../target/index.ts";
 import { OPERATIONS, type OperationName } from "./workload.ts";
 
 /**
@@ -37,7 +37,7 @@ export interface Summary {
 interface Tally {
   readonly histogram: Histogram;
   found: number;
-  foundTold: boolean;
+  foundKnown: boolean;
 }
 
 const newHistogram = (): Histogram =>
@@ -46,9 +46,9 @@ const newHistogram = (): Histogram =>
 /** Collects the results of all workers of a run. */
 export class Statistics {
   readonly #tallies: Record<OperationName, Tally> = {
-    put: { histogram: newHistogram(), found: 0, foundTold: false },
-    get: { histogram: newHistogram(), found: 0, foundTold: true },
-    delete: { histogram: newHistogram(), found: 0, foundTold: true },
+    put: { histogram: newHistogram(), found: 0, foundKnown: false },
+    get: { histogram: newHistogram(), found: 0, foundKnown: true },
+    delete: { histogram: newHistogram(), found: 0, foundKnown: true },
   };
   readonly #errors = new Map<string, number>();
   #firstError: string | undefined;
@@ -70,19 +70,19 @@ export class Statistics {
     return this.#firstError;
   }
 
-  record(operation: OperationName, answer: Answer, startedMs: number, nowMs: number): void {
+  record(operation: OperationName, reply: TargetReply, startedMs: number, nowMs: number): void {
     this.#answered += 1;
-    if (answer.type === "failed") {
-      this.#errors.set(answer.kind, (this.#errors.get(answer.kind) ?? 0) + 1);
-      this.#firstError ??= answer.text;
+    if (reply.type === "failed") {
+      this.#errors.set(reply.kind, (this.#errors.get(reply.kind) ?? 0) + 1);
+      this.#firstError ??= reply.text;
       return;
     }
     this.#lastSuccessMs = nowMs;
     const tally = this.#tallies[operation];
     const us = Math.round((nowMs - startedMs) * 1000);
     tally.histogram.recordValue(us < LATENCY_US_MAX ? us : LATENCY_US_MAX);
-    if (answer.type === "value" || (answer.type === "deleted" && answer.existed === true)) tally.found += 1;
-    else if (answer.type === "deleted" && answer.existed === undefined) tally.foundTold = false;
+    if (reply.type === "value" || (reply.type === "deleted" && reply.existed === true)) tally.found += 1;
+    else if (reply.type === "deleted" && reply.existed === undefined) tally.foundKnown = false;
   }
 
   summary(elapsedMs: number): Summary {
@@ -92,10 +92,10 @@ export class Statistics {
       all.add(this.#tallies[name].histogram);
       found += this.#tallies[name].found;
     }
-    const told = this.#tallies.get.foundTold && this.#tallies.delete.foundTold;
+    const told = this.#tallies.get.foundKnown && this.#tallies.delete.foundKnown;
     const of = (name: OperationName): OperationSummary => {
       const tally = this.#tallies[name];
-      return summarize(tally.histogram, tally.foundTold ? tally.found : null, elapsedMs);
+      return summarize(tally.histogram, tally.foundKnown ? tally.found : null, elapsedMs);
     };
     const errors = Object.fromEntries([...this.#errors].sort(([, left], [, right]) => right - left));
     return {

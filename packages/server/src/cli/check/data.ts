@@ -11,7 +11,7 @@ import { checkValueIds } from "./shared-ids.ts";
 import { StoredValues, type ValueProblem } from "./stored-values.ts";
 
 /** Further problems are counted but not printed. */
-const TOLD_MAX = 100;
+const PRINTED_MAX = 100;
 
 /** An error that would stop a node also stops the check. */
 const env: Env = platformEnv({
@@ -36,7 +36,7 @@ export async function checkData(directory: string): Promise<boolean> {
     // A check must not compact or rewrite the tables that it examines.
     const engine: Engine = await openLevelEngine(env, { path: store, startPauseMs: Number.POSITIVE_INFINITY });
     try {
-      return await look(new StoredRows(env, engine));
+      return await checkRows(new StoredRows(env, engine));
     } finally {
       await new Promise<void>((resolve) => engine.close(resolve));
     }
@@ -45,18 +45,19 @@ export async function checkData(directory: string): Promise<boolean> {
   }
 }
 
-async function look(rows: StoredRows): Promise<boolean> {
+async function checkRows(rows: StoredRows): Promise<boolean> {
   let problems = 0;
   let notes = 0;
-  const tell = (problem: ValueProblem): void => {
+  const report = (problem: ValueProblem): void => {
     const isNote = problem.isHarmless === true;
     if (isNote) notes += 1;
     else problems += 1;
-    if ((isNote ? notes : problems) <= TOLD_MAX) process.stdout.write(`${isNote ? "note: " : ""}${said(problem)}\n`);
+    if ((isNote ? notes : problems) <= PRINTED_MAX)
+      process.stdout.write(`${isNote ? "note: " : ""}${describeProblem(problem)}\n`);
   };
-  const values = new StoredValues(rows, tell);
+  const values = new StoredValues(rows, report);
   await values.run();
-  await checkValueIds(rows, tell);
+  await checkValueIds(rows, report);
   const { keys, values: large, pages } = values.checked;
   const looked = `${keys.toLocaleString("en")} keys, ${large.toLocaleString("en")} of them with ${pages.toLocaleString("en")} pages`;
   process.stdout.write(
@@ -65,7 +66,7 @@ async function look(rows: StoredRows): Promise<boolean> {
   return problems === 0;
 }
 
-function said({ space: { group, database }, slot, key, what }: ValueProblem): string {
+function describeProblem({ space: { group, database }, slot, key, what }: ValueProblem): string {
   const where = `shard ${group}, database ${database}, slot ${slot}`;
   return key === undefined ? `${where}: ${what}` : `key ${describeBytes(key)} (${where}): ${what}`;
 }

@@ -1,4 +1,4 @@
-import { type Answer, type AnswerHandler, answerOf, type KeyValueTarget } from "../target/index.ts";
+import { type KeyValueTarget, type ReplyHandler, replyOf, type TargetReply } from "../target/index.ts";
 
 /** The number of keys that are deleted concurrently. */
 const REMOVED_AT_ONCE = 256;
@@ -24,17 +24,17 @@ export class OwnKeys implements KeyValueTarget {
     return `${this.#prefix}{${key}}`;
   }
 
-  put(key: Uint8Array, value: Uint8Array, done: AnswerHandler): void {
+  put(key: Uint8Array, value: Uint8Array, done: ReplyHandler): void {
     const name = this.nameOf(latin1(key));
     this.#put.add(name);
     this.#target.put(Buffer.from(name, "latin1"), value, done);
   }
 
-  get(key: Uint8Array, done: AnswerHandler): void {
+  get(key: Uint8Array, done: ReplyHandler): void {
     this.#target.get(Buffer.from(this.nameOf(latin1(key)), "latin1"), done);
   }
 
-  delete(key: Uint8Array, done: AnswerHandler): void {
+  delete(key: Uint8Array, done: ReplyHandler): void {
     this.#target.delete(Buffer.from(this.nameOf(latin1(key)), "latin1"), done);
   }
 
@@ -43,15 +43,15 @@ export class OwnKeys implements KeyValueTarget {
   }
 
   /** Deletes every key that was written. Stops at the first failure and returns it. */
-  async removeAll(): Promise<Answer | undefined> {
+  async removeAll(): Promise<TargetReply | undefined> {
     const names = [...this.#put];
     for (let at = 0; at < names.length; at += REMOVED_AT_ONCE) {
-      const answers = await Promise.all(
+      const replies = await Promise.all(
         names
           .slice(at, at + REMOVED_AT_ONCE)
-          .map((name) => answerOf((done) => this.#target.delete(Buffer.from(name, "latin1"), done))),
+          .map((name) => replyOf((done) => this.#target.delete(Buffer.from(name, "latin1"), done))),
       );
-      const failure = answers.find(({ type }) => type !== "deleted");
+      const failure = replies.find(({ type }) => type !== "deleted");
       if (failure !== undefined) return failure;
     }
     return undefined;

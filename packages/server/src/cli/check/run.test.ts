@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { DELETED_NOTHING, DELETED_UNTOLD, MISSING } from "../target/types.ts";
+import { DELETED_NOTHING, DELETED_UNKNOWN, MISSING } from "../target/types.ts";
 import { type Fault, MapTarget } from "../testing/fake-stores.ts";
 import { type Difference, runCheck } from "./run.ts";
 
@@ -88,7 +88,7 @@ test("a delete passes if the protocol does not report whether the key existed", 
   const { difference } = await check((op, _, map) => {
     if (op.name !== "delete") return undefined;
     map.delete(op.key);
-    return DELETED_UNTOLD;
+    return DELETED_UNKNOWN;
   });
   expect(difference).toBeUndefined();
 });

@@ -1,7 +1,7 @@
 import { SeededRandom } from "../random.ts";
-import { type Answer, answerOf, describeAnswer, type KeyValueTarget } from "../target/index.ts";
+import { describeReply, type KeyValueTarget, replyOf, type TargetReply } from "../target/index.ts";
 import { isUnavailable } from "../target/types.ts";
-import { Dictionary } from "./dictionary.ts";
+import { ReferenceModel } from "./reference-model.ts";
 
 /** The lengths of keys and values, which are also the defaults of `sherd bench`. */
 const KEY_CHARACTERS = { min: 30, max: 50 } as const;
@@ -46,18 +46,18 @@ export async function runCheck(
   stopped: () => boolean = () => false,
 ): Promise<Difference | undefined> {
   const random = new SeededRandom(plan.seed);
-  const dictionary = new Dictionary();
+  const model = new ReferenceModel();
   for (let operation = 1; operation <= plan.iterations * 2 && !stopped(); operation += 1) {
-    const step = operation <= plan.iterations ? putOfFreshKey(random, dictionary) : randomStep(random, dictionary);
-    const answer = await perform(target, step);
-    const expected = expectation(step, dictionary);
-    if (!agrees(answer, expected)) {
+    const step = operation <= plan.iterations ? putOfFreshKey(random, model) : randomStep(random, model);
+    const reply = await perform(target, step);
+    const expected = expectation(step, model);
+    if (!agrees(reply, expected)) {
       const { action, key } = step;
-      const unavailable = isUnavailable(answer);
-      return { operation, action, key, expected: describeAnswer(expected), got: describeAnswer(answer), unavailable };
+      const unavailable = isUnavailable(reply);
+      return { operation, action, key, expected: describeReply(expected), got: describeReply(reply), unavailable };
     }
-    if (step.action === "put") dictionary.put(step.key, step.value);
-    else if (step.action === "delete") dictionary.delete(step.key);
+    if (step.action === "put") model.put(step.key, step.value);
+    else if (step.action === "delete") model.delete(step.key);
     onProgress(operation);
   }
   return undefined;
@@ -66,59 +66,59 @@ export async function runCheck(
 const text = (random: SeededRandom, range: { min: number; max: number }): string =>
   random.text(random.between(range)).toString("latin1");
 
-function freshKey(random: SeededRandom, dictionary: Dictionary): string {
+function freshKey(random: SeededRandom, model: ReferenceModel): string {
   for (;;) {
     const key = text(random, KEY_CHARACTERS);
-    if (!dictionary.has(key)) return key;
+    if (!model.has(key)) return key;
   }
 }
 
-function putOfFreshKey(random: SeededRandom, dictionary: Dictionary): Step {
-  return { action: "put", key: freshKey(random, dictionary), value: text(random, VALUE_CHARACTERS) };
+function putOfFreshKey(random: SeededRandom, model: ReferenceModel): Step {
+  return { action: "put", key: freshKey(random, model), value: text(random, VALUE_CHARACTERS) };
 }
 
-function randomStep(random: SeededRandom, dictionary: Dictionary): Step {
+function randomStep(random: SeededRandom, model: ReferenceModel): Step {
   const roll = random.unit();
-  const existing = dictionary.randomKey(random);
+  const existing = model.randomKey(random);
   // With very few iterations all keys may have been deleted, which leaves nothing to delete or get.
-  if (existing === undefined) return putOfFreshKey(random, dictionary);
+  if (existing === undefined) return putOfFreshKey(random, model);
   if (roll < PUT_BELOW) {
     // Half of the puts overwrite a key, to catch a store that keeps the old value.
-    if (random.unit() < 0.5) return putOfFreshKey(random, dictionary);
+    if (random.unit() < 0.5) return putOfFreshKey(random, model);
     return { action: "put", key: existing, value: text(random, VALUE_CHARACTERS) };
   }
   if (roll < DELETE_BELOW) return { action: "delete", key: existing };
   if (roll < GET_BELOW) return { action: "get", key: existing };
-  return { action: "get of a missing key", key: missingKey(random, dictionary) };
+  return { action: "get of a missing key", key: missingKey(random, model) };
 }
 
 /** Half of the missing keys existed earlier, to catch a store that resurrects deleted keys. */
-function missingKey(random: SeededRandom, dictionary: Dictionary): string {
-  const deleted = random.unit() < 0.5 ? dictionary.randomDeleted(random) : undefined;
-  return deleted !== undefined && !dictionary.has(deleted) ? deleted : freshKey(random, dictionary);
+function missingKey(random: SeededRandom, model: ReferenceModel): string {
+  const deleted = random.unit() < 0.5 ? model.randomDeleted(random) : undefined;
+  return deleted !== undefined && !model.has(deleted) ? deleted : freshKey(random, model);
 }
 
 const bytesOf = (latin1: string): Buffer => Buffer.from(latin1, "latin1");
 
-function perform(target: KeyValueTarget, step: Step): Promise<Answer> {
+function perform(target: KeyValueTarget, step: Step): Promise<TargetReply> {
   const key = bytesOf(step.key);
-  return answerOf((done) => {
+  return replyOf((done) => {
     if (step.action === "put") target.put(key, bytesOf(step.value), done);
     else if (step.action === "delete") target.delete(key, done);
     else target.get(key, done);
   });
 }
 
-function expectation(step: Step, dictionary: Dictionary): Answer {
+function expectation(step: Step, model: ReferenceModel): TargetReply {
   if (step.action === "put") return { type: "stored" };
   if (step.action === "delete") return { type: "deleted", existed: true };
-  const value = dictionary.get(step.key);
+  const value = model.get(step.key);
   return value === undefined ? { type: "missing" } : { type: "value", bytes: bytesOf(value) };
 }
 
-function agrees(answer: Answer, expected: Answer): boolean {
-  if (answer.type === "value" && expected.type === "value") return Buffer.compare(answer.bytes, expected.bytes) === 0;
+function agrees(reply: TargetReply, expected: TargetReply): boolean {
+  if (reply.type === "value" && expected.type === "value") return Buffer.compare(reply.bytes, expected.bytes) === 0;
   // gRPC does not report whether the key existed.
-  if (answer.type === "deleted") return expected.type === "deleted" && answer.existed !== false;
-  return answer.type === expected.type;
+  if (reply.type === "deleted") return expected.type === "deleted" && reply.existed !== false;
+  return reply.type === expected.type;
 }

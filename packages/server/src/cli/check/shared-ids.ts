@@ -34,7 +34,7 @@ const FINISH = "Run `sherd cluster upgrade --finish` before it is written again"
  * (`core/tree/value-id.ts`). Collections that already share a page have lost data. The others are at risk below format
  * level 3 and safe from then on.
  */
-export async function checkValueIds(rows: StoredRows, tell: (problem: ValueProblem) => void): Promise<void> {
+export async function checkValueIds(rows: StoredRows, report: (problem: ValueProblem) => void): Promise<void> {
   const spaces = await new Promise<readonly StoredSpace[]>((resolve) => rows.spaces(resolve));
   for (const first of spaces.filter(({ database }) => database === 0)) {
     const system = (name: string): Promise<Uint8Array | undefined> =>
@@ -50,7 +50,7 @@ export async function checkValueIds(rows: StoredRows, tell: (problem: ValueProbl
         const other = overlapping.get(holder);
         if (other !== undefined) {
           const what = `it shares pages with key ${describeBytes(other.key)}, so both may hold wrong data. Delete both and restore them`;
-          tell({ space, slot, key, what });
+          report({ space, slot, key, what });
           continue;
         }
         const partner = holders[holders[0] === holder ? 1 : 0];
@@ -59,7 +59,7 @@ export async function checkValueIds(rows: StoredRows, tell: (problem: ValueProbl
             ? `its value id ${id} was not recorded as used`
             : `it has the same value id (${id}) as key ${describeBytes(partner.key)} in database ${partner.space.database}`;
         const effect = isHarmless ? "This is harmless at the shard's format level" : `It is intact so far. ${FINISH}`;
-        tell({ space, slot, key, what: `${cause}. ${effect}`, isHarmless });
+        report({ space, slot, key, what: `${cause}. ${effect}`, isHarmless });
       }
     }
   }

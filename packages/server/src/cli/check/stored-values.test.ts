@@ -24,11 +24,11 @@ const answering = (world: World): Engine =>
 async function check({ world }: Replica): Promise<{ problems: string[]; checked: ValuesChecked }> {
   const problems: string[] = [];
   const rows = new StoredRows(world.env, answering(world));
-  const tell = ({ key, what, isHarmless }: ValueProblem): number =>
+  const report = ({ key, what, isHarmless }: ValueProblem): number =>
     problems.push(`${isHarmless === true ? "note: " : ""}${key === undefined ? "-" : latin1(key)}: ${what}`);
-  const values = new StoredValues(rows, tell);
+  const values = new StoredValues(rows, report);
   await values.run();
-  await checkValueIds(rows, tell);
+  await checkValueIds(rows, report);
   return { problems, checked: values.checked };
 }
 

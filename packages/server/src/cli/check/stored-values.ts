@@ -13,7 +13,7 @@ import {
 /** The number of B+tree pages that are read in one batch. */
 const PAGES_AT_ONCE = 256;
 /** The number of overflow pages that are read in one batch. Each can have up to 8 MiB. */
-const RESTS_AT_ONCE = 8;
+const OVERFLOW_PAGES_AT_ONCE = 8;
 /** The key length of an item in the garbage collection queue (docs/formats/values.md). The key is the item's number. */
 const ITEM_NAME_BYTES = 8;
 
@@ -36,7 +36,7 @@ export interface ValuesChecked {
 }
 
 /** Aborts the check of one corrupt value. */
-class Broken extends Error {}
+class CorruptValue extends Error {}
 
 export const pageName = (id: number, page: number): string => {
   const bytes = Buffer.alloc(10);
@@ -53,42 +53,43 @@ export const pageName = (id: number, page: number): string => {
 export class StoredValues {
   readonly checked: ValuesChecked = { keys: 0, values: 0, pages: 0 };
   readonly #rows: StoredRows;
-  readonly #tell: (problem: ValueProblem) => void;
+  readonly #report: (problem: ValueProblem) => void;
 
-  constructor(rows: StoredRows, tell: (problem: ValueProblem) => void) {
+  constructor(rows: StoredRows, report: (problem: ValueProblem) => void) {
     this.#rows = rows;
-    this.#tell = tell;
+    this.#report = report;
   }
 
   async run(onProgress: (keys: number) => void = () => undefined): Promise<void> {
     const spaces = await new Promise<readonly StoredSpace[]>((resolve) => this.#rows.spaces(resolve));
-    for (const space of spaces) await new SpaceCheck(this.#rows, space, this.checked, this.#tell, onProgress).run();
+    for (const space of spaces)
+      await new KeyspaceCheck(this.#rows, space, this.checked, this.#report, onProgress).run();
   }
 }
 
 /** The number of pages of each collection in one slot, by value id. */
 type Pages = Map<number, number>;
 
-class SpaceCheck {
+class KeyspaceCheck {
   readonly #rows: StoredRows;
   readonly #space: StoredSpace;
   readonly #checked: ValuesChecked;
-  readonly #tell: (problem: ValueProblem) => void;
+  readonly #report: (problem: ValueProblem) => void;
   readonly #onProgress: (keys: number) => void;
   /** The unlinked pages that await garbage collection, by slot. */
-  readonly #cut: Map<number, Pages> = new Map();
+  readonly #unlinked: Map<number, Pages> = new Map();
 
   constructor(
     rows: StoredRows,
     space: StoredSpace,
     checked: ValuesChecked,
-    tell: (problem: ValueProblem) => void,
+    report: (problem: ValueProblem) => void,
     onProgress: (keys: number) => void,
   ) {
     this.#rows = rows;
     this.#space = space;
     this.#checked = checked;
-    this.#tell = tell;
+    this.#report = report;
     this.#onProgress = onProgress;
   }
 
@@ -109,12 +110,12 @@ class SpaceCheck {
 
   /** Reports leaked pages. `values` has the number of pages reachable from the keys, by value id. */
   #compare([slot, found]: readonly [Slot, Pages], values: ReadonlyMap<number, number>): void {
-    const cut = this.#cut.get(slot);
+    const unlinked = this.#unlinked.get(slot);
     for (const [id, count] of found) {
-      const left = count - (values.get(id) ?? 0) - (cut?.get(id) ?? 0);
+      const left = count - (values.get(id) ?? 0) - (unlinked?.get(id) ?? 0);
       if (left <= 0) continue;
       const what = `${left} of ${count} pages of value ${id} belong to no key and are not queued for garbage collection`;
-      this.#tell({ space: this.#space, slot, key: undefined, what });
+      this.#report({ space: this.#space, slot, key: undefined, what });
     }
   }
 
@@ -123,7 +124,7 @@ class SpaceCheck {
     do {
       const part = await new Promise<StoredPart>((resolve) => this.#rows.part(this.#space.space, what, from, resolve));
       if (part.damage !== undefined) {
-        this.#tell({
+        this.#report({
           space: this.#space,
           slot: 0 as Slot,
           key: undefined,
@@ -164,7 +165,8 @@ class SpaceCheck {
         }
         slot = at;
         this.#checked.keys += 1;
-        if (row === undefined) this.#tell({ space: this.#space, slot: at, key, what: "its row has a wrong checksum" });
+        if (row === undefined)
+          this.#report({ space: this.#space, slot: at, key, what: "its row has a wrong checksum" });
         else if (row.kind !== RowKind.string) await this.#value(at, key, row, values);
       }
       this.#onProgress(this.#checked.keys);
@@ -175,12 +177,12 @@ class SpaceCheck {
   async #value(slot: Slot, key: Uint8Array, row: Row, values: Pages): Promise<void> {
     const id = idOf(row.payload);
     const trees = rootsOf(row.payload);
-    const walk = new ValueWalk((pages) => this.#read(slot, id, pages));
+    const walk = new TreeCheck((pages) => this.#read(slot, id, pages));
     try {
       for (const { page, members, leaf } of trees) await walk.tree(page, leaf, members);
     } catch (error) {
-      if (!(error instanceof Broken)) throw error;
-      this.#tell({ space: this.#space, slot, key, what: error.message });
+      if (!(error instanceof CorruptValue)) throw error;
+      this.#report({ space: this.#space, slot, key, what: error.message });
       // The traversal was aborted, so the pages that it did not reach must not be reported as leaked.
       walk.pages = Number.POSITIVE_INFINITY;
     }
@@ -204,13 +206,13 @@ class SpaceCheck {
       const found = await new Promise<readonly (Uint8Array | undefined)[]>((resolve) =>
         this.#rows.pages(this.#space.space, 0 as Slot, names, resolve),
       );
-      for (const item of found) if (item !== undefined) await this.#countCut(Buffer.from(item));
+      for (const item of found) if (item !== undefined) await this.#countUnlinked(Buffer.from(item));
       // The queue's items are stored in slot 0, among the pages of collections.
       if (rows.some(({ slot }) => slot > 0)) return;
     }
   }
 
-  async #countCut(item: Buffer): Promise<void> {
+  async #countUnlinked(item: Buffer): Promise<void> {
     const slot = hashSlotOf(item.readUInt32LE(0) as Slot);
     const id = Number(item.readBigUInt64LE(4));
     let pages: CutPage[] = [];
@@ -218,8 +220,8 @@ class SpaceCheck {
       const flags = item[at + 4] as number;
       pages.push({ page: item.readUInt32LE(at), hasMore: (flags & 1) !== 0, hasRests: (flags & 2) !== 0 });
     }
-    const counts = this.#cut.get(slot) ?? new Map<number, number>();
-    this.#cut.set(slot, counts);
+    const counts = this.#unlinked.get(slot) ?? new Map<number, number>();
+    this.#unlinked.set(slot, counts);
     while (pages.length > 0) {
       counts.set(id, (counts.get(id) ?? 0) + pages.length);
       const more: CutPage[] = [];
@@ -241,7 +243,7 @@ class SpaceCheck {
 }
 
 /** Traverses one collection. Each page is read once, and the children of a page are read in one batch. */
-class ValueWalk {
+class TreeCheck {
   /** The number of pages visited. */
   pages = 0;
   readonly #read: (pages: readonly number[]) => Promise<readonly (Uint8Array | undefined)[]>;
@@ -257,7 +259,7 @@ class ValueWalk {
     const [page] = leaf === undefined ? await this.#pagesOf([root]) : [leaf];
     const found = await this.#subtree(root, page as Uint8Array);
     if (leaf === undefined && found !== members)
-      throw new Broken(`its element count is ${members}, but it has ${found} elements`);
+      throw new CorruptValue(`its element count is ${members}, but it has ${found} elements`);
   }
 
   async #pagesOf(numbers: readonly number[], atOnce = PAGES_AT_ONCE): Promise<readonly Uint8Array[]> {
@@ -265,7 +267,7 @@ class ValueWalk {
     for (let from = 0; from < numbers.length; from += atOnce) {
       const some = numbers.slice(from, from + atOnce);
       for (const [at, page] of (await this.#read(some)).entries()) {
-        if (page === undefined) throw new Broken(`its page ${some[at]} is missing or corrupt`);
+        if (page === undefined) throw new CorruptValue(`its page ${some[at]} is missing or corrupt`);
         if (atOnce === PAGES_AT_ONCE) pages.push(page);
       }
     }
@@ -276,11 +278,11 @@ class ValueWalk {
   /** Verifies a subtree and returns its number of elements. */
   async #subtree(number: number, page: Uint8Array): Promise<number> {
     const { level, entries, children, rests, places } = inspectPage(page);
-    await this.#pagesOf(rests, RESTS_AT_ONCE);
+    await this.#pagesOf(rests, OVERFLOW_PAGES_AT_ONCE);
     if (level === 0) {
       for (const place of places) {
         if (this.#last !== undefined && !isBehind(place, this.#last)) {
-          throw new Broken(`the elements of its page ${number} are out of order`);
+          throw new CorruptValue(`the elements of its page ${number} are out of order`);
         }
         this.#last = place;
       }
@@ -291,9 +293,11 @@ class ValueWalk {
     for (const [at, child] of children.entries()) {
       const childPage = below[at] as Uint8Array;
       const found = inspectPage(childPage).level === level - 1 ? await this.#subtree(child.page, childPage) : -1;
-      if (found < 0) throw new Broken(`its page ${child.page} is not one tree level below page ${number}`);
+      if (found < 0) throw new CorruptValue(`its page ${child.page} is not one tree level below page ${number}`);
       if (found !== child.members) {
-        throw new Broken(`page ${number} records ${child.members} elements for page ${child.page}, which has ${found}`);
+        throw new CorruptValue(
+          `page ${number} records ${child.members} elements for page ${child.page}, which has ${found}`,
+        );
       }
       sum += found;
     }

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SherdError } from "../../core/base/index.ts";
-import { type MachineAddress, type MachineReport, machineText, type NodeReport } from "../../daemon/machine/index.ts";
-import type { Ask } from "./options.ts";
+import { type AgentAddress, formatAgentAddress, type HostReport, type NodeReport } from "../../daemon/machine/index.ts";
+import type { AgentClient } from "./options.ts";
 
 /** A node, with the host and the cluster that it belongs to. */
 export interface FoundNode {
-  readonly machine: MachineAddress;
+  readonly machine: AgentAddress;
   readonly location: string;
   readonly report: NodeReport;
 }
@@ -16,11 +16,13 @@ export const placeOf = ({ location, report }: FoundNode): { location: string; na
   name: report.name,
 });
 
-export const nodesOf = (machine: MachineAddress, { clusters }: MachineReport): FoundNode[] =>
+export const nodesOf = (machine: AgentAddress, { clusters }: HostReport): FoundNode[] =>
   clusters.flatMap(({ location, nodes }) => nodes.map((report) => ({ machine, location, report })));
 
-async function allNodes(ask: Ask, machines: readonly MachineAddress[]): Promise<FoundNode[]> {
-  const found = await Promise.all(machines.map(async (machine) => nodesOf(machine, await ask(machine, "list", {}))));
+async function allNodes(request: AgentClient, machines: readonly AgentAddress[]): Promise<FoundNode[]> {
+  const found = await Promise.all(
+    machines.map(async (machine) => nodesOf(machine, await request(machine, "list", {}))),
+  );
   return found.flat();
 }
 
@@ -30,11 +32,11 @@ async function allNodes(ask: Ask, machines: readonly MachineAddress[]): Promise<
  * and all of them were found on other hosts.
  */
 export async function findNodes(
-  ask: Ask,
-  machines: readonly MachineAddress[],
+  request: AgentClient,
+  machines: readonly AgentAddress[],
   wanted: readonly string[],
 ): Promise<FoundNode[]> {
-  const asked = await Promise.allSettled(machines.map((machine) => allNodes(ask, [machine])));
+  const asked = await Promise.allSettled(machines.map((machine) => allNodes(request, [machine])));
   const all = asked.flatMap((answer) => (answer.status === "fulfilled" ? answer.value : []));
   const isNode = (what: string): boolean => all.some((found) => labelOf(found) === what);
   const isCluster = (what: string): boolean => all.some(({ location }) => location === what);
@@ -42,7 +44,10 @@ export async function findNodes(
   if (silent !== undefined && !wanted.every(isNode)) throw silent.reason;
   const missing = wanted.find((what) => !isNode(what) && !isCluster(what));
   if (missing !== undefined) {
-    throw new SherdError("SHERD_MACHINE_NO_NODE", `${machines.map(machineText).join(", ")}: there is no ${missing}.`);
+    throw new SherdError(
+      "SHERD_MACHINE_NO_NODE",
+      `${machines.map(formatAgentAddress).join(", ")}: there is no ${missing}.`,
+    );
   }
   return all.filter((found) => wanted.includes(found.location) || wanted.includes(labelOf(found)));
 }
@@ -59,20 +64,20 @@ const FAILURES_MAX = 3;
  * message for each node that is not ready.
  */
 export async function waitUntilReady(
-  ask: Ask,
+  request: AgentClient,
   nodes: readonly FoundNode[],
-  given: () => boolean = () => false,
+  isCancelled: () => boolean = () => false,
 ): Promise<string[]> {
   const machines = [...new Set(nodes.map(({ machine }) => machine))];
   const labels = new Set(nodes.map(labelOf));
   const untilMs = performance.now() + READY_MS_MAX;
   for (;;) {
-    const waited = (await allNodes(ask, machines)).filter((found) => labels.has(labelOf(found)));
+    const waited = (await allNodes(request, machines)).filter((found) => labels.has(labelOf(found)));
     const missing = waited.filter(({ report }) => report.state !== "ready");
     const hopeless = missing.some(
       ({ report: { state, failures } }) => state === "refused" || state === "waiting" || failures >= FAILURES_MAX,
     );
-    if (missing.length === 0 || hopeless || given() || performance.now() >= untilMs) return missing.map(describe);
+    if (missing.length === 0 || hopeless || isCancelled() || performance.now() >= untilMs) return missing.map(describe);
     await sleep(POLL_MS);
   }
 }
@@ -80,7 +85,7 @@ export async function waitUntilReady(
 export function describe(found: FoundNode): string {
   const { state, failures, problem } = found.report;
   const often = failures > 1 ? ` (${failures} times in a row)` : "";
-  const what = `${labelOf(found)} on ${machineText(found.machine)} is ${state}${often}`;
+  const what = `${labelOf(found)} on ${formatAgentAddress(found.machine)} is ${state}${often}`;
   // The node's own message may already end with a period.
   return problem === undefined ? `${what}.` : `${what}: ${problem.replace(/\.$/, "")}.`;
 }

@@ -2,24 +2,24 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import { NODES_MAX } from "../../core/base/index.ts";
 import { hostSchema } from "../../daemon/cluster-file.ts";
 import {
-  askMachine,
-  MACHINE_PORT,
-  type MachineAddress,
-  type MachineCall,
-  type MachineCalls,
-  machineText,
+  AGENT_PORT_DEFAULT,
+  type AgentAddress,
+  type AgentCall,
+  type AgentCalls,
+  formatAgentAddress,
+  requestAgent,
 } from "../../daemon/machine/index.ts";
 import { MACHINES_VARIABLE } from "../../daemon/settings/index.ts";
-import { tellingTlsMismatch } from "../tls-mismatch.ts";
+import { diagnoseTlsMismatch } from "../tls-mismatch.ts";
 import { addTlsOptions, type ClientTls, clientTls, type TlsOptions } from "../tls-options.ts";
 
 /** The options of a subcommand that sends requests to host agents. */
-export interface MachineOptions extends TlsOptions {
-  readonly machines: readonly MachineAddress[];
+export interface AgentOptions extends TlsOptions {
+  readonly machines: readonly AgentAddress[];
 }
 
-export function addMachineOptions(command: Command): Command {
-  const here = `127.0.0.1:${MACHINE_PORT}`;
+export function addAgentOptions(command: Command): Command {
+  const here = `127.0.0.1:${AGENT_PORT_DEFAULT}`;
   return addTlsOptions(command.addOption(machinesOption().default(parseMachines(here), here)));
 }
 
@@ -31,31 +31,32 @@ export const machinesOption = (): Option =>
 const ADDRESS = /^(?:\[([^\]]*)\]|([^:]*))(?::(\d{1,5}))?$/;
 
 /** Parses a list such as `10.0.0.1,10.0.0.2:7940,[::1]:7940`. */
-export function parseMachines(text: string): MachineAddress[] {
-  const machines = text.split(",").map((part): MachineAddress => {
+export function parseMachines(text: string): AgentAddress[] {
+  const machines = text.split(",").map((part): AgentAddress => {
     const match = ADDRESS.exec(part.trim());
     const host = match?.[1] ?? match?.[2] ?? "";
-    const port = Number(match?.[3] ?? MACHINE_PORT);
+    const port = Number(match?.[3] ?? AGENT_PORT_DEFAULT);
     if (!hostSchema.safeParse(host).success || port < 1 || port > 65_535) {
-      throw new InvalidArgumentError(`Expected addresses such as 10.0.0.1,10.0.0.2:${MACHINE_PORT}.`);
+      throw new InvalidArgumentError(`Expected addresses such as 10.0.0.1,10.0.0.2:${AGENT_PORT_DEFAULT}.`);
     }
     return { host, port };
   });
   if (machines.length > NODES_MAX) throw new InvalidArgumentError(`At most ${NODES_MAX} hosts are allowed.`);
-  const twice = machines.map(machineText).find((address, at, all) => all.indexOf(address) !== at);
+  const twice = machines.map(formatAgentAddress).find((address, at, all) => all.indexOf(address) !== at);
   if (twice !== undefined) throw new InvalidArgumentError(`${twice} is listed twice.`);
   return machines;
 }
 
 /** Sends one request to a host agent. Calls may run concurrently. */
-export type Ask = <Call extends MachineCall>(
-  machine: MachineAddress,
+export type AgentClient = <Call extends AgentCall>(
+  machine: AgentAddress,
   call: Call,
-  ask: MachineCalls[Call]["ask"],
-) => Promise<MachineCalls[Call]["answer"]>;
+  request: AgentCalls[Call]["request"],
+) => Promise<AgentCalls[Call]["reply"]>;
 
 /** Throws what `clientTls` throws. The returned function throws what `requestAgent` throws. */
-export function asking(options: TlsOptions): Ask {
+export function agentClient(options: TlsOptions): AgentClient {
   const tls: ClientTls | undefined = clientTls(options);
-  return (machine, call, ask) => tellingTlsMismatch({ ...machine, tls }, () => askMachine(machine, call, ask, tls));
+  return (machine, call, request) =>
+    diagnoseTlsMismatch({ ...machine, tls }, () => requestAgent(machine, call, request, tls));
 }

@@ -16,13 +16,13 @@ import { SherdError, utf8Bytes, VALUE_BYTES_MAX } from "../../core/base/index.ts
 import { basicAuthorization, type Credentials } from "../credentials.ts";
 import type { TargetAddress } from "../options.ts";
 import {
-  type Answer,
-  type AnswerHandler,
-  DELETED_UNTOLD,
+  DELETED_UNKNOWN,
   type KeyValueTarget,
   MISSING,
+  type ReplyHandler,
   STORED,
   sentence,
+  type TargetReply,
 } from "./types.ts";
 
 /** Longer than a node's wait for a leader (3 s) plus two elections. */
@@ -60,7 +60,7 @@ export async function openGrpcTarget(address: TargetAddress): Promise<KeyValueTa
   const definition = loadSync(PROTO_FILE, { keepCase: true, defaults: true });
   const host = address.host.includes(":") ? `[${address.host}]` : address.host;
   const client = new Client(`${host}:${address.port}`, credentialsFor(address), {
-    ...(isIP(address.host) !== 0 && { "grpc.ssl_target_name_override": NAMELESS }),
+    ...(isIP(address.host) !== 0 && { "grpc.ssl_target_name_override": PLACEHOLDER_SERVER_NAME }),
     // Give each target its own connection, as if it were a separate client process.
     "grpc.use_local_subchannel_pool": 1,
     "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
@@ -82,7 +82,7 @@ export async function openGrpcTarget(address: TargetAddress): Promise<KeyValueTa
 }
 
 /** A placeholder for SNI. gRPC would send the IP address as the server name, which TLS does not allow. */
-const NAMELESS = "sherd.invalid";
+const PLACEHOLDER_SERVER_NAME = "sherd.invalid";
 
 function credentialsFor({ host, tls }: TargetAddress): ChannelCredentials {
   if (tls === undefined) return credentials.createInsecure();
@@ -103,7 +103,7 @@ class GrpcTarget implements KeyValueTarget {
     this.#methods = methods;
   }
 
-  put(key: Uint8Array, value: Uint8Array, done: AnswerHandler): void {
+  put(key: Uint8Array, value: Uint8Array, done: ReplyHandler): void {
     const keyText = utf8Strict(key);
     const valueText = utf8Strict(value);
     if (keyText === undefined || valueText === undefined) {
@@ -115,7 +115,7 @@ class GrpcTarget implements KeyValueTarget {
     );
   }
 
-  get(key: Uint8Array, done: AnswerHandler): void {
+  get(key: Uint8Array, done: ReplyHandler): void {
     const keyText = utf8Strict(key);
     if (keyText === undefined) {
       refuse(done);
@@ -127,14 +127,14 @@ class GrpcTarget implements KeyValueTarget {
     });
   }
 
-  delete(key: Uint8Array, done: AnswerHandler): void {
+  delete(key: Uint8Array, done: ReplyHandler): void {
     const keyText = utf8Strict(key);
     if (keyText === undefined) {
       refuse(done);
       return;
     }
     this.#call(this.#methods.Delete, { Data: keyText }, done, (reply) =>
-      reply.Success ? DELETED_UNTOLD : refused(reply.Error),
+      reply.Success ? DELETED_UNKNOWN : refused(reply.Error),
     );
   }
 
@@ -145,8 +145,8 @@ class GrpcTarget implements KeyValueTarget {
   #call<Request, Reply>(
     method: MethodDefinition<Request, Reply>,
     request: Request,
-    done: AnswerHandler,
-    read: (reply: Reply) => Answer,
+    done: ReplyHandler,
+    read: (reply: Reply) => TargetReply,
   ): void {
     this.#client.makeUnaryRequest(
       method.path,
@@ -168,8 +168,8 @@ function utf8Strict(bytes: Uint8Array): string | undefined {
   return isUtf8(bytes) ? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8") : undefined;
 }
 
-function refuse(done: AnswerHandler): void {
-  const answer: Answer = {
+function refuse(done: ReplyHandler): void {
+  const answer: TargetReply = {
     type: "failed",
     kind: "NOT_UTF8",
     text: "This gRPC service accepts only text, and the key or value is not UTF-8. Use --protocol resp.",
@@ -178,7 +178,7 @@ function refuse(done: AnswerHandler): void {
 }
 
 /** Converts an error of the service, which is "ERROR: " followed by the text of the RESP error. */
-function refused(text: string): Answer {
+function refused(text: string): TargetReply {
   const message = text.startsWith("ERROR: ") ? text.slice("ERROR: ".length) : text;
   const kind = /^[A-Z]{2,}(?= |$)/.exec(message)?.[0] ?? "ERROR";
   return { type: "failed", kind, text: message };

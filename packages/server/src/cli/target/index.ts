@@ -9,10 +9,10 @@
  * This module does not retry operations that may have taken effect, and knows nothing about workloads.
  */
 import type { TargetAddress } from "../options.ts";
-import { tellingTlsMismatch } from "../tls-mismatch.ts";
+import { diagnoseTlsMismatch } from "../tls-mismatch.ts";
 import type { KeyValueTarget } from "./types.ts";
 
-export { type Answer, type AnswerHandler, answerOf, describeAnswer, type KeyValueTarget } from "./types.ts";
+export { describeReply, type KeyValueTarget, type ReplyHandler, replyOf, type TargetReply } from "./types.ts";
 
 /**
  * Opens a new connection. Rejects with SHERD_UNREACHABLE if no server responds, and with SHERD_TLS_MISMATCH if only one
@@ -22,7 +22,7 @@ export async function openTarget(address: TargetAddress): Promise<KeyValueTarget
   // Load only the libraries of the protocol in use.
   if (address.protocol === "grpc") {
     const { openGrpcTarget } = await import("./grpc.ts");
-    return tellingTlsMismatch(address, () => openGrpcTarget(address));
+    return diagnoseTlsMismatch(address, () => openGrpcTarget(address));
   }
   return (await import("./resp.ts")).openRespTarget(address);
 }

@@ -2,16 +2,16 @@ import { type Answer as ClientAnswer, ClientError, ClusterConnections, RespConne
 import { SherdError, utf8Bytes } from "../../core/base/index.ts";
 import { oddityOf } from "../../platform/unseen.ts";
 import type { RespAddress, TargetAddress } from "../options.ts";
-import { tellingTlsMismatch } from "../tls-mismatch.ts";
+import { diagnoseTlsMismatch } from "../tls-mismatch.ts";
 import {
-  type Answer,
-  type AnswerHandler,
   DELETED,
   DELETED_NOTHING,
   type KeyValueTarget,
   MISSING,
+  type ReplyHandler,
   STORED,
   sentence,
+  type TargetReply,
 } from "./types.ts";
 
 const SET = utf8Bytes("SET");
@@ -27,10 +27,10 @@ export async function openRespTarget(address: TargetAddress): Promise<KeyValueTa
 
 /** Rejects with the same errors as `openTarget`. */
 export function openConnection(address: RespAddress): Promise<RespConnection> {
-  return tellingTlsMismatch(address, () => openAnswered(address));
+  return diagnoseTlsMismatch(address, () => openAndProbe(address));
 }
 
-async function openAnswered({ host, port, tls, credentials, database }: RespAddress): Promise<RespConnection> {
+async function openAndProbe({ host, port, tls, credentials, database }: RespAddress): Promise<RespConnection> {
   try {
     const connection = await RespConnection.open({ host, port, tls, database, ...credentials });
     // Any reply proves that the server speaks RESP. With credentials, the reply to AUTH has already proved it.
@@ -65,23 +65,23 @@ class RespTarget implements KeyValueTarget {
       : "through this one node";
   }
 
-  put(key: Uint8Array, value: Uint8Array, done: AnswerHandler): void {
-    this.#connections.send(key, [SET, key, value], (answer) => {
-      done(answer === "OK" ? STORED : failure(answer));
+  put(key: Uint8Array, value: Uint8Array, done: ReplyHandler): void {
+    this.#connections.send(key, [SET, key, value], (reply) => {
+      done(reply === "OK" ? STORED : failure(reply));
     });
   }
 
-  get(key: Uint8Array, done: AnswerHandler): void {
-    this.#connections.send(key, [GET, key], (answer) => {
-      if (answer instanceof Uint8Array) done({ type: "value", bytes: answer });
-      else done(answer === null ? MISSING : failure(answer));
+  get(key: Uint8Array, done: ReplyHandler): void {
+    this.#connections.send(key, [GET, key], (reply) => {
+      if (reply instanceof Uint8Array) done({ type: "value", bytes: reply });
+      else done(reply === null ? MISSING : failure(reply));
     });
   }
 
-  delete(key: Uint8Array, done: AnswerHandler): void {
-    this.#connections.send(key, [DEL, key], (answer) => {
-      if (answer === 1) done(DELETED);
-      else done(answer === 0 ? DELETED_NOTHING : failure(answer));
+  delete(key: Uint8Array, done: ReplyHandler): void {
+    this.#connections.send(key, [DEL, key], (reply) => {
+      if (reply === 1) done(DELETED);
+      else done(reply === 0 ? DELETED_NOTHING : failure(reply));
     });
   }
 
@@ -90,8 +90,8 @@ class RespTarget implements KeyValueTarget {
   }
 }
 
-function failure(answer: ClientAnswer): Answer {
-  if (answer instanceof RespError) return { type: "failed", kind: answer.kind, text: answer.message };
-  if (answer instanceof ClientError) return { type: "failed", kind: answer.code, text: answer.message };
-  return { type: "failed", kind: "UNEXPECTED", text: `the reply has an unexpected type: ${typeof answer}` };
+function failure(reply: ClientAnswer): TargetReply {
+  if (reply instanceof RespError) return { type: "failed", kind: reply.kind, text: reply.message };
+  if (reply instanceof ClientError) return { type: "failed", kind: reply.code, text: reply.message };
+  return { type: "failed", kind: "UNEXPECTED", text: `the reply has an unexpected type: ${typeof reply}` };
 }

@@ -1,4 +1,4 @@
-export type Answer =
+export type TargetReply =
   | { readonly type: "stored" }
   | { readonly type: "value"; readonly bytes: Uint8Array }
   | { readonly type: "missing" }
@@ -7,12 +7,12 @@ export type Answer =
   /** `kind` groups failures in reports. It is a RESP error prefix, a gRPC status or the code of a client error. */
   | { readonly type: "failed"; readonly kind: string; readonly text: string };
 
-export type AnswerHandler = (answer: Answer) => void;
+export type ReplyHandler = (reply: TargetReply) => void;
 
 export interface KeyValueTarget {
-  put(key: Uint8Array, value: Uint8Array, done: AnswerHandler): void;
-  get(key: Uint8Array, done: AnswerHandler): void;
-  delete(key: Uint8Array, done: AnswerHandler): void;
+  put(key: Uint8Array, value: Uint8Array, done: ReplyHandler): void;
+  get(key: Uint8Array, done: ReplyHandler): void;
+  delete(key: Uint8Array, done: ReplyHandler): void;
   /** Closes immediately. Calls in flight get a failure reply. */
   close(): void;
   /** Describes how commands reach their shard, for reports. It may change after the first replies. */
@@ -23,17 +23,17 @@ export interface KeyValueTarget {
 const UNAVAILABLE: readonly string[] = ["CLUSTERDOWN", "TRYAGAIN", "INDETERMINATE", "UNAVAILABLE", "DEADLINE_EXCEEDED"];
 
 /** Whether the operation failed because the store could not be reached or could not serve. */
-export const isUnavailable = (answer: Answer): boolean =>
-  answer.type === "failed" && (UNAVAILABLE.includes(answer.kind) || answer.kind.startsWith("SHERD_CLIENT_"));
+export const isUnavailable = (reply: TargetReply): boolean =>
+  reply.type === "failed" && (UNAVAILABLE.includes(reply.kind) || reply.kind.startsWith("SHERD_CLIENT_"));
 
-export const STORED: Answer = { type: "stored" };
-export const MISSING: Answer = { type: "missing" };
-export const DELETED: Answer = { type: "deleted", existed: true };
-export const DELETED_NOTHING: Answer = { type: "deleted", existed: false };
-export const DELETED_UNTOLD: Answer = { type: "deleted", existed: undefined };
+export const STORED: TargetReply = { type: "stored" };
+export const MISSING: TargetReply = { type: "missing" };
+export const DELETED: TargetReply = { type: "deleted", existed: true };
+export const DELETED_NOTHING: TargetReply = { type: "deleted", existed: false };
+export const DELETED_UNKNOWN: TargetReply = { type: "deleted", existed: undefined };
 
 /** Turns a callback into a promise: `await replyOf((done) => target.get(key, done))`. */
-export function answerOf(start: (done: AnswerHandler) => void): Promise<Answer> {
+export function replyOf(start: (done: ReplyHandler) => void): Promise<TargetReply> {
   return new Promise(start);
 }
 
@@ -46,16 +46,16 @@ export function describeBytes(bytes: Uint8Array): string {
   return `${text.slice(0, SHOWN_CHARACTERS_MAX)}... (${bytes.length} bytes)`;
 }
 
-export function describeAnswer(answer: Answer): string {
-  switch (answer.type) {
+export function describeReply(reply: TargetReply): string {
+  switch (reply.type) {
     case "value":
-      return `the value ${describeBytes(answer.bytes)}`;
+      return `the value ${describeBytes(reply.bytes)}`;
     case "failed":
-      return `an error: ${answer.text}`;
+      return `an error: ${reply.text}`;
     case "deleted":
-      return answer.existed === false ? "nothing to delete" : "deleted";
+      return reply.existed === false ? "nothing to delete" : "deleted";
     default:
-      return answer.type;
+      return reply.type;
   }
 }
 

@@ -12,13 +12,13 @@ import {
 import { loadSync } from "@grpc/proto-loader";
 import { bulk, type FakeHandler, FakeServer, integer, NIL, OK } from "../../../../client/src/testing/fake-server.ts";
 import {
-  type Answer,
-  type AnswerHandler,
   DELETED,
   DELETED_NOTHING,
   type KeyValueTarget,
   MISSING,
+  type ReplyHandler,
   STORED,
+  type TargetReply,
 } from "../target/types.ts";
 
 export type Operation =
@@ -28,7 +28,7 @@ export type Operation =
 /**
  * Replaces the reply of the nth operation (from 1), or corrupts the map. Returns undefined to keep the normal reply.
  */
-export type Fault = (operation: Operation, nth: number, map: Map<string, string>) => Answer | undefined;
+export type Fault = (operation: Operation, nth: number, map: Map<string, string>) => TargetReply | undefined;
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 
@@ -43,28 +43,28 @@ export class MapTarget implements KeyValueTarget {
     this.#fault = fault;
   }
 
-  put(key: Uint8Array, value: Uint8Array, done: AnswerHandler): void {
+  put(key: Uint8Array, value: Uint8Array, done: ReplyHandler): void {
     this.#answer({ name: "put", key: text(key), value: text(value) }, done);
   }
 
-  get(key: Uint8Array, done: AnswerHandler): void {
+  get(key: Uint8Array, done: ReplyHandler): void {
     this.#answer({ name: "get", key: text(key) }, done);
   }
 
-  delete(key: Uint8Array, done: AnswerHandler): void {
+  delete(key: Uint8Array, done: ReplyHandler): void {
     this.#answer({ name: "delete", key: text(key) }, done);
   }
 
   close(): void {}
 
-  #answer(operation: Operation, done: AnswerHandler): void {
+  #answer(operation: Operation, done: ReplyHandler): void {
     this.operations.push(operation);
     const answer = this.#fault(operation, this.operations.length, this.map) ?? perform(this.map, operation);
     queueMicrotask(() => done(answer));
   }
 }
 
-function perform(map: Map<string, string>, operation: Operation): Answer {
+function perform(map: Map<string, string>, operation: Operation): TargetReply {
   if (operation.name === "put") {
     map.set(operation.key, operation.value);
     return STORED;

@@ -16,7 +16,7 @@ import { nodeOptions } from "../node-options.ts";
 import { ANY_PORT, withFreePorts } from "../ports.ts";
 import { checkSettings, type SettingValues } from "../settings/index.ts";
 import { EXIT_FAILED } from "../supervision.ts";
-import { within } from "../within.ts";
+import { withTimeout } from "../timeout.ts";
 import type { Failure, FromWorker, ToWorker, WorkerData } from "./messages.ts";
 
 /** Another process can take a free port before the node listens on it. The start is then retried with other ports. */
@@ -100,8 +100,8 @@ async function startInCluster(
   }
   const file = readClusterFile(path);
   const inFile = nodeOfFile(file, name, path);
-  const asked = { host: settings.host ?? inFile.host, ...portsOf((which) => settings[which] ?? inFile[which]) };
-  const [addresses] = await withFreePorts([asked], settings.listen);
+  const pendingStatus = { host: settings.host ?? inFile.host, ...portsOf((which) => settings[which] ?? inFile[which]) };
+  const [addresses] = await withFreePorts([pendingStatus], settings.listen);
   return ThreadNode.start({ ...settings, ...addresses, name }, file, onFatal);
 }
 
@@ -141,22 +141,22 @@ function errorOf({ code, text, stack }: Failure): Error {
   return error;
 }
 
-interface Promised<T> {
+interface Deferred<T> {
   readonly promise: Promise<T>;
   resolve(value: T): void;
   reject(error: Error): void;
 }
 
-function promised<T>(): Promised<T> {
-  let settle: Pick<Promised<T>, "resolve" | "reject"> | undefined;
+function deferred<T>(): Deferred<T> {
+  let settle: Pick<Deferred<T>, "resolve" | "reject"> | undefined;
   const promise = new Promise<T>((resolve, reject) => {
     settle = { resolve, reject };
   });
-  return { promise, ...(settle as Pick<Promised<T>, "resolve" | "reject">) };
+  return { promise, ...(settle as Pick<Deferred<T>, "resolve" | "reject">) };
 }
 
 /** Prevents an unhandled rejection. Callers that await the promise still get the error. */
-const unheard = (promise: Promise<unknown>): void => void promise.catch(() => {});
+const ignoreRejection = (promise: Promise<unknown>): void => void promise.catch(() => {});
 
 class ThreadNode implements EmbeddedNode {
   readonly name: string;
@@ -166,13 +166,13 @@ class ThreadNode implements EmbeddedNode {
   readonly grpcPort: number;
   readonly httpPort: number;
   readonly #worker: Worker;
-  readonly #listening: Promised<void> = promised();
-  readonly #ready: Promised<void> = promised();
-  readonly #ended: Promised<void> = promised();
-  readonly #asked: Map<number, Promised<NodeStatus>> = new Map();
+  readonly #listening: Deferred<void> = deferred();
+  readonly #ready: Deferred<void> = deferred();
+  readonly #ended: Deferred<void> = deferred();
+  readonly #pendingStatus: Map<number, Deferred<NodeStatus>> = new Map();
   readonly #onFatal: ((error: Error) => void) | undefined;
   readonly #cluster: LocalCluster | undefined;
-  #question = 0;
+  #lastRequestId = 0;
   #failure: Error | undefined;
   #listens = false;
   #stopping = false;
@@ -206,10 +206,10 @@ class ThreadNode implements EmbeddedNode {
     this.httpPort = settings.httpPort ?? inFile.httpPort;
     this.#onFatal = onFatal;
     this.#cluster = cluster;
-    unheard(this.#ready.promise);
+    ignoreRejection(this.#ready.promise);
     const workerData: WorkerData = { options: nodeOptions(settings, true) };
     this.#worker = startThread(new URL("worker.js", import.meta.url), { workerData, name: `sherd ${settings.name}` });
-    this.#worker.on("message", (message: FromWorker) => this.#heard(message));
+    this.#worker.on("message", (message: FromWorker) => this.#onMessage(message));
     // Errors that the node cannot catch itself, such as a failure to load or running out of memory.
     this.#worker.on("error", (error) => {
       this.#failure ??= error;
@@ -227,26 +227,26 @@ class ThreadNode implements EmbeddedNode {
 
   status(): Promise<NodeStatus> {
     if (this.#over) return Promise.reject(this.#gone());
-    this.#question += 1;
-    const answer = promised<NodeStatus>();
-    this.#asked.set(this.#question, answer);
-    this.#tell({ kind: "status", id: this.#question });
+    this.#lastRequestId += 1;
+    const answer = deferred<NodeStatus>();
+    this.#pendingStatus.set(this.#lastRequestId, answer);
+    this.#send({ kind: "status", id: this.#lastRequestId });
     return answer.promise;
   }
 
   close(): Promise<void> {
     if (!this.#stopping) {
       this.#stopping = true;
-      this.#tell({ kind: "stop", handOver: true });
+      this.#send({ kind: "stop", handOver: true });
     }
     return this.#ended.promise;
   }
 
-  #tell(message: ToWorker): void {
+  #send(message: ToWorker): void {
     this.#worker.postMessage(message);
   }
 
-  #heard(message: FromWorker): void {
+  #onMessage(message: FromWorker): void {
     switch (message.kind) {
       case "listening":
         this.#listens = true;
@@ -256,12 +256,12 @@ class ThreadNode implements EmbeddedNode {
         this.#ready.resolve();
         break;
       case "status":
-        this.#asked.get(message.id)?.resolve(message.status);
-        this.#asked.delete(message.id);
+        this.#pendingStatus.get(message.id)?.resolve(message.status);
+        this.#pendingStatus.delete(message.id);
         break;
       case "failed":
         this.#failure ??= errorOf(message.failure);
-        this.#endLate ??= setTimeout(() => this.#leaveBehind(), THREAD_END_MS_MAX);
+        this.#endLate ??= setTimeout(() => this.#abandonThread(), THREAD_END_MS_MAX);
         break;
       default:
         break;
@@ -276,7 +276,7 @@ class ThreadNode implements EmbeddedNode {
    * Gives up on a thread that has failed but cannot exit, because it is blocked on a hung disk. The program still gets
    * the error, and can exit without waiting for the thread.
    */
-  #leaveBehind(): void {
+  #abandonThread(): void {
     this.#worker.unref();
     void this.#exited(EXIT_FAILED);
   }
@@ -289,13 +289,13 @@ class ThreadNode implements EmbeddedNode {
       this.#failure ??= new SherdError("SHERD_NODE_FAILED", `The node's thread exited with code ${code}.`);
     const gone = this.#gone();
     // Release the lock before the start is rejected, because the caller may retry immediately.
-    if (this.#cluster !== undefined) await within(THREAD_END_MS_MAX, this.#cluster.release());
+    if (this.#cluster !== undefined) await withTimeout(THREAD_END_MS_MAX, this.#cluster.release());
     this.#listening.reject(gone);
     this.#ready.reject(gone);
-    for (const answer of this.#asked.values()) answer.reject(gone);
-    this.#asked.clear();
+    for (const answer of this.#pendingStatus.values()) answer.reject(gone);
+    this.#pendingStatus.clear();
     // A failed start is reported by `startNode`, and a later failure by `onFatal` if it is set.
-    if (!this.#listens || this.#onFatal !== undefined) unheard(this.#ended.promise);
+    if (!this.#listens || this.#onFatal !== undefined) ignoreRejection(this.#ended.promise);
     if (this.#failure === undefined) {
       this.#ended.resolve();
       return;

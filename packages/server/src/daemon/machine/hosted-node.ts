@@ -3,19 +3,19 @@ import { addressesOf, type ClusterFileNode } from "../cluster-file.ts";
 import type { RunFile } from "../data-directory.ts";
 import { hasBegun, wasRemoved } from "../identity.ts";
 import { STOP_MS_MAX } from "../limits.ts";
-import { EXIT_REFUSED, endText, Supervision, type SupervisionLimits } from "../supervision.ts";
+import { describeExit, EXIT_REFUSED, Supervision, type SupervisionLimits } from "../supervision.ts";
 import { HostedProcess, type ProcessOptions } from "./hosted-process.ts";
 import type { NodeReport, NodeState } from "./protocol.ts";
 import { readTail } from "./tail.ts";
 
 /** After this many missed polls the node is reported as hung. `Supervision` kills it later. */
-const SILENT_LOOKS_TOLD = 3;
+const MISSED_POLLS_HUNG = 3;
 /** A process that is not a child emits no exit event, so its exit is polled for. */
 const END_POLL_MS = 50;
 /** After SIGKILL, only a hung disk write keeps a process alive. */
 const KILL_MS_MAX = 5_000;
 /** The amount of a node's last output that a report includes. */
-const LAST_WORDS_BYTES_MAX = 2_048;
+const LAST_OUTPUT_BYTES_MAX = 2_048;
 
 export interface HostedNodeOptions extends Omit<ProcessOptions, "onEnd"> {
   readonly node: () => ClusterFileNode;
@@ -31,18 +31,18 @@ export class HostedNode {
   readonly #process: HostedProcess;
   #supervision: Supervision;
   #wanted = false;
-  #silentLooks = 0;
+  #missedPolls = 0;
   /** The timer of the pending restart. */
   #restart: NodeJS.Timeout | undefined;
   #stopping = false;
   #problem: string | undefined;
-  #looking: Promise<void> | undefined;
+  #polling: Promise<void> | undefined;
 
   constructor(options: HostedNodeOptions) {
     this.#options = options;
     this.#process = new HostedProcess({ ...options, onEnd: (code, signal) => this.#ended(code, signal) });
     this.#supervision = new Supervision(options.label, options.limits);
-    this.#rest();
+    this.#suspend();
   }
 
   get running(): boolean {
@@ -51,24 +51,24 @@ export class HostedNode {
 
   /** Starts the node and keeps it running. Earlier failures are forgotten. */
   async start(): Promise<void> {
-    this.#rest();
+    this.#suspend();
     this.#supervision = new Supervision(this.#options.label, this.#options.limits);
     this.#wanted = true;
     this.#problem = undefined;
-    await this.look();
+    await this.poll();
   }
 
   /** Stops the node gracefully, and kills it after STOP_MS_MAX. Throws SHERD_PROCESS_STAYS if it does not exit. */
   async stop(): Promise<void> {
-    this.#rest();
-    await this.look();
+    this.#suspend();
+    await this.poll();
     const { pid } = this.#process;
     if (pid === undefined) return;
     this.#stopping = true;
     try {
       this.#process.signal("SIGTERM");
       if (await this.#endsWithin(pid, STOP_MS_MAX)) return;
-      this.#options.say(`${this.#options.label} has not stopped within ${STOP_MS_MAX / 1_000} s; killing it`);
+      this.#options.print(`${this.#options.label} has not stopped within ${STOP_MS_MAX / 1_000} s; killing it`);
       await this.#kill(pid);
     } finally {
       this.#stopping = false;
@@ -77,15 +77,15 @@ export class HostedNode {
 
   /** Throws SHERD_PROCESS_STAYS if the process does not exit. */
   async kill(): Promise<void> {
-    this.#rest();
-    await this.look();
+    this.#suspend();
+    await this.poll();
     const { pid } = this.#process;
     if (pid !== undefined) await this.#kill(pid);
   }
 
   /** Stops supervising the node, and leaves its process running. */
   async release(): Promise<void> {
-    this.#rest();
+    this.#suspend();
     await this.refresh();
   }
 
@@ -93,24 +93,24 @@ export class HostedNode {
   async watch(): Promise<void> {
     await this.refresh();
     if (!this.running) return;
-    this.#silentLooks = this.#process.responds ? 0 : this.#silentLooks + 1;
-    for (const order of this.#supervision.look()) {
-      if (order.kind === "say") this.#options.say(order.text);
-      else if (order.kind === "kill") await this.#reporting(() => this.#process.signal("SIGKILL"));
+    this.#missedPolls = this.#process.responds ? 0 : this.#missedPolls + 1;
+    for (const action of this.#supervision.poll()) {
+      if (action.kind === "print") this.#options.print(action.text);
+      else if (action.kind === "kill") await this.#reporting(() => this.#process.signal("SIGKILL"));
     }
   }
 
   /** Like `poll`, but records an error in the node's report instead of throwing it. The next poll tries again. */
   refresh(): Promise<void> {
-    return this.#reporting(() => this.look());
+    return this.#reporting(() => this.poll());
   }
 
   /** Reconciles once. Concurrent callers share the same run. */
-  look(): Promise<void> {
-    this.#looking ??= this.#look().finally(() => {
-      this.#looking = undefined;
+  poll(): Promise<void> {
+    this.#polling ??= this.#poll().finally(() => {
+      this.#polling = undefined;
     });
-    return this.#looking;
+    return this.#polling;
   }
 
   report(): NodeReport {
@@ -136,24 +136,24 @@ export class HostedNode {
     }
     if (this.#stopping) return "stopping";
     if (run?.readyAtMs === undefined) return run?.waitsFor === undefined ? "starting" : "waiting";
-    return this.#silentLooks >= SILENT_LOOKS_TOLD ? "hangs" : "ready";
+    return this.#missedPolls >= MISSED_POLLS_HUNG ? "hangs" : "ready";
   }
 
-  #rest(): void {
+  #suspend(): void {
     clearTimeout(this.#restart);
     this.#restart = undefined;
     this.#wanted = false;
     this.#supervision.stopping();
   }
 
-  async #look(): Promise<void> {
-    if (!(await this.#process.look())) return;
+  async #poll(): Promise<void> {
+    if (!(await this.#process.poll())) return;
     if (this.#process.responds) this.#supervision.heartbeat();
     if (this.#supervision.state === "starting" && this.#process.run?.readyAtMs !== undefined) {
       this.#supervision.ready(performance.now());
     }
     if (this.running || !this.#wanted || this.#restart !== undefined || this.#supervision.state === "refused") return;
-    this.#silentLooks = 0;
+    this.#missedPolls = 0;
     this.#process.start();
   }
 
@@ -162,23 +162,23 @@ export class HostedNode {
       await act();
     } catch (error) {
       const { message } = error as Error;
-      if (message !== this.#problem) this.#options.say(`${this.#options.label}: ${message}`);
+      if (message !== this.#problem) this.#options.print(`${this.#options.label}: ${message}`);
       this.#problem = message;
     }
   }
 
   #ended(code: number | null, signal: NodeJS.Signals | null): void {
     if (!this.#wanted) return;
-    const said = readTail(this.#options.output, LAST_WORDS_BYTES_MAX).trim();
+    const said = readTail(this.#options.output, LAST_OUTPUT_BYTES_MAX).trim();
     const removed = code === EXIT_REFUSED && wasRemoved(this.#options.directory);
     this.#problem = removed
       ? "it was removed from the cluster; `sherd machine remove --delete-data` deletes its directory"
-      : `${endText(code, signal)}${said === "" ? "" : `: ${said}`}`;
-    if (code === EXIT_REFUSED && !removed) this.#options.say(`${this.#options.label} ${this.#problem}`);
-    const orders = removed ? this.#supervision.removed() : this.#supervision.exited(performance.now(), code, signal);
-    for (const order of orders) {
-      if (order.kind === "say") this.#options.say(order.text);
-      else if (order.kind === "start") this.#startAfter(order.afterMs);
+      : `${describeExit(code, signal)}${said === "" ? "" : `: ${said}`}`;
+    if (code === EXIT_REFUSED && !removed) this.#options.print(`${this.#options.label} ${this.#problem}`);
+    const actions = removed ? this.#supervision.removed() : this.#supervision.exited(performance.now(), code, signal);
+    for (const action of actions) {
+      if (action.kind === "print") this.#options.print(action.text);
+      else if (action.kind === "start") this.#startAfter(action.afterMs);
     }
   }
 
@@ -201,7 +201,7 @@ export class HostedNode {
     while (this.#process.pid === pid) {
       if (performance.now() >= untilMs) return false;
       await sleep(END_POLL_MS);
-      await this.look();
+      await this.poll();
     }
     return true;
   }

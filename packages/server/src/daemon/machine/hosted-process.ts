@@ -8,7 +8,7 @@ import { WATCH_MS } from "../limits.ts";
 import { EXIT_FAILED } from "../supervision.ts";
 
 /** A responsive node accepts a connection within milliseconds. One that takes longer than this may be hung. */
-const ANSWER_MS_MAX: number = WATCH_MS / 2;
+const REPLY_MS_MAX: number = WATCH_MS / 2;
 
 export interface ProcessOptions {
   /** The node's name in messages, such as `demo/node-1`. */
@@ -20,7 +20,7 @@ export interface ProcessOptions {
   /** Called at every start, because the node's addresses can change. */
   readonly command: () => readonly [program: string, ...args: string[]];
   readonly environment: () => NodeJS.ProcessEnv;
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
   /** Code and signal are both null if this agent did not start the process. */
   readonly onEnd: (code: number | null, signal: NodeJS.Signals | null) => void;
 }
@@ -62,9 +62,9 @@ export class HostedProcess {
   /**
    * Finds the lock holder. Returns false if the child process changed during the call, which makes the result stale.
    */
-  async look(): Promise<boolean> {
+  async poll(): Promise<boolean> {
     const child = this.#child;
-    const holder = await askLockHolder(this.#options.directory, ANSWER_MS_MAX);
+    const holder = await askLockHolder(this.#options.directory, REPLY_MS_MAX);
     if (child !== this.#child) return false;
     const before = this.#holder;
     this.#holder = holder;
@@ -126,7 +126,7 @@ export class HostedProcess {
   }
 
   #failed(error: Error): void {
-    this.#options.say(`${this.#options.label}: its process cannot be started: ${error.message}`);
+    this.#options.print(`${this.#options.label}: its process cannot be started: ${error.message}`);
     this.#options.onEnd(EXIT_FAILED, null);
   }
 }

@@ -17,18 +17,18 @@
  *
  * The agent does not know what a node does, and does not change a cluster's membership.
  */
-export { askMachine, type MachineAddress, machineText } from "./ask.ts";
+export { type AgentAddress, formatAgentAddress, requestAgent } from "./client.ts";
+export { HostAgent } from "./host-agent.ts";
 export type { Joining } from "./location.ts";
-export { Machine } from "./machine.ts";
+export { type PlacedNode, placeNodes, shardsStoppedBy } from "./placement.ts";
 export {
+  AGENT_PORT_DEFAULT,
+  type AgentCall,
+  type AgentCalls,
   type HostedCluster,
-  keptBecause,
-  MACHINE_PORT,
-  type MachineCall,
-  type MachineCalls,
-  type MachineReport,
+  type HostReport,
   type NodeReport,
   type NodeState,
+  removalBlocker,
 } from "./protocol.ts";
-export { openMachineService } from "./service.ts";
-export { type SpreadNode, shardsStoppedBy, spreadNodes } from "./spread.ts";
+export { openAgentService } from "./service.ts";

@@ -22,7 +22,7 @@ const PRIVATE = 0o700;
 const UNFINISHED = ".unfinished-";
 
 /** The desired state of a node. */
-export type Wish = "running" | "stopped";
+export type DesiredState = "running" | "stopped";
 
 /** How a node joins an existing cluster. */
 export interface Joining {
@@ -33,21 +33,21 @@ export interface Joining {
 }
 
 /** The entry of a node in `machine.json`. */
-interface Placed {
+interface NodeEntry {
   readonly node: ClusterFileNode;
-  readonly wish: Wish;
+  readonly wish: DesiredState;
   /** Undefined if the node is listed in the cluster file. */
   readonly joining?: Joining | undefined;
 }
 
-const placedSchema: z.ZodType<Placed> = z.object({
+const entrySchema: z.ZodType<NodeEntry> = z.object({
   node: nodeSchema,
   wish: z.enum(["running", "stopped"]),
   joining: z.object({ join: z.string(), token: z.string().optional() }).optional(),
 });
-const nodesSchema: z.ZodType<{ readonly nodes: readonly Placed[] }> = z.object({
+const nodesSchema: z.ZodType<{ readonly nodes: readonly NodeEntry[] }> = z.object({
   format: z.literal(FORMAT),
-  nodes: z.array(placedSchema),
+  nodes: z.array(entrySchema),
 });
 
 /** A subdirectory of the storage directory, which holds this host's part of one cluster. */
@@ -55,9 +55,9 @@ export class Location {
   readonly name: string;
   readonly #path: string;
   #file: ClusterFile | undefined;
-  #placed: Map<string, Placed>;
+  #placed: Map<string, NodeEntry>;
 
-  private constructor(storage: string, name: string, file: ClusterFile | undefined, placed: readonly Placed[]) {
+  private constructor(storage: string, name: string, file: ClusterFile | undefined, placed: readonly NodeEntry[]) {
     this.name = name;
     this.#file = file;
     this.#path = join(storage, name);
@@ -90,7 +90,7 @@ export class Location {
   }
 
   /** Creates the directory atomically. Throws SHERD_LOCATION_TAKEN if the name already exists. */
-  static make(
+  static create(
     storage: string,
     name: string,
     file: ClusterFile | undefined,
@@ -150,12 +150,12 @@ export class Location {
     return this.#find(name).node;
   }
 
-  wishOf(name: string): Wish {
+  desiredStateOf(name: string): DesiredState {
     return this.#find(name).wish;
   }
 
   /** Durably sets the desired state of a node. */
-  wish(name: string, wish: Wish): void {
+  setDesiredState(name: string, wish: DesiredState): void {
     const placed = this.#find(name);
     if (placed.wish !== wish) this.#change(name, { ...placed, wish });
   }
@@ -171,7 +171,7 @@ export class Location {
     const moved = (node: ClusterFileNode): ClusterFileNode => ({ ...node, host: hosts.get(node.name) ?? node.host });
     const file = this.#file && { ...this.#file, nodes: this.#file.nodes.map(moved) };
     if (file !== undefined) writeFileDurably(join(this.#path, CLUSTER_FILE), formatClusterFile(file));
-    const placed = [...this.#placed.values()].map(({ node, joining, ...rest }): Placed => {
+    const placed = [...this.#placed.values()].map(({ node, joining, ...rest }): NodeEntry => {
       const other = nodes.find(({ name }) => name !== node.name);
       const join = other && socketText(other.host, other.peerPort);
       return { ...rest, node: moved(node), ...(joining && { joining: { ...joining, join: join ?? joining.join } }) };
@@ -195,13 +195,13 @@ export class Location {
     rmSync(unfinished, { recursive: true });
   }
 
-  #find(name: string): Placed {
+  #find(name: string): NodeEntry {
     const placed = this.#placed.get(name);
     if (placed !== undefined) return placed;
     throw new SherdError("SHERD_MACHINE_NO_NODE", `This host has no node ${this.name}/${name}.`);
   }
 
-  #change(name: string, placed: Placed | undefined): void {
+  #change(name: string, placed: NodeEntry | undefined): void {
     const others = [...this.#placed.values()].filter(({ node }) => node.name !== name);
     writeNodes(this.#path, placed === undefined ? others : [...others, placed]);
     if (placed === undefined) this.#placed.delete(name);
@@ -209,6 +209,6 @@ export class Location {
   }
 }
 
-function writeNodes(path: string, nodes: readonly Placed[]): void {
+function writeNodes(path: string, nodes: readonly NodeEntry[]): void {
   writeFileDurably(join(path, NODES_FILE), `${JSON.stringify({ format: FORMAT, nodes }, undefined, 2)}\n`);
 }

@@ -6,16 +6,16 @@ import { socketSchema } from "../settings/index.ts";
 import type { Joining } from "./location.ts";
 
 /** The default port of the host agent. */
-export const MACHINE_PORT = 7_940;
+export const AGENT_PORT_DEFAULT = 7_940;
 
 /** The maximum request size. The file of the largest possible cluster takes a fifth of it. */
 export const REQUEST_BYTES_MAX: number = 256 * 1_024;
 /** The maximum reply size. It fits the report of a host with the maximum number of nodes. */
-export const ANSWER_BYTES_MAX: number = 16 * 1_024 * 1_024;
+export const REPLY_BYTES_MAX: number = 16 * 1_024 * 1_024;
 /** Only operators and scripts connect to the agent. Connections beyond this number are closed. */
 export const CONNECTIONS_MAX = 64;
 /** The limit across all clusters. Each node is a process with its own cache and threads. */
-export const NODES_PER_MACHINE_MAX = 256;
+export const NODES_PER_HOST_MAX = 256;
 const TOKEN_CHARACTERS_MAX = 256;
 /** The amount of a node's log that `logs` returns. */
 export const LOG_BYTES_SHOWN_MAX: number = 256 * 1_024;
@@ -36,7 +36,10 @@ export type NodeState =
   | "ended";
 
 /** Returns why a node cannot be removed from its host, or undefined if it can. `data` allows deleting its data. */
-export function keptBecause({ state, begun }: Pick<NodeReport, "state" | "begun">, data: boolean): string | undefined {
+export function removalBlocker(
+  { state, begun }: Pick<NodeReport, "state" | "begun">,
+  data: boolean,
+): string | undefined {
   if (state !== "stopped" && state !== "refused") return `is ${state}`;
   return begun && !data ? "holds data" : undefined;
 }
@@ -66,7 +69,7 @@ export interface HostedCluster {
   readonly nodes: readonly NodeReport[];
 }
 
-export interface MachineReport {
+export interface HostReport {
   /** A random id chosen at every start of the agent. It reveals when two addresses lead to the same agent. */
   readonly id: string;
   readonly version: string;
@@ -74,63 +77,63 @@ export interface MachineReport {
 }
 
 /** Identifies a node on a host. */
-export interface NodePlace {
+export interface NodeRef {
   readonly location: string;
   readonly name: string;
 }
 
 /** The requests that a host agent accepts, with their replies. */
-export interface MachineCalls {
-  list: { readonly ask: Record<string, never>; readonly answer: MachineReport };
+export interface AgentCalls {
+  list: { readonly request: Record<string, never>; readonly reply: HostReport };
   /**
    * Creates the directory for these nodes without starting them. `made` is false if an identical one already exists.
    */
   add: {
-    readonly ask: { readonly location: string; readonly file: ClusterFile; readonly nodes: readonly string[] };
-    readonly answer: { readonly made: boolean };
+    readonly request: { readonly location: string; readonly file: ClusterFile; readonly nodes: readonly string[] };
+    readonly reply: { readonly made: boolean };
   };
   /**
    * Adds a node that joins a running cluster at its first start. `made` is false if an identical one already exists.
    */
   join: {
-    readonly ask: { readonly location: string; readonly node: ClusterFileNode; readonly joining: Joining };
-    readonly answer: { readonly made: boolean };
+    readonly request: { readonly location: string; readonly node: ClusterFileNode; readonly joining: Joining };
+    readonly reply: { readonly made: boolean };
   };
   /**
    * Sets the hosts that the nodes advertise from their next start on. Local nodes whose host changes must be stopped.
    */
   readdress: {
-    readonly ask: { readonly location: string; readonly nodes: readonly ClusterFileNode[] };
-    readonly answer: object;
+    readonly request: { readonly location: string; readonly nodes: readonly ClusterFileNode[] };
+    readonly reply: object;
   };
   /** Removes a stopped node, or all nodes if `name` is absent. `data` allows removing nodes that may hold data. */
   remove: {
-    readonly ask: { readonly location: string; readonly name?: string | undefined; readonly data: boolean };
-    readonly answer: object;
+    readonly request: { readonly location: string; readonly name?: string | undefined; readonly data: boolean };
+    readonly reply: object;
   };
   /** Replies once the process has been spawned. */
-  start: { readonly ask: NodePlace; readonly answer: NodeReport };
+  start: { readonly request: NodeRef; readonly reply: NodeReport };
   /** Replies once the process has exited. The process is killed if a graceful stop takes too long. */
-  stop: { readonly ask: NodePlace; readonly answer: NodeReport };
+  stop: { readonly request: NodeRef; readonly reply: NodeReport };
   /** Kills the process, and replies once it has exited. */
-  kill: { readonly ask: NodePlace; readonly answer: NodeReport };
-  logs: { readonly ask: NodePlace; readonly answer: { readonly text: string } };
+  kill: { readonly request: NodeRef; readonly reply: NodeReport };
+  logs: { readonly request: NodeRef; readonly reply: { readonly text: string } };
   /**
    * Stops the agent after the reply. With `nodes`, all nodes are stopped first, and the next agent starts them again.
    */
-  shutdown: { readonly ask: { readonly nodes: boolean }; readonly answer: { readonly stopped: number } };
+  shutdown: { readonly request: { readonly nodes: boolean }; readonly reply: { readonly stopped: number } };
 }
-export type MachineCall = keyof MachineCalls;
+export type AgentCall = keyof AgentCalls;
 
 const place = z.strictObject({ location: nameSchema, name: nameSchema });
 
 /** The schemas that validate requests. */
-export const asks: { readonly [Call in MachineCall]: z.ZodType<MachineCalls[Call]["ask"]> } = {
+export const requestSchemas: { readonly [Call in AgentCall]: z.ZodType<AgentCalls[Call]["request"]> } = {
   list: z.strictObject({}),
   add: z.strictObject({
     location: nameSchema,
     file: clusterFileSchema,
-    nodes: z.array(nameSchema).min(1).max(NODES_PER_MACHINE_MAX),
+    nodes: z.array(nameSchema).min(1).max(NODES_PER_HOST_MAX),
   }),
   join: z.strictObject({
     location: nameSchema,

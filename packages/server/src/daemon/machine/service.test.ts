@@ -8,10 +8,10 @@ import { TlsIdentity, type TlsPort } from "../../platform/tls/index.ts";
 import { type IssuedFiles, TestAuthority } from "../../platform/tls/testing/authority.ts";
 import { checkClusterFile } from "../cluster-file.ts";
 import { askHttp } from "../http-request.ts";
-import { askMachine, type MachineAddress } from "./ask.ts";
-import { Machine } from "./machine.ts";
-import { type MachineCalls, REQUEST_BYTES_MAX } from "./protocol.ts";
-import { openMachineService } from "./service.ts";
+import { type AgentAddress, requestAgent } from "./client.ts";
+import { HostAgent } from "./host-agent.ts";
+import { type AgentCalls, REQUEST_BYTES_MAX } from "./protocol.ts";
+import { openAgentService } from "./service.ts";
 
 const HOST = "127.0.0.1";
 const file = checkClusterFile(
@@ -19,22 +19,22 @@ const file = checkClusterFile(
   "the test's cluster",
 );
 
-async function service(tls?: TlsPort): Promise<{ address: MachineAddress; storage: string; said: string[] }> {
+async function service(tls?: TlsPort): Promise<{ address: AgentAddress; storage: string; said: string[] }> {
   const parent = mkdtempSync(join(tmpdir(), "sherd-service-"));
   const storage = join(parent, "storage");
   const said: string[] = [];
-  const machine = await Machine.open({
+  const machine = await HostAgent.open({
     storage,
     nodeCommand: ["/nothing/is/started"],
     environment: () => ({}),
     checkSettings: async () => {},
-    say: () => {},
+    print: () => {},
   });
-  const front = await openMachineService(machine, {
+  const front = await openAgentService(machine, {
     host: HOST,
     port: 0,
     tls,
-    say: (line) => said.push(line),
+    print: (line) => said.push(line),
     onShutdown: () => {},
   });
   onTestFinished(async () => {
@@ -45,17 +45,17 @@ async function service(tls?: TlsPort): Promise<{ address: MachineAddress; storag
   return { address: { host: HOST, port: front.port }, storage, said };
 }
 
-const post = (address: MachineAddress, path: string, body: string, headers: Record<string, string> = {}) =>
+const post = (address: AgentAddress, path: string, body: string, headers: Record<string, string> = {}) =>
   askHttp({ ...address, path, post: body, headers, timeoutMs: 20_000, answerBytesMax: 10_000 });
 
 test("names that would escape the storage directory are rejected", async () => {
   const { address, storage } = await service();
   for (const location of ["../demo", "..", ".", "", "a/b", "a\\b", "/tmp/x", ".hidden", "a\0b", "a".repeat(64)]) {
-    await expect(askMachine(address, "add", { location, file, nodes: ["n1"] })).rejects.toThrow(
+    await expect(requestAgent(address, "add", { location, file, nodes: ["n1"] })).rejects.toThrow(
       "SHERD_MACHINE_REFUSED",
     );
-    await expect(askMachine(address, "remove", { location, data: true })).rejects.toThrow("SHERD_MACHINE_REFUSED");
-    await expect(askMachine(address, "logs", { location: "demo", name: location })).rejects.toThrow(
+    await expect(requestAgent(address, "remove", { location, data: true })).rejects.toThrow("SHERD_MACHINE_REFUSED");
+    await expect(requestAgent(address, "logs", { location: "demo", name: location })).rejects.toThrow(
       "SHERD_MACHINE_REFUSED",
     );
   }
@@ -81,8 +81,8 @@ test("browser, oversized, truncated and unknown requests are rejected", async ()
 
 test("errors keep their code over HTTP, and changes are logged with the client's address", async () => {
   const { address, said } = await service();
-  const place: MachineCalls["stop"]["ask"] = { location: "demo", name: "n1" };
-  await expect(askMachine(address, "stop", place)).rejects.toMatchObject({ code: "SHERD_MACHINE_NO_NODE" });
+  const place: AgentCalls["stop"]["request"] = { location: "demo", name: "n1" };
+  await expect(requestAgent(address, "stop", place)).rejects.toMatchObject({ code: "SHERD_MACHINE_NO_NODE" });
   expect(said).toEqual(["127.0.0.1 requests: stop demo/n1"]);
 });
 
@@ -101,15 +101,20 @@ test("the agent shuts down even if the client disconnects before the nodes have 
   const ended = new Promise<void>((resolve) => {
     end = resolve;
   });
-  const say = (): void => asker.abort();
-  const front = await openMachineService(machine as unknown as Machine, { host: HOST, port: 0, say, onShutdown: end });
+  const print = (): void => asker.abort();
+  const front = await openAgentService(machine as unknown as HostAgent, {
+    host: HOST,
+    port: 0,
+    print,
+    onShutdown: end,
+  });
   onTestFinished(() => front.close());
   const address = { host: HOST, port: front.port };
   const asking = request({ ...address, path: "/shutdown", method: "POST", agent: false, signal: asker.signal });
   asking.on("error", () => {}).end('{"nodes":true}');
   await gone;
   // Once these requests are answered, the service has seen the other connection close.
-  for (let times = 0; times < 2; times += 1) await askMachine(address, "list", {});
+  for (let times = 0; times < 2; times += 1) await requestAgent(address, "list", {});
   stopped(3);
   await ended;
 });
@@ -118,7 +123,7 @@ test("the errors distinguish an unreachable agent from another HTTP server", asy
   const silent = createServer((socket) => socket.destroy());
   const other = createHttpServer((_, response) => response.end("<p>hello</p>"));
   const addresses = await Promise.all(
-    [silent, other].map(async (server): Promise<MachineAddress> => {
+    [silent, other].map(async (server): Promise<AgentAddress> => {
       await new Promise<void>((resolve) => server.listen(0, HOST, resolve));
       onTestFinished(() => void server.close());
       return { host: HOST, port: (server.address() as AddressInfo).port };
@@ -126,7 +131,7 @@ test("the errors distinguish an unreachable agent from another HTTP server", asy
   );
   for (const address of addresses) {
     const named = `SHERD_MACHINE_UNREACHABLE: ${HOST}:${address.port}: `;
-    await expect(askMachine(address, "list", {})).rejects.toThrow(named);
+    await expect(requestAgent(address, "list", {})).rejects.toThrow(named);
   }
 });
 
@@ -142,9 +147,9 @@ test("with TLS, only clients with a node certificate are accepted", async () => 
     key: readFileSync(key),
   });
   const operator = shown(await authority.issue("operator"));
-  expect(await askMachine(address, "list", {}, operator)).toMatchObject({ clusters: [] });
+  expect(await requestAgent(address, "list", {}, operator)).toMatchObject({ clusters: [] });
   const client = shown(await authority.issue("client", { usage: "client" }));
-  await expect(askMachine(address, "list", {}, client)).rejects.toThrow("SHERD_MACHINE_UNREACHABLE");
-  await expect(askMachine(address, "list", {}, { ca: authority.text })).rejects.toThrow("SHERD_MACHINE_UNREACHABLE");
-  await expect(askMachine(address, "list", {})).rejects.toThrow("SHERD_MACHINE_UNREACHABLE");
+  await expect(requestAgent(address, "list", {}, client)).rejects.toThrow("SHERD_MACHINE_UNREACHABLE");
+  await expect(requestAgent(address, "list", {}, { ca: authority.text })).rejects.toThrow("SHERD_MACHINE_UNREACHABLE");
+  await expect(requestAgent(address, "list", {})).rejects.toThrow("SHERD_MACHINE_UNREACHABLE");
 });

@@ -2,18 +2,18 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { SherdError } from "../../core/base/index.ts";
 import { type Front, type Listen, openHttp } from "../../front/index.ts";
 import { describeIssues } from "../cluster-file.ts";
-import type { Machine } from "./machine.ts";
+import type { HostAgent } from "./host-agent.ts";
 import {
-  asks,
+  type AgentCall,
+  type AgentCalls,
   CONNECTIONS_MAX,
-  type MachineCall,
-  type MachineCalls,
-  type NodePlace,
+  type NodeRef,
   REQUEST_BYTES_MAX,
+  requestSchemas,
 } from "./protocol.ts";
 
-type Answers = {
-  readonly [Call in MachineCall]: (ask: MachineCalls[Call]["ask"]) => Promise<MachineCalls[Call]["answer"]>;
+type Handlers = {
+  readonly [Call in AgentCall]: (args: AgentCalls[Call]["request"]) => Promise<AgentCalls[Call]["reply"]>;
 };
 
 /** An invalid request, which gets a 4xx status. */
@@ -26,32 +26,32 @@ class BadRequest extends Error {
   }
 }
 
-export interface MachineServiceOptions extends Listen {
+export interface AgentServiceOptions extends Listen {
   /** Logs each request that changes something, with the client's address. */
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
   /** Called once the reply to `shutdown` has been sent, or its client has disconnected. */
   readonly onShutdown: () => void;
 }
 
 /** The read-only requests. */
-const READS: ReadonlySet<MachineCall> = new Set<MachineCall>(["list", "logs"]);
+const READS: ReadonlySet<AgentCall> = new Set<AgentCall>(["list", "logs"]);
 
 /** Rejects with the same errors as `listen`. */
-export function openMachineService(machine: Machine, options: MachineServiceOptions): Promise<Front> {
-  const answers: Answers = {
+export function openAgentService(machine: HostAgent, options: AgentServiceOptions): Promise<Front> {
+  const handlers: Handlers = {
     list: () => machine.list(),
-    add: (ask) => machine.add(ask),
-    join: (ask) => machine.join(ask),
-    readdress: (ask) => machine.readdress(ask),
-    remove: (ask) => machine.remove(ask),
-    start: (ask) => machine.start(ask),
-    stop: (ask) => machine.stop(ask),
-    kill: (ask) => machine.kill(ask),
-    logs: (ask) => machine.logs(ask),
+    add: (args) => machine.add(args),
+    join: (args) => machine.join(args),
+    readdress: (args) => machine.readdress(args),
+    remove: (args) => machine.remove(args),
+    start: (args) => machine.start(args),
+    stop: (args) => machine.stop(args),
+    kill: (args) => machine.kill(args),
+    logs: (args) => machine.logs(args),
     shutdown: async ({ nodes }) => ({ stopped: nodes ? await machine.stopAll() : 0 }),
   };
   return openHttp({ ...options, what: "machine", connectionsMax: CONNECTIONS_MAX }, (request, response) => {
-    void answer(answers, request, options.say).then(
+    void handle(handlers, request, options.print).then(
       ({ call, body }) => {
         const over = call === "shutdown" ? options.onShutdown : () => {};
         if (response.destroyed) return over();
@@ -63,24 +63,25 @@ export function openMachineService(machine: Machine, options: MachineServiceOpti
   });
 }
 
-async function answer(
-  answers: Answers,
+async function handle(
+  handlers: Handlers,
   request: IncomingMessage,
-  say: MachineServiceOptions["say"],
-): Promise<{ call: MachineCall; body: object }> {
+  print: AgentServiceOptions["print"],
+): Promise<{ call: AgentCall; body: object }> {
   checkOrigin(request);
-  const call = (request.url ?? "").slice(1) as MachineCall;
-  if (!Object.hasOwn(asks, call)) throw new BadRequest(404, `known paths: /${Object.keys(asks).join(" /")}`);
-  const ask = asks[call].safeParse(parse(await bodyOf(request)));
-  if (!ask.success) throw new BadRequest(400, describeIssues(ask.error));
+  const call = (request.url ?? "").slice(1) as AgentCall;
+  if (!Object.hasOwn(requestSchemas, call))
+    throw new BadRequest(404, `known paths: /${Object.keys(requestSchemas).join(" /")}`);
+  const args = requestSchemas[call].safeParse(parse(await bodyOf(request)));
+  if (!args.success) throw new BadRequest(400, describeIssues(args.error));
   if (!READS.has(call)) {
-    const { location = "", name } = ask.data as Partial<NodePlace>;
+    const { location = "", name } = args.data as Partial<NodeRef>;
     const what = name === undefined ? location : `${location}/${name}`;
-    say(`${request.socket.remoteAddress} requests: ${call} ${what}`.trimEnd());
+    print(`${request.socket.remoteAddress} requests: ${call} ${what}`.trimEnd());
   }
   // The type of `requestSchemas` guarantees that the schema matches the call, but the compiler cannot infer that here.
-  const run = answers[call] as (ask: unknown) => Promise<object>;
-  return { call, body: await run(ask.data) };
+  const run = handlers[call] as (args: unknown) => Promise<object>;
+  return { call, body: await run(args.data) };
 }
 
 /**

@@ -4,7 +4,7 @@ import { readTextFile } from "../../platform/text-file.ts";
 import { oddityOf } from "../../platform/unseen.ts";
 import { YamlText } from "../yaml-text.ts";
 import { nearest } from "./nearest.ts";
-import { fromText, inPlace, isValue, type Judged, judge } from "./schema.ts";
+import { fromText, isValue, resolvePath, type Validated, validate } from "./schema.ts";
 import { type CommandName, SETTINGS, type SettingName, settingNames } from "./table.ts";
 
 export interface FileValue {
@@ -34,7 +34,7 @@ function parseConfigFile(text: string, path: string, command: CommandName): Conf
     return { path, values, problems };
   }
   if (!isMap(contents)) {
-    const unseen = yaml.unseenAt(contents.range[0]);
+    const unseen = yaml.invisibleCharacterHint(contents.range[0]);
     problems.push(`${yaml.placeOf([])}: expected lines such as \`cacheMib: 128\`${unseen}`);
     return { path, values, problems };
   }
@@ -51,9 +51,9 @@ function parseConfigFile(text: string, path: string, command: CommandName): Conf
       continue;
     }
     const place = value?.range == null ? keyPlace : yaml.place(value.range[0]);
-    const judged = judgeNode(name, value, yaml.document);
-    if (isValue(judged)) values.set(name, { value: inPlace(name, judged.value, dirname(path)), place });
-    else problems.push(`${place}: ${name}: ${judged.problem}`);
+    const validated = validateNode(name, value, yaml.document);
+    if (isValue(validated)) values.set(name, { value: resolvePath(name, validated.value, dirname(path)), place });
+    else problems.push(`${place}: ${name}: ${validated.problem}`);
   }
   return { path, values, problems };
 }
@@ -61,7 +61,7 @@ function parseConfigFile(text: string, path: string, command: CommandName): Conf
 /**
  * Validates a YAML value. The forms that flags and variables accept are valid too: `"512"`, `yes`, a numeric password.
  */
-function judgeNode(name: SettingName, node: ParsedNode | null, document: Document): Judged {
+function validateNode(name: SettingName, node: ParsedNode | null, document: Document): Validated {
   const value: unknown = node?.toJS(document) ?? null;
   const { type, secret } = SETTINGS[name];
   const isText = type === "text" || type === "path";
@@ -74,7 +74,7 @@ function judgeNode(name: SettingName, node: ParsedNode | null, document: Documen
   if (typeof value === "string") return fromText(name, value);
   // Use the source text, because YAML normalizes what it parses as a number or boolean (007 becomes 7).
   if (isText && isScalar(node)) return fromText(name, node.source ?? String(value));
-  return judge(name, value);
+  return validate(name, value);
 }
 
 export function unknownSetting(text: string, command: CommandName): string {

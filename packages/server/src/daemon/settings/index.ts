@@ -15,9 +15,9 @@
 export {
   CONFIG_VARIABLE,
   checkSettings,
-  handedOn,
-  type InForce,
+  type EffectiveSetting,
   MACHINES_VARIABLE,
+  nodeEnvironment,
   type Resolved,
   requireSettings,
   resolveSettings,

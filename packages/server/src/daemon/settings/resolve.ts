@@ -4,7 +4,7 @@ import { userPath } from "../../platform/user-path.ts";
 import { PASSWORD_VARIABLE, SIDE_VARIABLES, USER_VARIABLE } from "../credential-variables.ts";
 import { type ConfigFile, readConfigFile, unknownSetting } from "./file.ts";
 import { nearest } from "./nearest.ts";
-import { fromText, inPlace, isValue, judge, textOf } from "./schema.ts";
+import { fromText, isValue, resolvePath, textOf, validate } from "./schema.ts";
 import {
   type CommandName,
   flagName,
@@ -24,7 +24,7 @@ export type Source =
   | { readonly kind: "default" };
 
 /** A setting's effective value and its source. The value is undefined if it is not set and has no single default. */
-export interface InForce {
+export interface EffectiveSetting {
   readonly name: SettingName;
   readonly value: unknown;
   readonly source: Source;
@@ -33,7 +33,7 @@ export interface InForce {
 export interface Resolved {
   readonly command: CommandName;
   readonly values: SettingValues;
-  readonly all: readonly InForce[];
+  readonly all: readonly EffectiveSetting[];
   /** Messages about input that is accepted but looks like a mistake. */
   readonly warnings: readonly string[];
 }
@@ -76,18 +76,18 @@ export function resolveSettings(given: Given): Resolved {
   const path = given.file ?? (environment[CONFIG_VARIABLE] || undefined);
   const file: ConfigFile | undefined = path === undefined ? undefined : readConfigFile(userPath(path), command);
   const problems = [...(file?.problems ?? [])];
-  const all = settingNames(command).map((name): InForce => {
+  const all = settingNames(command).map((name): EffectiveSetting => {
     if (given.flags[name] !== undefined) {
-      return { name, value: inPlace(name, given.flags[name]), source: { kind: "flag", flag: flagName(name) } };
+      return { name, value: resolvePath(name, given.flags[name]), source: { kind: "flag", flag: flagName(name) } };
     }
     const variable = variableName(name);
     const text = environment[variable] ?? "";
     if (!EMPTY.test(text)) {
-      const judged = fromText(name, text);
-      if (isValue(judged)) {
-        return { name, value: inPlace(name, judged.value), source: { kind: "environment", variable } };
+      const validated = fromText(name, text);
+      if (isValue(validated)) {
+        return { name, value: resolvePath(name, validated.value), source: { kind: "environment", variable } };
       }
-      problems.push(`${variable}: ${judged.problem}`);
+      problems.push(`${variable}: ${validated.problem}`);
     }
     const found = file?.values.get(name);
     if (found !== undefined) return { name, value: found.value, source: { kind: "file", place: found.place } };
@@ -95,12 +95,12 @@ export function resolveSettings(given: Given): Resolved {
   });
   if (problems.length > 0) throw invalid(problems);
   const set = all.filter(({ value }) => value !== undefined).map(({ name, value }) => [name, value]);
-  const warnings = [...all.flatMap(oddSecret), ...warningsOf(environment)];
+  const warnings = [...all.flatMap(secretWarnings), ...warningsOf(environment)];
   return { command, values: Object.fromEntries(set) as SettingValues, all, warnings };
 }
 
 /** Warns about suspicious characters in a secret. Secrets are never printed, so the user could not see them later. */
-function oddSecret({ name, value, source }: InForce): string[] {
+function secretWarnings({ name, value, source }: EffectiveSetting): string[] {
   const oddity = SETTINGS[name].secret === true && typeof value === "string" ? oddityOf(value) : undefined;
   return oddity === undefined ? [] : [`${sourceText(source)}: ${name} may contain an unintended character: ${oddity}`];
 }
@@ -152,7 +152,7 @@ export function requireSettings({ command, values, warnings }: Resolved): void {
  * to every node, and omits those that describe the whole cluster. Settings are passed as variables because all users of
  * a host can see command lines.
  */
-export function handedOn(resolved: Resolved, environment: Environment): Record<string, string | undefined> {
+export function nodeEnvironment(resolved: Resolved, environment: Environment): Record<string, string | undefined> {
   const own: Record<string, string | undefined> = { ...environment };
   for (const name of settingNames()) delete own[variableName(name)];
   delete own[CONFIG_VARIABLE];
@@ -188,9 +188,9 @@ export function checkSettings(given: SettingValues): SettingValues {
       problems.push(unknownSetting(name, "node"));
       continue;
     }
-    const judged = judge(known, value);
-    if (isValue(judged)) values.push([name, inPlace(known, judged.value)]);
-    else problems.push(`${name}: ${judged.problem}`);
+    const validated = validate(known, value);
+    if (isValue(validated)) values.push([name, resolvePath(known, validated.value)]);
+    else problems.push(`${name}: ${validated.problem}`);
   }
   if (problems.length > 0) throw invalid(problems);
   return Object.fromEntries(values) as SettingValues;

@@ -4,8 +4,8 @@ import { hostSchema, listenSchema } from "../cluster-file.ts";
 import { SETTINGS, type Setting, type SettingName } from "./table.ts";
 
 /** The result of validation: the value, or the reason why it is invalid. */
-export type Judged = { readonly value: unknown } | { readonly problem: string };
-export const isValue = (judged: Judged): judged is { readonly value: unknown } => "value" in judged;
+export type Validated = { readonly value: unknown } | { readonly problem: string };
+export const isValue = (validated: Validated): validated is { readonly value: unknown } => "value" in validated;
 
 /** Matches `host:port` or `[address]:port`. The port is required, because a seed can use any peer port. */
 const SOCKET = /^(?:\[([0-9a-fA-F:.]+)\]|([A-Za-z0-9._-]+)):(\d{1,5})$/;
@@ -51,7 +51,7 @@ const schemas: ReadonlyMap<string, z.ZodType> = new Map(
 );
 
 /** Validates a typed value, as a file or a program provides it. */
-export function judge(name: SettingName, value: unknown): Judged {
+export function validate(name: SettingName, value: unknown): Validated {
   const result = (schemas.get(name) as z.ZodType).safeParse(value);
   if (result.success) return { value: result.data };
   const why = result.error.issues[0]?.message ?? "this value is invalid";
@@ -80,24 +80,24 @@ const BOOLEANS: Readonly<Record<string, boolean>> = {
  * Parses and validates the text of a flag or variable. Text that does not convert to the setting's type stays a string,
  * so that the schema reports the expected type.
  */
-export function fromText(name: SettingName, text: string): Judged {
+export function fromText(name: SettingName, text: string): Validated {
   const { type, secret } = SETTINGS[name];
   // Secrets and paths are not trimmed, because they may start or end with a space.
-  if (secret === true || type === "path") return judge(name, text);
+  if (secret === true || type === "path") return validate(name, text);
   const plain = text.trim();
-  if (type === "integer" || type === "port") return judge(name, /^\d{1,15}$/.test(plain) ? Number(plain) : plain);
-  if (type === "boolean") return judge(name, BOOLEANS[plain.toLowerCase()] ?? plain);
+  if (type === "integer" || type === "port") return validate(name, /^\d{1,15}$/.test(plain) ? Number(plain) : plain);
+  if (type === "boolean") return validate(name, BOOLEANS[plain.toLowerCase()] ?? plain);
   if (type === "sockets") {
-    return judge(
+    return validate(
       name,
       plain.split(",").map((item) => item.trim()),
     );
   }
-  return judge(name, plain);
+  return validate(name, plain);
 }
 
 /** Resolves a path setting, relative to `directory` if it comes from a file there. Other values are returned as is. */
-export const inPlace = (name: SettingName, value: unknown, directory?: string): unknown =>
+export const resolvePath = (name: SettingName, value: unknown, directory?: string): unknown =>
   SETTINGS[name].type === "path" ? userPath(value as string, directory) : value;
 
 /** The inverse of `fromText`. */

@@ -8,8 +8,8 @@ import * as settings from "./index.ts";
 import {
   type CommandName,
   fromText,
-  handedOn,
   isValue,
+  nodeEnvironment,
   requireSettings,
   resolveSettings,
   SETTINGS,
@@ -257,7 +257,7 @@ test("`sherd start` passes on the settings of every node, but not those of the c
   const file = fileWith("cacheMib: 7\nhost: 10.0.0.9\n");
   const environment = { PATH: "/bin", SHERD_RESP_PORT: "7000", SHERD_CONFIG: file, SHERD_GRPC_DEADLINE_MS: "250" };
   const start = resolved({ command: "start", environment, flags: { logRequests: true } });
-  expect(handedOn(start, environment)).toEqual({
+  expect(nodeEnvironment(start, environment)).toEqual({
     PATH: "/bin",
     SHERD_CACHE_MIB: "7",
     SHERD_GRPC_DEADLINE_MS: "250",
@@ -274,8 +274,8 @@ test("every setting has unique names and a valid default, and round-trips throug
       expect(requiredBy ?? settings.defaultText(name, command), `${name} for ${command}`).toBeDefined();
     }
     if (value === undefined) continue;
-    const judged = fromText(name, settings.textOf(value));
-    expect(isValue(judged) && judged.value, name).toEqual(value);
+    const validated = fromText(name, settings.textOf(value));
+    expect(isValue(validated) && validated.value, name).toEqual(value);
   }
 });
 

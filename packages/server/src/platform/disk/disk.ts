@@ -22,17 +22,17 @@ import { NodeFile } from "./file.ts";
 
 /** Zeros are written and synced in pieces, because one sync of a whole segment would delay the write-ahead log. */
 const ZERO_PIECE_BYTES = 1024 * 1024;
-const BESIDE = ".new";
+const TEMP_SUFFIX = ".new";
 
 /**
  * Returns a `Disk` for the files below the existing directory `root`. Failed writes and failed asynchronous reads go to
  * `env.fatal`. Failed synchronous reads throw.
  */
 export function openPlatformDisk(root: string, env: Pick<Env, "fatal">): Disk {
-  return new HostDisk(root, (error) => env.fatal(error));
+  return new PlatformDisk(root, (error) => env.fatal(error));
 }
 
-class HostDisk implements Disk {
+class PlatformDisk implements Disk {
   readonly #root: string;
   readonly #fatal: (error: SherdError) => never;
 
@@ -63,9 +63,9 @@ class HostDisk implements Disk {
 
   writeFile(path: string, bytes: Uint8Array): void {
     this.#writing(path, (file) => {
-      writeFileSync(file + BESIDE, bytes);
-      syncPath(file + BESIDE);
-      renameSync(file + BESIDE, file);
+      writeFileSync(file + TEMP_SUFFIX, bytes);
+      syncPath(file + TEMP_SUFFIX);
+      renameSync(file + TEMP_SUFFIX, file);
       syncPath(dirname(file));
     });
   }

@@ -49,7 +49,7 @@ export class NodeFile implements DiskFile {
   #writeFrom(position: number, parts: readonly Uint8Array[], done: () => void): void {
     writev(this.#descriptor, parts, position, (error, written) => {
       if (error !== null) this.#fatal(writeFailed(this.#path, error));
-      const left = behind(parts, written);
+      const left = remainder(parts, written);
       if (written === 0 && left.length > 0) {
         this.#fatal(writeFailed(this.#path, new Error("a write was accepted and wrote nothing")));
       }
@@ -104,7 +104,7 @@ export class NodeFile implements DiskFile {
 }
 
 /** Returns what remains of `parts` after the first `written` bytes. */
-function behind(parts: readonly Uint8Array[], written: number): readonly Uint8Array[] {
+function remainder(parts: readonly Uint8Array[], written: number): readonly Uint8Array[] {
   let from = written;
   for (const [i, part] of parts.entries()) {
     if (from < part.length) return [part.subarray(from), ...parts.slice(i + 1)];

@@ -2,7 +2,7 @@ import { mkdtempSync, renameSync, rmdirSync, symlinkSync, unlinkSync, writeFileS
 import { join, resolve } from "node:path";
 
 /** An opened lock directory. */
-export interface LockPlace {
+export interface LockDirectory {
   readonly directory: string;
   /** The directory's file descriptor. Undefined on platforms that do not need it. */
   readonly descriptor: number | undefined;
@@ -13,12 +13,12 @@ export interface LockSockets {
   /** True if the directory must stay open while the sockets are in use. */
   readonly needsDescriptor: boolean;
   /** Calls `use` with the socket address of the entry `name`. The address is valid until `use` resolves. */
-  withAddress<T>(place: LockPlace, name: string, use: (address: string) => Promise<T>): Promise<T>;
+  withAddress<T>(place: LockDirectory, name: string, use: (address: string) => Promise<T>): Promise<T>;
   /**
    * Calls `listen`, and then creates the entry `name`. Because of this order, an entry whose socket refuses connections
    * is permanently dead.
    */
-  announce(place: LockPlace, name: string, listen: (address: string) => Promise<void>): Promise<void>;
+  announce(place: LockDirectory, name: string, listen: (address: string) => Promise<void>): Promise<void>;
 }
 
 /** Unix domain sockets, which are files in the lock directory. */

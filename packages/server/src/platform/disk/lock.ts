@@ -4,7 +4,7 @@ import { connect, createServer, type Server } from "node:net";
 import { join } from "node:path";
 import { SherdError } from "../../core/base/index.ts";
 import { isMissing, type SystemError } from "./errors.ts";
-import { type LockPlace, type LockSockets, platformSockets } from "./lock-sockets.ts";
+import { type LockDirectory, type LockSockets, platformSockets } from "./lock-sockets.ts";
 
 const LOCK_DIRECTORY = "lock";
 const SOCKET_NAME = /^(\d+)-[0-9a-f]{16}\.sock$/;
@@ -44,10 +44,10 @@ export async function lockDirectory(root: string, sockets: LockSockets = platfor
   mkdirSync(directory, { recursive: true });
   for (let attempt = 1; ; attempt += 1) {
     const beganMs = performance.now();
-    const announced = await announce(directory, sockets);
-    const other = await announced.livingOther();
-    if (other === undefined) return announced;
-    await announced.release();
+    const socket = await announce(directory, sockets);
+    const other = await socket.findLiveOther();
+    if (other === undefined) return socket;
+    await socket.release();
     if (attempt === ATTEMPTS_MAX) throw new SherdError("SHERD_DATA_IN_USE", `Process ${other} uses ${root}.`);
     const attemptMs = Math.ceil(performance.now() - beganMs);
     const backOffMs = randomInt(Math.max(BACK_OFF_MS_MAX, BACK_OFF_ATTEMPTS_MAX * attemptMs));
@@ -69,7 +69,7 @@ export interface LockHolder {
 /** Returns the lock holder, and whether it accepted a connection in time. A stopped or hung process does not. */
 export const askLockHolder = (root: string, withinMs: number): Promise<LockHolder | undefined> =>
   findHolder(root, platformSockets, async (address, pid) => {
-    const answer = await ask(address, withinMs);
+    const answer = await probe(address, withinMs);
     return answer === "refused" ? undefined : { pid, responds: answer === "taken" };
   });
 
@@ -108,10 +108,10 @@ async function findHolder<T>(
 ): Promise<T | undefined> {
   const directory = join(root, LOCK_DIRECTORY);
   let names: string[];
-  let place: LockPlace;
+  let place: LockDirectory;
   try {
     names = readdirSync(directory);
-    place = openPlace(directory, sockets);
+    place = openLockDirectory(directory, sockets);
   } catch (error) {
     if (isMissing(error)) return undefined;
     throw error;
@@ -125,27 +125,27 @@ async function findHolder<T>(
     }
     return undefined;
   } finally {
-    closePlace(place);
+    closeLockDirectory(place);
   }
 }
 
-function openPlace(directory: string, { needsDescriptor }: LockSockets): LockPlace {
+function openLockDirectory(directory: string, { needsDescriptor }: LockSockets): LockDirectory {
   return { directory, descriptor: needsDescriptor ? openSync(directory, "r") : undefined };
 }
 
-function closePlace({ descriptor }: LockPlace): void {
+function closeLockDirectory({ descriptor }: LockDirectory): void {
   if (descriptor !== undefined) closeSync(descriptor);
 }
 
 /** This process's listening socket in the lock directory. */
-class Announced implements DirectoryLock {
-  readonly #place: LockPlace;
+class LockSocket implements DirectoryLock {
+  readonly #place: LockDirectory;
   readonly #sockets: LockSockets;
   readonly #name: string = `${process.pid}-${randomBytes(8).toString("hex")}.sock`;
   readonly #server: Server;
 
   constructor(directory: string, sockets: LockSockets) {
-    this.#place = openPlace(directory, sockets);
+    this.#place = openLockDirectory(directory, sockets);
     this.#sockets = sockets;
     // A connection is only a liveness probe, so it is closed immediately.
     this.#server = createServer((socket) => socket.destroy());
@@ -162,7 +162,7 @@ class Announced implements DirectoryLock {
   }
 
   /** Returns the id of another live process, if any. Deletes the dead sockets that it finds. */
-  async livingOther(): Promise<string | undefined> {
+  async findLiveOther(): Promise<string | undefined> {
     const { directory } = this.#place;
     for (const name of readdirSync(directory)) {
       const pid = SOCKET_NAME.exec(name)?.[1];
@@ -176,17 +176,17 @@ class Announced implements DirectoryLock {
   async release(): Promise<void> {
     unlinkIfThere(join(this.#place.directory, this.#name));
     if (this.#server.listening) await new Promise((resolve) => this.#server.close(resolve));
-    closePlace(this.#place);
+    closeLockDirectory(this.#place);
   }
 }
 
-async function announce(directory: string, sockets: LockSockets): Promise<Announced> {
-  const announced = new Announced(directory, sockets);
+async function announce(directory: string, sockets: LockSockets): Promise<LockSocket> {
+  const socket = new LockSocket(directory, sockets);
   try {
-    await announced.listen();
-    return announced;
+    await socket.listen();
+    return socket;
   } catch (error) {
-    await announced.release();
+    await socket.release();
     const reason = (error as Error).message;
     throw new SherdError("SHERD_CONFIG_INVALID", `The lock socket cannot be created in ${directory}: ${reason}.`, {
       cause: error,
@@ -194,14 +194,14 @@ async function announce(directory: string, sockets: LockSockets): Promise<Announ
   }
 }
 
-const isListenedOn = async (address: string): Promise<boolean> => (await ask(address)) !== "refused";
+const isListenedOn = async (address: string): Promise<boolean> => (await probe(address)) !== "refused";
 
 /**
  * Probes a socket. Returns "taken" if the holder accepted and closed the connection, which is awaited only if
  * `takenWithinMs` is set. Any result other than "refused" means that the process is alive. For example, a stopped
  * process leaves the connection in its backlog.
  */
-function ask(address: string, takenWithinMs = 0): Promise<"refused" | "alive" | "taken"> {
+function probe(address: string, takenWithinMs = 0): Promise<"refused" | "alive" | "taken"> {
   return new Promise((resolve) => {
     const socket = connect(address);
     const done = (answer: "refused" | "alive" | "taken"): void => {

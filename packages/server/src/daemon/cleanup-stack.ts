@@ -7,7 +7,7 @@ interface Closer {
 }
 
 /** Collects opened resources and closes them in reverse order, when a node stops or when its start fails partway. */
-export class Opened {
+export class CleanupStack {
   readonly #closers: Closer[] = [];
   readonly #onClosed: OnClosed;
   #closing: { readonly what: string; readonly sinceMs: number } | undefined;

@@ -12,19 +12,19 @@ import { checkPortsFree } from "../ports.ts";
 import type { SupervisionLimits } from "../supervision.ts";
 import { VERSION } from "../version.ts";
 import { HostedNode } from "./hosted-node.ts";
-import { Location, type Wish } from "./location.ts";
+import { type DesiredState, Location } from "./location.ts";
 import {
-  keptBecause,
+  type AgentCalls,
+  type HostReport,
   LOG_BYTES_SHOWN_MAX,
-  type MachineCalls,
-  type MachineReport,
-  NODES_PER_MACHINE_MAX,
-  type NodePlace,
+  NODES_PER_HOST_MAX,
+  type NodeRef,
   type NodeReport,
+  removalBlocker,
 } from "./protocol.ts";
 import { readTail } from "./tail.ts";
 
-export interface MachineOptions {
+export interface HostAgentOptions {
   readonly storage: string;
   /** The program and leading arguments that run a node. The agent appends the options of `sherd node`. */
   readonly nodeCommand: readonly [program: string, ...args: string[]];
@@ -33,7 +33,7 @@ export interface MachineOptions {
   /** Throws if a node that advertises `host` would reject the agent's settings. */
   readonly checkSettings: (host: string) => Promise<void>;
   /** Prints one line of the agent's output. */
-  readonly say: (line: string) => void;
+  readonly print: (line: string) => void;
   readonly limits?: SupervisionLimits;
 }
 
@@ -42,22 +42,22 @@ interface Hosted {
   readonly nodes: Map<string, HostedNode>;
 }
 
-/** Manages the nodes of all clusters on this host. `MachineCalls` documents the request methods. */
-export class Machine {
-  readonly #options: MachineOptions;
+/** Manages the nodes of all clusters on this host. `AgentCalls` documents the request methods. */
+export class HostAgent {
+  readonly #options: HostAgentOptions;
   readonly #lock: DirectoryLock;
   readonly #id = randomBytes(8).toString("hex");
   readonly #hosted = new Map<string, Hosted>();
   readonly #watch: NodeJS.Timeout;
 
   /** Locks the storage directory and loads its locations. Call `startDesired` to start the nodes. */
-  static async open(options: MachineOptions): Promise<Machine> {
+  static async open(options: HostAgentOptions): Promise<HostAgent> {
     const { storage } = options;
     return usingDirectory(storage, async () => {
       ensureDirectory(storage);
       const lock = await lockDirectory(storage);
       try {
-        return new Machine(options, lock, Location.all(storage));
+        return new HostAgent(options, lock, Location.all(storage));
       } catch (error) {
         await lock.release();
         throw error;
@@ -65,7 +65,7 @@ export class Machine {
     });
   }
 
-  private constructor(options: MachineOptions, lock: DirectoryLock, locations: readonly Location[]) {
+  private constructor(options: HostAgentOptions, lock: DirectoryLock, locations: readonly Location[]) {
     this.#options = options;
     this.#lock = lock;
     for (const location of locations) this.#host(location);
@@ -74,7 +74,7 @@ export class Machine {
     }, WATCH_MS);
   }
 
-  async list(): Promise<MachineReport> {
+  async list(): Promise<HostReport> {
     await Promise.all(this.#all().map((node) => node.refresh()));
     const clusters = [...this.#hosted.values()].map(({ location, nodes }) => ({
       location: location.name,
@@ -84,7 +84,7 @@ export class Machine {
     return { id: this.#id, version: VERSION, clusters };
   }
 
-  async add({ location: name, file, nodes }: MachineCalls["add"]["ask"]): Promise<{ made: boolean }> {
+  async add({ location: name, file, nodes }: AgentCalls["add"]["request"]): Promise<{ made: boolean }> {
     const own = file.nodes.filter((node) => nodes.includes(node.name));
     if (own.length !== nodes.length) {
       throw new SherdError("SHERD_MACHINE_REFUSED", "The cluster file must list each requested node exactly once.");
@@ -96,12 +96,12 @@ export class Machine {
       }
       throw new SherdError("SHERD_LOCATION_TAKEN", `Another cluster is in ${join(this.#options.storage, name)}.`);
     }
-    await this.#checkRoom(own);
-    await this.#onDisk(() => this.#host(Location.make(this.#options.storage, name, file, own)));
+    await this.#checkCanStart(own);
+    await this.#onDisk(() => this.#host(Location.create(this.#options.storage, name, file, own)));
     return { made: true };
   }
 
-  async join({ location: name, node, joining }: MachineCalls["join"]["ask"]): Promise<{ made: boolean }> {
+  async join({ location: name, node, joining }: AgentCalls["join"]["request"]): Promise<{ made: boolean }> {
     const known = this.#hosted.get(name)?.location.nodes.find((one) => one.name === node.name);
     if (known !== undefined) {
       if (isDeepStrictEqual(known, node)) return { made: false };
@@ -110,23 +110,23 @@ export class Machine {
         `${name}/${node.name} already exists on this host with other addresses.`,
       );
     }
-    await this.#checkRoom([node]);
+    await this.#checkCanStart([node]);
     await this.#onDisk(() => {
-      const hosted = this.#hosted.get(name) ?? this.#host(Location.make(this.#options.storage, name, undefined, []));
+      const hosted = this.#hosted.get(name) ?? this.#host(Location.create(this.#options.storage, name, undefined, []));
       hosted.location.place(node, joining);
       this.#hostNode(hosted, node);
     });
     return { made: true };
   }
 
-  async readdress({ location: name, nodes }: MachineCalls["readdress"]["ask"]): Promise<object> {
+  async readdress({ location: name, nodes }: AgentCalls["readdress"]["request"]): Promise<object> {
     const { location, nodes: here } = this.#find(name);
     const own = new Map(location.nodes.map((node) => [node.name, node.host]));
     const moved = nodes.filter((node) => own.has(node.name) && own.get(node.name) !== node.host);
     for (const host of new Set(moved.map((node) => node.host))) await this.#options.checkSettings(host);
     for (const node of moved) {
       const hosted = here.get(node.name);
-      await hosted?.look();
+      await hosted?.poll();
       if (hosted?.running !== true) continue;
       throw new SherdError(
         "SHERD_MACHINE_REFUSED",
@@ -137,13 +137,13 @@ export class Machine {
     return {};
   }
 
-  async remove({ location: name, name: one, data }: MachineCalls["remove"]["ask"]): Promise<object> {
+  async remove({ location: name, name: one, data }: AgentCalls["remove"]["request"]): Promise<object> {
     const { location, nodes } = this.#find(name);
     const leaving = one === undefined ? [...nodes.values()] : [this.#node({ location: name, name: one }).node];
-    await Promise.all(leaving.map((node) => node.look()));
+    await Promise.all(leaving.map((node) => node.poll()));
     for (const node of leaving) {
       const report = node.report();
-      const why = keptBecause(report, data);
+      const why = removalBlocker(report, data);
       if (why !== undefined) throw new SherdError("SHERD_LOCATION_KEPT", `${name}/${report.name} ${why}.`);
     }
     await this.#onDisk(() => {
@@ -158,19 +158,19 @@ export class Machine {
     return {};
   }
 
-  start(place: NodePlace): Promise<NodeReport> {
-    return this.#turn(place, "running", (node) => node.start());
+  start(place: NodeRef): Promise<NodeReport> {
+    return this.#transition(place, "running", (node) => node.start());
   }
 
-  stop(place: NodePlace): Promise<NodeReport> {
-    return this.#turn(place, "stopped", (node) => node.stop());
+  stop(place: NodeRef): Promise<NodeReport> {
+    return this.#transition(place, "stopped", (node) => node.stop());
   }
 
-  kill(place: NodePlace): Promise<NodeReport> {
-    return this.#turn(place, "stopped", (node) => node.kill());
+  kill(place: NodeRef): Promise<NodeReport> {
+    return this.#transition(place, "stopped", (node) => node.kill());
   }
 
-  async logs(place: NodePlace): Promise<{ text: string }> {
+  async logs(place: NodeRef): Promise<{ text: string }> {
     const { location } = this.#node(place);
     const log = join(dataPaths(join(location.data, place.name)).logs, "node.log");
     const output = location.outputOf(place.name);
@@ -197,11 +197,11 @@ export class Machine {
   }
 
   /** Adopts the nodes that are running, and starts the others whose desired state is "running". */
-  async startWished(): Promise<void> {
-    const wished = [...this.#hosted.values()].flatMap(({ location, nodes }) =>
-      [...nodes].filter(([name]) => location.wishOf(name) === "running").map(([, node]) => node),
+  async startDesired(): Promise<void> {
+    const desired = [...this.#hosted.values()].flatMap(({ location, nodes }) =>
+      [...nodes].filter(([name]) => location.desiredStateOf(name) === "running").map(([, node]) => node),
     );
-    await Promise.all(wished.map((node) => node.start()));
+    await Promise.all(desired.map((node) => node.start()));
   }
 
   #all(): HostedNode[] {
@@ -209,10 +209,10 @@ export class Machine {
   }
 
   /** Throws if the new nodes could not start, because of the node limit, the settings or a port in use. */
-  async #checkRoom(nodes: readonly ClusterFileNode[]): Promise<void> {
+  async #checkCanStart(nodes: readonly ClusterFileNode[]): Promise<void> {
     const { length } = this.#all();
-    if (length + nodes.length > NODES_PER_MACHINE_MAX) {
-      const detail = `This host has ${length} nodes, and the limit is ${NODES_PER_MACHINE_MAX}.`;
+    if (length + nodes.length > NODES_PER_HOST_MAX) {
+      const detail = `This host has ${length} nodes, and the limit is ${NODES_PER_HOST_MAX}.`;
       throw new SherdError("SHERD_MACHINE_REFUSED", detail);
     }
     for (const host of new Set(nodes.map((node) => node.host))) await this.#options.checkSettings(host);
@@ -227,7 +227,7 @@ export class Machine {
   }
 
   #hostNode({ location, nodes }: Hosted, node: ClusterFileNode): void {
-    const { nodeCommand, environment, say, limits } = this.#options;
+    const { nodeCommand, environment, print, limits } = this.#options;
     const { name } = node;
     const hosted = new HostedNode({
       label: `${location.name}/${name}`,
@@ -236,20 +236,20 @@ export class Machine {
       output: location.outputOf(name),
       command: () => [...nodeCommand, ...location.settingsOf(name).args, "--supervised", "--patient"],
       environment: () => environment(this.#all().length, location.settingsOf(name).token),
-      say,
+      print,
       limits,
     });
     nodes.set(name, hosted);
   }
 
-  async #turn(place: NodePlace, wish: Wish, act: (node: HostedNode) => Promise<void>): Promise<NodeReport> {
+  async #transition(place: NodeRef, wish: DesiredState, act: (node: HostedNode) => Promise<void>): Promise<NodeReport> {
     const { location, node } = this.#node(place);
-    await this.#onDisk(() => location.wish(place.name, wish));
+    await this.#onDisk(() => location.setDesiredState(place.name, wish));
     await act(node);
     return node.report();
   }
 
-  #node({ location: name, name: nodeName }: NodePlace): { location: Location; node: HostedNode } {
+  #node({ location: name, name: nodeName }: NodeRef): { location: Location; node: HostedNode } {
     const { location, nodes } = this.#find(name);
     const node = nodes.get(nodeName);
     if (node !== undefined) return { location, node };

@@ -3,8 +3,8 @@ import { SherdError } from "../../core/base/index.ts";
 import { cacheMibFor } from "../../daemon/cache-size.ts";
 import { checkHost } from "../../daemon/cluster-file.ts";
 import { isLoopback } from "../../daemon/exposure.ts";
-import { Machine, machineText, openMachineService } from "../../daemon/machine/index.ts";
-import { handedOn, type Resolved, variableName } from "../../daemon/settings/index.ts";
+import { formatAgentAddress, HostAgent, openAgentService } from "../../daemon/machine/index.ts";
+import { nodeEnvironment, type Resolved, variableName } from "../../daemon/settings/index.ts";
 import { checkSharedSettings } from "../../daemon/shared-settings.ts";
 import { onStopSignals } from "../../daemon/stop-signals.ts";
 import { NodeTls, tlsSettings } from "../../daemon/tls.ts";
@@ -13,7 +13,7 @@ import { userPath } from "../../platform/user-path.ts";
 import { EXIT, type ExitCode } from "../exit.ts";
 import { printWarnings } from "../settings.ts";
 
-export interface DaemonOptions {
+export interface RunAgentOptions {
   readonly storage: string;
   readonly host: string;
   readonly port: number;
@@ -29,36 +29,36 @@ const tlsLog: TlsLog = (level, message) => {
 };
 
 /** Runs the host agent until it receives a signal or `sherd machine shutdown`. */
-export async function runDaemon(options: DaemonOptions, resolved: Resolved): Promise<ExitCode> {
+export async function runAgent(options: RunAgentOptions, resolved: Resolved): Promise<ExitCode> {
   printWarnings(resolved);
   const { host, port } = options;
   const { values } = resolved;
   checkHost(host, "--host", "listen");
   const { peers } = tlsSettings(values);
-  await checkStrangers(host, peers !== undefined || values.insecure === true);
+  await checkAgentExposure(host, peers !== undefined || values.insecure === true);
   const tls = await NodeTls.open({ peers }, tlsLog);
-  const machine = await Machine.open({
+  const machine = await HostAgent.open({
     storage: userPath(options.storage),
     nodeCommand: [process.execPath, fileURLToPath(new URL("../../../bin/sherd.cjs", import.meta.url)), "node"],
     environment: (nodes, token) => ({
       // The default comes first, so that an explicit setting overrides it.
       [variableName("cacheMib")]: String(cacheMibFor(nodes)),
-      ...handedOn(resolved, process.env),
+      ...nodeEnvironment(resolved, process.env),
       [variableName("joinToken")]: token,
     }),
     checkSettings: (newOn) => checkSharedSettings(values, { newOn, warn: print }),
-    say: print,
+    print,
   });
   try {
     let end: (asked: boolean) => void = () => {};
     const ended = new Promise<boolean>((resolve) => {
       end = resolve;
     });
-    const service = await openMachineService(machine, {
+    const service = await openAgentService(machine, {
       host,
       port,
       tls: tls.peers && { identity: tls.peers, clientAuth: "peer" },
-      say: print,
+      print,
       onShutdown: () => end(true),
     });
     onStopSignals(
@@ -67,8 +67,8 @@ export async function runDaemon(options: DaemonOptions, resolved: Resolved): Pro
       () => end(false),
       () => process.exit(EXIT.error),
     );
-    print(`Listening on ${machineText(service)}; nodes are stored in ${options.storage}.`);
-    await machine.startWished();
+    print(`Listening on ${formatAgentAddress(service)}; nodes are stored in ${options.storage}.`);
+    await machine.startDesired();
     const asked = await ended;
     await service.close();
     if (!asked && options.stopNodes === true) await machine.stopAll();
@@ -89,7 +89,7 @@ const describeEnd = (running: number): string =>
  * Throws SHERD_INSECURE if the agent would be reachable from other hosts without node certificates. A client of the
  * agent can start and stop processes, and certificates are the agent's only form of authentication.
  */
-async function checkStrangers(host: string, safe: boolean): Promise<void> {
+async function checkAgentExposure(host: string, safe: boolean): Promise<void> {
   if (safe || (await isLoopback(host))) return;
   const detail = `The host agent would listen on ${host}, which other hosts can reach, but has no node certificates (peerTlsCert, peerTlsKey and peerTlsCa, or tlsCa with tlsCert).`;
   throw new SherdError("SHERD_INSECURE", detail);

@@ -4,10 +4,10 @@ import { mayFound, type Verdict } from "../core/cluster/index.ts";
 import type { Env, Network } from "../core/env/index.ts";
 import { Knocking } from "../core/peer/index.ts";
 import { memberIdOf } from "./identity.ts";
-import type { Newcomer, NodeConfig } from "./node-config.ts";
+import type { JoinState, NodeConfig } from "./node-config.ts";
 
 /** The interval between the join requests of a new node. */
-const KNOCK_AGAIN_MS = 1_000;
+const JOIN_RETRY_MS = 1_000;
 /** The first rejection is retried, because the contacted node may not have seen an operator's latest command yet. */
 const REFUSALS_MIN = 2;
 /** The number of rounds after which a node that cannot bootstrap reports that it reached no member of the cluster. */
@@ -21,40 +21,44 @@ const ATTEMPTS_MAX = 30;
  * the node bootstraps together with the others in its cluster file. Throws SHERD_DATA_EMPTIED or SHERD_JOIN_REFUSED if
  * the cluster rejects the node.
  */
-export async function findPlace(config: NodeConfig, env: Env, network: Pick<Network, "dial">): Promise<NodeConfig> {
-  const { newcomer } = config;
+export async function joinOrBootstrap(
+  config: NodeConfig,
+  env: Env,
+  network: Pick<Network, "dial">,
+): Promise<NodeConfig> {
+  const { joinState } = config;
   const alone = config.seeds.length === 0;
-  if (newcomer === undefined || (alone && newcomer.begun === undefined)) return config;
+  if (joinState === undefined || (alone && joinState.begun === undefined)) return config;
   for (let attempts = 1, refusals = 0; ; attempts += 1) {
-    const verdicts = await ask(config, newcomer, env, network);
+    const verdicts = await ask(config, joinState, env, network);
     const admitted = verdicts.find(({ kind }) => kind === "in");
-    if (admitted !== undefined) return { ...config, ...newcomer.enter(admitted.cluster) };
+    if (admitted !== undefined) return { ...config, ...joinState.enter(admitted.cluster) };
     const refusal = verdicts.find(({ kind }) => kind === "no");
     const other = verdicts.find(({ kind }) => kind === "other");
     if (refusal !== undefined) {
       refusals += 1;
       const why = `${refusal.detail}.`;
-      if (refusals >= REFUSALS_MIN && !newcomer.waits(why)) {
-        throw new SherdError(newcomer.plan === undefined ? "SHERD_JOIN_REFUSED" : "SHERD_DATA_EMPTIED", why);
+      if (refusals >= REFUSALS_MIN && !joinState.waits(why)) {
+        throw new SherdError(joinState.plan === undefined ? "SHERD_JOIN_REFUSED" : "SHERD_DATA_EMPTIED", why);
       }
     } else if (other !== undefined) {
       const detail = `${other.detail}, a node of cluster ${other.cluster}, uses an address listed in the cluster file of ${config.name}.`;
       throw new SherdError("SHERD_PEER_OTHER_CLUSTER", detail);
-    } else if (newcomer.plan !== undefined && mayFound(verdicts, newcomer.begun !== undefined)) return config;
+    } else if (joinState.plan !== undefined && mayFound(verdicts, joinState.begun !== undefined)) return config;
     else if (alone || attempts >= ATTEMPTS_MAX) {
       const asked = alone
         ? `${config.name} has no address of another node (--seeds)`
         : `No node at ${config.seeds.join(", ")} could admit ${config.name}`;
-      const why = `${asked}${newcomer.begun === undefined ? "" : `, and it cannot bootstrap a cluster: ${newcomer.begun}`}.`;
-      if (!newcomer.waits(why)) throw new SherdError("SHERD_UNREACHABLE", why);
+      const why = `${asked}${joinState.begun === undefined ? "" : `, and it cannot bootstrap a cluster: ${joinState.begun}`}.`;
+      if (!joinState.waits(why)) throw new SherdError("SHERD_UNREACHABLE", why);
     }
-    await sleep(KNOCK_AGAIN_MS);
+    await sleep(JOIN_RETRY_MS);
   }
 }
 
 async function ask(
   { name, addresses, bootCounter, directoryId: directory, seeds }: NodeConfig,
-  { plan, token }: Newcomer,
+  { plan, token }: JoinState,
   env: Env,
   network: Pick<Network, "dial">,
 ): Promise<readonly Verdict[]> {

@@ -1,15 +1,15 @@
 import { SherdError } from "../../core/base/index.ts";
 import type { ClusterFileNode } from "../../daemon/cluster-file.ts";
 import {
+  type AgentAddress,
+  formatAgentAddress,
+  type HostReport,
   type Joining,
-  type MachineAddress,
-  type MachineReport,
-  machineText,
-  spreadNodes,
+  placeNodes,
 } from "../../daemon/machine/index.ts";
-import { checkMachines, takenPorts } from "./machines.ts";
+import { checkHosts, takenPorts } from "./host-checks.ts";
 import { type FoundNode, nodesOf, placeOf, waitUntilReady } from "./nodes.ts";
-import type { Ask } from "./options.ts";
+import type { AgentClient } from "./options.ts";
 
 /** What one of its nodes reports about a running cluster. */
 export interface RunningCluster {
@@ -18,8 +18,8 @@ export interface RunningCluster {
   readonly joining: Joining;
 }
 
-export interface Growing {
-  readonly machines: readonly MachineAddress[];
+export interface GrowRequest {
+  readonly machines: readonly AgentAddress[];
   readonly location: string;
   /** Requests the cluster's details from the given node. */
   readonly cluster: (node: FoundNode) => Promise<RunningCluster>;
@@ -29,42 +29,45 @@ export interface Growing {
  * Adds a node on each host that has no node of the cluster, waits until the new nodes are ready, and returns them. Also
  * completes an interrupted earlier attempt. Throws SHERD_MACHINE_REFUSED if a new node does not become ready.
  */
-export async function grow(ask: Ask, { machines, location, cluster }: Growing): Promise<readonly FoundNode[]> {
-  const reports = await Promise.all(machines.map((machine) => ask(machine, "list", {})));
-  await checkMachines(machines, reports);
-  const all = machines.flatMap((machine, at) => nodesOf(machine, reports[at] as MachineReport));
+export async function grow(
+  request: AgentClient,
+  { machines, location, cluster }: GrowRequest,
+): Promise<readonly FoundNode[]> {
+  const reports = await Promise.all(machines.map((machine) => request(machine, "list", {})));
+  await checkHosts(machines, reports);
+  const all = machines.flatMap((machine, at) => nodesOf(machine, reports[at] as HostReport));
   const there = all.filter((found) => found.location === location);
   const lacking = machines.filter((machine) => there.every((found) => found.machine !== machine));
   if (lacking.length > 0) {
     const known = there.find(({ report }) => report.state === "ready");
     if (known === undefined) {
-      const detail = `${machines.map(machineText).join(", ")}: no node of ${location} is ready there. Also list a host that has a ready node.`;
+      const detail = `${machines.map(formatAgentAddress).join(", ")}: no node of ${location} is ready there. Also list a host that has a ready node.`;
       throw new SherdError("SHERD_MACHINE_NO_NODE", detail);
     }
     const { names, joining } = await cluster(known);
     const sites = lacking.map((machine) => ({
       host: machine.host,
-      taken: takenPorts(reports[machines.indexOf(machine)] as MachineReport),
+      taken: takenPorts(reports[machines.indexOf(machine)] as HostReport),
     }));
-    const nodes = spreadNodes(sites, 1, known.report.addresses).map(({ node }) => node);
+    const nodes = placeNodes(sites, 1, known.report.addresses).map(({ node }) => node);
     for (const [at, node] of named(nodes, names).entries()) {
-      await ask(lacking[at] as MachineAddress, "join", { location, node, joining });
+      await request(lacking[at] as AgentAddress, "join", { location, node, joining });
     }
   }
-  return startNew(ask, machines, location);
+  return startNew(request, machines, location);
 }
 
 /** Starts the nodes that have never bootstrapped, including those that an earlier attempt created. */
 async function startNew(
-  ask: Ask,
-  machines: readonly MachineAddress[],
+  request: AgentClient,
+  machines: readonly AgentAddress[],
   location: string,
 ): Promise<readonly FoundNode[]> {
-  const reports = await Promise.all(machines.map((machine) => ask(machine, "list", {})));
-  const all = machines.flatMap((machine, at) => nodesOf(machine, reports[at] as MachineReport));
+  const reports = await Promise.all(machines.map((machine) => request(machine, "list", {})));
+  const all = machines.flatMap((machine, at) => nodesOf(machine, reports[at] as HostReport));
   const fresh = all.filter((found) => found.location === location && !found.report.begun);
-  await Promise.all(fresh.map((found) => ask(found.machine, "start", placeOf(found))));
-  const missing = await waitUntilReady(ask, fresh);
+  await Promise.all(fresh.map((found) => request(found.machine, "start", placeOf(found))));
+  const missing = await waitUntilReady(request, fresh);
   if (missing.length > 0) throw new SherdError("SHERD_MACHINE_REFUSED", missing.join("; "));
   return fresh;
 }

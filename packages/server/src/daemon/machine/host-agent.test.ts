@@ -5,8 +5,8 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, tes
 import { bundle } from "../../platform/disk/testing/bundle.ts";
 import { type ClusterFileNode, checkClusterFile, DEFAULT_PORTS } from "../cluster-file.ts";
 import { portsFrom } from "../local-cluster.ts";
+import { HostAgent } from "./host-agent.ts";
 import { HostedNode } from "./hosted-node.ts";
-import { Machine } from "./machine.ts";
 import type { NodeReport, NodeState } from "./protocol.ts";
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
@@ -29,15 +29,15 @@ let storage: string;
 let said: string[];
 /** The join tokens that the nodes were started with. */
 let tokens: (string | undefined)[];
-let machine: Machine;
+let machine: HostAgent;
 beforeAll(async () => {
   built = mkdtempSync(join(tmpdir(), "sherd-fake-node-"));
   program = await bundle(new URL("./testing/fake-node.ts", import.meta.url), built);
 });
 afterAll(() => rmSync(built, { recursive: true }));
 
-const open = (silentLooksMax = 60): Promise<Machine> =>
-  Machine.open({
+const open = (missedPollsMax = 60): Promise<HostAgent> =>
+  HostAgent.open({
     storage,
     nodeCommand: [process.execPath, program],
     environment: (_, token) => {
@@ -45,8 +45,8 @@ const open = (silentLooksMax = 60): Promise<Machine> =>
       return process.env;
     },
     checkSettings: async () => {},
-    say: (line) => said.push(line),
-    limits: { silentLooksMax, silentLooksStartingMax: 120 },
+    print: (line) => said.push(line),
+    limits: { missedPollsMax, missedPollsStartingMax: 120 },
   });
 
 beforeEach(async () => {
@@ -92,7 +92,7 @@ test("the next agent adopts a running process, detects that it hangs, stops it, 
   const { pid } = await becomes("ready");
   await machine.close();
   machine = await open();
-  await machine.startWished();
+  await machine.startDesired();
   expect(await becomes("ready")).toMatchObject({ pid });
 
   process.kill(pid as number, "SIGSTOP");
@@ -102,7 +102,7 @@ test("the next agent adopts a running process, detects that it hangs, stops it, 
   const second = (await becomes("ready")).pid as number;
   await machine.close();
   machine = await open();
-  await machine.startWished();
+  await machine.startDesired();
   process.kill(second, "SIGKILL");
   await expect
     .poll(async () => (await report()).pid !== second && (await report()).state, { timeout: 60_000 })
@@ -130,8 +130,8 @@ test("status requests do not shorten the timeout for a hung node", async () => {
     output: join(storage, "alone.err"),
     command: () => [process.execPath, program, "--name", "alone", "--data", data],
     environment: () => process.env,
-    say: (line) => said.push(line),
-    limits: { silentLooksMax: 2, silentLooksStartingMax: 2 },
+    print: (line) => said.push(line),
+    limits: { missedPollsMax: 2, missedPollsStartingMax: 2 },
   });
   onTestFinished(() => node.kill());
   await node.start();
@@ -149,12 +149,12 @@ test("the desired state survives the agent: a stopped node stays stopped, and on
   expect(await machine.stopAll()).toBe(1);
   await machine.close();
   machine = await open();
-  await machine.startWished();
+  await machine.startDesired();
   await becomes("ready");
   await machine.stop(n1);
   await machine.close();
   machine = await open();
-  await machine.startWished();
+  await machine.startDesired();
   expect(await report()).toMatchObject({ state: "stopped" });
 });
 

@@ -3,49 +3,49 @@ import { type ErrorCode, errorCatalogue, SherdError } from "../../core/base/inde
 import { askHttp, type HttpAnswer } from "../http-request.ts";
 import { STOP_MS_MAX } from "../limits.ts";
 import { socketText } from "../ports.ts";
-import { ANSWER_BYTES_MAX, type MachineCall, type MachineCalls } from "./protocol.ts";
+import { type AgentCall, type AgentCalls, REPLY_BYTES_MAX } from "./protocol.ts";
 
 /** The address of a host agent. */
-export interface MachineAddress {
+export interface AgentAddress {
   readonly host: string;
   readonly port: number;
 }
 
-export const machineText = ({ host, port }: MachineAddress): string => socketText(host, port);
+export const formatAgentAddress = ({ host, port }: AgentAddress): string => socketText(host, port);
 
 /** Exceeds the time that a node may take to stop, plus the kill that follows. */
-const ANSWER_MS_MAX: number = STOP_MS_MAX + 15_000;
+const REPLY_MS_MAX: number = STOP_MS_MAX + 15_000;
 /** `list` has a shorter timeout, so that an unreachable host is reported quickly. */
 const LIST_MS_MAX = 5_000;
 
 /** Sends a request to a host agent. Throws the agent's error, or SHERD_MACHINE_UNREACHABLE. */
-export async function askMachine<Call extends MachineCall>(
-  machine: MachineAddress,
+export async function requestAgent<Call extends AgentCall>(
+  machine: AgentAddress,
   call: Call,
-  ask: MachineCalls[Call]["ask"],
+  request: AgentCalls[Call]["request"],
   tls?: SecureContextOptions,
-): Promise<MachineCalls[Call]["answer"]> {
-  const where = machineText(machine);
-  let answer: HttpAnswer;
+): Promise<AgentCalls[Call]["reply"]> {
+  const where = formatAgentAddress(machine);
+  let reply: HttpAnswer;
   try {
-    answer = await askHttp({
+    reply = await askHttp({
       ...machine,
       path: `/${call}`,
       headers: { "content-type": "application/json" },
-      post: JSON.stringify(ask),
+      post: JSON.stringify(request),
       tls,
-      timeoutMs: call === "list" ? LIST_MS_MAX : ANSWER_MS_MAX,
-      answerBytesMax: ANSWER_BYTES_MAX,
+      timeoutMs: call === "list" ? LIST_MS_MAX : REPLY_MS_MAX,
+      answerBytesMax: REPLY_BYTES_MAX,
     });
   } catch (cause) {
     throw new SherdError("SHERD_MACHINE_UNREACHABLE", `${where}: ${(cause as Error).message}.`, { cause });
   }
-  const body = jsonOf(answer.text);
+  const body = jsonOf(reply.text);
   // The reply is not validated: a server that accepted the request is an agent, and an older one only omits fields.
-  if (answer.status === 200 && body !== undefined) return body as MachineCalls[Call]["answer"];
+  if (reply.status === 200 && body !== undefined) return body as AgentCalls[Call]["reply"];
   const { code, detail } = body ?? {};
   if (typeof detail !== "string") {
-    const what = `the server is not a host agent (HTTP ${answer.status})`;
+    const what = `the server is not a host agent (HTTP ${reply.status})`;
     throw new SherdError("SHERD_MACHINE_UNREACHABLE", `${where}: ${what}.`);
   }
   throw new SherdError(isCode(code) ? code : "SHERD_MACHINE_REFUSED", `${where}: ${detail}`);

@@ -1,9 +1,9 @@
 import { expect } from "vitest";
 import { SherdError } from "../../core/base/index.ts";
 import { type ClusterFile, DEFAULT_PORTS } from "../../daemon/cluster-file.ts";
-import type { MachineAddress, MachineCalls, NodeReport, NodeState } from "../../daemon/machine/index.ts";
-import type { Wanted } from "../machine/making.ts";
-import type { Ask } from "../machine/options.ts";
+import type { AgentAddress, AgentCalls, NodeReport, NodeState } from "../../daemon/machine/index.ts";
+import type { CreationRequest } from "../machine/create-cluster.ts";
+import type { AgentClient } from "../machine/options.ts";
 
 interface Part {
   readonly file: ClusterFile | undefined;
@@ -11,8 +11,8 @@ interface Part {
 }
 
 /** Fake host agents for tests of cluster creation. A test chooses the state that started nodes reach. */
-export class FakeMachines {
-  readonly machines: readonly MachineAddress[];
+export class FakeAgents {
+  readonly machines: readonly AgentAddress[];
   readonly parts = new Map<string, Map<string, Part>>();
   refusing: string | undefined;
   started: Partial<NodeReport> = { state: "ready", begun: true };
@@ -23,7 +23,7 @@ export class FakeMachines {
   }
 
   readonly #calls: {
-    readonly [Call in keyof MachineCalls]?: (host: string, ask: MachineCalls[Call]["ask"]) => object;
+    readonly [Call in keyof AgentCalls]?: (host: string, request: AgentCalls[Call]["request"]) => object;
   } = {
     list: (host) => ({
       id: host,
@@ -70,19 +70,19 @@ export class FakeMachines {
     stop: (host, place) => this.#turn(host, place, { state: "stopped" }),
   };
 
-  readonly ask: Ask = async (machine, call, ask) => {
-    const answer = this.#calls[call] as ((host: string, ask: unknown) => object) | undefined;
+  readonly request: AgentClient = async (machine, call, request) => {
+    const answer = this.#calls[call] as ((host: string, request: unknown) => object) | undefined;
     if (answer === undefined) throw new Error(`nobody should ask for ${call}`);
-    return answer(machine.host, ask) as never;
+    return answer(machine.host, request) as never;
   };
 
-  #turn(host: string, { location, name }: MachineCalls["start"]["ask"], to: Partial<NodeReport>): object {
+  #turn(host: string, { location, name }: AgentCalls["start"]["request"], to: Partial<NodeReport>): object {
     const nodes = this.parts.get(host)?.get(location)?.nodes;
     nodes?.set(name, { ...(nodes.get(name) as NodeReport), ...to });
     return nodes?.get(name) as NodeReport;
   }
 
-  wanted(more: Partial<Wanted> = {}): Wanted {
+  creationRequest(more: Partial<CreationRequest> = {}): CreationRequest {
     return { machines: this.machines, location: "demo", shards: 5, replicas: 3, ports: DEFAULT_PORTS, ...more };
   }
 

@@ -5,16 +5,16 @@ import { type ClusterMap, firstIdOf } from "../core/cluster/index.ts";
 import type { Env } from "../core/env/index.ts";
 import { syncDirectory } from "./durable-file.ts";
 
-const BEGINS = "changed-";
+const PREFIX = "changed-";
 const TEXT = `The membership of the cluster named in this file's name has changed since its bootstrap. A new data directory here
 waits until a node of that cluster admits it. Delete this file only to bootstrap the cluster again, without any data.
 `;
 
 /** Returns whether a file next to the data directories is a membership marker. */
-export const isChangedMark = (name: string): boolean => name.startsWith(BEGINS);
+export const isMembershipMarker = (name: string): boolean => name.startsWith(PREFIX);
 
 /** `data` is the parent of the nodes' directories. `cluster` is the id that the cluster was bootstrapped with. */
-export const changedMark = (data: string, cluster: ClusterId): string => join(data, BEGINS + cluster);
+export const membershipMarkerPath = (data: string, cluster: ClusterId): string => join(data, PREFIX + cluster);
 
 /**
  * Records, next to a node's data directory, that the cluster's membership has changed since its bootstrap.
@@ -22,7 +22,7 @@ export const changedMark = (data: string, cluster: ClusterId): string => join(da
  * After all original nodes have been replaced, their wiped hosts know only each other from the cluster file. Without
  * the marker they would bootstrap a second cluster, although the first one is still running.
  */
-export class ChangedMark {
+export class MembershipMarker {
   readonly #data: string;
   readonly #log: Env["log"];
   #done = false;
@@ -35,7 +35,7 @@ export class ChangedMark {
   onMap(map: ClusterMap): void {
     if (this.#done || map.membership === undefined) return;
     this.#done = true;
-    const path = changedMark(this.#data, firstIdOf(map));
+    const path = membershipMarkerPath(this.#data, firstIdOf(map));
     try {
       // Other nodes on this host may write the file concurrently. That is harmless, because only its existence matters.
       if (!existsSync(path)) writeFileSync(path, TEXT, { flush: true });

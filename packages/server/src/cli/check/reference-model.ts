@@ -1,11 +1,11 @@
 import type { SeededRandom } from "../random.ts";
 
 /** The reference model of the store: a map that can pick a random key in constant time and remembers deleted keys. */
-export class Dictionary {
+export class ReferenceModel {
   readonly #values = new Map<string, string>();
   /** All keys of the map, in arbitrary order. `#positions` maps each key to its index here. */
   readonly #keys: string[] = [];
-  readonly #places = new Map<string, number>();
+  readonly #positions = new Map<string, number>();
   readonly #deleted: string[] = [];
 
   get size(): number {
@@ -22,21 +22,21 @@ export class Dictionary {
 
   put(key: string, value: string): void {
     if (!this.#values.has(key)) {
-      this.#places.set(key, this.#keys.length);
+      this.#positions.set(key, this.#keys.length);
       this.#keys.push(key);
     }
     this.#values.set(key, value);
   }
 
   delete(key: string): void {
-    const place = this.#places.get(key);
-    if (place === undefined) return;
+    const position = this.#positions.get(key);
+    if (position === undefined) return;
     const last = this.#keys.pop() as string;
     if (last !== key) {
-      this.#keys[place] = last;
-      this.#places.set(last, place);
+      this.#keys[position] = last;
+      this.#positions.set(last, position);
     }
-    this.#places.delete(key);
+    this.#positions.delete(key);
     this.#values.delete(key);
     this.#deleted.push(key);
   }

@@ -3,7 +3,7 @@ import { portsFrom } from "../local-cluster.ts";
 import { bootstrapPlan } from "../plan.ts";
 
 /** A host that can receive nodes of a new cluster. */
-export interface Site {
+export interface CandidateHost {
   /** The host's address, which its nodes advertise. */
   readonly host: string;
   /** The ports that other nodes on the host use. */
@@ -11,7 +11,7 @@ export interface Site {
 }
 
 /** A node, and the index of the host that it is placed on. */
-export interface SpreadNode {
+export interface PlacedNode {
   readonly node: ClusterFileNode;
   readonly site: number;
 }
@@ -21,16 +21,16 @@ export interface SpreadNode {
  * host thus holds two replicas of a shard only if there are too few hosts, and then as few as possible. `ports` are
  * those of the first node on a host. Further nodes get the next higher ports that are not taken.
  */
-export function spreadNodes(
-  sites: readonly Site[],
+export function placeNodes(
+  sites: readonly CandidateHost[],
   replicas: number,
   ports: Readonly<Record<PortName, number>>,
-): SpreadNode[] {
+): PlacedNode[] {
   const taken = new Map(sites.map(({ host }) => [host, new Set<number>()]));
   for (const site of sites) for (const port of site.taken) taken.get(site.host)?.add(port);
   return Array.from({ length: Math.max(sites.length, replicas) }, (_, at) => {
     const site = at % sites.length;
-    const { host } = sites[site] as Site;
+    const { host } = sites[site] as CandidateHost;
     const free = freePorts(ports, taken.get(host) as Set<number>);
     return { node: { name: `node-${at + 1}`, host, ...free }, site };
   });
