@@ -8,7 +8,7 @@ const change = fc.record({
   replica: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }).map(replicaId),
 });
 
-test("what is encoded is decoded again", () => {
+test("a membership change round-trips through its encoding", () => {
   const changes = fc.array(change, { minLength: 1, maxLength: 7 });
   fc.assert(
     fc.property(
@@ -21,11 +21,11 @@ test("what is encoded is decoded again", () => {
   );
 });
 
-test("leaving a joint configuration is a change without changes", () => {
+test("leaving a joint configuration is an empty change", () => {
   expect(decodeConfChange(leaveJoint())).toEqual({ transition: "auto", changes: [] });
 });
 
-test("garbage is undefined, never an exception", () => {
+test("garbage decodes to undefined and never throws", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => void decodeConfChange(bytes)),
     { numRuns: 5_000 },

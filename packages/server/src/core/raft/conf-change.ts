@@ -1,16 +1,17 @@
 import { assert, ByteWriter, type ReplicaId, replicaId } from "../base/index.ts";
 import { writeVarint } from "./varint.ts";
 
-/** What a membership change does to one replica. */
+/** The effect of a membership change on one replica. */
 export interface MemberChange {
   readonly kind: "addVoter" | "addLearner" | "remove";
   readonly replica: ReplicaId;
 }
 
 /**
- * How several changes at once take effect. `auto`: one change at once, more through a joint configuration that is left
- * by itself. `joint`: through a joint configuration that is left by itself, even for one. `explicit`: joint until
- * `leaveJoint` is proposed.
+ * How a membership change takes effect.
+ * - `auto`: a single change takes effect directly, and several go through an auto-leave joint configuration.
+ * - `joint`: even a single change goes through an auto-leave joint configuration.
+ * - `explicit`: the joint configuration lasts until `leaveJoint` is proposed.
  */
 export type Transition = "auto" | "joint" | "explicit";
 
@@ -25,7 +26,7 @@ const TAG_KIND = 0x08;
 const TAG_REPLICA = 0x10;
 const TAG_CONTEXT = 0x1a;
 
-/** `eraftpb.ConfChangeV2`, for `proposeConfChange`. */
+/** Encodes an `eraftpb.ConfChangeV2` for `proposeConfChange`. */
 export function encodeConfChange(changes: readonly MemberChange[], transition: Transition = "auto"): Uint8Array {
   assert(changes.length > 0, "a membership change changes something; leaving a joint configuration is leaveJoint()");
   const out = new ByteWriter(32);
@@ -49,18 +50,18 @@ export function encodeConfChange(changes: readonly MemberChange[], transition: T
   return out.copy();
 }
 
-/** The change that leaves a joint configuration: an empty ConfChangeV2. */
+/** Returns the change that leaves a joint configuration, which is an empty ConfChangeV2. */
 export function leaveJoint(): Uint8Array {
   return new Uint8Array(0);
 }
 
 export interface DecodedConfChange {
   readonly transition: Transition;
-  /** Empty: leaves the joint configuration. */
+  /** An empty list means that the change leaves the joint configuration. */
   readonly changes: readonly MemberChange[];
 }
 
-/** The inverse, for a committed membership entry. `undefined` for what raft-rs would not decode either. */
+/** Decodes a committed membership entry. Returns undefined for input that raft-rs would not decode either. */
 export function decodeConfChange(data: Uint8Array): DecodedConfChange | undefined {
   const input = { data, at: 0 };
   const changes: MemberChange[] = [];

@@ -15,7 +15,7 @@ import { confStateOf, wasm } from "./testing/replica.ts";
 
 const ALONE = replicaId(1);
 
-/** Keeps what it is told, word by word. */
+/** Records every event. */
 class Recorder implements RaftEvents {
   readonly calls: (readonly [keyof RaftEvents, ...unknown[]])[] = [];
   onProposed = this.#keep("onProposed");
@@ -59,7 +59,7 @@ function alone(group: number): GroupStart {
   };
 }
 
-/** Leads a group of one, its first entry committed. */
+/** Opens a single-member group, elects the replica, and commits its first entry. */
 function lead(core: RaftCore, group: number): void {
   const events = new Recorder();
   core.open(alone(group));
@@ -71,7 +71,7 @@ function lead(core: RaftCore, group: number): void {
   core.applied(groupId(group), index(2));
 }
 
-test("groups of one core do not see each other, and a closed one is gone", () => {
+test("the groups of one Raft core are isolated, and a closed group is unknown", () => {
   const { core } = newCore();
   lead(core, 1);
   lead(core, 7);
@@ -92,7 +92,7 @@ test("groups of one core do not see each other, and a closed one is gone", () =>
   expect(events.take("onReady").length).toBe(1);
 });
 
-test("a group in which only heartbeats happen rests, and anything else wakes it", () => {
+test("a group with only heartbeats becomes quiescent, and any other activity wakes it", () => {
   const { core } = newCore();
   const group = groupId(1);
   lead(core, 1);
@@ -111,7 +111,7 @@ test("a group in which only heartbeats happen rests, and anything else wakes it"
   expect(core.tick(group)).toBe(true);
 });
 
-test("at most one Ready a group and exec; more committed entries than fit come with the next", () => {
+test("exec yields at most one Ready per group, and excess committed entries follow in the next call", () => {
   const { core } = newCore({ ...RAFT_CORE_OPTIONS, committedBytesMax: 1000 });
   lead(core, 1);
   for (let i = 0; i < 5; i += 1) core.propose(groupId(1), i, new Uint8Array(600).fill(i));
@@ -125,7 +125,7 @@ test("at most one Ready a group and exec; more committed entries than fit come w
   expect(entries.map((committed) => committed.map((entry) => entry.data[0]))).toEqual([[0], [1], [2], [3], [4]]);
 });
 
-test("large data of entries never enters the core's memory, and is let go when no log needs it", () => {
+test("a large payload stays outside the Raft core's memory, and is released when no log needs it", () => {
   const { core } = newCore();
   const group = groupId(1);
   lead(core, 1);
@@ -148,7 +148,7 @@ test("large data of entries never enters the core's memory, and is let go when n
   expect(core.memoryBytes).toBe(memoryBytes);
 });
 
-test("large data that the core refuses is let go at once", () => {
+test("a large payload that the Raft core rejects is released immediately", () => {
   const { core } = newCore();
   lead(core, 1);
   const data = new Uint8Array(1024 * 1024);
@@ -158,7 +158,7 @@ test("large data that the core refuses is let go at once", () => {
   expect(core.counters.keptOutside).toBe(0);
 });
 
-test("owned bytes stay what they were while the core runs on and its memory grows", () => {
+test("owned bytes stay unchanged while the Raft core runs and its memory grows", () => {
   const { core } = newCore({ ...RAFT_CORE_OPTIONS, keptBytesMin: Number.POSITIVE_INFINITY });
   lead(core, 1);
   core.propose(groupId(1), 1, utf8Bytes("kept"));
@@ -197,7 +197,7 @@ test("an event that queues a command makes exec ask for another call; applied al
   expect(core.exec(events)).toBe(false);
 });
 
-test("a broken contract of the node is a thrown InvariantViolation that says what, and the core is dead after it", () => {
+test("a contract violation throws a descriptive InvariantViolation and leaves the Raft core unusable", () => {
   const { core } = newCore();
   lead(core, 1);
   core.applied(groupId(1), index(99));
@@ -217,8 +217,8 @@ test.each([
     "a log from index 0",
     { truncated: { index: index(0), term: term(0) }, termRuns: [{ first: index(1), term: term(1) }] },
   ],
-  ["a commit below applied", { hardState: { term: term(1), vote: replicaId(0), commit: index(0) } }],
-  ["a commit behind the log", { hardState: { term: term(1), vote: replicaId(0), commit: index(2) } }],
+  ["a commit index below the applied index", { hardState: { term: term(1), vote: replicaId(0), commit: index(0) } }],
+  ["a commit index beyond the log", { hardState: { term: term(1), vote: replicaId(0), commit: index(2) } }],
   ["a gap between applied and the entries", { last: index(5) }],
 ])("a group does not start from %s", (_, wrong) => {
   const { core } = newCore();
@@ -230,7 +230,7 @@ test("an empty proposal is a bug of the caller", () => {
   expect(() => newCore().core.propose(groupId(1), 1, new Uint8Array(0))).toThrow(InvariantViolation);
 });
 
-test("memory of applied entries is given back", () => {
+test("the memory of applied entries is freed", () => {
   const { core } = newCore();
   lead(core, 1);
   core.propose(groupId(1), 1, new Uint8Array(100_000));

@@ -1,4 +1,4 @@
-/** Writes what `packages/raft-core/src/node.rs` reads: docs/formats/raft-core.md. */
+/** Encodes the commands that `packages/raft-core/src/node.rs` decodes. See docs/formats/raft-core.md. */
 import { assert, ByteWriter, type GroupId, groupId, type Index, type ReplicaId, type Term } from "../base/index.ts";
 import { EventReader, type ExecHeader } from "./events.ts";
 import type { CoreInstance } from "./instance.ts";
@@ -40,18 +40,18 @@ const Command = {
   kept: 23,
 } as const;
 
-/** Added to an entry's kind: its data is kept here. */
+/** A flag in an entry's kind, which means that the payload is in the `PayloadStore`. */
 const KIND_KEPT = 0x80;
 
 const NO_GROUP = groupId(0);
 
-/** What says nothing of whether something happens in a group. */
+/** The commands that do not count as activity, and so do not wake a quiescent group. */
 const ALWAYS: ReadonlySet<number> = new Set([Command.tick, Command.persisted, Command.applied, Command.truncated]);
 
-/** MessageType of eraftpb, which is the first field of a message: MsgHeartbeat and its response. */
+/** The MessageType values of MsgHeartbeat and MsgHeartbeatResponse. The type is the first field of a message. */
 const HEARTBEATS: ReadonlySet<number | undefined> = new Set([8, 9]);
 
-/** A command buffer that one huge pass has made larger is given up after it. */
+/** A command buffer that has grown beyond this size is released after the `exec`. */
 const COMMAND_BYTES_KEPT = 1024 * 1024;
 const COMMAND_BYTES_INITIAL = 64 * 1024;
 
@@ -61,9 +61,9 @@ export class WasmRaftCore implements RaftCore {
   readonly #reader: EventReader;
   #commands = new ByteWriter(COMMAND_BYTES_INITIAL);
   #running = false;
-  /** Ticks of each group since something happened in it. */
+  /** The number of ticks since the last activity in each group. */
   readonly #quietTicks: Map<GroupId, number> = new Map();
-  /** A command other than `applied` was queued since the last exec began. */
+  /** True if a command other than `applied` has been queued since the last `exec` began. */
   #waiting = false;
   #header: ExecHeader = { more: false, messagesMalformed: 0, messagesOverBudget: 0, heldBytes: 0 };
 
@@ -117,8 +117,8 @@ export class WasmRaftCore implements RaftCore {
   }
 
   propose(group: GroupId, ticket: number, data: Uint8Array): void {
-    // raft-rs does not count an empty entry against its limits, and leaders use it as their first of a term.
-    assert(data.length > 0, "a proposal holds something");
+    // raft-rs does not count an empty entry against its limits, and a new leader uses one as its no-op entry.
+    assert(data.length > 0, "a proposal is not empty");
     const large = this.#kept.isLarge(data.length);
     const out = this.#command(large ? Command.proposeKept : Command.propose, group);
     out.u64(ticket);
@@ -199,7 +199,7 @@ export class WasmRaftCore implements RaftCore {
   }
 
   provideSnapshot(group: GroupId, peer: ReplicaId, index: Index, term: Term, confState: ConfState): void {
-    assert(index > 0 && term > 0, "a snapshot stands behind at least one entry");
+    assert(index > 0 && term > 0, "a snapshot covers at least one entry");
     const out = this.#command(Command.provideSnapshot, group);
     out.u64(peer);
     out.u64(index);
@@ -223,7 +223,7 @@ export class WasmRaftCore implements RaftCore {
   }
 
   progress(group: GroupId): PeerProgress[] {
-    // A reader of its own: events may ask for it.
+    // This needs its own reader, because an event handler may call it while the main reader is in use.
     const reader = new EventReader(this.#kept);
     reader.begin(this.#instance.progress(group));
     return reader.progress();
@@ -248,7 +248,9 @@ export class WasmRaftCore implements RaftCore {
     out.u32(data.length);
   }
 
-  /** The core looks at all that came, or nobody would learn that what it refused is not needed. */
+  /**
+   * Announces all new payload ids, so that the Raft core also releases the payloads of the commands that it rejected.
+   */
   #tellKept(): void {
     const came = this.#kept.takeNew();
     if (came === undefined) return;

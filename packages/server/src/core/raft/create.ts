@@ -7,19 +7,24 @@ import type { RaftCore, RaftCoreOptions, RaftImports } from "./types.ts";
 const KIB = 1024;
 const MIB = 1024 * 1024;
 
-/** Entries above applied that all groups of a node may hold in the Raft core: its memory never shrinks. */
+/** The maximum total size of the unapplied entries of all groups in the Raft core, whose memory never shrinks. */
 const NODE_RAFT_BYTES_MAX = 128 * MIB;
-/** Append messages to one follower before it must answer (raft-rs `max_inflight_msgs`). */
+/** The maximum number of unacknowledged append messages per follower (`max_inflight_msgs` in raft-rs). */
 const RAFT_INFLIGHT_MESSAGES_MAX = 32;
-/** Entries of one append message (raft-rs `max_size_per_msg`). */
+/** The maximum size of the entries in one append message (`max_size_per_msg` in raft-rs). */
 const RAFT_MESSAGE_BYTES_MAX = 256 * KIB;
-/** Committed entries of a group handed over in one exec: one that catches up must not fill a whole pass. */
+/**
+ * The maximum size of the committed entries that one `exec` delivers for a group, so that a group that is catching up
+ * cannot take a whole event-loop iteration.
+ */
 const RAFT_COMMITTED_BYTES_MAX = 4 * MIB;
 const HEARTBEAT_TICKS = 2;
-/** Data of entries that the core does not take in (`KeptData`): below that a copy costs less than to keep account of it. */
+/**
+ * Payloads of at least this size go to the `PayloadStore`. For smaller ones, copying is cheaper than the bookkeeping.
+ */
 const RAFT_KEPT_BYTES_MIN = 64 * KIB;
 
-/** The limits of `base/limits.ts`. */
+/** The options that production nodes use. */
 export const RAFT_CORE_OPTIONS: RaftCoreOptions = {
   electionTicks: ELECTION_TICKS,
   heartbeatTicks: HEARTBEAT_TICKS,
@@ -31,10 +36,10 @@ export const RAFT_CORE_OPTIONS: RaftCoreOptions = {
   keptBytesMin: RAFT_KEPT_BYTES_MIN,
 };
 
-/** The bytes of the last module that was compiled: a simulated cluster starts hundreds of cores from the same bytes. */
+/** The most recently compiled module. A simulated cluster starts hundreds of Raft cores from the same bytes. */
 let compiled: { readonly bytes: Uint8Array; readonly module: WebAssembly.Module } | undefined;
 
-/** `wasm`: the bytes of `packages/server/wasm/raft-core.wasm`, which the caller does not change afterwards. */
+/** `wasm` is the content of `packages/server/wasm/raft-core.wasm`. The caller must not modify it afterwards. */
 export function createRaftCore(wasm: Uint8Array, options: RaftCoreOptions, imports: RaftImports): RaftCore {
   if (compiled?.bytes !== wasm) compiled = { bytes: wasm, module: new WebAssembly.Module(wasm) };
   return new WasmRaftCore(new CoreInstance(compiled.module, options, imports), new KeptData(options.keptBytesMin));

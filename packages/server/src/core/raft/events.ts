@@ -1,4 +1,4 @@
-/** Reads what `packages/raft-core/src/output.rs` wrote: docs/formats/raft-core.md. */
+/** Decodes the events that `packages/raft-core/src/output.rs` encodes. See docs/formats/raft-core.md. */
 import {
   assert,
   concatBytes,
@@ -27,7 +27,7 @@ const EventKind = {
   needless: 12,
 } as const;
 
-/** Added to an entry's kind, or to a message's type: data is kept outside of the core. */
+/** A flag in an entry's kind or a message's type, which means that a payload is in the `PayloadStore`. */
 const KEPT = 0x80;
 
 const ReadyFlag = { hardState: 1, snapshot: 2, mustSync: 4 } as const;
@@ -37,7 +37,7 @@ const NO_ENTRIES: readonly Entry[] = [];
 const NO_MESSAGES: readonly OutMessage[] = [];
 const PROGRESS_STATES = ["probe", "replicate", "snapshot"] as const;
 
-/** What stands before the events. */
+/** The header that precedes the events in the output of `exec`. */
 export interface ExecHeader {
   readonly more: boolean;
   readonly messagesMalformed: number;
@@ -45,7 +45,10 @@ export interface ExecHeader {
   readonly heldBytes: number;
 }
 
-/** One pass over one output at a time. The bytes it hands out are views of it. */
+/**
+ * Decodes one output of the Raft core at a time, sequentially. The byte arrays that it delivers are views of that
+ * output.
+ */
 export class EventReader {
   readonly #kept: KeptData;
   #bytes: Uint8Array = EMPTY_BYTES;
@@ -81,7 +84,7 @@ export class EventReader {
     }
   }
 
-  /** The events of every pass. */
+  /** Delivers the frequent events of normal operation. Returns false for any other event. */
   #deliverTraffic(kind: number, group: GroupId, events: RaftEvents): boolean {
     switch (kind) {
       case EventKind.proposed:
@@ -104,7 +107,7 @@ export class EventReader {
     }
   }
 
-  /** The events of a change. */
+  /** Delivers the infrequent events, such as state changes. */
   #deliverState(kind: number, group: GroupId, events: RaftEvents): void {
     switch (kind) {
       case EventKind.dropped:
@@ -242,7 +245,7 @@ export class EventReader {
     const at = this.#at;
     this.#at = at + 8;
     const high = this.#view.getUint32(at + 4, true);
-    assert(high < 0x20_0000, "what the Raft core counts stays a safe integer");
+    assert(high < 0x20_0000, "the Raft core's numbers are safe integers");
     return high * TWO_32 + this.#view.getUint32(at, true);
   }
 

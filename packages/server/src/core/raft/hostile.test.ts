@@ -1,4 +1,4 @@
-/** Whatever a peer sends, the core does not trap, and the group goes on. */
+/** No message from a peer may make the Raft core trap or stop the group. */
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { index, utf8Bytes } from "../base/index.ts";
@@ -7,10 +7,12 @@ import { decodeMessage, encodeMessage } from "./testing/message.ts";
 import { GROUP } from "./testing/replica.ts";
 import type { Ready } from "./types.ts";
 
-/** Seconds on an idle machine; tests share it with others. */
+/** The tests take seconds on an idle host, but may share the host with others. */
 const TIMEOUT_MS = 120_000;
 
-/** A group in the middle of its work: a leader, a follower that writes, one that installs a snapshot, real messages. */
+/**
+ * Returns a busy group (a leader, a follower that is writing, and one that is installing a snapshot) and its messages.
+ */
 function busyCluster(seed: number): { cluster: Cluster; messages: Uint8Array[] } {
   const cluster = new Cluster(seed);
   cluster.bootstrap([1, 2, 3]);
@@ -59,7 +61,7 @@ const few = fc.oneof({ weight: 4, arbitrary: fc.constant([]) }, { weight: 1, arb
 const configuration = { learners: few, votersOutgoing: few, learnersNext: few, autoLeave: fc.boolean() };
 const rarely = fc.oneof({ weight: 9, arbitrary: fc.constant(0) }, { weight: 1, arbitrary: counter });
 const unused = { requestSnapshot: rarely, deprecatedPriority: rarely, priority: rarely };
-/** Well-formed protobuf with believable numbers: the region where raft-rs' own assertions live. */
+/** Well-formed protobuf with plausible numbers, which is the input most likely to trigger assertions in raft-rs. */
 const forged = fc
   .record({
     type: fc.integer({ min: 0, max: 20 }),
@@ -81,7 +83,7 @@ const forged = fc
   })
   .map(encodeMessage);
 
-/** A snapshot for a follower, in the right place but for its configuration. */
+/** A snapshot message for a follower that is valid except for its configuration. */
 const snapshot = fc
   .record({
     to: fc.integer({ min: 2, max: 3 }),
@@ -94,7 +96,7 @@ const snapshot = fc
     encodeMessage({ type: 7, from: 1, to, term, snapshot: { ...metadata, term: Math.min(term, 2) } }),
   );
 
-/** A message's entries made consecutive, so that appends get past the first check. */
+/** An append with consecutive entries, so that it passes the first check. */
 const append = fc
   .record({
     from: fc.integer({ min: 1, max: 3 }),
@@ -120,7 +122,7 @@ const mutation = fc.record({
   cut: fc.boolean(),
 });
 
-/** As far as the test's own small decoder understands the message. */
+/** Returns the snapshot's index, if the test's minimal decoder understands the message. */
 function snapshotIndex(bytes: Uint8Array): number {
   try {
     const found = decodeMessage(bytes).snapshot?.index;
@@ -136,7 +138,8 @@ function survives(cluster: Cluster, messages: readonly Uint8Array[]): void {
       replica.core.step(GROUP, bytes);
       replica.core.stepSnapshot(GROUP, index(snapshotIndex(bytes)), bytes);
       replica.core.tick(GROUP);
-      // Snapshots that nobody staged cannot be installed here; the core has to survive them, not the driver.
+      // Events are ignored, because the test driver cannot install unstaged snapshots. Only the Raft core is under
+      // test.
       replica.core.exec(silent);
     }
   }
@@ -166,7 +169,7 @@ test("random bytes are dropped and counted", () => {
   expect(cluster.get(1).core.counters.messagesMalformed).toBeGreaterThan(1_000);
 });
 
-test("real messages with damaged bytes never trap", { timeout: TIMEOUT_MS }, () => {
+test("real messages with corrupt bytes never trap", { timeout: TIMEOUT_MS }, () => {
   fc.assert(
     fc.property(fc.nat(), fc.array(mutation, { minLength: 1, maxLength: 60 }), (seed, mutations) => {
       const { cluster, messages } = busyCluster(seed);
@@ -195,7 +198,7 @@ test("forged messages that decode never trap", { timeout: TIMEOUT_MS }, () => {
   );
 });
 
-test("a snapshot reaches the core only where its rows are staged: nobody could install it otherwise", () => {
+test("a snapshot message is accepted only at the index of the staged rows", () => {
   const cluster = new Cluster(1);
   cluster.bootstrap([1, 2, 3]);
   cluster.get(1).core.campaign(GROUP);

@@ -1,17 +1,20 @@
 /**
- * raft: the binding to the Raft core, which is TiKV's raft-rs in WebAssembly (packages/raft-core).
+ * raft: the binding to the Raft core, which is TiKV's raft-rs compiled to WebAssembly (packages/raft-core).
  *
- * One `RaftCore` holds all groups of a node. Commands gather in one buffer; `exec` runs them and reports what came of
- * it, at most one Ready a group.
+ * One `RaftCore` holds all groups of a node. Commands are batched in one buffer. `exec` runs them and reports the
+ * resulting events, with at most one Ready per group.
  *
  * Invariants
- * - The core is a function of its commands and of `random`: the simulator runs it as it is.
- * - What a peer sends is checked before raft-rs sees it; what is malformed is dropped and counted, and never traps.
- * - A trap is an `InvariantViolation`. The core is dead after it, and the process must end.
- * - A proposal or a read is taken by a leader or refused, never forwarded; what is taken and lost is reported.
- * - Nothing of a term leaves before term and vote are durable, nothing a follower promises before its write is.
+ * - The Raft core is a deterministic function of its commands and of `random`, so the simulator runs it unchanged.
+ * - Messages from peers are validated before raft-rs sees them. A malformed message is dropped and counted, and never
+ *   causes a trap.
+ * - A trap is thrown as an `InvariantViolation`. The Raft core is unusable afterwards, and the process must exit.
+ * - A proposal or read is either accepted by a leader or rejected, never forwarded. If an accepted one is lost, that is
+ *   reported.
+ * - No message of a term is sent before the term and vote are durable, and a follower acknowledges entries only after
+ *   they are durable.
  *
- * It does not: keep time, send, write, apply, or read the .wasm (the host hands its bytes over).
+ * This folder does not keep time, send messages, write to disk, apply entries, or load the .wasm file.
  */
 export {
   type DecodedConfChange,

@@ -1,7 +1,7 @@
 import { assert, InvariantViolation, utf8 } from "../base/index.ts";
 import type { RaftCoreOptions, RaftImports } from "./types.ts";
 
-/** What `packages/raft-core/src/lib.rs` exports. Pointers are byte offsets into `memory`. */
+/** The exports of `packages/raft-core/src/lib.rs`. Pointers are byte offsets into `memory`. */
 interface Exports {
   readonly memory: WebAssembly.Memory;
   configure(
@@ -22,12 +22,12 @@ interface Exports {
 
 const LEVELS = ["panic", "error", "warn"] as const;
 
-/** Small outputs share one buffer of this size, as allocating one for each costs more than the call itself, ... */
+/** Small outputs share a buffer of this size, because allocating one for each would cost more than the call itself. */
 const CHUNK_BYTES = 64 * 1024;
-/** ... and larger ones have their own. */
+/** An output above this size gets its own buffer. */
 const CHUNKED_BYTES_MAX = 8 * 1024;
 
-/** Where the answer of the last call lies: [from, to) of `bytes`, which nobody writes to again. */
+/** The output of the last call is the range [from, to) of `bytes`. That range is never written again. */
 export interface CoreOutput {
   readonly bytes: Uint8Array;
   readonly view: DataView;
@@ -36,15 +36,15 @@ export interface CoreOutput {
 }
 
 /**
- * One instance of the wasm module. Every answer is copied out before anything else can run: the next call overwrites
- * those bytes, and growth detaches them.
+ * One instance of the WebAssembly module. Each output is copied out immediately, because the next call overwrites it
+ * and memory growth detaches it.
  */
 export class CoreInstance {
   readonly #exports: Exports;
-  /** The text of the panic behind a trap; the trap itself says only "unreachable". */
+  /** The message of the panic that caused a trap. The trap itself only says "unreachable". */
   #panic: string | undefined;
   #dead = false;
-  /** All of the wasm memory; empty once that has grown, which detaches it. */
+  /** A view of the whole WebAssembly memory. Growth detaches the view, which makes its length 0. */
   #memory = new Uint8Array(0);
   readonly #output = { bytes: new Uint8Array(0), view: new DataView(new ArrayBuffer(0)), from: 0, to: 0 };
 
@@ -75,7 +75,7 @@ export class CoreInstance {
     return this.#exports.used() >>> 0;
   }
 
-  /** The result is good until the next call, the bytes it points to for ever. */
+  /** The returned object is reused by the next call, but the bytes that it refers to stay valid. */
   exec(commands: Uint8Array): CoreOutput {
     return this.#run((core) => {
       const at = core.input(commands.length) >>> 0;
@@ -94,7 +94,7 @@ export class CoreInstance {
       const length = call(this.#exports) >>> 0;
       return this.#copy(this.#exports.output() >>> 0, length);
     } catch (cause) {
-      // Its state is anything now: the process has to end, never to run on.
+      // The module's state is now undefined, so the process must exit.
       this.#dead = true;
       throw new InvariantViolation(`the Raft core trapped: ${this.#panic ?? String(cause)}`, { cause });
     }

@@ -23,7 +23,7 @@ const message = fc.record({
   commitTerm: fc.nat(300),
 });
 
-test("a message whose large data was taken out has all of it again when it is put in", () => {
+test("extracting and restoring the large payloads of a message preserves the message", () => {
   fc.assert(
     fc.property(message, (fields) => {
       const kept = new KeptData(BYTES_MIN);
@@ -39,7 +39,7 @@ test("a message whose large data was taken out has all of it again when it is pu
   );
 });
 
-test("of what is not a message as replicas write it nothing is kept, and nothing is thrown", () => {
+test("a malformed message stores no payload and does not throw", () => {
   const whole = encodeMessage({
     type: 3,
     term: 2,
@@ -50,7 +50,7 @@ test("of what is not a message as replicas write it nothing is kept, and nothing
   });
   const kept = new KeptData(BYTES_MIN);
   for (let end = 0; end < whole.length; end += 1) {
-    // Cut between two fields it is a message again.
+    // A message that is truncated between two fields is still valid.
     if (kept.takeOut(whole.subarray(0, end)) !== undefined) expect(whole[end]).toBe(0x3a);
   }
   fc.assert(
@@ -63,9 +63,9 @@ test("of what is not a message as replicas write it nothing is kept, and nothing
   );
 });
 
-test("an entry with a context of its own is left to the core, which refuses it", () => {
+test("an entry that already has a context is left for the Raft core to reject", () => {
   const whole = encodeMessage({ type: 3, entries: [{ type: 0, term: 2, index: 3, data: new Uint8Array(300) }] });
-  // The context that stands for kept data, forged: one more field in the entry, whose length is in the two bytes before it.
+  // Forge the placeholder's context by adding a field to the entry, whose length is in the two bytes before it.
   const lengthAt = whole.indexOf(0x3a) + 1;
   const forged = new Uint8Array([...whole, 0x32, 1, 1]);
   forged[lengthAt] = (forged[lengthAt] as number) + 3;

@@ -1,19 +1,22 @@
 import { assert, ByteWriter, LendingWriter, neverChanges, UNSHARED_MESSAGE_BYTES_MIN } from "../base/index.ts";
 import { writeVarint } from "./varint.ts";
 
-/** Fields of `eraftpb.Message` and `eraftpb.Entry`, with their wire types, as they stand before a value. */
+/** The protobuf tags (field number and wire type) of the relevant fields of `eraftpb.Message` and `eraftpb.Entry`. */
 const Tag = { entries: 0x3a, entryType: 0x08, data: 0x22, context: 0x32 } as const;
 const WireType = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
 
-/** What stands for data that is kept: a `data` of its number and its length, and a `context` with the mark 1. */
+/**
+ * In an entry whose payload is stored here, `data` holds the payload's u64 id and u32 length, and `context` is the byte
+ * 1.
+ */
 const STAND_IN_BYTES = 12;
 const STAND_IN_FIELDS_BYTES = 2 + STAND_IN_BYTES + 3;
 
 const TWO_32 = 0x1_0000_0000;
 
 /**
- * Large data of entries, which the Raft core only knows by numbers: it would copy them a dozen times, into memory that is
- * never given back. The core says when no entry needs them any more.
+ * Stores large entry payloads outside the Raft core, which refers to them by id. The Raft core would otherwise copy
+ * each payload about a dozen times, into memory that is never released. It reports when a payload is no longer needed.
  */
 export class KeptData {
   readonly #bytesMin: number;
@@ -21,7 +24,7 @@ export class KeptData {
   #next = 1;
   #toldBelow = 1;
 
-  /** `bytesMin`: what is shorter goes into the core. */
+  /** Payloads shorter than `bytesMin` are passed into the Raft core. */
   constructor(bytesMin: number) {
     this.#bytesMin = bytesMin;
   }
@@ -30,12 +33,12 @@ export class KeptData {
     return this.#data.size;
   }
 
-  /** Whether entries with so many bytes of data, or in a message of so many, may have some that is kept. */
+  /** Returns whether a payload of this size is stored here, and so whether a message of this size can contain one. */
   isLarge(bytes: number): boolean {
     return bytes >= this.#bytesMin;
   }
 
-  /** The caller never changes the data. */
+  /** Stores a payload and returns its id. The caller must never modify the payload. */
   keep(data: Uint8Array): number {
     const id = this.#next;
     this.#next = id + 1;
@@ -46,7 +49,7 @@ export class KeptData {
 
   get(id: number): Uint8Array {
     const data = this.#data.get(id);
-    assert(data !== undefined, "the Raft core asks for no data that it gave up");
+    assert(data !== undefined, "the Raft core does not refer to a payload that it has released");
     return data;
   }
 
@@ -54,7 +57,7 @@ export class KeptData {
     this.#data.delete(id);
   }
 
-  /** What came since the last call, for the core; undefined: nothing did. */
+  /** Returns the range of ids added since the last call, or undefined if there are none. */
   takeNew(): { readonly first: number; readonly end: number } | undefined {
     if (this.#toldBelow === this.#next) return undefined;
     const first = this.#toldBelow;
@@ -63,8 +66,11 @@ export class KeptData {
   }
 
   /**
-   * The message with numbers in place of large data, which is copied unless the message may be kept; undefined: it has none, or is not as
-   * replicas write it, and the core has to judge it as it is.
+   * Stores the large payloads of an incoming message, and returns the message with placeholders instead. A payload is
+   * copied unless it is large enough to be in memory that is never reused.
+   *
+   * Returns undefined if the message has no large payload or is not encoded the way replicas encode it. The caller then
+   * passes the original to the Raft core, which validates it.
    */
   takeOut(message: Uint8Array): Uint8Array | undefined {
     const out = new ByteWriter();
@@ -100,7 +106,7 @@ export class KeptData {
     return out.view();
   }
 
-  /** A message of the core as it goes to its peer, in parts: with all data in it. */
+  /** Replaces the placeholders in an outgoing message with their payloads, and returns the message in parts. */
   putIn(message: Uint8Array): readonly Uint8Array[] {
     const out = new LendingWriter(message.length);
     const fields = new Fields(message, 0, message.length);
@@ -129,13 +135,15 @@ interface EntryFields {
   readonly to: number;
   readonly normal: boolean;
   readonly hasContext: boolean;
-  /** Where the last `data` begins with its tag, and where its bytes lie; all 0 without any. */
+  /**
+   * The offset of the last `data` field's tag, and the range of its value. All three are 0 if there is no such field.
+   */
   readonly dataAt: number;
   readonly dataFrom: number;
   readonly dataTo: number;
 }
 
-/** Undefined: malformed. */
+/** Returns undefined if the entry is malformed. */
 function readEntry(bytes: Uint8Array, from: number, to: number): EntryFields | undefined {
   const entry = { from, to, normal: true, hasContext: false, dataAt: 0, dataFrom: 0, dataTo: 0 };
   const fields = new Fields(bytes, from, to);
@@ -151,13 +159,13 @@ function readEntry(bytes: Uint8Array, from: number, to: number): EntryFields | u
   return fields.malformed ? undefined : entry;
 }
 
-/** Walks over the fields of a protobuf message. What it does not know it takes for malformed. */
+/** Iterates over the fields of a protobuf message. An unknown wire type counts as malformed. */
 class Fields {
   readonly #bytes: Uint8Array;
   readonly #end: number;
   #at: number;
   malformed = false;
-  /** The field's first byte, where it begins with that, where its value does (of bytes behind the length), and its end. */
+  /** The current field's tag, its start, the start of its value (after any length prefix), and its end. */
   tag = 0;
   from = 0;
   valueFrom = 0;
@@ -170,12 +178,12 @@ class Fields {
     this.to = from;
   }
 
-  /** False at the end, and at what is malformed. */
+  /** Advances to the next field. Returns false at the end of the message or at a malformed field. */
   next(): boolean {
     if (this.#at === this.#end) return false;
     this.from = this.#at;
     const tag = this.#varint();
-    // A longer tag belongs to a field above 15: of those that matter none does.
+    // A multi-byte tag belongs to a field number above 15, so it cannot equal any value of `Tag`.
     this.tag = tag;
     this.valueFrom = this.#at;
     const type = tag % 8;

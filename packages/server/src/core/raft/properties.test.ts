@@ -1,6 +1,6 @@
 /**
- * Random runs of three replicas with slow disks, a network that loses, repeats and reorders, and crashes: what Raft
- * promises holds at every moment. Everything follows from fast-check's seed.
+ * Checks Raft's safety properties at every step of random runs of three replicas, with slow disks, crashes, and a
+ * network that drops, duplicates and reorders messages. fast-check's seed determines the whole run.
  */
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -9,10 +9,12 @@ import { type Entry, encodeConfChange } from "./index.ts";
 import { Cluster, type Envelope } from "./testing/cluster.ts";
 import { type DiskState, describeEntry, GROUP, type Replica } from "./testing/replica.ts";
 
-/** Seconds on an idle machine; tests share it with others. */
+/** The tests take seconds on an idle host, but may share the host with others. */
 const TIMEOUT_MS = 120_000;
 const IDS = [1, 2, 3, 4] as const;
-/** Ticks within which a group without faults has a leader and everything applied: several election timeouts. */
+/**
+ * A group without faults must elect a leader and apply everything within this time, which is several election timeouts.
+ */
 const HEALING_TICKS_MAX = 200;
 
 type Step =
@@ -22,7 +24,7 @@ type Step =
     }
   | { readonly kind: "transfer" | "learner" | "voter" | "remove"; readonly id: number; readonly other: number }
   | { readonly kind: "deliver" | "drop" | "repeat"; readonly at: number }
-  /** Every disk ends its writes, every message arrives: without it hardly an election would end. */
+  /** Completes all writes and delivers all messages. Without this action, elections would rarely finish. */
   | { readonly kind: "round" };
 
 type Action = Extract<Step, { readonly id: number }>;
@@ -56,7 +58,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   },
 );
 
-/** What was ever observed to be decided, and checks that nothing contradicts it. */
+/** Records every decision that was observed, and checks that nothing contradicts one. */
 class Judge {
   readonly #leaders = new Map<number, number>();
   readonly #committed = new Map<Index, string>();
@@ -90,7 +92,7 @@ class Judge {
     return index(this.#highest);
   }
 
-  /** What a disk calls committed is what was decided. */
+  /** Checks that the entries that a disk marks as committed match the recorded decisions. */
   check(disk: DiskState): void {
     for (const entry of disk.entries) {
       const known = this.#committed.get(entry.index);
@@ -108,7 +110,7 @@ class World extends Cluster {
     const replica = super.start(...args);
     replica.diskIsFast = false;
     const { judge } = this;
-    // The replica's own handlers run first: what they assert holds too.
+    // The replica's own handlers run first, so that their assertions are checked too.
     const { onRole, onCommitted, onReadReady } = replica;
     replica.onRole = (group, role, leader, term) => {
       if (role === 2) judge.leader(term, replica.id);
@@ -127,7 +129,10 @@ class World extends Cluster {
     return replica;
   }
 
-  /** A leader calls committed only what a majority of the voters has on disk. (A change takes effect when applied.) */
+  /**
+   * Checks that a leader commits only entries that are durable on a majority of voters. A membership change takes
+   * effect when it is applied.
+   */
   #expectDurable(leader: Replica, entries: readonly Entry[]): void {
     const { voters } = leader.machine.confState;
     const disks = voters.map((voter) => this.replicas.get(voter)?.disk ?? (this.disks.get(voter) as DiskState));
@@ -155,7 +160,7 @@ class World extends Cluster {
     this.deliver(this.take(() => true));
   }
 
-  /** Clients know the leader most of the time; half of what only it can do goes there. */
+  /** Clients usually know the leader, so half of the leader-only actions are directed to it. */
   #actor(what: Action, replica: Replica): Replica {
     const forLeader = ["propose", "read", "transfer", "learner", "voter", "remove"].includes(what.kind);
     return forLeader && replica.id % 2 === 0 ? (this.leader ?? replica) : replica;
@@ -214,12 +219,12 @@ class World extends Cluster {
     replica.run();
   }
 
-  /** The store flushes what its own log holds durably; a snapshot that is being installed has fenced it. */
+  /** The store flushes only entries that are durable in its own log, and never while a snapshot is being installed. */
   #flush(replica: Replica): void {
     if (replica.writes.every((write) => write.snapshot === undefined)) replica.flush();
   }
 
-  /** No more faults: the group comes back, and holds everything that was ever committed. */
+  /** Stops all faults, and checks that the group recovers with every entry that was ever committed. */
   heal(): void {
     for (const down of this.disks.keys()) this.restart(down);
     for (const replica of this.replicas.values()) replica.diskIsFast = true;
@@ -240,7 +245,7 @@ class World extends Cluster {
     );
   }
 
-  /** The leader of the highest term, if one is up. */
+  /** The running leader with the highest term, if any. */
   get leader(): Replica | undefined {
     const leaders = [...this.replicas.values()].filter((replica) => replica.role === 2);
     return leaders.sort((a, b) => b.term - a.term)[0];
@@ -267,7 +272,7 @@ test(
           expect(replica.core.counters.messagesMalformed, "no guard refuses what replicas really send").toBe(0);
         }
       }),
-      // Shrinking a run of hundreds of steps takes minutes: the seed is enough to repeat it.
+      // Shrinking a run of hundreds of steps takes minutes, and the seed is enough to reproduce a failure.
       { numRuns: 150, endOnFailure: true },
     );
   },

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { runTranscript } from "./testing/transcript.ts";
 
-/** `UPDATE_TRANSCRIPTS=1` writes what the commands print now: read the difference before you commit it. */
+/** `UPDATE_TRANSCRIPTS=1` rewrites the expected output. Review the diff before you commit it. */
 const updating = process.env["UPDATE_TRANSCRIPTS"] === "1";
 const folder = new URL("./transcripts/", import.meta.url);
 

@@ -1,23 +1,23 @@
 /**
- * The boundary to the Raft core (raft-rs in WebAssembly): what goes in and what comes out, per group.
+ * The interface of the Raft core (raft-rs in WebAssembly).
  *
- * The binding (`RaftCore`) appends commands to one buffer; `exec` hands them over in one call and reports all that came
- * of it to a `RaftEvents`.
+ * The binding, `RaftCore`, appends commands to one buffer. `exec` passes the buffer to the module in one call and
+ * reports the results to a `RaftEvents`.
  *
- * "Owned" bytes are views into the one copy that each exec makes of its output: nobody writes to them again, and they
- * may be kept as long as wanted. But one view keeps that copy alive, with all messages and entries in it (small outputs
- * share one of 64 KiB): what lives longer than a write or a send, such as a value in the store, is copied by whoever
- * keeps it.
+ * "Owned" bytes are views into the copy that each `exec` makes of its output. That copy is never written again, so the
+ * receiver may retain them. However, one view keeps the whole copy alive, with all its messages and entries (small
+ * outputs share a 64 KiB buffer). The receiver must therefore copy data that outlives a write or a send, such as a
+ * value in the store.
  */
 import { type GroupId, type Index, index, type ReplicaId, type Term, term } from "../base/index.ts";
 
-/** Kinds of entries: raft-rs' EntryType. */
+/** The EntryType of raft-rs. */
 export const EntryKind = { normal: 0, confChange: 1, confChangeV2: 2 } as const;
 export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
 
 export interface HardState {
   readonly term: Term;
-  /** 0: no vote in this term. */
+  /** The replica that received the vote of this term, or 0 if no vote was cast. */
   readonly vote: ReplicaId;
   readonly commit: Index;
 }
@@ -25,7 +25,7 @@ export interface HardState {
 export interface ConfState {
   readonly voters: readonly ReplicaId[];
   readonly learners: readonly ReplicaId[];
-  /** Not empty in a joint configuration only (thesis 4.3). */
+  /** Non-empty only in a joint configuration (Raft thesis, section 4.3). */
   readonly votersOutgoing: readonly ReplicaId[];
   readonly learnersNext: readonly ReplicaId[];
   readonly autoLeave: boolean;
@@ -35,119 +35,131 @@ export interface Entry {
   readonly index: Index;
   readonly term: Term;
   readonly kind: EntryKind;
-  /** Owned by the receiver of the event. Empty for a leader's first entry. */
+  /** Owned by the receiver of the event. It is empty in the no-op entry that a new leader appends. */
   readonly data: Uint8Array;
 }
 
-/** Where the log of a group's first members begins: nothing before it ever existed. */
+/** The position at which the log of a newly bootstrapped group starts. No earlier entry ever existed. */
 export const BOOTSTRAP: { readonly index: Index; readonly term: Term } = { index: index(1), term: term(1) };
 
-/** Everything a group starts from, after recovery. */
+/** The recovered state with which a group is opened. */
 export interface GroupStart {
   readonly group: GroupId;
   readonly replica: ReplicaId;
   readonly hardState: HardState;
   readonly confState: ConfState;
-  /** What the state machine holds. Entries are handed over behind it only. */
+  /** The state machine's applied index. Only entries after it are delivered as committed. */
   readonly applied: Index;
   /**
-   * The position before the first entry the log still has: what the log dropped ends here. A group with members begins
-   * at index 1, term 1 (`BOOTSTRAP`), never at 0: a log from 0 would let a new replica replay it from an empty
-   * configuration, behind 1 it needs a snapshot, which has one. A new replica that waits for its snapshot starts with
-   * everything 0 and an empty configuration.
+   * The position just before the first entry that the log still has.
+   *
+   * A bootstrapped group starts at index 1, term 1 (`BOOTSTRAP`), never at 0. If the log started at 0, a new replica
+   * could replay it from an empty configuration. Starting after 1 forces the leader to send a snapshot, which contains
+   * the configuration. A new replica that waits for its snapshot starts with all positions at 0 and an empty
+   * configuration.
    */
   readonly truncated: { readonly index: Index; readonly term: Term };
-  /** Terms of all retained entries in (truncated, last], run by run: the first index of each term. */
+  /** The terms of the retained entries in (truncated, last], run-length encoded as the first index of each term. */
   readonly termRuns: readonly { readonly first: Index; readonly term: Term }[];
   readonly last: Index;
-  /** Entries in (applied, last], without gaps. */
+  /** The entries in (applied, last], without gaps. */
   readonly entries: readonly Entry[];
 }
 
 export const Role = { follower: 0, candidate: 1, leader: 2, preCandidate: 3 } as const;
 export type Role = (typeof Role)[keyof typeof Role];
 
-/** Why a proposal or a read did not even enter the log; it certainly takes no effect. */
+/** The reason why a proposal or read was dropped. A dropped proposal never entered the log, so it has no effect. */
 export const DropReason = {
-  /** This replica does not lead, or it leads but has committed nothing in its term yet (reads only). */
+  /** This replica is not the leader or, for reads, has not yet committed an entry in its term. */
   notLeader: 0,
-  /** A leadership transfer is under way. */
+  /** A leadership transfer is in progress. */
   transferring: 1,
-  /** Too many uncommitted bytes. */
+  /** The limit on uncommitted bytes has been reached. */
   full: 2,
-  /** Another membership change is not yet applied. */
+  /** Another membership change has not been applied yet. */
   changePending: 3,
-  /** The group is not open in this core. */
+  /** The group is not open in this Raft core. */
   unknownGroup: 4,
-  /** The membership change cannot be applied to the present configuration. */
+  /** The membership change is invalid for the current configuration. */
   invalidChange: 5,
 } as const;
 export type DropReason = (typeof DropReason)[keyof typeof DropReason];
 
-/** One Ready of raft-rs for one group. At most one a group and exec. */
+/** One Ready of raft-rs for one group. Each `exec` produces at most one per group. */
 export interface Ready {
   readonly group: GroupId;
   /**
-   * To be given back by `persisted(group, number)` after the write below, and all writes of this group before it, are
-   * durable; then the messages below are sent. In order; giving back a later one gives back those before it. Numbers
-   * have gaps.
+   * The caller must pass this number to `persisted` once this Ready's write and all earlier writes of the group are
+   * durable, and then send `messagesAfterPersist`. Numbers must be reported in order, and reporting one also covers all
+   * earlier ones. The numbers increase but are not consecutive.
    */
   readonly number: number;
-  /** Present when term, vote or commit changed. Of commit alone: goes along with the next write, `mustSync` is false. */
+  /**
+   * Present if the term, vote or commit index changed. If only the commit index changed, `mustSync` is false and the
+   * state is saved with the next write.
+   */
   readonly hardState: HardState | undefined;
-  /** Append (and so replace from the first one's index on). */
+  /** The entries to append. They replace any existing entries from the first one's index on. */
   readonly entries: readonly Entry[];
   /**
-   * A snapshot to install: the position it stands at, before the entries above. The rows are staged already, see
-   * `replica/`. `persisted` makes its index the applied one; the configuration is in force already.
+   * The position of a snapshot to install before appending `entries`. Its rows are already staged (see `replica/`), and
+   * its configuration is already in effect. `persisted` advances the applied index to the snapshot's index.
    */
   readonly snapshot: { readonly index: Index; readonly term: Term; readonly confState: ConfState } | undefined;
-  /** False: nothing in it needs a sync, no write is started for it. It is durable when those before it are. */
+  /** If false, the Ready needs no write of its own, and counts as durable as soon as all earlier ones are. */
   readonly mustSync: boolean;
-  /** Messages that may leave only when this Ready (and all before it) is durable. Owned. */
+  /** Owned messages that may be sent only after this Ready and all earlier ones are durable. */
   readonly messagesAfterPersist: readonly OutMessage[];
 }
 
 export interface OutMessage {
   readonly to: ReplicaId;
-  /** raft-rs' MessageType, for limits, traces and tests. */
+  /** The MessageType of raft-rs, for limits, traces and tests. */
   readonly type: number;
-  /** `eraftpb.Message`. Owned. */
+  /** The encoded `eraftpb.Message`. Owned. */
   readonly bytes: Uint8Array;
-  /** The same where large data of entries is in it: `bytes` would copy that. */
+  /** The same message in parts, present if it contains large entry payloads. Reading `bytes` would copy those. */
   readonly parts?: readonly Uint8Array[];
 }
 
 export interface RaftEvents {
-  /** The proposal has a place in the log, not more: it may still lose it to another leader. */
+  /** The proposal was appended to the log. It is not committed yet, and another leader may still overwrite it. */
   onProposed(group: GroupId, ticket: number, term: Term, index: Index): void;
   onDropped(group: GroupId, ticket: number, reason: DropReason): void;
-  /** A message that may leave at once. Snapshot messages: with the snapshot's rows, then `reportSnapshot`. */
+  /**
+   * The message may be sent immediately. For a snapshot message, the caller must send the snapshot's rows with it, and
+   * then call `reportSnapshot`.
+   */
   onMessage(group: GroupId, message: OutMessage): void;
   onReady(ready: Ready): void;
-  /** To be applied, in order, once each. */
+  /** The caller must apply these entries in order, exactly once each. */
   onCommitted(group: GroupId, entries: readonly Entry[]): void;
-  /** A read round is confirmed: reads that waited for `context` may be served once applied reaches `index`. */
+  /**
+   * A ReadIndex round was confirmed. The reads that waited for `context` may be served once `index` has been applied.
+   */
   onReadReady(group: GroupId, context: number, index: Index): void;
-  /** The round will never be confirmed (role change, not leader). Retryable. */
+  /** The round will never be confirmed, for example because the replica is not the leader. The reads can be retried. */
   onReadDropped(group: GroupId, context: number, reason: DropReason): void;
-  /** Role, leader or term changed; comes before whatever follows from it. `leader` is 0 when unknown. */
+  /**
+   * The role, leader or term changed. This event precedes all that result from the change. `leader` is 0 if unknown.
+   */
   onRole(group: GroupId, role: Role, leader: ReplicaId, term: Term): void;
   /**
-   * The core needs entries [from, to) of the log for this peer, up to about `bytesMax` and one at least: answer with
-   * `provideEntries`. One fetch per peer at a time.
+   * The Raft core needs the log entries [from, to) for a peer. The caller must call `provideEntries` with at least one
+   * entry and up to about `bytesMax` bytes. At most one request per peer is in flight.
    */
   onEntriesWanted(group: GroupId, peer: ReplicaId, from: Index, to: Index, bytesMax: number): void;
   /**
-   * What this peer needs is no longer in the log: answer with `provideSnapshot` when one is made. Asked again (about
-   * each heartbeat) until then: ignored while one for this peer is being made.
+   * The entries that a peer needs are no longer in the log. The caller must create a snapshot and call
+   * `provideSnapshot`. Until then the event repeats at about every heartbeat, and the caller ignores the repeats.
    */
   onSnapshotWanted(group: GroupId, peer: ReplicaId, atLeast: Index): void;
-  /** Answers every `applyConfChange`; the configuration is the old one if the entry did not fit it. */
+  /** Follows every `applyConfChange`. The configuration is unchanged if the entry was invalid for it. */
   onConfState(group: GroupId, confState: ConfState): void;
 }
 
-/** Progress of one peer, as the leader sees it. */
+/** The replication progress of one peer, as the leader tracks it. */
 export interface PeerProgress {
   readonly peer: ReplicaId;
   readonly matched: Index;
@@ -162,97 +174,114 @@ export interface RaftCoreOptions {
   readonly messageBytesMax: number;
   readonly inflightMessagesMax: number;
   readonly uncommittedBytesMax: number;
-  /** Committed entries handed over for one group in one exec. */
+  /** The maximum size of the committed entries that one `exec` delivers for one group. */
   readonly committedBytesMax: number;
   readonly nodeBytesMax: number;
-  /** Data of entries that is as long as this, or longer, stays outside of the core's memory. */
+  /** Entry payloads of at least this size stay outside the Raft core's memory. */
   readonly keptBytesMin: number;
 }
 
 export interface RaftImports {
-  /** 32 random bits. The first draw seeds the core's generator, which only election timeouts use. */
+  /** Returns 32 random bits. The first call seeds the Raft core's generator, which only election timeouts use. */
   random(): number;
-  /** What raft-rs finds worth a warning. */
+  /** Receives the warnings and errors of raft-rs. */
   log(level: "error" | "warn", text: string): void;
 }
 
-/** As of the last exec. */
+/** Counters as of the last `exec`. */
 export interface RaftCounters {
-  /** Messages of peers that were not decodable, not for this replica, of a type no peer sends, or impossible. Wraps. */
+  /**
+   * The number of peer messages that were undecodable, misaddressed, of a type that peers never send, or inconsistent.
+   * The counter wraps around.
+   */
   readonly messagesMalformed: number;
-  /** Appends that were dropped because the entries of all groups reached `nodeBytesMax`. Wraps. */
+  /**
+   * The number of appends dropped because the entries of all groups reached `nodeBytesMax`. The counter wraps around.
+   */
   readonly messagesOverBudget: number;
-  /** Bytes of the entries that all groups hold in memory. */
+  /** The total size of the entries that all groups hold in memory. */
   readonly heldBytes: number;
-  /** Entries' data that is kept outside of the core's memory: so many pieces. */
+  /** The number of entry payloads stored outside the Raft core's memory. */
   readonly keptOutside: number;
 }
 
-/** Commands take effect in order, at the next `exec`. */
+/** Methods queue commands, which take effect in order at the next `exec`. */
 export interface RaftCore {
   open(start: GroupStart): void;
   close(group: GroupId): void;
   /**
-   * `restAfterTicks`: when nothing but heartbeats has happened in the group for so long, it is not ticked any more: it neither sends
-   * heartbeats nor misses them. Anything else that happens in it begins the count anew. False: it rests.
+   * Advances the group's logical clock. After `quiesceAfterTicks` ticks with no activity except heartbeats, the group
+   * becomes quiescent: it is no longer ticked, so it neither sends nor expects heartbeats. Any other activity resets
+   * the count. Returns false if the group is quiescent.
    */
   tick(group: GroupId, restAfterTicks?: number): boolean;
-  /** The count begins anew. */
+  /** Resets the count of idle ticks, which wakes a quiescent group. */
   wake(group: GroupId): void;
-  /** Takes effect only on a leader; otherwise `onDropped`. Never forwarded. `data` is not empty, and never changes. */
+  /**
+   * Proposes an entry. If this replica is not the leader, `onDropped` follows; proposals are never forwarded. `data`
+   * must not be empty, and the caller must never modify it.
+   */
   propose(group: GroupId, ticket: number, data: Uint8Array): void;
   /**
-   * `change`: eraftpb.ConfChangeV2, made by `encodeConfChange` or `leaveJoint`. A joint configuration that leaves by
-   * itself needs no proposal: any leader proposes it, again after a change of leaders.
+   * Proposes an `eraftpb.ConfChangeV2` made by `encodeConfChange` or `leaveJoint`. The caller does not have to propose
+   * leaving an auto-leave joint configuration. The current leader does that, and so does any later leader.
    */
   proposeConfChange(group: GroupId, ticket: number, change: Uint8Array): void;
-  /** `context` is unique in the group for the life of this core. */
+  /** Starts a ReadIndex round. `context` must be unique within the group for the lifetime of this Raft core. */
   readIndex(group: GroupId, context: number): void;
   /**
-   * A message of a peer. What is malformed or not on the whitelist is dropped (and counted), never a panic; so is
-   * MsgSnapshot, which has a way of its own.
+   * Delivers a message from a peer. A message that is malformed or not of an allowed type is dropped and counted, and
+   * never causes a panic. MsgSnapshot is dropped too, because it must go through `stepSnapshot`.
    */
   step(group: GroupId, message: Uint8Array): void;
   /**
-   * MsgSnapshot of a peer, of a snapshot whose rows are staged here: dropped (and counted) if it stands at another
-   * index, or is another message. The core resets its log in memory for it, so a Ready must be able to install it.
+   * Delivers a peer's MsgSnapshot, whose rows must already be staged at index `staged`. The message is dropped and
+   * counted if it has another index or type. The Raft core resets its in-memory log for a snapshot, so the caller must
+   * be able to install the snapshot when the Ready arrives.
    */
   stepSnapshot(group: GroupId, staged: Index, message: Uint8Array): void;
-  /** The writes of this Ready are durable. Before its messages are sent. */
+  /** Reports that the writes of a Ready are durable. Call it before sending the Ready's messages. */
   persisted(group: GroupId, readyNumber: number): void;
-  /** The state machine holds everything up to here. Not behind what was handed over and is durable. */
+  /** Reports the applied index, which must not exceed the entries that have been delivered and are durable. */
   applied(group: GroupId, index: Index): void;
   /**
-   * A committed membership entry is applied: the core switches to the new configuration, and `onConfState` follows.
-   * Before `applied` reaches its index. A leader that is not a voter any more steps down.
+   * Applies a committed membership entry, after which `onConfState` follows. Call it before `applied` reaches the
+   * entry's index. A leader that is no longer a voter steps down.
    */
   applyConfChange(group: GroupId, entry: Entry): void;
-  /** The log dropped everything up to here. */
+  /** Reports that the log has discarded all entries up to `index`. */
   truncated(group: GroupId, index: Index): void;
   transferLeader(group: GroupId, to: ReplicaId): void;
-  /** The leader's process is certainly gone: forget it (become_follower(term, none)). */
+  /**
+   * Forgets the leader, as `become_follower(term, none)` does. Call it only if the leader's process has certainly
+   * exited.
+   */
   forgetLeader(group: GroupId): void;
-  /** Without effect on a learner, on a leader, and while this replica's own log is not durable. */
+  /** Starts an election. It has no effect on a learner or a leader, or while this replica's log is not durable. */
   campaign(group: GroupId): void;
   /**
-   * True: the replica votes and keeps entries, but never stands for election, not even when another leader tells it to. If
-   * it leads, it goes on for an election timeout at most, in which leadership can be transferred.
+   * While `abstains` is true, the replica votes and stores entries but never campaigns, even if a leader transfers
+   * leadership to it. If it is the leader, it remains so for at most one election timeout, which leaves time for a
+   * leadership transfer.
    */
   abstain(group: GroupId, abstains: boolean): void;
   reportUnreachable(group: GroupId, peer: ReplicaId): void;
   reportSnapshot(group: GroupId, peer: ReplicaId, arrived: boolean): void;
-  /** Empty: the log has dropped them meanwhile. */
+  /** Replies to `onEntriesWanted`. An empty list means that the log has since discarded the entries. */
   provideEntries(group: GroupId, peer: ReplicaId, entries: readonly Entry[]): void;
   provideSnapshot(group: GroupId, peer: ReplicaId, index: Index, term: Term, confState: ConfState): void;
   /**
-   * Runs all queued commands, then takes one Ready of each group that has something. Commands queued by the events belong
-   * to the next exec. True: there is more, or an event queued a command; call again. (`applied` alone does not count: it
-   * may wait for the next pass.) A trap is thrown as InvariantViolation: end the process.
+   * Runs all queued commands, then takes one Ready from each group that has one. Commands that event handlers queue run
+   * in the next call.
+   *
+   * Returns true if the caller must call again, because more output is pending or a handler queued a command. `applied`
+   * does not count as such a command, since it can wait for the next event-loop iteration. A trap is thrown as an
+   * `InvariantViolation`, and the process must then exit.
    */
   exec(events: RaftEvents): boolean;
-  /** As of the last exec; empty when this replica does not lead. */
+  /** Returns the progress of the peers as of the last `exec`, or an empty list if this replica is not the leader. */
   progress(group: GroupId): PeerProgress[];
-  /** Bytes of wasm memory. It never shrinks. */
+  /** The size of the WebAssembly memory in use. It never shrinks. */
   readonly memoryBytes: number;
   readonly counters: RaftCounters;
 }

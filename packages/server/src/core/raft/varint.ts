@@ -1,6 +1,6 @@
 import { assert, type ByteWriter } from "../base/index.ts";
 
-/** A number as protobuf writes it: seven bits to a byte. */
+/** Writes a protobuf varint, which has seven bits per byte. */
 export function writeVarint(out: ByteWriter, value: number): void {
   assert(Number.isSafeInteger(value) && value >= 0, "a varint holds a safe, non-negative integer");
   let rest = value;

@@ -44,8 +44,8 @@ type Args = readonly Uint8Array[];
 type Keys = NonNullable<ReturnType<CommandContext["keysOf"]>>;
 
 /**
- * The commands about all keys, as a script sees them: those of its shard, like the keys of a node of Redis Cluster. `slot`: says in which
- * database. Undefined: it is none of them.
+ * Runs DBSIZE, KEYS, SCAN or RANDOMKEY for a script, and returns undefined for any other command. A script sees only
+ * the keys of its own shard, as it sees only those of its own node in Redis Cluster. `slot` selects the database.
  */
 export function answerAboutKeys(
   name: string,
@@ -74,7 +74,7 @@ export function answerAboutKeys(
 }
 
 function withKeys(context: CommandContext, slot: Slot, reads: boolean, answer: (keys: Keys) => Answer): Answer {
-  // A read goes on beside what is applied: what was found first would be older than what it finds next.
+  // A read runs concurrently with applying, so it would not see all keys as of one point in time.
   if (reads) return NOT_IN_READS;
   const count = context.keyCount(slot);
   if (count === undefined) return NOT_RESIDENT;
@@ -84,7 +84,7 @@ function withKeys(context: CommandContext, slot: Slot, reads: boolean, answer: (
   return keys === undefined ? NOT_RESIDENT : answer(keys);
 }
 
-/** Undefined: the command has met its limit. */
+/** Returns the keys that match the pattern, or undefined if the command has exceeded its cost limit. */
 function found(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): Keys | ErrorReply | undefined {
   if (pattern === undefined) return keys;
   if (pattern.length > PATTERN_BYTES_MAX) return PATTERN_TOO_LONG;
@@ -106,7 +106,7 @@ function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | und
   return "type" in matches ? matches : names(matches);
 }
 
-/** All at once: COUNT is a hint, and the cursor says that there are no more. */
+/** Returns all matching keys in one batch with cursor 0. That is allowed, because COUNT is only a hint. */
 function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...options]: Args): Answer {
   if (!/^\d{1,20}$/.test(latin1(cursor as Uint8Array))) return INVALID_CURSOR;
   let pattern: Uint8Array | undefined;

@@ -11,7 +11,7 @@ import { ReplyWriter } from "../resp/index.ts";
 import { pickedScripts } from "./testing/picked-scripts.ts";
 import { randomScripts } from "./testing/random-scripts.ts";
 
-/** The same scripts to Redis and to ours: every byte of the reply, with RESP2 and RESP3. */
+/** Runs the same scripts on Redis and on sherd, and compares the replies byte for byte, in RESP2 and RESP3. */
 const version = redisVersion();
 if (version === undefined) console.warn("SKIPPED: scripts compared with Redis'; no redis-server 7 on this machine");
 
@@ -19,7 +19,7 @@ const ARGUMENTS = ["1", "{k}a", "one", "2"] as const;
 const END = "~~end~~";
 const SCRIPTS = 500;
 
-/** Answers of a Redis as they come. */
+/** A client that returns the unparsed replies of a Redis server. */
 class RawAsker {
   readonly #socket: Socket;
   #got = "";
@@ -65,33 +65,33 @@ function ours(script: string, resp: 2 | 3): string {
   return text;
 }
 
-/** The sign of a NaN, Redis' name of a limit, keys that LCS looks at before its options, addresses of tables, and lines that are no UTF-8. */
+/** Excludes the sign of NaN, Redis' name for a limit, the order of LCS' checks, table addresses and invalid UTF-8. */
 const NOT_COMPARED = /nan|must contain string values|proto-max-bulk-len|: 0x|[+-][^\r]*[\x80-\xff][^\r]*\r/;
 
-/** Values may be larger in Redis. */
+/** Redis allows larger values. */
 const OWN_LIMIT = /exceeds maximum allowed size/;
 
-/** Every command that it calls is there, or nowhere. */
+/** True if every command that the script calls exists either in both servers or in neither. */
 const isKnown = (script: string): boolean =>
   Array.from(script.matchAll(/redis\.p?call\('(\w+)'/g)).every(
     ([, name]) => name === "NOPE" || commandByName(latin1Bytes(name as string)) !== undefined,
   );
 
-/** What differs on purpose: see "other than Redis". */
+/** The intended differences, which have their own test. */
 const DIFFERENT = /double=3|REDIS_VERSION|0\/0|nan/;
 
-test("other than Redis", () => {
-  // One NaN: WebAssembly leaves its sign open, and x86-64 prints this one.
+test("intended differences from Redis", () => {
+  // WebAssembly leaves the sign of NaN unspecified, so sherd always prints the NaN that x86-64 prints.
   expect(ours("return {tostring(0/0), tostring(-(0/0)), tostring(tonumber('nan'))}", 2)).toBe(
     "*3\r\n$4\r\n-nan\r\n$4\r\n-nan\r\n$4\r\n-nan\r\n",
   );
-  // Redis 7.2 writes doubles as short as they can be, 7.0 with 17 digits.
+  // Redis 7.2 prints the shortest representation of a double, and 7.0 prints 17 digits.
   expect(ours("return {double=3.1}", 2)).toBe("$3\r\n3.1\r\n");
   expect(ours("return {double=3.1}", 3)).toBe(",3.1\r\n");
   expect(ours("return redis.REDIS_VERSION", 2)).toBe(`$5\r\n${REDIS_COMPATIBLE_VERSION}\r\n`);
 });
 
-describe.skipIf(version === undefined)("scripts as Redis", () => {
+describe.skipIf(version === undefined)("scripts behave as in Redis", () => {
   let redis: RedisOracle;
   let asker: RawAsker;
   beforeAll(async () => {

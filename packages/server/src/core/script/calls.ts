@@ -27,7 +27,7 @@ import { answerAboutKeys } from "./all-keys.ts";
 import type { LuaHost, LuaInstance } from "./instance.ts";
 import { CALL_WORK_BYTES, INSTRUCTION_WORK_BYTES, SCOUTED_ROWS_MAX, SCOUTING_INSTRUCTIONS_MAX } from "./limits.ts";
 
-/** Thrown through Lua, which does not see it: the run is over, without effect. */
+/** Thrown to abandon a run without effect. It unwinds through Lua, where `pcall` cannot catch it. */
 export const ABANDONED: unique symbol = Symbol("abandoned");
 
 const UNKNOWN = err("Unknown Redis command called from script");
@@ -36,11 +36,11 @@ const NOT_FROM_SCRIPT = err("This Redis command is not allowed from script");
 const NO_WRITES = err("Write commands are not allowed from read-only scripts.");
 const NOT_LOCAL = err("Script attempted to access a non local key in a cluster node");
 
-/** Other commands that wait are called as if they had waited in vain. */
+/** The error for a stream read with BLOCK. Other blocking commands behave in a script as if they had timed out. */
 const blockOption = (name: Uint8Array): ErrorReply =>
   err(`${quoted(name)} command is not allowed with BLOCK option from scripts`);
 
-/** What a script did besides changing rows; it happens once, where the script was proposed. */
+/** A side effect of a script other than a write. It is performed once, on the node that proposed the script. */
 export type Effect =
   | { readonly type: "log"; readonly level: number; readonly text: Uint8Array }
   | {
@@ -50,33 +50,36 @@ export type Effect =
       readonly message: Uint8Array;
     };
 
-/** What one run goes by. */
+/** The parameters of one run. */
 export interface Run {
-  /** An overlay: nothing of it stands before the run has ended. */
+  /** An overlay, which buffers the writes until the run has finished. */
   readonly context: CommandContext;
-  /** Of a key of its shard. */
+  /** The slot of a key in the script's shard. */
   readonly slot: Slot;
   readonly shardOf: ShardOf;
   readonly readOnly: boolean;
-  /** It is a read, in no entry. */
+  /** True if the script runs as a read, outside the log. */
   readonly reads: boolean;
-  /** Undefined: it may do everything. */
+  /** The user whose ACL rules apply, or undefined if the script is unrestricted. */
   readonly user: User | undefined;
   readonly instance: LuaInstance;
   /** Collects the commands for MONITOR. Undefined if no client monitors. */
   readonly trace: ScriptCalls | undefined;
 }
 
-/** The commands that a script calls, by the command table. One object for all runs. */
+/** Executes a script's `redis.call` requests through the command table. One instance serves all runs of a shard. */
 export class Calls implements LuaHost {
   effects: Effect[] = [];
-  /** Rows were not in memory: the run goes on without effect, with a nil in place of what they would say. */
+  /**
+   * The number of calls that needed rows that were not in memory. Such calls return nil, and the run continues
+   * speculatively, without effect.
+   */
   missed = 0;
   #run!: Run;
-  /** That of the run, in the database that was selected last. */
+  /** The run's slot, in the currently selected database. */
   #slot!: Slot;
   readonly #writer: ReplyWriter = new ReplyWriter();
-  /** What the instance had left when it was last charged for. */
+  /** The instance's instruction budget at the time of the last charge. */
   #budget = 0;
 
   begin(run: Run, budget: number): void {
@@ -96,14 +99,17 @@ export class Calls implements LuaHost {
     const parts: Uint8Array[] = [];
     writer.drain((bytes) => {
       parts.push(bytes);
-      // It is copied before the next reply is written.
+      // The writer may reuse its buffer, because Lua copies the bytes before the next reply is written.
       return true;
     });
     this.#limit();
     return parts;
   }
 
-  /** Counts what Lua has done since the last time, and `bytes`, as work of the command. Throws when that was too much. */
+  /**
+   * Charges the command for the instructions executed since the last charge, plus `bytes`. Throws `ABANDONED` if that
+   * exceeds the command's cost limit.
+   */
   charge(bytes: number): void {
     const { instance, context } = this.#run;
     const left = instance.budget;
@@ -112,7 +118,7 @@ export class Calls implements LuaHost {
     if (!context.walk(work)) throw ABANDONED;
   }
 
-  /** Lua may do what the commands have left. */
+  /** Lowers the instruction budget to what remains of the command's cost limit. */
   #limit(): void {
     const { instance, context } = this.#run;
     const left = Math.floor(context.workLeft / INSTRUCTION_WORK_BYTES);
@@ -152,7 +158,7 @@ export class Calls implements LuaHost {
 
   #miss(): Reply {
     const { instance, context } = this.#run;
-    // It has met a limit, or knows enough rows to ask for.
+    // Abandon the run if it has exceeded a limit or has found enough missing rows for one fetch.
     this.missed += 1;
     if (!context.walk(0) || this.missed >= SCOUTED_ROWS_MAX) throw ABANDONED;
     if (this.missed === 1 && this.#budget > SCOUTING_INSTRUCTIONS_MAX) {
@@ -162,7 +168,10 @@ export class Calls implements LuaHost {
     return NIL;
   }
 
-  /** The few commands without a shard that mean something in a script: of the entry and its shard, not of the node. */
+  /**
+   * Runs the few commands without an opcode that are meaningful in a script. Their replies depend on the log entry and
+   * the shard, never on the node.
+   */
   #answerHere({ name }: CommandSpec, args: readonly Uint8Array[]): Reply {
     const { context, reads } = this.#run;
     const aboutKeys = answerAboutKeys(name, context, this.#slot, args, reads);
@@ -225,10 +234,13 @@ function denialIn(user: User, spec: CommandSpec, args: readonly Uint8Array[]): E
   return denial && DENIED[denial.reason];
 }
 
-/** Small, because the key of each changed row may keep one until the script ends. */
+/** The chunks are small, because the key of each written row can keep one alive until the script finishes. */
 const pieces = new Pieces(2_048);
 
-/** Copied in one piece: the request is overwritten by the next one, and rows keep what they are given. */
+/**
+ * Decodes the arguments from a single copy of the request. The copy is needed because the next request overwrites this
+ * one, and rows retain the bytes that they are given.
+ */
 function argumentsOf(request: Uint8Array): Uint8Array[] {
   const bytes = pieces.copy(request);
   const args = new Array<Uint8Array>(u32At(bytes, 0));

@@ -4,14 +4,14 @@ import { IMAGES_BYTES_MAX, SCRIPT_INSTRUCTIONS_MAX } from "./limits.ts";
 import { type Shebang, shebangOf } from "./shebang.ts";
 import { replyOf } from "./values.ts";
 
-/** Longer texts are known by their SHA-1 alone: they are not compared whenever they come. */
+/** Sources up to this size are looked up by their text, which avoids hashing. Longer ones are looked up by SHA-1. */
 const COMPARED_TEXT_BYTES_MAX = 16 * 1024;
 
 export interface Compiled {
   readonly sha: string;
   readonly shebang: Shebang;
   readonly image: Image;
-  /** Latin1, of a short one. */
+  /** The source as a latin1 string, or undefined if the source is too long to be looked up by text. */
   readonly text: string | undefined;
 }
 
@@ -26,27 +26,28 @@ const stopped = (instructionsMax: number): Readonly<Record<Stopped, ErrorReply>>
 });
 
 /**
- * Lua for all shards of a node: scripts run one at a time, from beginning to end. What it remembers of them only saves time: the
- * same text is the same script everywhere.
+ * The Lua engine that all shards of a node share. Scripts run one at a time, to completion. Compiled scripts are
+ * cached, which does not affect results, because the same source compiles to the same image everywhere.
  */
 export class ScriptEngine {
   readonly #wasm: () => Uint8Array;
   readonly #latin1: (bytes: Uint8Array) => string;
   readonly instructionsMax: number;
-  /** Replies to scripts that were ended. */
+  /** The error replies for aborted scripts, by reason. */
   readonly stopped: Readonly<Record<Stopped, ErrorReply>>;
-  /** Whose calls the running script makes. */
+  /** The handler for the calls of the running script. */
   #host: LuaHost | undefined;
   #instance: LuaInstance | undefined;
-  /** The one that was not used for longest is the first. */
+  /** The cache of compiled scripts, with the least recently used one first. */
   readonly #bySha: Map<string, Compiled> = new Map();
   readonly #byText: Map<string, Compiled> = new Map();
-  /** Of all that are remembered. */
+  /** The total size of the cached images. */
   imageBytes = 0;
 
   /**
-   * `wasm`: gives the bytes of `packages/server/wasm/lua.wasm`, when the first script comes. `instructionsMax`: the same on all
-   * replicas; smaller in the simulator, where scripts that never end would take most of the time.
+   * `wasm` returns the bytes of `packages/server/wasm/lua.wasm`, and is called when the first script arrives.
+   * `instructionsMax` must be the same on all replicas. The simulator lowers it, because endless loops would otherwise
+   * take most of its time.
    */
   constructor(
     wasm: () => Uint8Array,
@@ -68,14 +69,14 @@ export class ScriptEngine {
     return this.#instance;
   }
 
-  /** A script that was compiled here lately. */
+  /** Returns the compiled script if it is in the cache. */
   known(sha: string): Compiled | undefined {
     const compiled = this.#bySha.get(sha);
     if (compiled !== undefined) this.#used(compiled);
     return compiled;
   }
 
-  /** The script; or why it is none, in Redis' words. */
+  /** Returns the compiled script, or the error that Redis returns for this source. */
   compile(text: Uint8Array): Compiled | Reply {
     const short = text.length <= COMPARED_TEXT_BYTES_MAX ? this.#latin1(text) : undefined;
     const same = short === undefined ? undefined : this.#byText.get(short);
@@ -97,7 +98,7 @@ export class ScriptEngine {
     return compiled;
   }
 
-  /** The reply as RESP, valid until the next run. Throws what `host.call` throws. */
+  /** Returns the reply as RESP, which is valid until the next run. Exceptions from `host.call` propagate. */
   run(
     { image }: Compiled,
     keys: readonly Uint8Array[],
@@ -111,7 +112,7 @@ export class ScriptEngine {
   }
 
   #used(compiled: Compiled): void {
-    // While there is room for all nobody has to know the order.
+    // The LRU order is not maintained while the cache is less than half full.
     if (this.imageBytes < IMAGES_BYTES_MAX / 2) return;
     this.#bySha.delete(compiled.sha);
     this.#bySha.set(compiled.sha, compiled);
@@ -130,7 +131,7 @@ export class ScriptEngine {
   }
 }
 
-/** The last module that was compiled: a simulated cluster starts hundreds of nodes from the same bytes. */
+/** The most recently compiled module. A simulated cluster starts hundreds of nodes from the same bytes. */
 let last: { readonly bytes: Uint8Array; readonly module: WebAssembly.Module } | undefined;
 
 function moduleOf(bytes: Uint8Array): WebAssembly.Module {

@@ -1,13 +1,17 @@
 /**
- * script: Redis' Lua, run by every replica. `packages/lua` has what becomes the WebAssembly; `command/scripting.ts` the commands.
+ * script: Lua scripting, with Redis' own Lua. Every replica runs each script. `packages/lua` has the sources of the
+ * WebAssembly module, and `command/scripting.ts` declares the commands.
  *
  * Invariants
- * - A run is a function of the script, its arguments, the rows and the entry: it begins from the same memory, its time and random
- *   numbers come from the entry, and it ends at the same instruction everywhere.
- * - Its changes stand when it has ended, all of them or none: a run that is stopped, or misses a row, had no effect.
- * - Which texts a shard knows is state. What the engine remembers only saves time.
+ * - A run is a deterministic function of the script, its arguments, the rows and the log entry. Every run starts from
+ *   the same memory image, takes its time and random seed from the entry, and stops at the same instruction on every
+ *   replica.
+ * - A run is atomic. Its writes are committed when it finishes. A run that is aborted, or that needs a row that is not
+ *   in memory, has no effect.
+ * - The set of scripts that a shard knows is replicated state. The engine's compiled scripts are only a cache.
  *
- * It does not: know entries, or who publishes and logs what a script asked for (`machine` says so).
+ * This folder knows nothing about log entries. The state machine decides which node publishes and logs on behalf of a
+ * script.
  */
 export type { Effect } from "./calls.ts";
 export { ScriptEngine } from "./engine.ts";

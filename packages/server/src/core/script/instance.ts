@@ -1,7 +1,7 @@
 import { assert, SherdError } from "../base/index.ts";
 import { SCRIPT_MEMORY_BYTES_MAX } from "./limits.ts";
 
-/** What `packages/lua/src` exports. Pointers are byte offsets into `memory`. */
+/** The exports of the module built from `packages/lua/src`. Pointers are byte offsets into `memory`. */
 interface Exports {
   readonly memory: WebAssembly.Memory;
   readonly io: WebAssembly.Global;
@@ -13,38 +13,45 @@ interface Exports {
   run(seed: number): void;
 }
 
-/** Places of the fields of `Io` (packages/lua/src/runtime.h), in 32-bit words. */
+/** The offsets of the fields of `Io` (packages/lua/src/runtime.h), in 32-bit words. */
 const Io = { out: 2, outLength: 3, top: 4, limit: 5, stopped: 6, budget: 7, low: 8, words: 9 } as const;
 
-/** Below what Lua notes of its C stack, functions without loops may have used so much; the deepest, that of printf, takes 9 KiB. */
+/**
+ * Loop-free functions are not instrumented, so they can use this much C stack below the recorded low-water mark. The
+ * deepest of them, in printf, uses 9 KiB.
+ */
 const STACK_MARGIN_BYTES = 16 * 1024;
 
-/** What a script may ask for while it runs. Bytes are views that are valid during the call only. */
+/** The callbacks of a running script. Byte arguments are views that are valid only during the call. */
 export interface LuaHost {
-  /** Answers with RESP, by the version that the script wants; or throws, and the run is over: nothing in Lua sees that. */
+  /**
+   * Runs a command and returns its reply in the given RESP version. An exception aborts the run, and Lua cannot catch
+   * it.
+   */
   call(request: Uint8Array, resp: 2 | 3): readonly Uint8Array[];
-  /** Whether the user may run the command; undefined: there is no such command. */
+  /** Returns whether the user may run the command, or undefined if the command does not exist. */
   allowed(request: Uint8Array): boolean | undefined;
   log(level: number, text: Uint8Array): void;
 }
 
-/** Why a run was ended, the same on every replica. `depth`: Lua's stack for C is full. */
+/** The reason why a run was aborted, which is the same on every replica. `depth` means that the C stack overflowed. */
 export type Stopped = "budget" | "memory" | "depth";
 const STOPS: readonly Stopped[] = ["depth", "budget", "memory"];
 
-/** The memory of Lua right after a script was compiled. */
+/** A snapshot of Lua's memory, taken right after a script was compiled. */
 export type Image = Uint8Array;
 
 /**
- * One instance of Redis' Lua. Every run begins from the same bytes, so it is a function of the script, its arguments, the seed and
- * what its calls answer. Memory never grows: that could fail on one replica alone.
+ * One instance of Redis' Lua. Every run starts from a restored memory image, so it is a function of the script, its
+ * arguments, the seed and the replies to its calls. The memory never grows, because growing could fail on only some
+ * replicas.
  */
 export class LuaInstance {
   readonly #exports: Exports;
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #io: Int32Array;
-  /** The C stack lies in [0, this), data and heap above. */
+  /** The C stack occupies [0, stackTop). Static data and the heap are above it. */
   readonly #stackTop: number;
   readonly #empty: Image;
 
@@ -71,7 +78,7 @@ export class LuaInstance {
     this.#empty = this.#snapshot();
   }
 
-  /** Work that is left of what the run was given. */
+  /** The number of instructions that the run has left. */
   get budget(): number {
     return this.#io[Io.budget] as number;
   }
@@ -80,12 +87,12 @@ export class LuaInstance {
     this.#io[Io.budget] = instructions;
   }
 
-  /** All memory that the last run has used, but for the C stack. */
+  /** A copy of all memory that the last run used, except for the C stack. */
   get touched(): Uint8Array {
     return this.#snapshot();
   }
 
-  /** SHA-1 in hex. */
+  /** Returns the SHA-1 of `text` in hex. */
   sha1(text: Uint8Array): string {
     this.#restore(this.#empty);
     this.budget = 2 ** 31 - 1;
@@ -95,7 +102,7 @@ export class LuaInstance {
     return hex;
   }
 
-  /** Without its first `skipped` bytes. An image; or the error, as RESP. */
+  /** Compiles `text` without its first `skipped` bytes. Returns the image, or the compile error as RESP. */
   compile(text: Uint8Array, skipped: number, budget: number): { readonly image: Image } | Uint8Array | Stopped {
     this.#restore(this.#empty);
     this.budget = budget;
@@ -107,7 +114,7 @@ export class LuaInstance {
     return failed === 0 ? { image: this.#snapshot() } : this.#output();
   }
 
-  /** The reply as RESP, valid until the next call. Throws what `host.call` throws. */
+  /** Returns the reply as RESP, which is valid until the next call. Exceptions from `host.call` propagate. */
   run(
     image: Image,
     keys: readonly Uint8Array[],
@@ -130,8 +137,9 @@ export class LuaInstance {
   }
 
   /**
-   * A trap comes at the same instruction everywhere. Where V8's own stack ends is this process' affair: replicas with a usual one go on,
-   * because the deepest script needs a third of that.
+   * Runs `step` and converts a WebAssembly trap into its reason. A trap occurs at the same instruction on every
+   * replica. An overflow of V8's own stack is local to this process, so it is thrown as an error instead. Replicas with
+   * the default stack size are unaffected, because the deepest possible script needs a third of it.
    */
   #guard(step: () => void): Stopped | undefined {
     this.#io[Io.stopped] = 0;
@@ -158,11 +166,11 @@ export class LuaInstance {
     bytes.set(image, this.#stackTop);
     this.#io[Io.low] = this.#stackTop;
     if (touched > end) bytes.fill(0, end, touched);
-    // It lies outside of the memory, and a run that was ended leaves it low.
+    // The stack pointer is a global outside the memory image, and an aborted run does not unwind it.
     this.#exports.__stack_pointer.value = this.#stackTop;
   }
 
-  /** Puts the parts where Lua reads what the host says; returns their length. */
+  /** Copies the parts into Lua's input buffer and returns their total length. */
   #give(parts: readonly Uint8Array[]): number {
     let length = 0;
     for (const part of parts) length += part.length;
@@ -174,7 +182,7 @@ export class LuaInstance {
     return length;
   }
 
-  /** KEYS and ARGV: each a count, then length and bytes of each. */
+  /** Writes KEYS and ARGV into Lua's input buffer, each as a count followed by length-prefixed strings. */
   #giveLists(...lists: readonly (readonly Uint8Array[])[]): void {
     let length = 0;
     for (const list of lists) {

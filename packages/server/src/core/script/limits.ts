@@ -1,36 +1,47 @@
 const MIB = 1024 * 1024;
 
 /**
- * What a script may take. It decides what a write does, alike on every replica, so it belongs to the level: a level with other
- * figures, or with another build of Lua, keeps these for the entries of its predecessors.
+ * Resource limits of scripts. They affect the outcome of a write, so they are part of the format level. A new format
+ * level with other limits, or with another build of Lua, must keep these for the entries of earlier format levels.
  */
 
 /**
- * Instructions of Lua, and blocks of its libraries' code: 3 to 7 ns each, so 0.1 to 0.2 s. A node that is silent for an election's
- * time loses its leaderships.
+ * The instruction budget of a run, in Lua VM instructions and basic blocks of library code. Each takes 3 to 7 ns, so a
+ * run takes at most 0.1 to 0.2 s. A node that is unresponsive for an election timeout loses its leaderships.
  */
 export const SCRIPT_INSTRUCTIONS_MAX = 30_000_000;
-/** What an instruction costs in the measure of `CommandContext.walk`. */
+/** The cost charged for one instruction, in the unit of `CommandContext.walk`. */
 export const INSTRUCTION_WORK_BYTES = 4;
-/** What a call costs in that measure, besides what its command does. */
+/** The cost charged for one `redis.call`, in addition to the cost of the called command. */
 export const CALL_WORK_BYTES = 1_024;
-/** Keys of a database in the script's shard, up to which KEYS, SCAN and RANDOMKEY look for them: all are read, and nothing is applied meanwhile. */
+/**
+ * KEYS, SCAN and RANDOMKEY work in a script only if the database has at most this many keys in the script's shard. They
+ * read all keys, and no entries are applied in the meantime.
+ */
 export const SCRIPT_KEYS_MAX = 100_000;
-/** What each of them costs in that measure, besides matching a pattern. */
+/** The cost that these commands are charged per key, in addition to pattern matching. */
 export const SCRIPT_KEY_WORK_BYTES = 256;
-/** Of a script's values, Lua's own included. */
+/** The heap limit of a run, which includes the memory that Lua itself uses. */
 export const SCRIPT_MEMORY_BYTES_MAX: number = 32 * MIB;
 
-/** Texts that only EVAL brought: beyond them the one that was not used for longest goes. */
+/** The maximum number of scripts stored by EVAL alone. Above it, the least recently used one is evicted. */
 export const PASSING_SCRIPTS_MAX = 500;
-/** All texts of a shard together: they are in memory on every replica. Those of EVAL give way; SCRIPT LOAD is refused. */
+/**
+ * The maximum total size of a shard's script sources, which every replica holds in memory. At the limit, scripts stored
+ * by EVAL are evicted first, and then SCRIPT LOAD fails.
+ */
 export const SCRIPT_TEXTS_BYTES_MAX: number = 32 * MIB;
 
-// --- From here on nothing that replicas must agree on.
+// --- Replicas do not have to agree on the following limits.
 
-/** Instructions that a run goes on for, without effect, when a row was not in memory: to see which others it will want. */
+/**
+ * After its first cache miss, a run continues speculatively for this many instructions, to discover which other rows it
+ * needs. A speculative run has no effect.
+ */
 export const SCOUTING_INSTRUCTIONS_MAX = 200_000;
-/** Rows that are asked for together then. */
+/** The maximum number of missing rows that a speculative run collects for one fetch. */
 export const SCOUTED_ROWS_MAX = 512;
-/** Memory images of compiled scripts, of 60 KiB and more each. To compile one again takes 0.02 to 0.5 ms. */
+/**
+ * The size of the cache of compiled scripts. Each memory image takes at least 60 KiB, and 0.02 to 0.5 ms to recompile.
+ */
 export const IMAGES_BYTES_MAX: number = 16 * MIB;

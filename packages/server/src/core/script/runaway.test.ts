@@ -28,7 +28,7 @@ test.each([
   ["local t = {} while true do t[#t+1] = {} end", MEMORY],
   ['return pcall(string.rep, "x", 1e8)', EITHER],
   ['local t = {} while true do pcall(function() t[#t+1] = ("x"):rep(1e6) .. #t end) end', EITHER],
-  // Work in C, which costs Lua's interpreter next to nothing.
+  // These scripts spend their time in C libraries, and execute almost no Lua VM instructions.
   ['return ("a"):rep(40):find(("a*"):rep(30) .. "b")', BUDGET],
   ["local t = {} for i = 1, 1e5 do t[i] = {} end while true do collectgarbage() end", BUDGET],
   ['local s = ("x"):rep(8e6) while true do local x = s:find("xy", 1, true) end', BUDGET],
@@ -42,7 +42,7 @@ test.each([
   expect(rows.rows.size).toBe(0);
 });
 
-/** Within 190 calls from C to Lua and back. */
+/** Runs `inner` inside 190 nested calls from C to Lua. */
 const nested = (inner: string): string =>
   `local n = 0 local function f(s) n = n + 1 if n < 190 then return (s:gsub(".", f)) end return ${inner} end return f("x")`;
 const PATTERN = '("a"):rep(20000):find("a?" .. ("a?"):rep(20000))';
@@ -62,7 +62,7 @@ const DEEP = [
   [nested('tostring(redis.pcall("get", "k"))'), /^"false"$/],
 ] as const;
 
-/** Calls `inner` when only so many frames of this function would still fit on the stack, or a few more. */
+/** Calls `inner` with stack space left for only about `frames` frames of this function. */
 function withStackFor(frames: number, inner: () => void): void {
   const depthOf = (depth: number): number => {
     try {
@@ -78,7 +78,7 @@ function withStackFor(frames: number, inner: () => void): void {
   descend(depthOf(0) - frames);
 }
 
-test("the deepest recursion that Lua allows ends alike with a third of the usual stack", () => {
+test("the deepest recursion that Lua allows gives the same result with a third of the usual stack", () => {
   const rows = new Rows();
   const answers: string[] = [];
   let all = 0;
@@ -120,7 +120,7 @@ test("a run leaves the same memory and the same budget in every instance, whatev
   expect(seen.map((each) => each.size)).toEqual([1, 1]);
 });
 
-test("a script that misses rows had no effect, and says which others it will want", () => {
+test("a script that needs missing rows has no effect, and reports the other rows that it needs", () => {
   const rows = new Rows();
   const looked: string[] = [];
   const { get } = rows;
@@ -141,7 +141,7 @@ test("a script that misses rows had no effect, and says which others it will wan
   expect(shown(rows.run("eval", script, "1", "{k}") as never)).toBe("7");
 });
 
-test("what the engine remembers of scripts is bounded", () => {
+test("the cache of compiled scripts is bounded", () => {
   const engine = new ScriptEngine(() => wasm, latin1);
   const writer = new ReplyWriter();
   for (let n = 0; n < 400; n += 1) {

@@ -27,50 +27,50 @@ const NO_ROOM = err(
   `the shard's scripts exceed ${SCRIPT_TEXTS_BYTES_MAX} bytes: SCRIPT FLUSH drops those that nobody uses any more`,
 );
 const SHA_BYTES = 40;
-/** In one answer, but for the last text. */
+/** The size limit for one page of loaded scripts. The last script of a page may exceed it. */
 const TEXTS_TOLD_BYTES = 1024 * 1024;
-/** Of EVAL_RO, for EVALSHA_RO, which clients try first: each node keeps so many of each shard. */
+/** The number of EVAL_RO scripts that a node caches per shard, because clients try EVALSHA_RO first. */
 const READ_TEXTS_MAX = 100;
 const READ_TEXT_BYTES_MAX = 64 * 1024;
 
-/** What the shards of a node have in common for their scripts. */
+/** The scripting dependencies that all shards of a node share. */
 export interface ScriptSite {
   readonly engine: ScriptEngine;
-  /** By the cluster map. The slots of a shard never change, so all replicas' maps say the same. */
+  /** Looks a slot up in the cluster map. This is deterministic only because the slots of a shard never change. */
   readonly shardOf: ShardOf;
-  /** Told what scripts do, besides changing rows, that were proposed here, or read. */
+  /** Receives the side effects of the scripts that this node proposed or ran as reads. */
   readonly onEffect: (effect: Effect) => void;
   /** Whether replies should carry the commands that their scripts called. This changes nothing that is stored or counted. */
   readonly isTracing?: () => boolean;
 }
 
-/** A script that a command has run; the text, if it came with the command. */
+/** A script that a command has run. `text` is set if the command supplied the source. */
 interface Used {
   readonly sha: string;
   readonly text: Uint8Array | undefined;
 }
 
-/** What the scripts of a command have done so far. */
+/** The uncommitted results of the scripts that a command has run so far. */
 export interface ScriptsDone {
   readonly runs: number;
   readonly used: Used[];
   readonly effects: Effect[];
 }
 
-/** The scripts of one shard, for the command that is being applied or read. */
+/** Runs the scripts of one shard, on behalf of the command that is currently being applied or read. */
 export class ShardScripts implements Scripts {
   readonly #site: Omit<ScriptSite, "onEffect"> | undefined;
   readonly #texts: ScriptTexts;
   readonly #calls: Calls = new Calls();
-  /** The command is a read, in no entry: it may know scripts that the state does not. */
+  /** True if the command is a read outside the log. A read may use scripts that are not in the replicated state. */
   #reads = false;
-  /** What stands when the command does. */
+  /** The scripts and side effects that are committed together with the command. */
   #used: Used[] = [];
   #effects: Effect[] = [];
   #runs = 0;
-  /** Texts that EVAL_RO brought, which changes no state. */
+  /** The sources that EVAL_RO supplied. They are cached locally, because a read cannot change replicated state. */
   readonly #read: Map<string, Uint8Array> = new Map();
-  /** The last one whose rules were read. */
+  /** Caches the user whose ACL rules were parsed last. */
   #user: User | undefined;
 
   constructor(site: Omit<ScriptSite, "onEffect"> | undefined, texts: ScriptTexts) {
@@ -87,7 +87,7 @@ export class ShardScripts implements Scripts {
     return this.#lua().engine;
   }
 
-  /** A command begins, or begins again. */
+  /** Must be called when a command starts or restarts. */
   begin(reads: boolean): void {
     this.#reads = reads;
     if (this.#runs === 0) return;
@@ -96,7 +96,7 @@ export class ShardScripts implements Scripts {
     this.#effects = [];
   }
 
-  /** Others have their turn before the command is done: what it has done is given away, for `goOn`. */
+  /** Call when the command yields before it has finished. Returns the state that `resume` needs. */
   pause(): ScriptsDone {
     const done = { runs: this.#runs, used: this.#used, effects: this.#effects };
     this.#runs = 0;
@@ -105,24 +105,27 @@ export class ShardScripts implements Scripts {
     return done;
   }
 
-  /** Behind `begin`: the command is not at its beginning. */
+  /** Call after `begin` to continue a command that was paused. */
   goOn({ runs, used, effects }: ScriptsDone): void {
     this.#runs = runs;
     this.#used = used;
     this.#effects = effects;
   }
 
-  /** The command has run scripts. */
+  /** True if the command has run a script. */
   get ran(): boolean {
     return this.#runs > 0;
   }
 
-  /** What they did besides changing rows. */
+  /** The side effects of the command's scripts. */
   get effects(): readonly Effect[] {
     return this.#effects;
   }
 
-  /** The command has its reply: the texts that it brought are state. */
+  /**
+   * Call when the command has finished. Adds the sources that it supplied to the replicated state, and returns the side
+   * effects.
+   */
   commit(): readonly Effect[] {
     for (const { sha, text } of this.#used) this.#texts.used(sha, text);
     return this.#effects;
@@ -172,7 +175,7 @@ export class ShardScripts implements Scripts {
       const result = this.#engine().run(script, call.keys, call.args, this.#seed(overlay.version), budget, calls);
       if (calls.missed > 0) return NOT_RESIDENT;
       if (result === "budget" && budget < instructionsMax) {
-        // The command has met its limit, not the script.
+        // The command's cost limit was exceeded, not the script's instruction limit.
         overlay.walk(overlay.workLeft + 1);
         return NOT_RESIDENT;
       }
@@ -188,7 +191,7 @@ export class ShardScripts implements Scripts {
     }
   }
 
-  /** Another one for each run, and the same on every replica: places of commands are unique. */
+  /** Returns a seed that differs for each run but is the same on every replica. `version` is unique to the command. */
   #seed(version: number): number {
     return (Math.imul(version % 2 ** 32, 0x9e3779b1) ^ Math.imul(this.#runs, 0x85ebca6b)) >>> 0;
   }
@@ -201,7 +204,7 @@ export class ShardScripts implements Scripts {
     return this.#engine().known(sha) ?? this.#engine().compile(text);
   }
 
-  /** By this command, or by a read that this node answered. */
+  /** Returns a source supplied earlier by this command or, for a read, by an earlier read on this node. */
   #brought(sha: string): Uint8Array | undefined {
     return this.#used.find((used) => used.sha === sha)?.text ?? (this.#reads ? this.#read.get(sha) : undefined);
   }

@@ -1,16 +1,18 @@
 import { type ErrorReply, err } from "../command/index.ts";
 
-/** What the first line of a script says about it: `#!lua flags=no-writes,allow-stale`. */
+/** The parsed first line of a script, such as `#!lua flags=no-writes,allow-stale`. */
 export interface Shebang {
-  /** Its bytes, which Lua does not see. */
+  /** The length of the line, which is not passed to Lua. */
   readonly length: number;
-  /** There is none: the script may be run by all of EVAL's kin, and what it calls decides. */
+  /**
+   * False if the script has no shebang. Any variant of EVAL may then run it, and each of its calls is checked instead.
+   */
   readonly declared: boolean;
   readonly noWrites: boolean;
 }
 
 const NONE: Shebang = { length: 0, declared: false, noWrites: false };
-/** `no-writes` alone changes something here: the others speak of states that a shard has not. */
+/** Only `no-writes` has an effect. The other flags refer to states that a shard does not have. */
 const FLAGS: ReadonlySet<string> = new Set([
   "no-writes",
   "allow-oom",
@@ -21,10 +23,10 @@ const FLAGS: ReadonlySet<string> = new Set([
 const HASH = 0x23;
 const BANG = 0x21;
 const NEW_LINE = 0x0a;
-/** All flags together take 70. */
+/** A line with all flags takes about 70 bytes. */
 const SHEBANG_BYTES_MAX = 1_024;
 
-/** `latin1` of bytes. Errors are Redis' to the letter. */
+/** Parses the shebang of a script. The error texts are exactly those of Redis. */
 export function shebangOf(text: Uint8Array, latin1: (bytes: Uint8Array) => string): Shebang | ErrorReply {
   if (text[0] !== HASH || text[1] !== BANG) return NONE;
   const length = text.subarray(0, SHEBANG_BYTES_MAX).indexOf(NEW_LINE);

@@ -4,7 +4,7 @@ import { latin1Bytes } from "../base/index.ts";
 import { PASSING_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
 import { ScriptTexts } from "./texts.ts";
 
-/** Texts with the rows that they are stored in. */
+/** A script store together with the rows that it has written. */
 class Stored {
   texts = new ScriptTexts();
   readonly rows: Map<string, Uint8Array> = new Map();
@@ -25,7 +25,7 @@ class Stored {
 
 const text = (n: number): Uint8Array => latin1Bytes(`return ${n}`);
 
-test("golden rows: one that SCRIPT LOAD brought, one that EVAL did", () => {
+test("golden rows: a script stored by SCRIPT LOAD and one stored by EVAL", () => {
   const stored = new Stored();
   stored.texts.keep("aa", text(1));
   stored.texts.used("bb", text(2));
@@ -34,7 +34,7 @@ test("golden rows: one that SCRIPT LOAD brought, one that EVAL did", () => {
   expect(lines).toBe(readFileSync(new URL("golden/texts.hex", import.meta.url), "utf8"));
 });
 
-test("of texts that only EVAL brought those stay that were used last, alike with and without a restart in between", () => {
+test("scripts stored by EVAL are evicted in LRU order, identically with and without a restart", () => {
   const [one, other] = [new Stored(), new Stored()];
   for (let n = 0; n < 3 * PASSING_SCRIPTS_MAX; n += 1) {
     if (n % 97 === 0) other.restart();
@@ -54,7 +54,7 @@ test("of texts that only EVAL brought those stay that were used last, alike with
   expect(one.rows).toEqual(other.rows);
 });
 
-test("kept texts have a limit of bytes; others give way to them", () => {
+test("pinned scripts have a size limit, and displace evictable ones", () => {
   const { texts } = new Stored();
   const large = (fill: number): Uint8Array => new Uint8Array(SCRIPT_TEXTS_BYTES_MAX / 4).fill(fill);
   texts.used("passing", large(0));

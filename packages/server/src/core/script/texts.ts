@@ -1,25 +1,28 @@
 import { ByteReader, ByteWriter } from "../base/index.ts";
 import { PASSING_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
 
-/** `script:` and the SHA-1 in hex: u8 format · u8 kept · u64 number · the text. */
+/**
+ * A script's row is named `script:` followed by its SHA-1 in hex. It contains a u8 format, a u8 pinned flag, a u64
+ * sequence number and the source.
+ */
 const PREFIX = "script:";
 const FORMAT = 1;
 
 interface Text {
   readonly bytes: Uint8Array;
-  /** SCRIPT LOAD brought it: it stays until SCRIPT FLUSH. */
+  /** True if SCRIPT LOAD stored the script, which then stays until SCRIPT FLUSH. */
   readonly kept: boolean;
-  /** Of a text that passes: the lower, the longer ago it was used. */
+  /** The LRU position of an evictable script. A lower number means that the script was used less recently. */
   readonly number: number;
 }
 
 /**
- * The texts of a shard's scripts, by SHA-1. They are state: a script that one client has loaded is there for all, whoever leads, and
- * which ones have to go is decided alike on every replica.
+ * The sources of a shard's scripts, by SHA-1. They are replicated state, so a script that one client has loaded is
+ * available to all clients under any leader, and all replicas evict the same scripts.
  */
 export class ScriptTexts {
   readonly #kept: Map<string, Text> = new Map();
-  /** In the order of their numbers. */
+  /** The scripts that only EVAL stored, in LRU order. */
   readonly #passing: Map<string, Text> = new Map();
   readonly #changed: Set<string> = new Set();
   #number = 0;
@@ -35,7 +38,7 @@ export class ScriptTexts {
     return (this.#kept.get(sha) ?? this.#passing.get(sha))?.bytes;
   }
 
-  /** False: there is no room for it among those that are kept. */
+  /** Stores a script until `clear`. Returns false if the pinned scripts would exceed their size limit. */
   keep(sha: string, bytes: Uint8Array): boolean {
     if (this.#kept.has(sha)) return true;
     let keptBytes = bytes.length;
@@ -47,7 +50,10 @@ export class ScriptTexts {
     return true;
   }
 
-  /** Names and texts of those that are kept, in the order of their names behind one of them: at least one, and about so many bytes. */
+  /**
+   * Returns one page of pinned scripts in SHA-1 order, starting after the SHA-1 `after`. The page ends with the script
+   * that reaches the size limit `bytes`.
+   */
   keptBehind(behind: string, bytes: number): readonly (readonly [sha: string, text: Uint8Array])[] {
     const found: (readonly [string, Uint8Array])[] = [];
     let left = bytes;
@@ -60,11 +66,11 @@ export class ScriptTexts {
     return found;
   }
 
-  /** The script was run. `bytes`: it came with its text. */
+  /** Records that a script was run. `bytes` is its source, if the command supplied it. */
   used(sha: string, bytes: Uint8Array | undefined): void {
     if (this.#kept.has(sha)) return;
     const known = this.#passing.get(sha);
-    // Among the newer half it has time: so a script that is used all the time is seldom written anew.
+    // A script in the newer half is far from eviction. Skipping it avoids rewriting a hot script's row on every run.
     if (known !== undefined && known.number > this.#number - PASSING_SCRIPTS_MAX / 2) return;
     const text = known?.bytes ?? bytes?.slice();
     if (text === undefined) return;
@@ -91,7 +97,7 @@ export class ScriptTexts {
     this.#passing.delete(sha);
     this.#bytes -= text.bytes.length;
     this.#changed.add(sha);
-    // As a replica finds it that starts from the rows.
+    // The counter must equal the one that a replica computes when it loads the rows after a restart.
     if (text.number === this.#number) this.#number = this.#newest();
   }
 
@@ -124,7 +130,7 @@ export class ScriptTexts {
     this.#number = this.#newest();
   }
 
-  /** Rows of the texts that changed since the last call. */
+  /** Writes or removes the rows of the scripts that changed since the last call. */
   writeChanges(put: (name: string, bytes: Uint8Array) => void, remove: (name: string) => void): void {
     for (const sha of this.#changed) {
       const text = this.#kept.get(sha) ?? this.#passing.get(sha);

@@ -3,7 +3,7 @@ import { NIL, OK, ONE, type Reply, ZERO } from "../command/index.ts";
 
 const CR = 0x0d;
 
-/** The reply of a script, which Lua gives as RESP3. Its bytes are copied. */
+/** Parses the reply of a script, which Lua returns as RESP3. The result does not reference `resp`. */
 export function replyOf(resp: Uint8Array): Reply {
   const reader = new ReplyReader(resp);
   return reader.next();
@@ -66,7 +66,7 @@ class ReplyReader {
     return items;
   }
 
-  /** What stands behind the type, up to the end of the line. */
+  /** Reads the rest of the line after the type byte. */
   #line(): string {
     const bytes = this.#bytes;
     const from = this.#at + 1;

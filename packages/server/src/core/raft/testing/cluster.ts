@@ -1,4 +1,4 @@
-/** Replicas of one group and a network between them that does nothing by itself. */
+/** The replicas of one group, connected by a network that delivers messages only when the test says so. */
 import { assert, type Index, index, replicaId } from "../../base/index.ts";
 import type { OutMessage, RaftCoreOptions } from "../index.ts";
 import { decodeMessage, describeMessage, MESSAGE_TYPES } from "./message.ts";
@@ -9,19 +9,19 @@ export interface Envelope {
   readonly to: number;
   readonly type: string;
   readonly bytes: Uint8Array;
-  /** The rows that travel before a snapshot message. */
+  /** The state that is transferred before a snapshot message. */
   readonly snapshot: MachineState | undefined;
 }
 
-/** Rounds of delivering and syncing after which a group that has not come to rest never will. */
+/** A group that is still active after this many rounds of delivering and syncing is considered livelocked. */
 const SETTLE_ROUNDS_MAX = 1_000;
 
 export class Cluster implements Observer {
   readonly replicas: Map<number, Replica> = new Map<number, Replica>();
-  /** Disks of replicas that are down. */
+  /** The disks of the replicas that are down. */
   readonly disks: Map<number, DiskState> = new Map<number, DiskState>();
   readonly network: Envelope[] = [];
-  /** `from>to`: what is sent there is lost. */
+  /** The links, as `from>to`, that drop all messages. */
   readonly cut: Set<string> = new Set<string>();
   lines: string[] = [];
   readonly #options: Partial<RaftCoreOptions>;
@@ -32,19 +32,19 @@ export class Cluster implements Observer {
     this.#options = options;
   }
 
-  /** A small generator of its own: the same seed gives the same run. */
+  /** A small seeded generator, which makes runs reproducible. */
   random = (): number => {
     this.#seed = (Math.imul(this.#seed, 1_664_525) + 1_013_904_223) >>> 0;
-    // The low bits of such a generator repeat soon.
+    // The low bits of a linear congruential generator have a short period.
     return Math.imul(this.#seed ^ (this.#seed >>> 15), 0x2c1b3c6d) >>> 0;
   };
 
-  /** The first members, all of which know each other. */
+  /** Starts the initial members of the group. */
   bootstrap(voters: readonly number[], learners: readonly number[] = []): void {
     for (const id of [...voters, ...learners]) this.start(id, firstDisk(confStateOf(voters, learners)));
   }
 
-  /** A new replica: it waits for a snapshot. */
+  /** Starts a new replica, which waits for a snapshot. */
   add(id: number): void {
     this.start(id, firstDisk(confStateOf([])));
   }
@@ -56,7 +56,7 @@ export class Cluster implements Observer {
     return replica;
   }
 
-  /** Everything that was not durable is gone. */
+  /** Stops a replica and discards everything that was not durable. */
   crash(id: number): void {
     this.disks.set(id, this.get(id).disk);
     this.replicas.delete(id);
@@ -85,7 +85,7 @@ export class Cluster implements Observer {
     this.lines.push(`${replica.id} ${text}`);
   }
 
-  /** Takes messages out of the network. */
+  /** Removes the matching messages from the network and returns them. */
   take(wanted: (envelope: Envelope) => boolean): Envelope[] {
     const taken = this.network.filter(wanted);
     const left = this.network.filter((envelope) => !taken.includes(envelope));
@@ -93,7 +93,7 @@ export class Cluster implements Observer {
     return taken;
   }
 
-  /** Hands messages over, then runs their receivers. */
+  /** Delivers the messages, then runs their receivers. */
   deliver(envelopes: readonly Envelope[]): void {
     const receivers = new Set<Replica>();
     for (const envelope of envelopes) {
@@ -113,7 +113,7 @@ export class Cluster implements Observer {
     for (const receiver of receivers) receiver.run();
   }
 
-  /** Delivers and syncs until nothing is under way. */
+  /** Delivers and syncs until nothing is in flight. */
   settle(): void {
     for (let round = 0; round < SETTLE_ROUNDS_MAX; round += 1) {
       for (const replica of this.replicas.values()) {

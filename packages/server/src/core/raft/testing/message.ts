@@ -1,4 +1,4 @@
-/** eraftpb.Message for tests: enough of protobuf to read what replicas say to each other, and to forge it. */
+/** A minimal codec of eraftpb.Message, with which tests read and forge the messages between replicas. */
 import { ByteWriter, utf8 } from "../../base/index.ts";
 
 export const MESSAGE_TYPES = [
@@ -30,7 +30,7 @@ export interface MessageEntry {
   readonly data: Uint8Array;
 }
 
-/** Fields that are absent are 0, false or empty, as proto3 has it. */
+/** Absent fields are 0, false or empty, as in proto3. */
 export interface Message {
   readonly type: number;
   readonly to: number;
@@ -53,7 +53,7 @@ export interface SnapshotMetadata {
   readonly voters: readonly number[];
 }
 
-/** Fields of messages that replicas of sherd never set. */
+/** The message fields that sherd's replicas never set. */
 export interface ForgedFields {
   readonly requestSnapshot?: number;
   readonly deprecatedPriority?: number;
@@ -134,12 +134,12 @@ function decodeEntry(bytes: Uint8Array): MessageEntry {
 function decodeSnapshot(bytes: Uint8Array): Message["snapshot"] {
   const metadata = readFields(bytesOf(readFields(bytes), 2));
   const confState = readFields(bytesOf(metadata, 1));
-  // Repeated numbers are packed: one block of varints, each below 128 in tests.
+  // Repeated numbers are packed into one block of varints. In tests, each is below 128.
   const voters = [...bytesOf(confState, 1)];
   return { index: numberOf(metadata, 2), term: numberOf(metadata, 3), voters };
 }
 
-/** A message as `decodeMessage` reads it; what is left out is left at its default. */
+/** The inverse of `decodeMessage`. Omitted fields keep their defaults. */
 export function encodeMessage(message: Partial<Message> & ForgedFields & { readonly type: number }): Uint8Array {
   const out = new ByteWriter();
   number(out, 1, message.type);
@@ -203,7 +203,7 @@ function varint(out: ByteWriter, value: number): void {
   out.u8(rest);
 }
 
-/** `Append term 2, after 3 (term 2): 4 "x"; commit 3`: what a reader of a transcript needs, in its order. */
+/** Formats a message for a transcript, for example `Append term 2, after 3 (term 2): 4 "x"; commit 3`. */
 export function describeMessage(bytes: Uint8Array): string {
   const m = decodeMessage(bytes);
   const parts = [`${MESSAGE_TYPES[m.type] ?? `type ${m.type}`} term ${m.term}`];
@@ -239,7 +239,7 @@ export function describeMessage(bytes: Uint8Array): string {
 const describeEntry = (entry: MessageEntry): string =>
   `${entry.index}${entry.type === 0 ? "" : " change"}${entry.data.length === 0 ? " empty" : entry.type === 0 ? ` "${short(entry.data)}"` : ""}`;
 
-/** Texts of a transcript, cut where they are long on purpose. */
+/** Formats a payload for a transcript, abbreviating a long one. */
 export function short(data: Uint8Array): string {
   const text = utf8(data);
   return text.length <= 20 ? text : `${text.slice(0, 10)}... ${text.length} bytes`;

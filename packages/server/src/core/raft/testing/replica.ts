@@ -1,4 +1,4 @@
-/** One replica of one group as a node would drive it: a core, a disk that may be slow, a state machine that is a list. */
+/** Drives one replica as a node would, with a Raft core, a disk that can be slow, and a list as the state machine. */
 import { readFileSync } from "node:fs";
 import {
   assert,
@@ -39,18 +39,18 @@ export interface Applied {
   readonly text: string;
 }
 
-/** What the state machine holds. Immutable: a snapshot is a reference. */
+/** The state machine's state. It is immutable, so a reference serves as a snapshot. */
 export interface MachineState {
   readonly position: { readonly index: Index; readonly term: Term };
   readonly confState: ConfState;
   readonly applied: readonly Applied[];
 }
 
-/** What survives a crash. */
+/** The state that survives a crash. */
 export interface DiskState {
   hardState: HardState;
   truncated: { readonly index: Index; readonly term: Term };
-  /** Behind `truncated`, without gaps. */
+  /** The entries after `truncated`, without gaps. */
   entries: Entry[];
   machine: MachineState;
 }
@@ -73,7 +73,7 @@ export function firstDisk(confState: ConfState): DiskState {
   };
 }
 
-/** What a replica tells the test. `send` is called in the order in which messages may leave. */
+/** The events that a replica reports to the test. `send` is called in the order in which messages may be sent. */
 export interface Observer {
   send(from: Replica, message: OutMessage): void;
   note(replica: Replica, text: string): void;
@@ -87,20 +87,20 @@ export class Replica implements RaftEvents {
   readonly disk: DiskState;
   readonly core: RaftCore;
   readonly #observer: Observer;
-  /** Writes under way, oldest first: durable only once `sync` reaches them. */
+  /** The writes in flight, oldest first. They become durable when `sync` completes them. */
   readonly writes: Ready[] = [];
-  /** Snapshots that peers announced, staged until their Ready comes. */
+  /** Snapshots from peers, which are staged until their Ready arrives. */
   readonly staged: Map<Index, MachineState> = new Map<Index, MachineState>();
-  /** Snapshots given to the core, to travel with its message. */
+  /** Snapshots provided to the Raft core, which are sent along with its snapshot message. */
   readonly offered: Map<Index, MachineState> = new Map<Index, MachineState>();
   machine: MachineState;
   role: Role = 0;
   leader: ReplicaId = replicaId(0);
   term: Term;
   commit: Index;
-  /** True: writes are durable as soon as they are handed over. */
+  /** If true, writes become durable immediately. */
   diskIsFast = true;
-  /** False: snapshots and old entries that the core asks for are left to the test. */
+  /** If false, the test must provide the snapshots and old entries that the Raft core requests. */
   helps = true;
 
   constructor(
@@ -152,7 +152,7 @@ export class Replica implements RaftEvents {
     return index(this.disk.truncated.index + this.disk.entries.length);
   }
 
-  /** Runs the core until it has nothing more to say. */
+  /** Runs the Raft core until it has no more output. */
   run(): void {
     let more = true;
     while (more) {
@@ -164,7 +164,7 @@ export class Replica implements RaftEvents {
     }
   }
 
-  /** Ends the oldest `count` writes. True if there was one. */
+  /** Completes the oldest `count` writes. Returns true if there was any. */
   sync(count: number = this.writes.length): boolean {
     const done = this.writes.splice(0, count);
     for (const ready of done) this.#write(ready);
@@ -175,12 +175,12 @@ export class Replica implements RaftEvents {
     return done.length > 0;
   }
 
-  /** The machine's state becomes durable, as a flush of the store does. */
+  /** Makes the state machine's state durable, as a flush of the store does. */
   flush(): void {
     this.disk.machine = this.machine;
   }
 
-  /** Drops the log up to here. */
+  /** Discards the log up to `to`. */
   truncate(to: Index): void {
     const { disk } = this;
     assert(to <= disk.machine.position.index, "only what is flushed may be dropped");

@@ -1,7 +1,9 @@
 /**
- * Runs a transcript: blocks of commands, `----`, and what they must print, up to an empty line. `#` begins a comment.
- * What is not commanded does not happen: no message arrives before `deliver` or `settle`, no write of a replica whose
- * disk is `slow` is durable before `sync` or `settle`.
+ * Runs a transcript. Each block has commands, a `----` line, and the expected output up to an empty line. `#` starts a
+ * comment.
+ *
+ * Nothing happens without a command: messages arrive only on `deliver` or `settle`, and writes to a `slow` disk become
+ * durable only on `sync` or `settle`.
  */
 import { assert, index, latin1, replicaId, utf8Bytes } from "../../base/index.ts";
 import { encodeConfChange, leaveJoint, type MemberChange, type RaftCoreOptions } from "../index.ts";
@@ -12,7 +14,7 @@ import { describeConfState, describeEntry, GROUP, type Replica } from "./replica
 const ROLES = ["follower", "candidate", "leader", "preCandidate"] as const;
 
 export interface Transcript {
-  /** The file with the outputs that the commands have now. */
+  /** The transcript with the actual output of its commands. */
   readonly actual: string;
 }
 
@@ -60,7 +62,7 @@ class Run {
     this.#cluster.lines.push(line);
   }
 
-  /** One replica does something, then its core runs. */
+  /** Returns a handler that runs an action on one replica and then runs that replica's Raft core. */
   #with(action: (replica: Replica, args: readonly string[]) => void): Handler {
     return ([id, ...rest]) => {
       const replica = this.#replica(id);
@@ -145,7 +147,7 @@ class Run {
       }
     },
     settle: () => this.#cluster.settle(),
-    // the same without the noise: for what a transcript is not about
+    // Runs a command without printing its output, for steps that the transcript is not about.
     quietly: (args) => {
       this.command(args.join(" "));
       this.#cluster.settle();
@@ -160,7 +162,7 @@ class Run {
     },
     heal: () => this.#cluster.cut.clear(),
     unreachable: this.#with((replica, [peer]) => replica.core.reportUnreachable(GROUP, replicaId(Number(peer)))),
-    // forge 2->1 Heartbeat term=3 commit=99: says what no replica would
+    // forge 2->1 Heartbeat term=3 commit=99: injects a message that no replica would send
     forge: ([link, type, ...fields]) => {
       const [from, to] = (link ?? "").split("->").map(Number);
       const values = Object.fromEntries(fields.map((field) => [field.split("=")[0], Number(field.split("=")[1])]));
@@ -184,7 +186,7 @@ class Run {
       this.#cluster.deliver([{ from: id, to: to ?? 0, type: "Snapshot", bytes, snapshot: { ...machine, position } }]);
     },
 
-    // what there is
+    // inspection
     status: () => {
       for (const replica of this.#cluster.replicas.values()) {
         const { id, role, term, commit, last, machine } = replica;

@@ -1,4 +1,4 @@
-/** Scripts that were picked by hand, one a line. KEYS is `{k}a`, ARGV `one` and `2`. */
+/** Fixed test scripts, one per line. KEYS is `{k}a`, and ARGV is `one` and `2`. */
 export const pickedScripts: readonly string[] = [
   ...String.raw`
 return 1

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { type Command, counters, keys, strings } from "../../command/testing/random-commands.ts";
 import { hashes } from "../../command/testing/random-values.ts";
 
-/** A Lua string of any bytes. */
+/** Returns a Lua string literal for arbitrary bytes. */
 const quotedText = (text: string): string =>
   `"${Array.from(text, (character) => `\\${String(character.charCodeAt(0)).padStart(3, "0")}`).join("")}"`;
 
@@ -59,7 +59,7 @@ const { value } = fc.letrec<{ value: string }>((tie) => ({
   ),
 }));
 
-/** Members of hashes come in another order than Redis'. */
+/** These commands return the fields of a hash in a different order than Redis does. */
 const IN_ANY_ORDER = new Set(["hgetall", "hkeys", "hvals", "hrandfield", "hscan"]);
 const compared = hashes.filter(([name]) => !IN_ANY_ORDER.has(name as string));
 const command = fc.oneof(strings, counters, keys, compared).map((words: Command) => words.map(quotedText).join(", "));
@@ -73,7 +73,7 @@ const statement = fc.oneof(
   value.map((given) => `for i, v in ipairs({${given}}) do r[#r + 1] = v end`),
 );
 
-/** Programs of a few statements; errors that Lua raises are part of what is compared. */
+/** Random programs of a few statements. The errors that Lua raises are compared too. */
 export const randomScripts: fc.Arbitrary<string> = fc
   .array(statement, { minLength: 1, maxLength: 8 })
   .map((lines) => `local r = {}\n${lines.join("\n")}\nreturn r`);
