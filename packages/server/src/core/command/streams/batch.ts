@@ -2,25 +2,30 @@ import { REPLY_BYTES_MAX } from "../../base/index.ts";
 import { bulk } from "../replies.ts";
 import { NIL_ARRAY, type Reply } from "../types.ts";
 
-/** So many entries come with one answer, whatever COUNT says: a group writes down each. */
+/**
+ * The maximum number of entries per reply, regardless of COUNT. A consumer group has to record each delivered entry.
+ */
 export const BATCH_ENTRIES_MAX = 10_000;
 const BATCH_BYTES_MAX: number = REPLY_BYTES_MAX / 2;
 
 /**
- * Entries of several streams in one answer. Who reads goes on behind the last entry that it got: what does not fit comes with the next
- * call.
+ * Collects the entries of one or more streams for a reply, up to a limit. Stopping early is safe, because a reader
+ * continues after the last entry that it received.
  */
 export class Batch {
   readonly #streams: (readonly [Reply, Reply])[] = [];
   #bytes = 0;
   #entries = 0;
 
-  /** Another entry would not fit. */
+  /** True if no further entry fits. */
   get isFull(): boolean {
     return this.#entries >= BATCH_ENTRIES_MAX || this.#bytes > BATCH_BYTES_MAX;
   }
 
-  /** Whether there is room for another entry, of so many bytes as `replyBytes` counts. The first one always has. */
+  /**
+   * Reserves space for an entry, whose size is measured as by `replyBytes`. Returns false if the entry does not fit.
+   * The first entry always fits.
+   */
   take(entryBytes: number): boolean {
     if (this.isFull) return false;
     const bytes = this.#bytes + entryBytes;

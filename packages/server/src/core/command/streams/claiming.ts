@@ -27,16 +27,16 @@ const COUNT_POSITIVE = err("COUNT must be > 0");
 
 interface ClaimOptions {
   readonly ids: readonly EntryId[];
-  /** When the entries count as delivered; undefined: now. */
+  /** The delivery time to record, or undefined for the current time. */
   readonly deliveredMs: number | undefined;
   readonly deliveries: number | undefined;
-  /** Also entries that are not pending. */
+  /** FORCE: also claim entries that are not pending. */
   readonly isForced: boolean;
   readonly onlyIds: boolean;
   readonly lastId: EntryId;
 }
 
-/** Behind the key, group, consumer and idle time. */
+/** Parses the arguments of XCLAIM that follow the key, group, consumer and minimum idle time. */
 function claimOptions(args: Args, nowMs: number): ClaimOptions {
   const ids: EntryId[] = [];
   let at = 4;
@@ -65,7 +65,7 @@ function claimOptions(args: Args, nowMs: number): ClaimOptions {
       else throw new Refusal(unknownOption(arg(args, at - 1)));
     }
   }
-  // A client may have computed it by its own clock.
+  // An out-of-range time is ignored instead of rejected, because the client may have computed it with its own clock.
   if (deliveredMs !== undefined && (deliveredMs < 0 || deliveredMs > nowMs)) deliveredMs = undefined;
   if (deliveries !== undefined && deliveries < 0) deliveries = undefined;
   return { ids, deliveredMs, deliveries, isForced, onlyIds, lastId };
@@ -73,7 +73,7 @@ function claimOptions(args: Args, nowMs: number): ClaimOptions {
 
 const unknownOption = (option: Uint8Array): Reply => err(`Unrecognized XCLAIM option '${quoted(option)}'`);
 
-/** Gives entries of a group to one of its consumers. */
+/** Transfers pending entries of a group to one of its consumers. */
 class Claim {
   readonly stream: Stream;
   readonly group: Group;
@@ -88,7 +88,7 @@ class Claim {
     this.onlyIds = onlyIds;
   }
 
-  /** Behind `stream.seek`, which has found it. */
+  /** Claims an entry. Call it after `stream.seek` has found the entry. */
   take(id: EntryId, before: Pending | undefined, deliveredMs: number, deliveries: number | undefined): void {
     this.items.add(this.onlyIds ? idReply(id) : entryReply(id, this.stream.entries.value));
     const counted = (before?.deliveries ?? 1) + (this.onlyIds ? 0 : 1);
@@ -146,11 +146,11 @@ interface SweepOptions {
 }
 
 const SWEEP_COUNT = 100;
-/** More are not taken at once, whatever COUNT says. */
+/** The maximum number of entries that one XAUTOCLAIM claims, regardless of COUNT. */
 const SWEEP_COUNT_MAX = 10_000;
-/** So many times as many are looked at, ... */
+/** XAUTOCLAIM scans up to this many times COUNT pending entries. */
 const SWEEP_FACTOR = 10;
-/** ... up to this. */
+/** The maximum number of pending entries that one XAUTOCLAIM scans. */
 const SWEEP_LOOKS_MAX = 2 * SWEEP_COUNT_MAX;
 const COUNT_MAX = Math.floor(2 ** 63 / 16);
 
@@ -171,7 +171,7 @@ function sweepOptions(args: Args): SweepOptions {
   return { idleMs, from, count: Math.min(count, SWEEP_COUNT_MAX), onlyIds };
 }
 
-/** Takes what has been pending long, and says where to go on. */
+/** Implements XAUTOCLAIM: claims idle pending entries, and returns the cursor for the next call. */
 function sweep(context: CommandContext, slot: Slot, args: Args): Reply {
   const { idleMs, from, count, onlyIds } = sweepOptions(args);
   const { stream, group } = groupOf(context, slot, args);
@@ -179,7 +179,7 @@ function sweep(context: CommandContext, slot: Slot, args: Args): Reply {
   const consumer = group.consumer(arg(args, 2)) ?? group.createConsumer(stream, arg(args, 2), nowMs);
   const looked: (readonly [EntryId, Pending])[] = [];
   const most = Math.min(count * SWEEP_FACTOR, SWEEP_LOOKS_MAX);
-  // One more: where to go on.
+  // Read one extra entry, whose ID becomes the cursor.
   group.eachPending(from, (id, pending) => looked.push([id, pending]) <= most);
   const taking = new Claim(stream, group, consumer, onlyIds);
   const deleted = new Items();

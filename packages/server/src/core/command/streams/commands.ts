@@ -7,7 +7,7 @@ import { pendingCommands } from "./pending.ts";
 import { readingCommands } from "./reading.ts";
 import { writingCommands } from "./writing.ts";
 
-/** Family "stream". */
+/** All stream commands. */
 export const streamCommands: readonly CommandSpec[] = [
   ...writingCommands,
   ...readingCommands,

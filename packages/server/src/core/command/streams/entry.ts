@@ -5,7 +5,9 @@ import { packer } from "../values/packer.ts";
 import type { Batch } from "./batch.ts";
 import { type EntryId, idReply, packId } from "./id.ts";
 
-/** An entry's value in the tree: each field and value behind its length, 7 bits a byte, the lowest first. */
+/**
+ * An entry is stored as its fields and values, each prefixed by its length as a varint. This is the continuation bit.
+ */
 const MORE = 0x80;
 
 function bytesOfLength(length: number): number {
@@ -14,11 +16,14 @@ function bytesOfLength(length: number): number {
   return bytes;
 }
 
-/** For short entries: a `Tree` copies what it is given, and a small change is made before the next one is noted. */
+/**
+ * A scratch buffer for short entries. Reuse is safe, because a `Tree` copies its input, and an in-place edit is applied
+ * before the next one is built.
+ */
 const scratch = new Uint8Array(4096);
 const { buffer: scratchBuffer } = scratch;
 
-/** Fields and values, in turn. Valid until the next ones are encoded. */
+/** Encodes alternating fields and values. The result is valid until the next call. */
 export function encodeFields(fields: readonly Uint8Array[]): Uint8Array {
   let bytes = 0;
   for (const { length } of fields) bytes += bytesOfLength(length) + length;
@@ -34,7 +39,7 @@ export function encodeFields(fields: readonly Uint8Array[]): Uint8Array {
   return out;
 }
 
-/** Behind the length that `lengthAt` read. */
+/** The second result of `lengthAt`: the offset just after the length that it read. */
 let behind = 0;
 
 function lengthAt(page: Uint8Array, at: number): number {
@@ -58,13 +63,13 @@ function fieldsOf(value: Uint8Array): Reply[] {
   return fields;
 }
 
-/** An entry as commands answer with it. */
+/** Returns an entry in the form that replies use: its ID and an array of its fields and values. */
 export const entryReply = (id: EntryId, value: Uint8Array): Reply => array([idReply(id), array(fieldsOf(value))]);
 
-/** Of an entry's reply beside its fields: two arrays, and an id. */
+/** The size that an entry adds to a reply in addition to its fields, for two arrays and an ID. */
 const ENTRY_BYTES = 4 * REPLY_OVERHEAD_BYTES;
 
-/** Packs the entry at the place; false: the batch that it belongs to has no room for it. */
+/** Appends the entry at the cursor to the reply. Returns false if it does not fit into `batch`. */
 export function packEntry(entries: Places, batch?: Batch): boolean {
   const isHere = entries.locate();
   const { page, keyFrom } = entries;
@@ -85,7 +90,7 @@ export function packEntry(entries: Places, batch?: Batch): boolean {
   return true;
 }
 
-/** The same of an entry that a consumer has, and that was deleted. */
+/** Like `packEntry`, for a pending entry that has been deleted from the stream. */
 export function packDeleted(id: EntryId, batch: Batch): boolean {
   if (!batch.take(ENTRY_BYTES)) return false;
   packer.array(2);

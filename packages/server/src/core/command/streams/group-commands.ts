@@ -11,7 +11,7 @@ import { Group } from "./groups.ts";
 import { type EntryId, parseAnyId, parseId } from "./id.ts";
 import { Stream } from "./stream.ts";
 
-/** Arguments begin with the subcommand's name. */
+/** The arguments, starting with the name of the subcommand. */
 type Args = readonly Uint8Array[];
 
 const NO_KEY = err(
@@ -27,11 +27,11 @@ const wrong = (args: Args): Refusal => new Refusal(wrongForm("XGROUP", quoted(ar
 
 interface GroupOptions {
   readonly makes: boolean;
-  /** Undefined: nobody knows. */
+  /** The value of ENTRIESREAD, or undefined if it is unknown. */
   readonly read: number | undefined;
 }
 
-/** Of CREATE and SETID. */
+/** Parses the options of XGROUP CREATE and XGROUP SETID. */
 function groupOptions(args: Args, mayMake: boolean): GroupOptions {
   let makes = false;
   let read: number | undefined;
@@ -47,13 +47,13 @@ function groupOptions(args: Args, mayMake: boolean): GroupOptions {
   return { makes, read };
 }
 
-/** The id that a group begins behind; `$`: the last one. */
+/** Parses a group's last delivered ID. `$` means the last ID of the stream. */
 const behind = (text: Uint8Array, stream: Stream, parse: (text: Uint8Array) => EntryId): EntryId =>
   text.length === 1 && latin1(text) === "$" ? stream.lastId : parse(text);
 
 type RunInGroup = (stream: Stream, group: Group, args: Args, nowMs: number) => Reply;
 
-/** Runs with a group that must be there, and saves what changes: an answer of 0 says that nothing has. */
+/** Returns a handler that runs `run` on a group, which must exist, and then saves the stream. */
 const inGroup =
   (run: RunInGroup): Handler =>
   (context, slot, args) => {

@@ -27,20 +27,20 @@ const noGroup = (key: Uint8Array, group: Uint8Array): Reply =>
     `No such key '${quoted(key)}' or consumer group '${quoted(group)}' in XREADGROUP with GROUP option`,
   );
 
-/** A stream with the group that reads it. */
+/** A stream and the group that reads it. */
 interface Source {
   readonly stream: Stream;
   readonly group: Group;
 }
 
-/** Notes that a group was given an entry, and how many it was given in all, if that can be told. */
+/** Records that an entry was delivered to the group, by updating its last delivered ID and `entries-read`. */
 function advance({ stream, group }: Source, id: EntryId): void {
   if (compareBytes(id, group.lastId) <= 0) return;
   group.read = lagRulesOf(stream).entriesReadAfter(stream, group, id);
   group.lastId = id;
 }
 
-/** What one call does for one consumer. */
+/** The state of one XREADGROUP call. */
 class Reader {
   readonly #options: ReadOptions;
   readonly #nowMs: number;
@@ -51,7 +51,9 @@ class Reader {
     this.#nowMs = nowMs;
   }
 
-  /** `id`: `>`, or behind which entry. */
+  /**
+   * Reads one stream. If `id` is undefined (`>`), delivers new entries, and otherwise the pending entries after `id`.
+   */
   read(key: Uint8Array, source: Source, id: EntryId | undefined): void {
     const { stream, group } = source;
     const { group: asked, isNoAck } = this.#options;
@@ -59,13 +61,13 @@ class Reader {
     const consumer = group.consumer(name) ?? group.createConsumer(stream, name, this.#nowMs);
     packer.begin();
     const entries = id === undefined ? this.#new(source, consumer) : this.#again(source, consumer, id);
-    // An empty history says that all is acknowledged.
+    // An empty history is included in the reply, because it tells the consumer that it has no pending entries.
     if (entries > 0 || (id !== undefined && !this.batch.isFull)) this.batch.add(key, packer.items("array", entries));
     const isActive = id === undefined && entries > 0 && !isNoAck;
     group.saveConsumer({ ...consumer, seenMs: this.#nowMs, activeMs: isActive ? this.#nowMs : consumer.activeMs });
   }
 
-  /** Entries that nobody was given become the consumer's, unless it does without. Packs them; how many those are. */
+  /** Appends undelivered entries to the reply and returns their number. They become pending, unless NOACK is given. */
   #new(source: Source, { number }: Consumer): number {
     const { stream, group } = source;
     const { entries } = stream;
@@ -79,14 +81,14 @@ class Reader {
     for (const id of ids) {
       advance(source, id);
       if (this.#options.isNoAck) continue;
-      // After XGROUP SETID it may have been another one's.
+      // After XGROUP SETID, the entry may already be pending for another consumer.
       group.setPending(id, { consumer: number, deliveredMs: this.#nowMs, deliveries: 1 }, group.pending(id));
     }
     if (ids.length > 0) group.save();
     return ids.length;
   }
 
-  /** What the consumer has not acknowledged yet; of entries that were deleted there is only the id. */
+  /** Appends the consumer's pending entries to the reply and returns their number. A deleted entry has only its ID. */
   #again({ stream, group }: Source, { number }: Consumer, behind: EntryId): number {
     let entries = 0;
     const from = nextId(behind);
@@ -112,7 +114,7 @@ function readGroup(context: CommandContext, slot: Slot, args: Args): Reply {
   const { keys, ids: texts } = options;
   const { name } = options.group as NonNullable<ReadOptions["group"]>;
   lookForAll(context, slot, keys);
-  /** By key: the same one may be named twice. */
+  /** The opened streams by key, because the command may name a key twice. */
   const sources = new Map<string, Source>();
   const ids = keys.map((key, at) => {
     const known = sources.get(latin1(key));
@@ -123,7 +125,7 @@ function readGroup(context: CommandContext, slot: Slot, args: Args): Reply {
     const sign = arg(texts, at).length === 1 ? latin1(arg(texts, at)) : "";
     if (sign === "$") throw new Refusal(LAST_ELSEWHERE);
     const id = sign === ">" ? ID_MAX : parseId(arg(texts, at));
-    // Redis takes the highest id for the same.
+    // Redis treats the highest ID like `>`.
     return compareBytes(id, ID_MAX) === 0 ? undefined : id;
   });
   const reader = new Reader(options, context.nowMs);

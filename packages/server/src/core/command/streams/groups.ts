@@ -5,14 +5,15 @@ import { type EntryId, ID_BYTES, ID_MAX, ID_ZERO } from "./id.ts";
 import type { Stream } from "./stream.ts";
 
 /**
- * What a stream's groups know, in one tree whose members are ordered by their names. Integers in names are big-endian, so what belongs
- * together is a range: it is counted and cut off unread.
+ * The state of a stream's consumer groups, stored as records in one tree that is ordered by record name. Integers in
+ * names are big-endian, so related records form a range that can be counted or removed without being read.
  *
- *   00 name of a group                          u32 group | last id | u64 entries read + 1, 0: not known
- *   01 u32 group 01 name of a consumer          u32 consumer | u64 seen | u64 active, 0: never
- *   01 u32 group 02 u32 consumer                its name
- *   01 u32 group 03 id                          a pending entry: u32 consumer | u64 delivered | u64 deliveries
- *   01 u32 group 04 u32 consumer id             the same by consumer, without a value
+ *   name                                        value
+ *   00 group name                               u32 group | last delivered ID | u64 entries-read + 1 (0: unknown)
+ *   01 u32 group 01 consumer name               u32 consumer | u64 seen time | u64 active time (0: never)
+ *   01 u32 group 02 u32 consumer                the consumer's name
+ *   01 u32 group 03 ID                          a pending entry: u32 consumer | u64 delivery time | u64 deliveries
+ *   01 u32 group 04 u32 consumer ID             empty: indexes the pending entries by consumer
  */
 const GROUP_NAMES = 0;
 const OF_GROUPS = 1;
@@ -21,14 +22,14 @@ const Part = { consumers: 1, names: 2, pending: 3, owned: 4 } as const;
 export interface Consumer {
   readonly name: Uint8Array;
   readonly number: number;
-  /** When it asked last. */
+  /** The time of the consumer's last attempt to read or claim entries. */
   readonly seenMs: number;
-  /** When it was given something last; 0: never. */
+  /** The time at which the consumer last received an entry, or 0 if it never has. */
   readonly activeMs: number;
 }
 
 export interface Pending {
-  /** The number of the consumer who has it. */
+  /** The number of the consumer that owns the entry. */
   readonly consumer: number;
   readonly deliveredMs: number;
   readonly deliveries: number;
@@ -43,7 +44,7 @@ function name(first: number, rest: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** `01 group`, then what is given: numbers below 256 as one byte, others have a function of their own. */
+/** Builds the name of one of a group's records, or a prefix of such names, in the layout shown above. */
 function inGroup(group: number, part: number, consumer?: number, id: Uint8Array = EMPTY_BYTES): Uint8Array {
   const head = consumer === undefined ? 6 : 10;
   const bytes = new Uint8Array(head + id.length);
@@ -73,7 +74,7 @@ function rankOf(tree: Tree, tail: Uint8Array): number {
   return tree.rank();
 }
 
-/** Gives the member of this name a value, be it new or old. */
+/** Inserts or updates a record. */
 function set(tree: Tree, tail: Uint8Array, value: Uint8Array): void {
   if (tree.seek(EMPTY_BYTES, tail)) tree.replace(value);
   else {
@@ -84,11 +85,11 @@ function set(tree: Tree, tail: Uint8Array, value: Uint8Array): void {
 
 function remove(tree: Tree, tail: Uint8Array): void {
   const found = tree.seek(EMPTY_BYTES, tail);
-  assert(found, "what a group knows of an entry or consumer stands in two places");
+  assert(found, "a group's records and their index entries are consistent");
   tree.remove();
 }
 
-/** Calls `give` at each member whose name begins so, from one name on, until it says false. */
+/** Calls `visit` for each record with the given prefix, starting at `from`, until `visit` returns false. */
 function eachFrom(tree: Tree, from: Uint8Array, prefix: Uint8Array, give: (rest: Uint8Array) => boolean): void {
   tree.seek(EMPTY_BYTES, from);
   for (let isThere = tree.settle(); isThere; isThere = tree.next()) {
@@ -97,13 +98,13 @@ function eachFrom(tree: Tree, from: Uint8Array, prefix: Uint8Array, give: (rest:
   }
 }
 
-/** A group of consumers. What is changed of its own fields counts after `save`. */
+/** A consumer group. Changes to `lastId` and `read` take effect only with `save`. */
 export class Group {
   readonly name: Uint8Array;
   readonly number: number;
-  /** The last entry that was delivered. */
+  /** The ID of the last delivered entry. */
   lastId: EntryId;
-  /** How many entries there ever were up to that; undefined: nobody can tell. */
+  /** The `entries-read` counter (see `lag.ts`), or undefined if it is unknown. */
   read: number | undefined;
   readonly #tree: Tree;
 
@@ -127,7 +128,7 @@ export class Group {
     return groups.seek(EMPTY_BYTES, name(GROUP_NAMES, given)) ? Group.#at(groups, given) : undefined;
   }
 
-  /** Of a name that no group has. */
+  /** Creates a group. The caller must have checked that the name is unused. */
   static create(stream: Stream, given: Uint8Array, lastId: EntryId, read: number | undefined): Group {
     const group = new Group(stream.groups, given, stream.nextNumber, lastId, read);
     stream.nextNumber += 1;
@@ -135,7 +136,7 @@ export class Group {
     return group;
   }
 
-  /** In the order of their names. */
+  /** Returns all groups, ordered by name. */
   static all({ groups }: Stream): Group[] {
     const found: Group[] = [];
     const prefix = Uint8Array.of(GROUP_NAMES);
@@ -158,7 +159,7 @@ export class Group {
     set(this.#tree, name(GROUP_NAMES, this.name), out.copy());
   }
 
-  /** With all that it knows. */
+  /** Deletes the group with its consumers and pending entries. */
   destroy(): void {
     const tree = this.#tree;
     const end = rankOf(tree, inGroup(this.number + 1, 0));
@@ -171,7 +172,7 @@ export class Group {
     return rankOf(this.#tree, end) - rankOf(this.#tree, inGroup(this.number, part, consumer));
   }
 
-  // --- consumers
+  // --- Consumers
 
   get consumerCount(): number {
     return this.#count(Part.consumers);
@@ -210,11 +211,11 @@ export class Group {
     set(this.#tree, this.#consumerName(given), out.copy());
   }
 
-  /** With its pending entries, and says how many those were. */
+  /** Deletes a consumer and its pending entries, and returns the number of those entries. */
   deleteConsumer({ name: given, number }: Consumer): number {
     const tree = this.#tree;
     const ids = this.pendingOf(number, ID_ZERO, Number.POSITIVE_INFINITY);
-    // Together, so that each page is written once: there may be hundreds of thousands.
+    // A consumer can have hundreds of thousands of pending entries. Removing them in bulk writes each page once.
     const gone = new MemberList(0, ids.length);
     for (const id of ids) gone.add(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
     tree.removeAll(gone, gone.asGiven());
@@ -225,7 +226,7 @@ export class Group {
     return ids.length;
   }
 
-  /** In the order of their names. */
+  /** Returns all consumers, ordered by name. */
   consumers(): Consumer[] {
     const found: Consumer[] = [];
     const prefix = inGroup(this.number, Part.consumers);
@@ -238,11 +239,11 @@ export class Group {
 
   consumerName(number: number): Uint8Array {
     const found = this.#tree.seek(EMPTY_BYTES, inGroup(this.number, Part.names, number));
-    assert(found, "who has a pending entry is a consumer of the group");
+    assert(found, "the owner of a pending entry is a consumer of the group");
     return this.#tree.value;
   }
 
-  // --- pending entries
+  // --- Pending entries
 
   get pendingCount(): number {
     return this.#count(Part.pending);
@@ -257,7 +258,7 @@ export class Group {
     return found ? pendingFrom(this.#tree.value) : undefined;
   }
 
-  /** `before`: what was there. */
+  /** Inserts or updates a pending entry. `before` must be its current state, or undefined if it is not pending. */
   setPending(id: EntryId, pending: Pending, before: Pending | undefined): void {
     const tree = this.#tree;
     out.reset();
@@ -275,13 +276,16 @@ export class Group {
     remove(this.#tree, inGroup(this.number, Part.owned, consumer, id));
   }
 
-  /** Calls `give` at each pending entry from an id on, until it says false. It may change nothing. */
+  /**
+   * Calls `visit` for each pending entry, starting at `from`, until `visit` returns false. `visit` must not modify the
+   * group.
+   */
   eachPending(from: EntryId, give: (id: EntryId, pending: Pending) => boolean): void {
     const start = inGroup(this.number, Part.pending, undefined, from);
     eachFrom(this.#tree, start, inGroup(this.number, Part.pending), (id) => give(id, pendingFrom(this.#tree.value)));
   }
 
-  /** The first and the last pending entry: there must be some. */
+  /** Returns the IDs of the first and last pending entry. The group must have at least one. */
   pendingEnds(): readonly [EntryId, EntryId] {
     const tree = this.#tree;
     const idAt = (index: number): EntryId => {
@@ -292,7 +296,7 @@ export class Group {
     return [idAt(rankOf(tree, inGroup(this.number, Part.pending))), idAt(end - 1)];
   }
 
-  /** Ids of so many pending entries of a consumer, from one to another. */
+  /** Returns the IDs of up to `count` of a consumer's pending entries in the range [from, to]. */
   pendingOf(consumer: number, from: EntryId, count: number, to: EntryId = ID_MAX): EntryId[] {
     const found: EntryId[] = [];
     if (count <= 0) return found;

@@ -6,8 +6,8 @@ import { packer } from "../values/packer.ts";
 import { Refusal } from "../values/value.ts";
 
 /**
- * Ids of entries as keys of trees: milliseconds and a number, 64 bits each, big-endian. Their order is that of the bytes. They never
- * change: whoever makes another one takes a copy.
+ * A stream ID in the form of a tree key: the milliseconds and the sequence number, each a big-endian u64, so that byte
+ * order equals ID order. IDs are immutable, and code that derives a new one must copy.
  */
 export type EntryId = Uint8Array;
 
@@ -20,18 +20,18 @@ const INVALID: Reply = err("Invalid stream ID specified as stream command argume
 const INVALID_START: Reply = err("invalid start ID for the interval");
 const INVALID_END: Reply = err("invalid end ID for the interval");
 
-/** Longer ones are no numbers of 64 bits. */
+/** The maximum number of digits of a 64-bit integer. */
 const DIGITS_MAX = 20;
-/** So many digits never exceed what a double holds exactly. */
+/** A double represents every integer with this many digits exactly. */
 const SHORT_DIGITS_MAX = 15;
 const TWO_32 = 0x1_0000_0000;
-/** Of a number that a double holds exactly the upper half is below this. */
+/** The upper 32 bits of a safe integer are below this value. */
 const SAFE_HIGH = 0x20_0000;
 const TWO_64 = 2n ** 64n;
 
 export const isZero = (id: EntryId): boolean => id.every((byte) => byte === 0);
 
-/** A number that a double holds exactly, into one half of an id. */
+/** Writes a safe integer into one half of an ID. */
 function putNumber(id: Uint8Array, at: number, value: number): void {
   putWord(id, at, Math.floor(value / TWO_32));
   putWord(id, at + 4, value >>> 0);
@@ -41,7 +41,10 @@ const wordAt = (id: EntryId, at: number): number =>
   (id[at] as number) * 0x100_0000 +
   (((id[at + 1] as number) << 16) | ((id[at + 2] as number) << 8) | (id[at + 3] as number));
 
-/** Digits, also behind zeros or a plus, into one half of an id; false: it is no number of 64 bits. */
+/**
+ * Parses a decimal number, with an optional plus sign and leading zeros, into one half of an ID. Returns false if the
+ * text is not an unsigned 64-bit integer.
+ */
 function putText(id: Uint8Array, at: number, text: string): boolean {
   if (!/^\+?\d+$/.test(text)) return false;
   const digits = text.length > SHORT_DIGITS_MAX ? text.replace(/^\+?0*(?=\d)/, "") : text;
@@ -56,25 +59,25 @@ function putText(id: Uint8Array, at: number, text: string): boolean {
   return true;
 }
 
-/** The first id of these milliseconds of log time. */
+/** Returns the lowest ID with the given milliseconds. */
 export function idAt(ms: number): EntryId {
   const id = new Uint8Array(ID_BYTES);
   putNumber(id, 0, ms);
   return id;
 }
 
-/** The first and the last one with the same milliseconds. */
+/** Returns the lowest ID with the same milliseconds as `id`. */
 export const firstAlike = (id: EntryId): EntryId => id.slice().fill(0, HALF);
 const lastAlike = (id: EntryId): EntryId => id.slice().fill(0xff, HALF);
 
-/** What no longer text is. */
+/** The maximum length of a stream ID argument, in bytes. */
 const TEXT_BYTES_MAX = 127;
 
 const DASH = 0x2d;
 const PLUS = 0x2b;
 const DIGIT_0 = 0x30;
 
-/** Few digits from one place to another; below 0: it is something else. */
+/** Parses a short unsigned integer from the range [from, end). Returns -1 for any other input. */
 function shortNumber(text: Uint8Array, from: number, end: number): number {
   if (end === from || end - from > SHORT_DIGITS_MAX) return -1;
   let value = 0;
@@ -86,7 +89,7 @@ function shortNumber(text: Uint8Array, from: number, end: number): number {
   return value;
 }
 
-/** The id that nearly all texts of one are: two numbers of few digits. */
+/** Parses the common form of an ID, which is two short numbers. Returns undefined for any other input. */
 function plainId(text: Uint8Array): EntryId | undefined {
   const dash = text.indexOf(DASH);
   const ms = dash < 0 ? -1 : shortNumber(text, 0, dash);
@@ -98,7 +101,10 @@ function plainId(text: Uint8Array): EntryId | undefined {
   return id;
 }
 
-/** `ms-number`, or `ms` alone, which means the first id of then, or the last one. Undefined: it is none. */
+/**
+ * Parses `ms-seq` or `ms`, and returns undefined if the text is invalid. `missing` selects whether an omitted sequence
+ * number means the lowest or the highest one.
+ */
 export function idOf(text: Uint8Array, missing: "first" | "last" = "first"): EntryId | undefined {
   const plain = plainId(text);
   if (plain !== undefined) return plain;
@@ -110,14 +116,14 @@ export function idOf(text: Uint8Array, missing: "first" | "last" = "first"): Ent
   return putText(id, HALF, given.slice(dash + 1)) ? id : undefined;
 }
 
-/** The same; throws what Redis answers to what is none. */
+/** Like `idOf`, but fails with Redis' error if the text is invalid. */
 export function parseId(text: Uint8Array, missing: "first" | "last" = "first"): EntryId {
   const id = idOf(text, missing);
   if (id === undefined) throw new Refusal(INVALID);
   return id;
 }
 
-/** The id of a new entry: a given one; the first free one of its milliseconds; or, undefined, of the entry's log time. */
+/** The ID argument of XADD. It is undefined for `*`. For `ms-*`, `isAutoSequence` is true and `id` is `ms-0`. */
 export type NewId = { readonly id: EntryId; readonly isFirst: boolean } | undefined;
 
 const ANY_NUMBER = "-*";
@@ -129,7 +135,7 @@ export function parseNewId(text: Uint8Array): NewId {
   return { id: parseId(text), isFirst: false };
 }
 
-/** The same with `-` and `+` for the lowest and the highest id. */
+/** Like `parseId`, but also accepts `-` and `+` for the lowest and the highest ID. */
 export function parseAnyId(text: Uint8Array, missing: "first" | "last" = "first"): EntryId {
   if (text.length !== 1) return parseId(text, missing);
   if (text[0] === DASH) return ID_ZERO;
@@ -139,7 +145,7 @@ export function parseAnyId(text: Uint8Array, missing: "first" | "last" = "first"
 const OPEN = 0x28;
 const isOpen = (text: Uint8Array): boolean => text.length > 1 && text[0] === OPEN;
 
-/** Where a range begins; behind `(`: with the id that follows. */
+/** Parses the start of a range, and converts an exclusive one (prefix `(`) to an inclusive one. */
 export function parseStart(text: Uint8Array): EntryId {
   if (!isOpen(text)) return parseAnyId(text, "first");
   const id = nextId(parseId(text.subarray(1), "first"));
@@ -147,7 +153,7 @@ export function parseStart(text: Uint8Array): EntryId {
   return id;
 }
 
-/** Where a range ends; behind `(`: with the id before. */
+/** Parses the end of a range, and converts an exclusive one (prefix `(`) to an inclusive one. */
 export function parseEnd(text: Uint8Array): EntryId {
   if (!isOpen(text)) return parseAnyId(text, "last");
   const id = previousId(parseId(text.subarray(1), "last"));
@@ -155,7 +161,7 @@ export function parseEnd(text: Uint8Array): EntryId {
   return id;
 }
 
-/** Undefined: there is none above. */
+/** Returns the successor of an ID, or undefined for the highest ID. */
 export function nextId(id: EntryId): EntryId | undefined {
   const next = id.slice();
   for (let at = ID_BYTES - 1; at >= 0; at -= 1) {
@@ -165,7 +171,7 @@ export function nextId(id: EntryId): EntryId | undefined {
   return undefined;
 }
 
-/** Undefined: there is none below. */
+/** Returns the predecessor of an ID, or undefined for the lowest ID. */
 export function previousId(id: EntryId): EntryId | undefined {
   const previous = id.slice();
   for (let at = ID_BYTES - 1; at >= 0; at -= 1) {
@@ -181,18 +187,18 @@ function halfText(id: EntryId, at: number): string {
   return high < SAFE_HIGH ? String(high * TWO_32 + low) : String((BigInt(high) << 32n) | BigInt(low));
 }
 
-/** Packs the text of an id that stands in a page. */
+/** Appends the ID at an offset of a page to the reply, as text. */
 export function packId(page: Uint8Array, at: number): void {
   const high = wordAt(page, at);
   const highNumber = wordAt(page, at + HALF);
-  // Beyond what a double holds exactly it is nobody's time.
+  // Only explicit IDs exceed the safe integers, so this slow conversion is rare.
   if (high >= SAFE_HIGH || highNumber >= SAFE_HIGH) packer.bulk(latin1Bytes(idText(page.subarray(at, at + ID_BYTES))));
   else packer.numbers(high * TWO_32 + wordAt(page, at + 4), highNumber * TWO_32 + wordAt(page, at + HALF + 4));
 }
 
 export const idText = (id: EntryId): string => `${halfText(id, 0)}-${halfText(id, HALF)}`;
 
-/** Every replica makes one for each XADD, so without a string where numbers do. */
+/** Returns an ID as a reply. Every replica calls this for each XADD, so it avoids creating a string where it can. */
 export function idReply(id: EntryId): Reply {
   const ms = wordAt(id, 0) * TWO_32 + wordAt(id, 4);
   const number = wordAt(id, HALF) * TWO_32 + wordAt(id, HALF + 4);

@@ -15,13 +15,13 @@ import { lagRulesOf } from "./lag.ts";
 import { Names } from "./pending.ts";
 import { eachEntry, Stream } from "./stream.ts";
 
-/** Arguments begin with the subcommand's name. */
+/** The arguments, starting with the name of the subcommand. */
 type Args = readonly Uint8Array[];
 
 const NO_SUCH_KEY = err("no such key");
-/** So many entries each list has, unless COUNT says otherwise. */
+/** The default length limit of each list in the reply of XINFO STREAM FULL. */
 const COUNT_DEFAULT = 10;
-/** Redis keeps so many entries together; it tells how many such nodes there are. */
+/** The number of entries per radix tree node in Redis, from which the `radix-tree-*` fields are estimated. */
 const NODE_ENTRIES = 100;
 
 type RunOnStream = (stream: Stream, args: Args, nowMs: number) => Reply;
@@ -72,7 +72,7 @@ const consumers: RunOnStream = (stream, args, nowMs) => {
   return array(found.items);
 };
 
-/** How many entries of each list are asked for; 0: all. Undefined: only what there is to say of the whole. */
+/** Returns the length limit of each list (0 for no limit), or undefined if FULL is not given. */
 function fullCount(args: Args): number | undefined {
   if (args.length === 2) return undefined;
   const isFull = word(arg(args, 2)) === "full" && (args.length === 3 || args.length === 5);

@@ -16,7 +16,7 @@ function rowsAt(level: Level): Rows {
   return rows;
 }
 
-/** From a reply of XINFO about one group. */
+/** Extracts the counters from an XINFO reply about one group. */
 function countersIn(reply: string): { readonly read: string; readonly lag: string } {
   const [, read, lag] = /"entries-read" (\S+) "lag" ([^ \]]+)/.exec(reply) ?? [];
   if (read === undefined || lag === undefined) throw new Error(`no group in ${reply}`);

@@ -8,9 +8,9 @@ import type { Stream } from "./stream.ts";
  * ever added, removed ones included. Undefined means that a number is unknown, which XINFO shows as nil.
  */
 interface LagRules {
-  /** The group's `entries-read` once it is given `id`, the next entry after its last delivered one. */
+  /** Returns the group's `entries-read` after delivering `id`, the next entry after its last delivered one. */
   entriesReadAfter(stream: Stream, group: Group, id: EntryId): number | undefined;
-  /** How many entries have not been delivered to the group yet. */
+  /** Returns the number of entries that have not been delivered to the group yet. */
   lag(stream: Stream, group: Group): number | undefined;
 }
 
@@ -18,7 +18,7 @@ interface LagRules {
 const hasDeletionsFrom = ({ deletedId }: Stream, id: EntryId): boolean =>
   !isZero(deletedId) && compareBytes(id, deletedId) <= 0;
 
-/** How many entries were ever added up to this id. That is known only at the two ends of the stream. */
+/** Returns the number of entries ever added up to this ID, which is known only at the two ends of the stream. */
 function addedUpTo(stream: Stream, id: EntryId): number | undefined {
   const { added, entries } = stream;
   if (added === 0) return 0;
@@ -41,7 +41,7 @@ const lagBehind = (stream: Stream, read: number | undefined): number | undefined
  */
 const CURRENT_RULES: LagRules = {
   entriesReadAfter(stream, { read, lastId }, id) {
-    // Counting on is right only if no entry was trimmed or deleted between the last delivered one and this one.
+    // Incrementing is correct only if no entry was trimmed or deleted between the last delivered one and this one.
     if (read !== undefined && !hasDeletionsFrom(stream, lastId) && compareBytes(lastId, stream.firstId) >= 0)
       return read + 1;
     return addedUpTo(stream, id);

@@ -17,10 +17,10 @@ type Args = readonly Uint8Array[];
 export const noSuchGroup = (key: Uint8Array, group: Uint8Array): Reply =>
   errorReply("NOGROUP", `No such key '${quoted(key)}' or consumer group '${quoted(group)}'`);
 
-/** Walking over so many entries costs about as much as looking for one. */
+/** One lookup costs about as much as scanning this many pending entries. */
 const LOOK_UP = 16;
 
-/** Which pending entries are asked for. */
+/** The filter of the extended form of XPENDING. */
 interface Search {
   readonly idleMs: number;
   readonly from: EntryId;
@@ -29,7 +29,7 @@ interface Search {
   readonly consumer: Uint8Array | undefined;
 }
 
-/** Undefined: only how many there are. */
+/** Parses the arguments of XPENDING. Returns undefined for the summary form. */
 function searchOf(args: Args): Search | undefined {
   if (args.length === 2) return undefined;
   if (args.length < 5 || args.length > 8) throw new Refusal(SYNTAX_ERROR);
@@ -41,7 +41,7 @@ function searchOf(args: Args): Search | undefined {
   return { idleMs, from: parseStart(arg(args, at)), to: parseEnd(arg(args, at + 1)), count, consumer: args[at + 3] };
 }
 
-/** How many are pending, from where to where, and with whom. */
+/** The summary form: the number of pending entries, their lowest and highest ID, and the count per consumer. */
 function summary(group: Group): Reply {
   const { pendingCount } = group;
   if (pendingCount === 0) return array([integer(0), NIL, NIL, NIL_ARRAY]);
@@ -54,7 +54,7 @@ function summary(group: Group): Reply {
   return array([integer(pendingCount), idReply(first), idReply(last), array(owners.items)]);
 }
 
-/** Names of consumers by their numbers, each looked for once. */
+/** A cache of consumer names by consumer number. */
 export class Names {
   readonly #group: Group;
   readonly #names: Map<number, Uint8Array> = new Map();
@@ -80,7 +80,8 @@ function list(group: Group, search: Search, nowMs: number): Reply {
   const consumer = search.consumer === undefined ? undefined : group.consumer(search.consumer);
   if (search.consumer !== undefined && consumer === undefined) return array([]);
   if (count === 0) return array([]);
-  // Long idle ones are looked for one by one only where the consumer has few of all: a walk costs less than so many look-ups.
+  // With IDLE, all of the consumer's entries may have to be checked. Unless the consumer owns only a small share,
+  // scanning the group's pending entries is cheaper than looking each one up.
   const isWalk =
     idleMs > 0 && consumer !== undefined && group.pendingCountOf(consumer.number) * LOOK_UP > group.pendingCount;
   if (consumer === undefined || isWalk) {

@@ -21,18 +21,18 @@ const UNBALANCED_OF_GROUP = unbalanced("xreadgroup", ">");
 
 export interface ReadOptions {
   readonly keys: Args;
-  /** As they are given, one for each key. */
+  /** The unparsed ID arguments, one per key. */
   readonly ids: Args;
-  /** 0: all. */
+  /** The maximum number of entries, or 0 for no limit. */
   readonly count: number;
-  /** Undefined: it does not wait; 0: for ever. */
+  /** The BLOCK timeout. 0 means no timeout, and undefined means that the command does not block. */
   readonly blockMs: number | undefined;
   readonly group: { readonly name: Uint8Array; readonly consumer: Uint8Array } | undefined;
-  /** What is delivered does not become pending. */
+  /** NOACK: delivered entries do not become pending. */
   readonly isNoAck: boolean;
 }
 
-/** Longer ones are for ever: that is more than a year. */
+/** Longer timeouts, of more than a year, are treated as infinite. */
 const BLOCK_MS_MAX = 2 ** 35;
 
 function parseBlock(text: Uint8Array, checksRange: boolean): number {
@@ -42,7 +42,10 @@ function parseBlock(text: Uint8Array, checksRange: boolean): number {
   return ms > BLOCK_MS_MAX ? 0 : ms;
 }
 
-/** Arguments of XREAD, or of XREADGROUP. Without `checksRange` a timeout that is out of range means for ever, as at level 2. */
+/**
+ * Parses the arguments of XREAD or XREADGROUP. Without `checksRange`, an out-of-range timeout is treated as infinite,
+ * as at format level 2.
+ */
 export function readOptions(args: Args, isOfGroup: boolean, checksRange = false): ReadOptions {
   let blockMs: number | undefined;
   let count = 0;

@@ -20,7 +20,7 @@ type Args = readonly Uint8Array[];
 interface Range {
   readonly from: EntryId;
   readonly to: EntryId;
-  /** Undefined: all. */
+  /** The maximum number of entries, or undefined for no limit. */
   readonly count: number | undefined;
 }
 
@@ -35,7 +35,7 @@ function rangeOf(args: Args, isReverse: boolean): Range {
   return { from, to, count };
 }
 
-/** Packs entries of the stream that is read; how many those are. */
+/** Appends entries of the currently open stream to the reply, and returns their number. */
 function packEntries(from: EntryId, to: EntryId, isReverse: boolean, count: number | undefined, batch?: Batch): number {
   const { tree } = reading;
   let packed = 0;
@@ -61,7 +61,9 @@ const ONLY_OF_GROUPS = err(
   "The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.",
 );
 
-/** The id behind which a stream is read; `$`: behind its last one. Undefined: there is none. */
+/**
+ * Parses the ID after which XREAD starts. `$` means the stream's last ID, or undefined if the stream does not exist.
+ */
 function idBehind(text: Uint8Array, isThere: boolean): EntryId | undefined {
   const sign = text.length === 1 ? latin1(text) : "";
   if (sign === ">") throw new Refusal(ONLY_OF_GROUPS);
@@ -72,7 +74,7 @@ function idBehind(text: Uint8Array, isThere: boolean): EntryId | undefined {
 function read(context: CommandContext, slot: Slot, args: Args): Reply {
   const { keys, ids, count }: ReadOptions = readOptions(args, false);
   lookForAll(context, slot, keys);
-  // In turn, so that the first thing that is wrong is the one that is told.
+  // Check each key and its ID in argument order, so that the first error is the one that is reported.
   const behind = keys.map((key, at) => idBehind(arg(ids, at), reading.find(context, slot, key)));
   const batch = new Batch();
   for (const [at, key] of keys.entries()) {

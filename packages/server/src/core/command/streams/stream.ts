@@ -6,12 +6,12 @@ import { Changing } from "../values/changing.ts";
 import { findValue, mustFit, type Value, type ValueType, valueOf } from "../values/value.ts";
 import { type EntryId, ID_BYTES, ID_ZERO } from "./id.ts";
 
-/** Appends fill a page before the next one begins. */
+/** Appends fill one leaf before they start the next. */
 const ENTRY_LEAF_BYTES = 4000;
-/** What groups keep changes everywhere. */
+/** Consumer group state is updated at random positions, so its leaves are small. */
 const GROUP_LEAF_BYTES = 1024;
 
-/** Entries by id; and what groups know, by names that `groups.ts` makes. */
+/** The first tree holds the entries by ID. The second holds the consumer group state; see `groups.ts`. */
 const STREAM: ValueType = {
   kind: RowKind.stream,
   shapes: [
@@ -23,13 +23,14 @@ const STREAM: ValueType = {
 
 const out = new ByteWriter(64);
 
-/** Rows that are not in memory are asked for together: a command that began again for each would take quadratic time. */
+/** Requests all missing rows together. Restarting the command once per row would take quadratic time. */
 export function lookForAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): void {
   for (const key of keys) context.get(slot, key);
 }
 
 /**
- * Runs a step for each of several things. Where a page is missing for one, the others are looked for as well, for the same reason.
+ * Runs `step` for each item. If one item needs a page that is not in memory, `prefetch` is called for the remaining
+ * items, so that all their pages are fetched together instead of with one restart each.
  */
 export function eachOf<T>(things: readonly T[], step: (thing: T) => void, look: (thing: T) => void): void {
   let at = 0;
@@ -48,7 +49,7 @@ export function eachOf<T>(things: readonly T[], step: (thing: T) => void, look: 
   }
 }
 
-/** Calls `give` at each entry from one id up to another, in order or from the end back, until it says false. */
+/** Calls `visit` with the cursor at each entry in the ID range [from, to], until `visit` returns false. */
 export function eachEntry(entries: Places, from: EntryId, to: EntryId, isReverse: boolean, give: () => boolean): void {
   if (isReverse) {
     let isThere = entries.seekLast(to, EMPTY_BYTES);
@@ -60,17 +61,17 @@ export function eachEntry(entries: Places, from: EntryId, to: EntryId, isReverse
   }
 }
 
-/** The entries of a stream that is only read, or gets one more: see `Changing`, and `Stream` for what takes more. */
+/** The fast path for reading a stream's entries and for appending one. `Stream` is the slow path. */
 class StreamReading extends Changing {
-  /** Of the head row from the last id up to how many entries there ever were. */
+  /** A scratch copy of the head row's metadata: the last ID, the highest deleted ID and the entries-added counter. */
   readonly #added = new Uint8Array(2 * ID_BYTES + 8);
 
-  /** Of the last entry that there ever was. */
+  /** The ID of the last entry ever added. */
   get lastId(): EntryId {
     return this.head.subarray(this.addedAt, this.addedAt + ID_BYTES);
   }
 
-  /** Behind all others. False: it takes more than a small change, and nothing is done. */
+  /** Appends an entry. Returns false if nothing was changed and the caller must use the slow path. */
   append(id: EntryId, fields: Uint8Array): boolean {
     const { tree, addedAt } = this;
     tree.seekAt(tree.count);
@@ -87,7 +88,7 @@ class StreamReading extends Changing {
   }
 }
 
-/** To an integer that begins with its lowest byte. */
+/** Increments the little-endian integer that starts at `from`. */
 function addOne(bytes: Uint8Array, from: number): void {
   let at = from;
   for (; bytes[at] === 0xff; at += 1) bytes[at] = 0;
@@ -96,18 +97,18 @@ function addOne(bytes: Uint8Array, from: number): void {
 
 export const reading: StreamReading = new StreamReading(STREAM);
 
-/** A stream while a command works on it. Behind its trees the head row has what is known of entries that are gone. */
+/** The slow path for streams. The stream's metadata is stored in the head row, after the trees. */
 export class Stream {
   readonly value: Value;
-  /** By id; each value is the entry's fields. */
+  /** Maps each entry's ID to its encoded fields. */
   readonly entries: Tree;
-  /** Of the last entry that there ever was. */
+  /** The ID of the last entry ever added. */
   lastId: EntryId = ID_ZERO;
-  /** The highest that XDEL has deleted. */
+  /** The highest ID that XDEL has deleted. */
   deletedId: EntryId = ID_ZERO;
-  /** How many entries there ever were. */
+  /** The number of entries ever added. */
   added = 0;
-  /** The next group or consumer gets this number. */
+  /** The number that identifies the next group or consumer to be created. */
   nextNumber = 1;
 
   constructor(value: Value) {
@@ -134,22 +135,22 @@ export class Stream {
     return value === undefined ? undefined : new Stream(value);
   }
 
-  /** Of the first entry that there is; 0-0: there is none. */
+  /** The ID of the first existing entry, or 0-0 if the stream is empty. */
   get firstId(): EntryId {
     return this.entries.count > 0 && this.entries.seekAt(0) ? this.entries.key.slice() : ID_ZERO;
   }
 
-  /** Of the last entry that there is. */
+  /** The ID of the last existing entry, or 0-0 if the stream is empty. */
   get topId(): EntryId {
     return this.entries.count > 0 && this.entries.seekAt(this.entries.count - 1) ? this.entries.key.slice() : ID_ZERO;
   }
 
-  /** Goes to the entry; false: there is none. */
+  /** Moves the cursor to an entry. Returns false if the entry does not exist. */
   seek(id: EntryId): boolean {
     return this.entries.seek(id, EMPTY_BYTES);
   }
 
-  /** How many entries have lower ids. */
+  /** Returns the number of entries with a lower ID. */
   rankOf(id: EntryId): number {
     this.seek(id);
     return this.entries.rank();
@@ -163,7 +164,7 @@ export class Stream {
     this.added += 1;
   }
 
-  /** See `saveAll`: nothing may be missing behind it. */
+  /** Serializes the metadata, and returns the collection for the caller to pass to `saveAll`. */
   prepare(): Value {
     out.reset();
     out.bytes(this.lastId);

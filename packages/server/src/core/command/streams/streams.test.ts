@@ -3,7 +3,7 @@ import { latin1Bytes } from "../../base/index.ts";
 import { NOT_RESIDENT } from "../index.ts";
 import { Rows } from "../testing/rows.ts";
 
-/** What differs from Redis on purpose, or from Redis 7.0, which the others are compared with; and what commands may cost. */
+/** Tests the intended differences from Redis, behaviour that Redis 7.0 cannot confirm, and the cost of commands. */
 const NOW_MS = 1_700_000_000_000;
 
 function world(): Rows {
@@ -12,12 +12,12 @@ function world(): Rows {
   return rows;
 }
 
-/** Adds so many entries. */
+/** Adds `count` entries. */
 function fill(rows: Rows, count: number, value = "v"): void {
   for (let at = 0; at < count; at += 1) rows.run("xadd", "s", "*", "f", value);
 }
 
-test("ids come from log time, and go on from the last one when that is ahead", () => {
+test("IDs are generated from log time, or from the last ID if that is ahead", () => {
   const rows = world();
   expect(rows.ask("xadd s * f v")).toBe(`"${NOW_MS}-0"`);
   expect(rows.ask("xadd s * f v")).toBe(`"${NOW_MS}-1"`);
@@ -30,7 +30,7 @@ test("ids come from log time, and go on from the last one when that is ahead", (
   expect(rows.ask("xadd s * f v")).toMatch(/exhausted the last possible ID/);
 });
 
-test("XSETID sets no id below an entry that is there, or was", () => {
+test("XSETID rejects an ID below that of an existing or deleted entry", () => {
   const rows = world();
   rows.ask("xadd s 5-5 f v");
   rows.ask("xadd s 9-9 f v");
@@ -42,7 +42,7 @@ test("XSETID sets no id below an entry that is there, or was", () => {
   expect(rows.ask("xsetid s 9-9")).toBe("OK");
 });
 
-test("with ~ short entries go a hundred at a time, long ones one by one", () => {
+test("approximate trimming removes short entries in hundreds, and long ones individually", () => {
   const rows = world();
   fill(rows, 299);
   expect(rows.ask("xtrim s maxlen ~ 200")).toBe("0");
@@ -54,7 +54,7 @@ test("with ~ short entries go a hundred at a time, long ones one by one", () => 
   expect(rows.ask("xtrim s maxlen ~ 7")).toBe("13");
 });
 
-test("a consumer that asks for everything gets it in parts", () => {
+test("a consumer that reads without COUNT gets the entries in batches", () => {
   const rows = world();
   for (let at = 0; at < 10_500; at += 1) rows.run("xadd", "s", `1-${at + 1}`, "f", "v");
   rows.ask("xgroup create s g 0");
@@ -66,7 +66,7 @@ test("a consumer that asks for everything gets it in parts", () => {
   expect(countOf("xread streams s 1-10000")).toBe(500);
 });
 
-test("a stream and a group with many entries: each command looks at a few pages", () => {
+test("commands on a large stream and group read only a few pages", () => {
   const rows = world();
   for (let at = 0; at < 20_000; at += 1) rows.run("xadd", "s", `${at + 1}-0`, "f", "v".repeat(20));
   rows.ask("xgroup create s g 0");
@@ -107,7 +107,7 @@ test("a stream and a group with many entries: each command looks at a few pages"
   ).toEqual({});
 });
 
-test("names and values of any bytes", () => {
+test("names and values are binary-safe", () => {
   const rows = world();
   const bytes = String.fromCharCode(...Array.from({ length: 256 }, (_, at) => at));
   rows.run("xadd", "s", "1-1", bytes, bytes.repeat(200), "", "");
@@ -119,7 +119,7 @@ test("names and values of any bytes", () => {
   });
 });
 
-test("a consumer goes with all its entries, wherever they lie between those of others", () => {
+test("deleting a consumer deletes its pending entries, even if they are interleaved with others", () => {
   const rows = world();
   fill(rows, 3_000);
   rows.ask("xgroup create s g 0");

@@ -6,10 +6,13 @@ import { word } from "../words.ts";
 import { type EntryId, ID_BYTES, type NewId, parseId, parseNewId } from "./id.ts";
 import type { Stream } from "./stream.ts";
 
-/** With `~` so many entries go together, or as many as take so many bytes: few XADDs change both ends of the stream. */
+/**
+ * Approximate trimming (`~`) removes entries in chunks of this many, or of about CHUNK_BYTES if that is fewer. Most
+ * XADD commands therefore change only one end of the stream.
+ */
 const TOGETHER = 100;
 const TOGETHER_BYTES = 4096;
-/** With `~` and no LIMIT. */
+/** The default LIMIT of approximate trimming. */
 const LIMIT_DEFAULT = 100 * TOGETHER;
 
 const BOTH = err("syntax error, MAXLEN and MINID options at the same time are not compatible");
@@ -20,17 +23,17 @@ const MAXLEN_NEGATIVE = err("The MAXLEN argument must be >= 0.");
 const LIMIT_NEGATIVE = err("The LIMIT argument must be >= 0.");
 
 export interface Trimming {
-  /** How many entries stay, or the id of the first one that does. */
+  /** The number of entries to keep (MAXLEN), or the lowest ID to keep (MINID). */
   readonly keeps: number | EntryId;
   readonly isRough: boolean;
-  /** How many go at most; 0: all that are too many. */
+  /** The maximum number of entries to remove, or 0 for no limit. */
   readonly limit: number;
 }
 
 export interface TrimOptions {
   readonly trimming: Trimming | undefined;
   readonly onlyOld: boolean;
-  /** Of XADD: what stands behind the options, at `end`. */
+  /** The ID argument of XADD, which follows the options at position `end`. */
   readonly id: NewId;
   readonly end: number;
 }
@@ -38,22 +41,22 @@ export interface TrimOptions {
 const isSign = (text: Uint8Array | undefined, sign: string): boolean =>
   text?.length === 1 && text[0] === sign.charCodeAt(0);
 
-/** A number that may not be negative; what is none is refused in other words. */
+/** Parses a non-negative integer. A negative number fails with `negative`, and a non-integer with the usual error. */
 function parseAmount(text: Uint8Array, negative: typeof MAXLEN_NEGATIVE): number {
   if (parseInteger(text) < 0) throw new Refusal(negative);
   return parseFrom(text, 0, negative);
 }
 
-/** `*` or a digit: no option begins so. */
+/** Returns whether the argument starts with `*` or a digit, which no option does. */
 function beginsId(text: Uint8Array): boolean {
   const first = text[0] ?? 0;
   return first === 0x2a || (first >= 0x30 && first <= 0x39);
 }
 
-/** `XADD key *`, as most are. */
+/** The options of `XADD key *`, the most common form. */
 const PLAIN: TrimOptions = { trimming: undefined, onlyOld: false, id: undefined, end: 1 };
 
-/** Options of XADD and XTRIM, behind the key. */
+/** Parses the options of XADD and XTRIM, which follow the key. */
 export function trimOptions(args: readonly Uint8Array[], isAdding: boolean): TrimOptions {
   if (isAdding && isSign(args[1], "*")) return PLAIN;
   let keeps: number | EntryId | undefined;
@@ -87,24 +90,24 @@ export function trimOptions(args: readonly Uint8Array[], isAdding: boolean): Tri
   return { trimming, onlyOld, id, end: at };
 }
 
-/** As if all entries were as long as the first one. */
+/** Returns the number of entries per chunk, assuming that all entries are as large as the first. */
 function togetherIn(entries: Places): number {
   entries.seekAt(0);
   return Math.max(1, Math.min(TOGETHER, Math.floor(TOGETHER_BYTES / (ID_BYTES + entries.valueLength))));
 }
 
-/** How many of `count` entries go, if so many are too many. */
+/** Returns how many of `count` entries to remove if `excess` of them are beyond the threshold. */
 function goneOf(entries: Places, count: number, tooMany: number, { isRough, limit }: Trimming): number {
   const most = limit === 0 ? tooMany : Math.min(tooMany, limit);
   return isRough && most > 0 && most < count ? most - (most % togetherIn(entries)) : most;
 }
 
-/** Whether none goes of a stream that has so many entries, as far as their number tells. */
+/** Returns true if a stream with `count` entries certainly needs no trimming. With MINID, the count cannot tell. */
 export const staysWhole = (entries: Places, count: number, trimming: Trimming | undefined): boolean =>
   trimming === undefined ||
   (typeof trimming.keeps === "number" && goneOf(entries, count, Math.max(0, count - trimming.keeps), trimming) === 0);
 
-/** Cuts off the first entries, and says how many. */
+/** Removes entries from the start of the stream, and returns their number. */
 export function trim(stream: Stream, trimming: Trimming): number {
   const { entries } = stream;
   const { count } = entries;

@@ -22,7 +22,7 @@ import { Stream } from "./stream.ts";
 
 type Args = readonly Uint8Array[];
 
-/** What a client waits for in a stream: entries behind an id, or those that a group has not been given. */
+/** The kinds of wait condition for a blocked client: entries after an ID, or entries not yet delivered to a group. */
 const BEHIND_ID = 0;
 const NEW_TO_GROUP = 1;
 
@@ -36,7 +36,7 @@ function mark(kind: number, rest: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** Whether everybody who waits for this gets it. What a group is given, one of its consumers gets. */
+/** Returns whether a new entry serves all clients with this wait condition. In a group, only one consumer gets it. */
 export const isForAll = (given: Uint8Array): boolean => given[0] === BEHIND_ID;
 
 /** Declares a read on streams that nodes send and clients cannot. */
@@ -53,8 +53,8 @@ const internal = (name: string, opcode: number, arity: number, keys: KeyPosition
   });
 
 /**
- * Of a key and a mark, how many entries there are for those who wait for this. Null: there is no such group any more. The shard's leader
- * asks itself.
+ * Takes a key and a wait condition, and replies with the number of entries available for that condition, or with null
+ * if the group no longer exists. The shard's leader runs this command locally.
  */
 export const entriesReady: CommandSpec = internal("streams.ready", 0, 3, ONE_KEY, (context, slot, args) => {
   const given = arg(args, 1);
@@ -66,7 +66,7 @@ export const entriesReady: CommandSpec = internal("streams.ready", 0, 3, ONE_KEY
   return stream === undefined || next === undefined ? ZERO : integer(stream.entries.count - stream.rankOf(next));
 });
 
-/** The last ids of streams, which `$` means at the moment at which a client begins to wait. */
+/** Returns the last IDs of streams, to resolve `$` at the time when a client starts blocking. */
 const lastIds = internal("streams.last", 458, -2, ALL_KEYS, (context, slot, args) =>
   array(args.map((key) => idReply(Stream.find(context, slot, key)?.lastId ?? ID_ZERO))),
 );
@@ -75,7 +75,7 @@ export const streamInternals: { readonly lastIds: CommandSpec } = { lastIds };
 
 const isLast = (id: Uint8Array): boolean => id.length === 1 && latin1(id) === "$";
 
-/** The same arguments with what `$` stands for. */
+/** Returns the arguments with each `$` replaced by its ID from the reply of `lastIds`. */
 function resolved(args: Args, { ids }: ReadOptions, reply: Reply): Args {
   const last = reply.type === "array" ? reply.items : [];
   const from = args.length - ids.length;
@@ -85,7 +85,7 @@ function resolved(args: Args, { ids }: ReadOptions, reply: Reply): Args {
   });
 }
 
-/** The last COUNT counts. */
+/** Returns the arguments for reading only the key at `at`. The appended COUNT overrides any earlier one. */
 function ofOne(args: Args, { keys, ids }: ReadOptions, at: number, most: number): Args {
   const options = args.slice(0, args.length - 2 * keys.length - 1);
   return [...options, COUNT, latin1Bytes(`${most}`), STREAMS, arg(keys, at), arg(ids, at)];
@@ -102,13 +102,13 @@ function waitOf(args: Args, isOfGroup: boolean): Blocking | undefined {
   if (ids.some(isLast))
     return { ...wait, before: { spec: lastIds, args: keys, then: (reply) => resolved(args, options, reply) } };
   const behind = ids.map((id) => idOf(id));
-  // What is no id is refused at once.
+  // With an invalid ID, the command fails immediately instead of blocking.
   return behind.includes(undefined)
     ? undefined
     : { ...wait, marks: behind.map((id) => mark(BEHIND_ID, id as EntryId)) };
 }
 
-/** Of XREAD and XREADGROUP, whose keys are the first half of what stands behind STREAMS. */
+/** The hooks of XREAD and XREADGROUP, whose keys are the first half of the arguments after STREAMS. */
 export const waitsForEntries = (
   isOfGroup: boolean,
 ): KeyLayout & Pick<ShardCommand, "parse" | "checkFromLevel3" | "blocks"> => ({

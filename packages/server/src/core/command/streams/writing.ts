@@ -31,7 +31,7 @@ function addition(args: Args): Addition {
   return { trimming, onlyOld, id, end, fields };
 }
 
-/** The id of a new entry, above all that there were. */
+/** Returns the ID for a new entry, which must be greater than all earlier IDs. */
 function idFor({ lastId }: Pick<Stream, "lastId">, given: NewId, nowMs: number): EntryId {
   if (given === undefined) {
     const now = idAt(nowMs);
@@ -42,7 +42,7 @@ function idFor({ lastId }: Pick<Stream, "lastId">, given: NewId, nowMs: number):
   if (given === undefined) return next;
   const { id, isFirst } = given;
   if (compareBytes(id, lastId) > 0) return id;
-  // Of the milliseconds of the last entry there may be a number left.
+  // With `ms-*` and the milliseconds of the last entry, use the next sequence number if one is left.
   if (isFirst && compareBytes(firstAlike(next), id) === 0) return next;
   throw new Refusal(NOT_ABOVE_LAST);
 }

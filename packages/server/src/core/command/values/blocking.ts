@@ -20,10 +20,10 @@ import { checked, Refusal } from "./value.ts";
 type Args = readonly Uint8Array[];
 
 const SECONDS = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
-/** Longer ones are for ever. */
+/** Longer timeouts are treated as infinite. */
 const SECONDS_MAX = 2 ** 32;
 
-/** Milliseconds; 0: for ever. */
+/** Parses a timeout in seconds and returns it in milliseconds. 0 means no timeout. */
 export function parseTimeout(text: Uint8Array): number {
   const given = text.length > TIMEOUT_TEXT_BYTES_MAX ? "" : latin1(text);
   const seconds = SECONDS.test(given) ? Number(given) : Number.NaN;
@@ -35,7 +35,9 @@ export function parseTimeout(text: Uint8Array): number {
 const last = (args: Args): Uint8Array => arg(args, args.length - 1);
 const keysBefore = (args: Args): Args => args.slice(0, -1);
 
-/** The first element or member of the first key that has some: the key, and what `take` answers of it. */
+/**
+ * Implements BLPOP and BRPOP: pops one element from the first non-empty list, and replies with the key and the element.
+ */
 const popFirst =
   (side: Side): Handler =>
   (context, slot, args) => {
@@ -54,7 +56,7 @@ const popBest =
 
 const itemsOf = (reply: Reply): readonly Reply[] => (reply.type === "array" ? reply.items : []);
 
-/** One member of the first key that has some; the time comes last. */
+/** Describes how a command of the form `key [key ...] timeout` blocks until it can pop one element. */
 const waitsForOne =
   (kind: RowKind) =>
   (args: Args): Blocking => {
@@ -83,7 +85,7 @@ function blockingHooks(blocks: Blocks, parse: (args: Args) => unknown = blocks, 
 const ONE = latin1Bytes("1");
 const COUNT = latin1Bytes("COUNT");
 
-/** The timeout comes first, then the number of keys; behind them stands from which end, and how many. */
+/** The hooks of BLMPOP and BZMPOP, whose arguments are `timeout numkeys key [key ...] side [COUNT count]`. */
 const timeoutFirst = (
   kind: RowKind,
   parse: (args: Args) => { readonly keys: Args; readonly count: number },

@@ -4,15 +4,20 @@ import type { CommandContext } from "../types.ts";
 import { Reading } from "./reading.ts";
 
 /**
- * The value of a key while a command makes a small change of it, where its bytes stand: one member comes, goes or gets another value, and its
- * page neither splits nor joins another. That is what most commands do, and nothing is made for it. Who is told that it takes more works on a
- * `Value`; nothing has changed by then.
+ * The fast path for writes to a collection. It inserts, removes or updates one element in place, provided that no page
+ * has to split or merge. Most commands need nothing more, and so avoid building a `Collection`.
+ *
+ * When an edit is not possible, the method says so before anything has changed. The caller must then fall back to the
+ * slow path, `Collection`.
  */
 export class Changing extends Reading {
   #slot: Slot = 0 as Slot;
   #key: Uint8Array = EMPTY_BYTES;
 
-  /** Goes to the value of a key. False: there is none, or changes are gathered here, and made later. */
+  /**
+   * Opens the collection at a key for editing. Returns false if the key does not exist, or if the context buffers its
+   * writes, as transactions and scripts do.
+   */
   begin(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     if (context.editRow === undefined || !this.find(context, slot, key)) return false;
     this.#slot = slot;
@@ -21,18 +26,21 @@ export class Changing extends Reading {
     return true;
   }
 
-  /** In a tree in the order of members' hashes, behind a `seek` that did not find the member. */
+  /**
+   * Builds the edit that inserts a member into a tree in hash order. Call it after a `seek` that did not find the
+   * member.
+   */
   inserting(member: Uint8Array, value: Uint8Array, tree: StoredTree = this.tree): PageEdit | undefined {
     return tree.inserting(this.hashed, member, value);
   }
 
-  /** The only change of a command, in the first tree, which then has so many more members. */
+  /** Applies a command's only edit, which is in the first tree and changes its element count by `delta`. */
   change(edit: PageEdit, delta: number): void {
     this.note(0, edit, delta);
     this.save();
   }
 
-  /** Makes what was noted. Nothing has changed before. */
+  /** Charges for the recorded edits and applies them. This is the command's first effect. */
   save(): void {
     if (!this.context.walk(this.changedBytes)) throw new PageMissing("the command changes too much");
     this.changePages();

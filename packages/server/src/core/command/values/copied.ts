@@ -3,7 +3,10 @@ import { newRow, type Row, RowKind } from "../../store/index.ts";
 import { identifyingIdOf, idOf, markIdExclusive, pagesBelow, valuePages, withId } from "../../tree/index.ts";
 import type { CommandContext } from "../types.ts";
 
-/** Reads every page of a value. Returns undefined if `read` did so for any page, after trying all pages that can be reached. */
+/**
+ * Reads every page of a collection. If `read` returns undefined for any page, so does this function, but only after it
+ * has tried all reachable pages.
+ */
 export function allPages(
   payload: Uint8Array,
   read: (page: number) => Uint8Array | undefined,
@@ -30,8 +33,9 @@ export function unmetered({ values }: CommandContext, slot: Slot, id: number, pa
 }
 
 /**
- * Copies the pages of the row's value into slot `to` under a new id, and returns the head row of the copy. Returns undefined if
- * pages are not in memory. This is the command's first effect, so the caller must have read all other rows before.
+ * Copies the pages of the row's collection into slot `to` under a new id, and returns the head row of the copy. Returns
+ * undefined if pages are not in memory. This is the command's first effect, so the caller must already have read all
+ * other rows.
  */
 export function copied(context: CommandContext, from: Slot, row: Row, to: Slot): Row | undefined {
   const id = row.kind === RowKind.string ? 0 : idOf(row.payload);
@@ -43,7 +47,10 @@ export function copied(context: CommandContext, from: Slot, row: Row, to: Slot):
   return context.walk(bytes) ? underNewId(context, row, to, pages) : undefined;
 }
 
-/** The head row for another key of the same slot, as `copied` returns it. The pages stay in place if their id identifies the value. */
+/**
+ * Like `copyValue`, but for a move to another key in the same slot. The pages stay in place if their id is known to be
+ * unique to the collection.
+ */
 export function renamed(context: CommandContext, slot: Slot, row: Row): Row | undefined {
   const id = row.kind === RowKind.string ? 0 : idOf(row.payload);
   if (id === 0 || context.level < LEVEL_3 || identifyingIdOf(row.payload) !== 0) return row;

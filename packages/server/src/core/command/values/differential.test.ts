@@ -81,14 +81,14 @@ describe.skipIf(version === undefined)("as Redis", () => {
   );
 });
 
-/** What the key holds, and the time. */
+/** Commands for which both the key's type and the time argument are wrong. */
 const WRONG_IN_TWO_WAYS = [
   ["set", "{k}a", "0"],
   ["hgetex", "{k}a", "ex", "-1", "FIELDS", "1", "m1"],
   ["hsetex", "{k}a", "ex", "x", "FIELDS", "1", "m1", "v"],
 ];
 
-// Valkey is the judge for what Redis 7.0 lacks, and for streams, where it has fixed bugs of Redis 7.0.
+// Valkey is the reference for commands that Redis 7.0 lacks, and for streams, where it has fixed bugs of Redis 7.0.
 describe.skipIf(newer === undefined)("as Valkey", () => {
   compareWith(
     "valkey-server",

@@ -6,19 +6,19 @@ import type { CommandContext } from "../types.ts";
 import { HASH, LIST, SET, SORTED_SET } from "./types.ts";
 import { Value, type ValueType } from "./value.ts";
 
-/** Up to these many and these bytes each, Redis keeps members in one piece. */
+/** Redis' default thresholds, in elements and in bytes per element, up to which it uses a compact encoding. */
 const HASH_ENTRIES = 512;
 const SORTED_SET_ENTRIES = 128;
 const SET_ENTRIES = 128;
 const INTEGER_SET_ENTRIES = 512;
 const MEMBER_BYTES = 64;
-/** The same of a list as a whole. */
+/** Redis' threshold for the total size of a list. */
 const LIST_BYTES = 8192;
 
-/** How Redis 7.2 would keep the value if it had grown to what it is. */
+/** Returns the encoding that Redis 7.2 would report for a collection that has grown to this content. */
 export function valueEncoding(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): string {
   const open = (type: ValueType): Tree => new Value(context, slot, key, type, row).tree;
-  // Fields that end are kept in no other way.
+  // A hash with field TTLs is always reported as a hash table.
   if (nextEndOf(row.payload) !== 0) return "hashtable";
   switch (row.kind) {
     case RowKind.hash:
@@ -35,7 +35,7 @@ export function valueEncoding(context: CommandContext, slot: Slot, key: Uint8Arr
       const elements = open(LIST);
       let bytes = 0;
       const fits = (): boolean => {
-        // With its header.
+        // Each listpack entry has about two bytes of overhead.
         bytes += elements.valueLength + 2;
         return bytes <= LIST_BYTES;
       };
@@ -46,7 +46,7 @@ export function valueEncoding(context: CommandContext, slot: Slot, key: Uint8Arr
   }
 }
 
-/** `extra`: bytes of each value that are not shown. */
+/** `extra` is the length of the internal header of each value, which does not count. */
 const isShort = (tree: Tree, entries: number, extra: number): boolean =>
   tree.count <= entries &&
   every(tree, () => tree.tail.length <= MEMBER_BYTES && tree.valueLength - extra <= MEMBER_BYTES);

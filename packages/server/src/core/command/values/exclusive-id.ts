@@ -12,7 +12,7 @@ import {
 import type { CommandContext } from "../types.ts";
 import { allPages, unmetered } from "./copied.ts";
 
-/** A value as it was before the command. */
+/** A collection as it was before the command. */
 interface Original {
   readonly context: CommandContext;
   readonly slot: Slot;
@@ -21,11 +21,12 @@ interface Original {
 }
 
 /**
- * Makes sure that saving a value at level 3 cannot overwrite the pages of another value (`tree/value-id.ts`). A value that cannot
- * keep its legacy id is saved whole under a new one; replacing its head row then frees the old pages. This happens once per value and
- * is not charged to the command, so that no write that level 2 accepted is refused.
+ * Ensures that saving a collection at format level 3 cannot overwrite the pages of another one (see
+ * `tree/value-id.ts`). A collection that cannot keep its legacy id is saved whole under a new one, and replacing its
+ * head row then frees the old pages. This happens once per collection and is not charged to the command, so that every
+ * write that format level 2 accepted still succeeds.
  *
- * The function has no effect on the store. It throws PageMissing if it needs pages that are not in memory.
+ * The function does not write to the store. It throws PageMissing if it needs pages that are not in memory.
  */
 export function withExclusiveId(value: Original, saved: Saved): Saved {
   if (saved.id === 0) return saved;
@@ -39,7 +40,8 @@ function keepsId({ context, slot, type }: Original, payload: Uint8Array, id: num
   if (!hasLegacyId(payload)) return true;
   if (!hasRootPage(payload, 0)) return false;
   if (type.shapes.length === 1 || hasRootPage(payload, 1)) return true;
-  // The value may need the second root later, and a stream with the same id may have that page for its consumer groups.
+  // The collection may need the second root page later, and a stream with the same id may be using that page for its
+  // consumer groups.
   const secondRoot = context.values.unmeteredPage(slot, id, rootNumber(1));
   return secondRoot === undefined ? missPage() : secondRoot === null;
 }

@@ -17,19 +17,19 @@ import { type Answer, eachMember, Items, onValues, Refusal } from "./value.ts";
 type Args = readonly Uint8Array[];
 
 const WRONG_COUNT = err("numfields should be greater than 0 and match the provided number of fields");
-/** Of each field. */
+/** The replies for individual fields. */
 const NO_FIELD = integer(-2);
 const NO_END = integer(-1);
 const REMOVED = integer(2);
 
-/** Where the word FIELDS stands, behind the options. */
+/** Returns the position of the FIELDS keyword, which follows the options. */
 function fieldsAt(args: Args, first: number): number {
   const at = args.findIndex((one, place) => place >= first && word(one) === "fields");
   if (at < 0 || at + 1 >= args.length) throw new Refusal(WRONG_COUNT);
   return at;
 }
 
-/** `FIELDS count field ...`; `size`: of how many arguments each is. */
+/** Parses `FIELDS numfields field ...`. `size` is the number of arguments per field. */
 function fieldsBehind(args: Args, at: number, size = 1, refusal: Reply = WRONG_COUNT): Args {
   const count = parseInt64(arg(args, at + 1));
   if (count === undefined) throw new Refusal(NOT_AN_INTEGER);
@@ -38,7 +38,7 @@ function fieldsBehind(args: Args, at: number, size = 1, refusal: Reply = WRONG_C
   return fields;
 }
 
-/** Of a command without options. */
+/** Parses the fields of a command that has no options. */
 function onlyFields(args: Args, refusal?: Reply): Args {
   if (word(arg(args, 1)) !== "fields") refuseSyntax();
   return fieldsBehind(args, 1, 1, refusal);
@@ -46,7 +46,7 @@ function onlyFields(args: Args, refusal?: Reply): Args {
 
 const timedFields = (args: Args): Args => onlyFields(args, SYNTAX_ERROR);
 
-/** The moment that a time means; a field whose moment has come is removed. */
+/** Converts a TTL or timestamp argument to an absolute expiry time, which may be in the past. */
 function momentOf(name: string, form: ExpireForm, time: Uint8Array, nowMs: number): number {
   const value = parseInt64(time);
   if (value === undefined) throw new Refusal(NOT_AN_INTEGER);
@@ -57,7 +57,10 @@ function momentOf(name: string, form: ExpireForm, time: Uint8Array, nowMs: numbe
 
 type FieldStep = (hash: Hash, field: Uint8Array) => Reply;
 
-/** Answers with an item for each field; `step` is at the field if there is one. */
+/**
+ * Returns one reply item per field. `step` is called with the cursor at each existing field, and `none` is the item for
+ * a missing one.
+ */
 const eachField = (
   context: CommandContext,
   slot: Slot,
@@ -75,7 +78,7 @@ function eachFieldOf(hash: Hash | undefined, fields: Args, none: Reply, step: Fi
   return array(found.items);
 }
 
-/** Gives the field at the place an end; false: that has come already, and it is removed. */
+/** Sets the expiry time of the field at the cursor. If that time has passed, removes the field and returns false. */
 function giveEnd(hash: Hash, field: Uint8Array, momentMs: number): boolean {
   if (momentMs > hash.context.nowMs) hash.setEnd(field, momentMs);
   else hash.remove(field);
@@ -116,9 +119,9 @@ function getExpiry(form: ExpireForm): Handler {
 
 const FORMS: Readonly<Record<string, ExpireForm>> = { ex: EX, px: PX, exat: EXAT, pxat: PXAT };
 
-/** Options of HGETEX and HSETEX; of two that exclude each other the second is a syntax error. */
+/** The options of HGETEX and HSETEX. Mutually exclusive options are a syntax error. */
 interface FieldOptions {
-  /** Of those without an argument. */
+  /** The names of the given options. */
   readonly flags: ReadonlySet<string>;
   readonly form: ExpireForm | undefined;
   readonly time: Uint8Array | undefined;
@@ -149,7 +152,10 @@ function fieldOptions(args: Args, words: readonly string[], size: 1 | 2): FieldO
   return { flags, form: form === undefined ? undefined : FORMS[form], time, fields: fieldsBehind(args, end, size) };
 }
 
-/** Undefined: no time is given. What is wrong with it is told behind what is wrong with the key. */
+/**
+ * Returns the requested expiry time, or undefined if there is none. Callers open the key first, because a wrong type is
+ * reported before an invalid time.
+ */
 const givenMoment = (name: string, { form, time }: FieldOptions, nowMs: number): number | undefined =>
   form === undefined ? undefined : momentOf(name, form, time as Uint8Array, nowMs);
 
@@ -194,7 +200,7 @@ function setWithEnds(context: CommandContext, slot: Slot, args: Args): Reply {
   return ONE;
 }
 
-/** Throws when the key's row is not in memory. */
+/** Returns the hash at a key if it may have expired fields. Throws if the key's row is not in memory. */
 function hashWithEnded(context: CommandContext, slot: Slot, key: Uint8Array): Hash | undefined {
   const row = context.get(slot, key);
   if (row === undefined) missPage();
@@ -202,12 +208,15 @@ function hashWithEnded(context: CommandContext, slot: Slot, key: Uint8Array): Ha
   return hash?.mayHaveEnded === true ? hash : undefined;
 }
 
-/** Removes fields that have ended, up to so many, the earliest first. Answers 1 if there are more. The key goes with the last one. */
+/**
+ * Deletes up to `fieldsMax` expired fields, the earliest first, and replies 1 if more remain. Deleting the last field
+ * deletes the key.
+ */
 export const removeEndedFields = (context: CommandContext, slot: Slot, key: Uint8Array, fieldsMax: number): Answer =>
   onValues(() => {
     const hash = hashWithEnded(context, slot, key);
     if (hash === undefined) return ZERO;
-    // Its pages are cleared later, unread.
+    // The hash's pages are garbage-collected later, so this command need not read them.
     if (hash.isOver) {
       context.delete(slot, key);
       return ZERO;
@@ -217,7 +226,7 @@ export const removeEndedFields = (context: CommandContext, slot: Slot, key: Uint
     return hash.mayHaveEnded ? ONE : ZERO;
   })(context, slot, []);
 
-/** Looks for the rows that this takes, and changes nothing. */
+/** Fetches the rows that `removeExpiredFields` will need, without changing anything. */
 export const lookForEndedFields = (context: CommandContext, slot: Slot, key: Uint8Array, fieldsMax: number): Answer =>
   onValues(() => {
     const hash = hashWithEnded(context, slot, key);

@@ -12,7 +12,7 @@ type Args = readonly Uint8Array[];
 
 const OUT_OF_RANGE = err("value is out of range");
 
-/** How often a field is drawn for one that has not ended. */
+/** The number of random draws per requested field, after which sampling falls back to a scan. */
 const TRIES = 10;
 
 interface RandomOptions {
@@ -20,7 +20,7 @@ interface RandomOptions {
   readonly withValues: boolean;
 }
 
-/** Of HRANDFIELD. */
+/** Parses the options of HRANDFIELD. */
 export function randomOptions(args: Args): RandomOptions {
   if (args.length === 1) return { count: undefined, withValues: false };
   const count = parseInteger(arg(args, 1));
@@ -45,8 +45,8 @@ export function randomFields(context: CommandContext, slot: Slot, args: Args): R
 }
 
 /**
- * As `eachRandom`, where some fields have ended. They are drawn, too, and passed over. Only when nearly all have ended, or all that are left
- * are wanted, are these looked for one by one.
+ * Like `eachRandom`, for a hash with expired fields. It uses rejection sampling, and falls back to scanning for live
+ * fields only if nearly all fields have expired or all live fields are requested.
  */
 function eachRandomLive(hash: Hash, count: number, give: () => void): void {
   const { tree, context } = hash;

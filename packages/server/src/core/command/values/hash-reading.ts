@@ -9,20 +9,23 @@ import { eachMember } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 
-/** A hash that is read, or changed a little: see `Changing`, and `Hash` for one that is changed more. */
+/** The fast path for reading a hash. It inherits the in-place edits, and `Hash` is the slow path. */
 class HashReading extends HashChanging {
-  /** Goes to the field; false: there is none, or it has ended. */
+  /** Moves the cursor to a field. Returns false if the field does not exist or has expired. */
   hasField(field: Uint8Array): boolean {
     return this.seek(field) && this.isLive;
   }
 
-  /** The field at the place has not ended. As long as none of the hash has, nobody has to look. */
+  /**
+   * True if the field at the cursor has not expired. Its expiry time is read only if some field of the hash has
+   * expired.
+   */
   get isLive(): boolean {
     const { nextEndMs, context } = this;
     return nextEndMs === 0 || nextEndMs > context.nowMs || context.lives(endOfField(this.tree.valueStart));
   }
 
-  /** The value of the field at the place. */
+  /** The value of the field at the cursor. */
   get shown(): Uint8Array {
     const { tree } = this;
     if (tree.locate()) return tree.page.subarray(tree.valueFrom + headBytesOf(tree.page[tree.valueFrom]), tree.end);
@@ -33,7 +36,7 @@ class HashReading extends HashChanging {
     return this.tree.valueLength - headBytesOf(this.tree.valueStart[0]);
   }
 
-  /** Packs the same. */
+  /** Appends the value of the field at the cursor to the reply. */
   packShown(): void {
     const { tree } = this;
     if (tree.locate()) packer.from(tree.page, tree.valueFrom + headBytesOf(tree.page[tree.valueFrom]), tree.end);
@@ -67,7 +70,7 @@ export function getFields(context: CommandContext, slot: Slot, args: Args): Repl
   return packer.items("array", fields.length);
 }
 
-/** All fields, or their values, or both. */
+/** Implements HKEYS, HVALS and HGETALL. */
 export function getAll(context: CommandContext, slot: Slot, args: Args, what: "fields" | "values" | "both"): Reply {
   packer.begin();
   let count = 0;

@@ -7,17 +7,17 @@ import { Changing } from "./changing.ts";
 import { HASH } from "./types.ts";
 import { eachMember, mustFit, rowOf, Value } from "./value.ts";
 
-/** The first byte of what is stored of a field. */
+/** The first byte of a stored field without a TTL. */
 const PLAIN = 0;
-/** Behind it stands when the field ends, as `endKey` writes it. */
+/** The first byte of a stored field with a TTL. The expiry time follows, as `expiryKey` encodes it. */
 const ENDS = 1;
 const PLAIN_BYTES = 1;
 const ENDS_BYTES = 9;
 
-/** Fields that are removed together have about so many bytes: more could be too much for a command. */
+/** The approximate size limit for one batch of expired fields. A larger batch could exceed a command's cost limit. */
 const ENDED_BYTES: number = 1024 * 1024;
 
-/** Sorts as the moments do. */
+/** Encodes an expiry time in big-endian order, so that the keys sort chronologically. */
 function endKey(endsAtMs: number): Uint8Array {
   const key = new Uint8Array(8);
   for (let at = 7, left = endsAtMs; at >= 0; at -= 1, left = Math.floor(left / 256)) key[at] = left;
@@ -30,28 +30,34 @@ function endIn(bytes: Uint8Array, at: number): number {
   return end;
 }
 
-/** Of what is stored of a field, what stands before its value; `first`: its first byte. */
+/** Returns the length of the header that precedes a field's value, given the header's first byte. */
 export const headBytesOf = (first: number | undefined): number => (first === ENDS ? ENDS_BYTES : PLAIN_BYTES);
 
-/** When a field ends, 0: never; `start`: at least the first bytes of what is stored of it. */
+/** Returns a field's expiry time, or 0 if it has no TTL. `start` must contain at least the field's header. */
 export const endOfField = (start: Uint8Array): number => (start[0] === ENDS ? endIn(start, PLAIN_BYTES) : 0);
 
-/** For short values: a `Tree` copies what it is given, and a small change is made before the next one is noted. */
+/**
+ * A scratch buffer for short values. Reuse is safe, because a `Tree` copies its input, and an in-place edit is applied
+ * before the next one is built.
+ */
 const scratch = new Uint8Array(1024);
 const { buffer: scratchBuffer } = scratch;
 
-/** A hash while a command changes one field that does not end, of one in which none does. */
+/** The fast path for changing one field. It applies only to hashes in which no field has a TTL. */
 export abstract class HashChanging extends Changing {
   override begin(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     return super.begin(context, slot, key) && this.nextEndMs === 0;
   }
 
-  /** Whether the field is new; undefined: it takes more than a small change, and nothing is done. */
+  /** Returns whether the field is new, or undefined if nothing was changed and the caller must use the slow path. */
   set(field: Uint8Array, value: Uint8Array): boolean | undefined {
     return this.#put(field, value, this.seek(field));
   }
 
-  /** Adds a short integer to a field that is one, or is not there, and answers the sum; undefined: as above. */
+  /**
+   * Adds a small integer to a field that is missing or holds a small integer. Returns the sum, or undefined if the
+   * caller must use the slow path.
+   */
   add(field: Uint8Array, by: number): number | undefined {
     const isThere = this.seek(field);
     const sum = by + (isThere ? parseShortInteger(this.tree.value, PLAIN_BYTES) : 0);
@@ -67,7 +73,7 @@ export abstract class HashChanging extends Changing {
     return !isThere;
   }
 
-  /** Whether there was such a field; undefined: as above. */
+  /** Returns whether the field existed, or undefined if the caller must use the slow path. */
   remove(field: Uint8Array): boolean | undefined {
     if (!this.seek(field)) return false;
     const edit = this.tree.removing();
@@ -77,7 +83,7 @@ export abstract class HashChanging extends Changing {
   }
 }
 
-/** Valid until the next one is asked for. */
+/** Encodes a field's header and value. The result is valid until the next call. */
 function stored(value: Uint8Array, endsAtMs: number): Uint8Array {
   const head = endsAtMs === 0 ? PLAIN_BYTES : ENDS_BYTES;
   const length = head + value.length;
@@ -89,12 +95,12 @@ function stored(value: Uint8Array, endsAtMs: number): Uint8Array {
 }
 
 /**
- * Fields with their values. Those that end stand in a second tree, too, in the order of their ends. What has ended is not there for any
- * command, but HLEN counts it until it is removed.
+ * The slow path for hashes. Fields with a TTL are also indexed by expiry time in a second tree. An expired field is
+ * invisible to all commands except HLEN, which counts it until it is deleted.
  */
 export class Hash extends Value {
   #endsChanged = false;
-  /** Something was changed, so it has to be saved. */
+  /** True if the hash has changes that must be saved. */
   isChanged = false;
 
   constructor(context: CommandContext, slot: Slot, key: Uint8Array, row: Row | null) {
@@ -105,7 +111,7 @@ export class Hash extends Value {
     return this.stored.tree(1);
   }
 
-  /** The key's hash, or an empty one. */
+  /** Opens the hash at a key, or an empty one if the key does not exist. */
   static of(context: CommandContext, slot: Slot, key: Uint8Array): Hash {
     return new Hash(context, slot, key, rowOf(context, slot, key, HASH));
   }
@@ -115,25 +121,25 @@ export class Hash extends Value {
     return row === null ? undefined : new Hash(context, slot, key, row);
   }
 
-  /** Fields that have ended may still stand in the tree. As long as none has, nobody has to look at their ends. */
+  /** True if the tree may contain expired fields. Otherwise, the expiry times of fields need not be checked. */
   get mayHaveEnded(): boolean {
     const { nextEndMs } = this.stored;
     return nextEndMs !== 0 && nextEndMs <= this.context.nowMs;
   }
 
-  /** Goes to the field; false: there is none, or it has ended. */
+  /** Moves the cursor to a field. Returns false if the field does not exist or has expired. */
   has(field: Uint8Array): boolean {
     return this.seek(field) && this.isLive;
   }
 
-  /** The field at the place has not ended. */
+  /** True if the field at the cursor has not expired. */
   get isLive(): boolean {
     return !this.mayHaveEnded || this.context.lives(this.endsAtMs);
   }
 
-  // --- the field at the place
+  // --- The field at the cursor
 
-  /** 0: never. */
+  /** The field's expiry time, or 0 if it has no TTL. */
   get endsAtMs(): number {
     return endOfField(this.tree.valueStart);
   }
@@ -143,9 +149,9 @@ export class Hash extends Value {
     return bytes.subarray(headBytesOf(bytes[0]));
   }
 
-  // --- changes
+  // --- Changes
 
-  /** True: the field is new. */
+  /** Sets a field's value and expiry time. Returns true if the field is new. */
   set(field: Uint8Array, value: Uint8Array, endsAtMs: number): boolean {
     const isThere = this.seek(field);
     const isNew = !isThere || !this.isLive;
@@ -155,7 +161,7 @@ export class Hash extends Value {
     return isNew;
   }
 
-  /** Behind a `has` that found it. */
+  /** Changes a field's expiry time. Call it after `has` has found the field. */
   setEnd(field: Uint8Array, endsAtMs: number): void {
     const beforeMs = this.endsAtMs;
     if (beforeMs === endsAtMs) return;
@@ -171,7 +177,7 @@ export class Hash extends Value {
     this.tree.replace(bytes);
   }
 
-  /** Behind a `has` that found it. */
+  /** Removes a field. Call it after `has` has found the field. */
   remove(field: Uint8Array): void {
     const beforeMs = this.endsAtMs;
     this.isChanged = true;
@@ -189,7 +195,7 @@ export class Hash extends Value {
     this.#ends().insert(key, field, new Uint8Array(0));
   }
 
-  /** Up to so many that have ended, the earliest first. */
+  /** Returns up to `fieldsMax` expired fields, the earliest first. */
   ended(fieldsMax: number): Uint8Array[] {
     const fields: Uint8Array[] = [];
     const ends = this.#ends();
@@ -202,7 +208,7 @@ export class Hash extends Value {
     return fields;
   }
 
-  /** Removes the first fields to end: those that `ended` gave. */
+  /** Removes expired fields. `fields` must be the result of `expiredFields`, which is a prefix of the expiry index. */
   removeEnded(fields: readonly Uint8Array[]): void {
     eachMember(this, fields, (field) => {
       if (this.seek(field)) this.tree.remove();
@@ -221,14 +227,14 @@ export class Hash extends Value {
     return ends.seekAt(expired) ? endIn(ends.key, 0) : 0;
   }
 
-  /** All fields have ended. */
+  /** True if all fields have expired. */
   get isOver(): boolean {
     const ends = this.#ends();
     const last = this.tree.count - 1;
     return ends.count > last && ends.seekAt(last) && endIn(ends.key, 0) <= this.context.nowMs;
   }
 
-  /** Of a value that is about to be changed the place among the ends is needed, too. */
+  /** If the command changes TTLs, this also fetches the pages for the field's entry in the expiry index. */
   override look(field: Uint8Array): void {
     if (this.seek(field) && this.#endsChanged && this.endsAtMs !== 0) this.#ends().seek(endKey(this.endsAtMs), field);
   }

@@ -35,7 +35,7 @@ export function insertAt({ tree }: Value, index: number, element: Uint8Array): v
 export const pushOne = (list: Value, side: Side, element: Uint8Array): void =>
   insertAt(list, side === "left" ? 0 : list.tree.count, element);
 
-/** For a single element. */
+/** The fast path, for pushing or popping a single element. */
 const changing = new Changing(LIST);
 
 const push =
@@ -58,7 +58,7 @@ const push =
     return integer(list.tree.count);
   };
 
-/** Takes so many elements from one end. */
+/** Removes and returns up to `count` elements from one end of the list. */
 export function take(list: Value, side: Side, count: number): Reply[] {
   const { tree } = list;
   const { count: size } = tree;
@@ -114,7 +114,7 @@ function sideOf(text: Uint8Array): Side {
   return side;
 }
 
-/** `numkeys key [key ...] LEFT|RIGHT [COUNT count]`, beginning at this argument. */
+/** Parses `numkeys key [key ...] LEFT|RIGHT [COUNT count]` at position `at`. */
 export function manyPop(args: Args, at: number): ManyPop {
   const { keys, end } = numberedKeys(args, at, NUMKEYS_POSITIVE);
   if (end >= args.length) refuseSyntax();

@@ -23,10 +23,10 @@ const RANK_ZERO = err(
   "RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list",
 );
 
-/** From the end if it is negative. */
+/** Resolves a negative index, which counts from the end. */
 const absolute = (index: number, count: number): number => (index < 0 ? index + count : index);
 
-/** Of commands that only read: see `Reading`. */
+/** The fast path for reads. `CollectionReader` explains why it is an editor. */
 const reading = new Changing(LIST);
 
 function range(context: CommandContext, slot: Slot, args: Args): Reply {
@@ -69,7 +69,7 @@ function trim(context: CommandContext, slot: Slot, args: Args): Reply {
   return OK;
 }
 
-/** Goes to the elements that are equal to this one, from one end to the other; `found` says whether to go on. */
+/** Calls `found` with the index of each element that equals `element`, until `found` returns false. */
 function eachEqual(
   tree: Tree,
   element: Uint8Array,
@@ -91,7 +91,7 @@ function removeEqual(context: CommandContext, slot: Slot, args: Args): Reply {
   if (list === undefined) return ZERO;
   const indexes: number[] = [];
   eachEqual(list.tree, arg(args, 2), count < 0, (index) => indexes.push(index) !== Math.abs(count));
-  // From the last one back, so that each index is still that of its element.
+  // Remove in descending order, so that the remaining indexes stay valid.
   for (const index of indexes.sort((one, other) => other - one)) list.tree.removeRange(index, index + 1);
   if (indexes.length > 0) list.save();
   return integer(indexes.length);
@@ -132,7 +132,7 @@ function insertBeside(context: CommandContext, slot: Slot, args: Args): Reply {
 
 interface Search {
   readonly rank: number;
-  /** Undefined: one; 0: all. */
+  /** The number of matches to return. 0 means all, and undefined means one match that is not wrapped in an array. */
   readonly count: number | undefined;
   readonly lengthMax: number;
 }

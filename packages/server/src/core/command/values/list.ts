@@ -2,5 +2,5 @@ import type { CommandSpec } from "../types.ts";
 import { endCommands } from "./list-ends.ts";
 import { insideCommands } from "./list-inside.ts";
 
-/** Family "list". */
+/** All non-blocking list commands. */
 export const listCommands: readonly CommandSpec[] = [...endCommands, ...insideCommands];

@@ -11,10 +11,10 @@ import { Items, Refusal, type Value } from "./value.ts";
 const INVALID_CURSOR = err("invalid cursor");
 const PATTERN_TOO_LONG = err(`a pattern is at most ${PATTERN_BYTES_MAX} bytes long`);
 const COUNT_DEFAULT = 10;
-/** Of the hash that orders members. */
+/** Member hashes have 48 bits, so no member is at or after this cursor. */
 const CURSOR_END = 2 ** 48;
 
-/** A whole number within what a double holds; beyond it the largest or smallest one. */
+/** Parses a 64-bit integer and clamps it to the range of safe integers. */
 export function parseInteger(text: Uint8Array): number {
   const short = parseShortInteger(text);
   if (!Number.isNaN(short)) return short;
@@ -24,7 +24,7 @@ export function parseInteger(text: Uint8Array): number {
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, number));
 }
 
-/** The same of a number that may not be lower than `min`. */
+/** Like `parseInteger`, but fails with the given reply if the argument is invalid or below `min`. */
 export function parseFrom(text: Uint8Array, min: number, refusal: Reply): number {
   const value = parseInt64(text);
   if (value === undefined || value < BigInt(min)) throw new Refusal(refusal);
@@ -33,7 +33,7 @@ export function parseFrom(text: Uint8Array, min: number, refusal: Reply): number
 
 const NOT_POSITIVE = err("value is out of range, must be positive");
 
-/** How many members a command takes that has a count. */
+/** Parses the count argument of a pop command. */
 export const parseCount = (text: Uint8Array): number => parseFrom(text, 0, NOT_POSITIVE);
 
 interface ScanOptions {
@@ -42,7 +42,7 @@ interface ScanOptions {
   readonly count: number;
 }
 
-/** Of HSCAN, SSCAN and ZSCAN. */
+/** Parses the arguments of HSCAN, SSCAN and ZSCAN. */
 export function scanOptions(args: readonly Uint8Array[]): ScanOptions {
   const cursor = latin1(arg(args, 1));
   if (!/^\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new Refusal(INVALID_CURSOR);
@@ -61,8 +61,9 @@ export function scanOptions(args: readonly Uint8Array[]): ScanOptions {
 }
 
 /**
- * Some members and a cursor for those behind them. The cursor is the hash of the next member: whatever comes and goes, a member that
- * stays is behind all cursors until it has been given. Those of one hash come together.
+ * Returns a batch of members and the next cursor, which is the hash of the next member. Hashes never change, so a
+ * member that exists throughout the scan is returned regardless of other writes. Members with the same hash are always
+ * in the same batch.
  */
 export function scanMembers(
   value: Value | undefined,
@@ -89,7 +90,7 @@ export function scanMembers(
   return array([bulkText("0"), array(found.items)]);
 }
 
-/** The same of one page, whose members are not in the order of hashes: all of them, whatever the cursor. */
+/** Like `scanMembers`, for a single page that is not in hash order. It ignores the cursor and returns all members. */
 export function scanWhole(
   value: Value | undefined,
   args: readonly Uint8Array[],
@@ -118,7 +119,10 @@ function hashAt(key: Uint8Array): number {
   return hash;
 }
 
-/** So many different numbers below `size`, drawn evenly (R. Floyd), or all of them, in ascending order. */
+/**
+ * Returns `wanted` distinct indexes below `size` in ascending order, sampled uniformly with Floyd's algorithm. Returns
+ * all indexes if `wanted` is at least `size`.
+ */
 function drawIndexes(value: Value, size: number, wanted: number): Uint32Array {
   if (wanted >= size) return Uint32Array.from({ length: size }, (_, index) => index);
   const { values } = value.context;
@@ -131,8 +135,8 @@ function drawIndexes(value: Value, size: number, wanted: number): Uint32Array {
 }
 
 /**
- * Calls `give` for so many random members: different ones, in the tree's order, or, if the number is negative, each drawn by
- * itself.
+ * Calls `visit` with the cursor at each of `count` random members. A positive count selects distinct members, in tree
+ * order. A negative count samples with replacement.
  */
 export function eachRandom(value: Value, tree: Tree, count: number, give: () => void): void {
   if (count < 0) {
@@ -151,5 +155,5 @@ export function eachRandom(value: Value, tree: Tree, count: number, give: () => 
   }
 }
 
-/** More would not fit into a reply. */
+/** The maximum number of random members. More would not fit into a reply. */
 export const RANDOM_MAX = 600_000;

@@ -4,14 +4,14 @@ import type { Shape, Tree } from "../../tree/index.ts";
 import type { CommandContext } from "../types.ts";
 import { Value } from "./value.ts";
 
-/** A page's name, and its entry in the page above. */
+/** The approximate size of a page's row key plus its entry in the parent page. */
 const PAGE_NAME_BYTES = 40;
-/** Of a value of any type: who only looks how large pages are does not ask how members are ordered. */
+/** Placeholder shapes that work for any type, because measuring pages does not depend on the order of elements. */
 const SHAPES: readonly Shape[] = Array.from({ length: 8 }, () => ({ keyBytes: 0, leafBytes: 0 }));
 
 /**
- * What the pages of a value take, a row each that costs so much beside its bytes: by so many members, evenly spread, and the leaves in
- * which they are. 0: by all leaves.
+ * Estimates the memory usage of a collection's pages from the leaves of `samples` evenly spaced elements, or from all
+ * leaves if `samples` is 0. Each page is a row, whose overhead is `rowBytes`.
  */
 export function pagesBytes(
   context: CommandContext,

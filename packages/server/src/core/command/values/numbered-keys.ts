@@ -5,12 +5,15 @@ import { arg, refuseSyntax } from "./arguments.ts";
 import { parseFrom, parseInteger } from "./members.ts";
 import { Refusal } from "./value.ts";
 
-/** `numkeys key [key ...]`, beginning at this argument: the keys, and where they end. Throws what Redis answers. */
+/**
+ * Parses `numkeys key [key ...]` at position `at`, and returns the keys and the position after them. Invalid arguments
+ * fail with Redis' errors.
+ */
 export function numberedKeys(
   args: readonly Uint8Array[],
   at: number,
   none: ErrorReply,
-  /** Of what is no number. */
+  /** The error for a `numkeys` that is not an integer. */
   invalid: ErrorReply = none,
   tooMany?: ErrorReply,
 ): { readonly keys: readonly Uint8Array[]; readonly end: number } {
@@ -27,7 +30,10 @@ export function numberedKeys(
 export const NUMKEYS_POSITIVE: ErrorReply = err("numkeys should be greater than 0");
 export const TOO_MANY_KEYS: ErrorReply = err("Number of keys can't be greater than number of args");
 
-/** For a command whose keys stand behind their number, at this argument. `before`: another key, the first argument. */
+/**
+ * The key layout of a command with `numkeys key [key ...]` at position `at`. If `before` is true, the first argument is
+ * a key too.
+ */
 export const keysBehindNumber = (at: number, before = false): KeyLayout => ({
   keyCount: at + 1,
   keys: before ? { first: 1, last: 1, step: 1 } : NO_KEYS,

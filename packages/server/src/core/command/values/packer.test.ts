@@ -16,7 +16,7 @@ function wireOf(reply: Reply, resp: RespVersion): Uint8Array {
   return concatBytes(parts);
 }
 
-/** The same reply, made of objects. */
+/** Converts a packed reply to the equivalent reply objects. */
 function unpacked(reply: Reply): Reply {
   if (reply.type === "array" || reply.type === "set") return { type: reply.type, items: reply.items };
   if (reply.type === "map" || reply.type === "pairs") return { type: reply.type, entries: reply.entries };
@@ -30,12 +30,12 @@ function expectAlike(reply: Reply): void {
   if (length < 1_000) expect(JSON.stringify(reply)).toBe(JSON.stringify(unpacked(reply)));
 }
 
-/** Some end a buffer, some are not copied. */
+/** The lengths include some that fill a buffer and some that are too large to be copied. */
 const LENGTHS = [0, 1, 9, 10, 47, 48, 100, 20_000, 32 * 1024, 40_000];
 const bytes = fc.constantFrom(...LENGTHS).map((length) => new Uint8Array(length).fill(length));
 const scores = fc.oneof(fc.integer(), fc.maxSafeInteger(), fc.double({ noNaN: true }));
 
-test("a packed reply is on the wire what its items would be", () => {
+test("a packed reply has the same encoding as its items", () => {
   const items = fc.array(fc.option(bytes, { nil: undefined }), { maxLength: 12 });
   fc.assert(
     fc.property(items, fc.constantFrom("array", "set"), (values, type) => {
@@ -68,7 +68,7 @@ test("members with scores are pairs in RESP3", () => {
   );
 });
 
-test("a reply beyond its limit is refused, and leaves nothing behind", () => {
+test("an oversized reply is rejected and does not affect the next one", () => {
   packer.begin();
   const value = new Uint8Array(1024 * 1024);
   expect(() => {

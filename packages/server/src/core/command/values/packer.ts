@@ -5,11 +5,11 @@ import { REPLY_OVERHEAD_BYTES } from "../replies.ts";
 import type { Reply } from "../types.ts";
 import { REPLY_TOO_LARGE, Refusal } from "./value.ts";
 
-/** Replies share buffers of this size: one for each would cost more than what is written to it. */
+/** Replies share buffers of this size, because allocating one per reply would cost more than filling it. */
 const BUFFER_BYTES = 64 * 1024;
-/** A longer value is not copied: the reply points to where it lies. */
+/** A longer value is not copied. The reply references its bytes instead. */
 const COPIED_BYTES_MAX = 32 * 1024;
-/** `$`, up to 10 digits, and two line ends. */
+/** The maximum framing of a bulk string: `$`, up to 10 digits, and two CRLFs. */
 const BULK_BYTES = 15;
 
 const CR = 0x0d;
@@ -23,12 +23,12 @@ const ONE = 0x31;
 const NOTHING: readonly Uint8Array[] = [];
 
 /**
- * Writes the items of a reply from where they stand, without an object for each. There is one for all commands, which run one after the
- * other: whoever begins has it until `finish`, or until the command ends without.
+ * Encodes the items of a reply as RESP directly from the pages, without allocating an object per item. Commands run one
+ * at a time, so they share one instance. A command owns it from `begin` until it calls `items` or `entries`, or aborts.
  */
 class Packer {
   #raw: Uint8Array = new Uint8Array(BUFFER_BYTES);
-  /** No byte is given out twice: here begins what no reply has. */
+  /** The start of the current reply. Earlier bytes belong to finished replies and are never overwritten. */
   #from = 0;
   #at = 0;
   #before: Uint8Array[] | undefined;
@@ -46,7 +46,7 @@ class Packer {
     return new PackedItems(type, count, this.#before ?? NOTHING, this.#finish(), this.#isOfResp2, this.#weight);
   }
 
-  /** `pairs`: of members with their scores. `count`: of keys and values. */
+  /** Finishes a map, or a list of member and score `pairs`. `count` includes both items of each entry. */
   entries(type: "map" | "pairs", count: number): Reply {
     const isOfResp2 = type === "pairs";
     return new PackedEntries(type, count, this.#before ?? NOTHING, this.#finish(), isOfResp2, this.#weight);
@@ -58,7 +58,7 @@ class Packer {
     return bytes;
   }
 
-  /** Whoever writes has so much room at `#at`. */
+  /** Ensures space for `bytes` at `#at`, and returns the buffer to write to. */
   #reserve(bytes: number): Uint8Array {
     if (this.#at + bytes <= this.#raw.length) return this.#raw;
     this.#seal();
@@ -90,7 +90,7 @@ class Packer {
     this.#at = end + 2;
   }
 
-  /** The head of an array within the reply. */
+  /** Writes the header of a nested array. */
   array(length: number): void {
     this.#weigh(0);
     this.#head(this.#reserve(BULK_BYTES), STAR, length);
@@ -100,7 +100,7 @@ class Packer {
     this.#nil(DOLLAR);
   }
 
-  /** Where an array is expected. */
+  /** Writes a null array. */
   nilArray(): void {
     this.#nil(STAR);
   }
@@ -121,7 +121,7 @@ class Packer {
     this.from(bytes, 0, bytes.length);
   }
 
-  /** What stands there. */
+  /** Writes the range [from, end) of a page as a bulk string. */
   from(page: Uint8Array, from: number, end: number): void {
     const length = end - from;
     this.#weigh(length);
@@ -147,19 +147,19 @@ class Packer {
     this.#at += 2;
   }
 
-  /** The member's name. */
+  /** Writes the member or field name at the cursor. */
   tail(tree: Places): void {
     if (tree.locate()) this.from(tree.page, tree.tailFrom, tree.valueFrom);
     else this.bulk(tree.tail);
   }
 
-  /** The member's value. */
+  /** Writes the value at the cursor. */
   value(tree: Places): void {
     if (tree.locate()) this.from(tree.page, tree.valueFrom, tree.end);
     else this.bulk(tree.value);
   }
 
-  /** As text, the shortest that means this number. */
+  /** Writes a score as the shortest text that parses back to the same number. */
   score(score: number): void {
     this.#weigh(0);
     const size = Math.abs(score);
@@ -174,7 +174,7 @@ class Packer {
     } else this.#text(size === Number.POSITIVE_INFINITY ? (score > 0 ? "inf" : "-inf") : String(score));
   }
 
-  /** Of one byte a character. */
+  /** Writes a latin1 string. */
   #text(text: string): void {
     const { length } = text;
     const raw = this.#reserve(length + BULK_BYTES);
@@ -184,7 +184,7 @@ class Packer {
     this.#endLine(raw);
   }
 
-  /** Two numbers with `-` between them. */
+  /** Writes two integers separated by `-`, as in a stream ID. */
   numbers(one: number, other: number): void {
     const digits = digitsOf(one);
     const otherDigits = digitsOf(other);

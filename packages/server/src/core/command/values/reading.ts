@@ -5,14 +5,17 @@ import type { CommandContext } from "../types.ts";
 import { rowOf, type ValueType } from "./value.ts";
 
 /**
- * The value of a key while a command only reads it. Each type has one of these: it serves one command after the other, and means nothing
- * once another key was looked for. The same one makes small changes (`Changing`): all types together have four classes, as many as V8 tells apart quickly.
+ * The fast path for reads of a collection. An instance is reused for all commands on its type, and its state is valid
+ * only until the next `find`.
+ *
+ * The instances that read are also those that edit (`InPlaceEditor`). That keeps the number of concrete classes at
+ * four, the most that V8's polymorphic inline caches handle.
  */
 export abstract class Reading extends StoredValue {
   readonly type: ValueType;
-  /** The first of its trees, by which its members are counted. */
+  /** The collection's first tree, whose element count is the size of the collection. */
   readonly tree: StoredTree;
-  /** Of the member that `seek` looked for last. */
+  /** The hash of the member that was last passed to `seek`. */
   protected readonly hashed: Uint8Array = new Uint8Array(6);
   #context: CommandContext | undefined;
 
@@ -26,7 +29,7 @@ export abstract class Reading extends StoredValue {
     return this.#context as CommandContext;
   }
 
-  /** Goes to the value of a key; false: there is none. */
+  /** Opens the collection at a key. Returns false if the key does not exist. */
   find(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     const row = rowOf(context, slot, key, this.type);
     if (row === null) return false;
@@ -35,18 +38,18 @@ export abstract class Reading extends StoredValue {
     return true;
   }
 
-  /** How many members a key's value has. */
+  /** Returns the number of elements of the collection at a key. */
   count(context: CommandContext, slot: Slot, key: Uint8Array): number {
     return this.find(context, slot, key) ? this.tree.count : 0;
   }
 
-  /** In a tree in the order of members' hashes: goes to the member; false: there is none. */
+  /** Moves the cursor of a tree in hash order to a member. Returns false if the member does not exist. */
   seek(member: Uint8Array, tree: Places = this.tree): boolean {
     hashMember(member, this.hashed, this.context.values.seeds);
     return tree.seek(this.hashed, member);
   }
 
-  /** Goes to where the member is, for the pages that it takes. */
+  /** Seeks a member only so that the pages on its path are fetched. See `eachMember`. */
   look(member: Uint8Array, tree: Places): void {
     this.seek(member, tree);
   }

@@ -8,14 +8,14 @@ const NOT_A_RANGE = err("min or max is not a float");
 const NOT_A_STRING_RANGE = err("min or max not valid string range item");
 const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
 const INFINITE = /^([+-]?)inf(?:inity)?$/i;
-/** Longer ones say nothing more. */
+/** The maximum length of a score argument. More digits could not add precision. */
 const TEXT_BYTES_MAX = 512;
 export const SCORE_KEY_BYTES = 8;
 
-/** So many digits never exceed what a double holds exactly. */
+/** A double represents every integer with this many digits exactly. */
 const SHORT_DIGITS_MAX = 15;
 
-/** A number of few digits and nothing else, as most scores are; NaN: it is none. */
+/** Parses a short unsigned integer, which most scores are. Returns NaN for any other input. */
 function shortScore(bytes: Uint8Array): number {
   if (bytes.length === 0 || bytes.length > SHORT_DIGITS_MAX) return Number.NaN;
   let score = 0;
@@ -27,7 +27,7 @@ function shortScore(bytes: Uint8Array): number {
   return score;
 }
 
-/** NaN: it is none. */
+/** Parses a score. Returns NaN if the input is invalid. */
 export function scoreIn(bytes: Uint8Array): number {
   const short = shortScore(bytes);
   if (!Number.isNaN(short)) return short;
@@ -47,9 +47,9 @@ export function parseScore(bytes: Uint8Array, refusal: Reply = NOT_A_FLOAT): num
 
 const view = new DataView(new ArrayBuffer(SCORE_KEY_BYTES));
 
-/** Eight bytes that are in order as scores are. `key`: gets them. */
+/** Encodes a score into `key` as eight bytes that sort in the order of the scores. */
 export function scoreKey(score: number, key: Uint8Array = new Uint8Array(SCORE_KEY_BYTES)): Uint8Array {
-  // There is one zero.
+  // Normalize -0 to 0.
   view.setFloat64(0, score === 0 ? 0 : score);
   const high = view.getInt32(0);
   const low = view.getInt32(4);
@@ -60,7 +60,7 @@ export function scoreKey(score: number, key: Uint8Array = new Uint8Array(SCORE_K
 
 export const scoreOfKey = (key: Uint8Array): number => scoreAt(key, 0);
 
-/** The same of a key that stands in a page. */
+/** Decodes the score key at an offset of a page. */
 export function scoreAt(page: Uint8Array, at: number): number {
   const high = wordAt(page, at);
   const low = wordAt(page, at + 4);
@@ -76,7 +76,7 @@ const wordAt = (bytes: Uint8Array, at: number): number =>
   ((bytes[at + 2] as number) << 8) |
   (bytes[at + 3] as number);
 
-/** The next key in order. */
+/** Changes `key` in place to its successor. */
 export function increment(key: Uint8Array): void {
   for (let i = key.length - 1; i >= 0; i -= 1) {
     const byte = ((key[i] as number) + 1) & 0xff;
@@ -85,7 +85,7 @@ export function increment(key: Uint8Array): void {
   }
 }
 
-/** Where a range begins or ends; `inclusive`: what is equal belongs to it. */
+/** One bound of a score range. */
 export interface ScoreBound {
   readonly score: number;
   readonly inclusive: boolean;
@@ -99,7 +99,7 @@ export function parseScoreBound(bytes: Uint8Array): ScoreBound {
   return { score: parseScore(isOpen ? bytes.subarray(1) : bytes, NOT_A_RANGE), inclusive: !isOpen };
 }
 
-/** Of members of one score. `least`, `most`: before all, or behind all. */
+/** One bound of a lexicographical range. `least` is `-`, and `most` is `+`. */
 export type MemberBound = "least" | "most" | { readonly member: Uint8Array; readonly inclusive: boolean };
 
 export function parseMemberBound(bytes: Uint8Array): MemberBound {

@@ -28,14 +28,14 @@ import { eachMember, findValue, Items, rowOf, saveAll, Value, valueOf } from "./
 
 type Args = readonly Uint8Array[];
 
-/** True: it is new. */
+/** Returns true if the member is new. */
 function addMember(set: Value, member: Uint8Array): boolean {
   if (set.seek(member)) return false;
   set.insert(member, EMPTY_BYTES);
   return true;
 }
 
-/** For a single member. */
+/** The fast path, for adding or removing a single member. */
 const changing = new Changing(SET);
 
 function add(context: CommandContext, slot: Slot, args: Args): Reply {
@@ -92,7 +92,7 @@ function move(context: CommandContext, slot: Slot, args: Args): Reply {
   return ONE;
 }
 
-/** Of commands that only read: see `Reading`. */
+/** The fast path for reads. `CollectionReader` explains why it is an editor. */
 const reading = new Changing(SET);
 
 function allMembers(context: CommandContext, slot: Slot, args: Args): Reply {
@@ -148,14 +148,14 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
 
 type Operation = "union" | "inter" | "diff";
 
-/** Those of all keys; undefined where there is none. */
+/** Opens the sets at all keys, with undefined for a key that does not exist. */
 function setsOf(context: CommandContext, slot: Slot, keys: Args): (Value | undefined)[] {
   const isThere = keys.map((key) => context.get(slot, key) !== undefined);
   if (isThere.includes(false)) missPage();
   return keys.map((key) => findValue(context, slot, key, SET));
 }
 
-/** In the order of their hashes. `limit`: of an intersection so many are enough; 0: all. */
+/** Returns the resulting members in hash order. An intersection stops after `limit` members, unless `limit` is 0. */
 function combine(sets: readonly (Value | undefined)[], operation: Operation, limit = 0): MemberList {
   const found = new MemberList(HASH_BYTES);
   const trees = sets.flatMap((set) => (set === undefined ? [] : [set.tree]));

@@ -3,21 +3,24 @@ import { SCORE_KEY_BYTES, scoreKey } from "./score.ts";
 import { SortedReading } from "./sorted-reading.ts";
 import { SORTED_SET } from "./types.ts";
 
-/** The trees of a sorted set: in the order of scores, and by member. */
+/** The numbers of a sorted set's trees: the score tree and the member index. */
 const SCORES = 0;
 const MEMBERS = 1;
 
-/** A sorted set while a command gives one member a score, or removes it: see `Changing`, and `SortedSet` for what takes more. */
+/** The fast path for setting the score of one member or removing one member. `SortedSet` is the slow path. */
 class SortedChanging extends SortedReading {
-  /** Of the score that a member gets. */
+  /** The key of the member's new score. */
   readonly #key = new Uint8Array(SCORE_KEY_BYTES);
 
-  /** Undefined: there is no such member. */
+  /** Returns the member's score, or undefined if the member does not exist. */
   scoreOf(member: Uint8Array): number | undefined {
     return this.seekMember(member) ? this.score : undefined;
   }
 
-  /** Gives a member a score, behind a `scoreOf` that said `before`. False: it takes more than a small change, and nothing is done. */
+  /**
+   * Sets a member's score. Call it after `scoreOf`, with that result as `before`. Returns false if nothing was changed
+   * and the caller must use the slow path.
+   */
   set(member: Uint8Array, score: number, before: number | undefined): boolean {
     const key = scoreKey(score, this.#key);
     const isNoted = before === undefined ? this.#insert(key, member) : this.#move(before, key, member);
@@ -52,13 +55,13 @@ class SortedChanging extends SortedReading {
       this.note(SCORES, removed, -1);
       return isInserted;
     }
-    // Two changes of one page are made as one.
+    // The insertion and the removal are in the same leaf, so they must be combined into one edit.
     this.beginChange();
     this.note(SCORES, tree.moving(entry, after, member), 0);
     return true;
   }
 
-  /** Removes the member that `scoreOf` found. False: as above. */
+  /** Removes the member that `scoreOf` found. Returns false if the caller must use the slow path. */
   remove(member: Uint8Array, score: number): boolean {
     const { tree, byMember } = this;
     if (byMember !== tree) {

@@ -22,7 +22,7 @@ export function needsScan(tree: Places, { from, to }: LexRange, level: Level): b
   return tree.compareKey(lowest) !== 0;
 }
 
-/** Whether the member is on the inner side of a bound. `side`: 1 for the lower bound, -1 for the upper one. */
+/** Returns whether the member satisfies a bound. `side` is 1 for the lower bound and -1 for the upper bound. */
 function isWithin(member: Uint8Array, bound: MemberBound, side: 1 | -1): boolean {
   if (typeof bound === "string") return bound === (side > 0 ? "least" : "most");
   const order = side * compareBytes(member, bound.member);

@@ -2,22 +2,25 @@ import { EMPTY_BYTES } from "../../base/index.ts";
 import type { Places } from "../../tree/index.ts";
 import { increment, type MemberBound, type ScoreBound, scoreKey } from "./score.ts";
 
-/** Places in the tree of a sorted set that is ordered by score and member, be it changed or only read. */
+/** Range lookups in the score tree of a sorted set, which the fast path and the slow path share. */
 
-/** The first key behind the bound: what is equal belongs to what lies before an end that is inclusive, and before a beginning that is not. */
+/**
+ * Returns the key that represents a bound in a half-open range. That is the score's key for an inclusive start or
+ * exclusive end, and its successor otherwise.
+ */
 export function keyBehind({ score, inclusive }: ScoreBound, isEnd: boolean): Uint8Array {
   const key = scoreKey(score);
   if (inclusive === isEnd) increment(key);
   return key;
 }
 
-/** How many members are below the bound. */
+/** Returns the rank at which a score range starts or, if `isEnd`, the rank just after its end. */
 export function indexOfScore(tree: Places, bound: ScoreBound, isEnd: boolean): number {
   tree.seek(keyBehind(bound, isEnd), EMPTY_BYTES);
   return tree.rank();
 }
 
-/** The same for members of one score. */
+/** Like `indexOfScore`, for a lexicographical bound in a set whose members all have the same score. */
 export function indexOfMember(tree: Places, bound: MemberBound, isEnd: boolean): number {
   if (bound === "least" || tree.count === 0) return 0;
   if (bound === "most") return tree.count;
@@ -26,7 +29,7 @@ export function indexOfMember(tree: Places, bound: MemberBound, isEnd: boolean):
   return tree.rank() + (isEqual && bound.inclusive === isEnd ? 1 : 0);
 }
 
-/** Calls `give` at so many members from an index on, in either direction. */
+/** Calls `visit` with the cursor at each of up to `count` members, starting at rank `from` and moving by `step`. */
 export function eachFrom(tree: Places, from: number, count: number, step: 1 | -1, give: () => void): void {
   if (count <= 0 || from < 0 || from >= tree.count) return;
   let isThere = tree.seekAt(from);

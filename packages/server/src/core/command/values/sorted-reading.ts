@@ -6,23 +6,25 @@ import { packer } from "./packer.ts";
 import { SCORE_KEY_BYTES, scoreAt, scoreKey, scoreOfKey } from "./score.ts";
 import { double } from "./sorted-set.ts";
 
-/** A sorted set that is read, or changed a little: see `Changing`, and `SortedSet` for one that is changed more. */
+/**
+ * The fast path for reading a sorted set. `SortedSetEditor` adds the in-place edits, and `SortedSet` is the slow path.
+ */
 export abstract class SortedReading extends Changing {
   readonly #sought = new Uint8Array(SCORE_KEY_BYTES);
 
-  /** The tree in which members are found by their names: that by their hashes, if there is one. */
+  /** The tree in which to look members up: the member index if it exists, and otherwise the single-page score tree. */
   get byMember(): StoredTree {
     const members = this.trees[1] as StoredTree;
     return members.count > 0 ? members : this.tree;
   }
 
-  /** Goes to the member in `byMember`; false: there is none. */
+  /** Moves the cursor of `byMember` to a member. Returns false if the member does not exist. */
   seekMember(member: Uint8Array): boolean {
     const { byMember } = this;
     return byMember === this.tree ? byMember.seekTail(member) : this.seek(member, byMember);
   }
 
-  /** Goes to the member, which has this score, in the order of scores. */
+  /** Moves the cursor of the score tree to a member whose score is known. */
   protected seekScore(score: number, member: Uint8Array): void {
     this.tree.seek(scoreKey(score, this.#sought), member);
   }
@@ -31,20 +33,20 @@ export abstract class SortedReading extends Changing {
     this.seekMember(member);
   }
 
-  /** Of the member that `seekMember` found. */
+  /** The score of the member that `seekMember` found. */
   get score(): number {
     const { byMember } = this;
     if (byMember === this.tree) return this.scoreHere;
     return byMember.locate() ? scoreAt(byMember.page, byMember.valueFrom) : scoreOfKey(byMember.value);
   }
 
-  /** Of the member at the place in the order of scores. */
+  /** The score at the cursor of the score tree. */
   get scoreHere(): number {
     this.tree.locate();
     return scoreAt(this.tree.page, this.tree.keyFrom);
   }
 
-  /** Packs the member at the place in the order of scores. */
+  /** Appends the member at the cursor of the score tree to the reply. */
   pack(withScore: boolean): void {
     packer.tail(this.tree);
     if (withScore) packer.score(this.scoreHere);

@@ -42,7 +42,7 @@ interface Adding {
 const NO_OPTIONS: ReadonlySet<string> = new Set();
 const NINE = 0x39;
 
-/** Scores begin with a digit or a sign, if they are not infinite. */
+/** A quick test that rules out most scores: a finite score starts with a digit, a sign or a dot, not with a letter. */
 const mayBeOption = (text: Uint8Array): boolean => (text[0] ?? 0) > NINE;
 
 function adding(args: Args): Adding {
@@ -71,7 +71,7 @@ function adding(args: Args): Adding {
 interface Added {
   added: number;
   changed: number;
-  /** Of the last member; undefined: nothing was done with it. */
+  /** The new score of the last member, or undefined if an option prevented its update. */
   score: number | undefined;
 }
 
@@ -100,7 +100,7 @@ function addScores(set: SortedSet, { options, scores, members }: Adding): Added 
   return done;
 }
 
-/** One member without options. Undefined: it takes more than a small change, and nothing is done. */
+/** The fast path of ZADD, for one member without options. Returns undefined if the caller must use the slow path. */
 function addOne(context: CommandContext, slot: Slot, args: Args): Reply | undefined {
   const score = parseScore(arg(args, 1));
   if (!sorted.begin(context, slot, arg(args, 0))) return undefined;
@@ -159,7 +159,7 @@ function remove(context: CommandContext, slot: Slot, args: Args): Reply {
   return integer(removed);
 }
 
-/** With its score, from 7.2.0 on. */
+/** Returns whether WITHSCORE was given, which Redis added in 7.2.0. */
 function rankOptions(args: Args): boolean {
   if (args.length > 3 || (args.length === 3 && word(arg(args, 2)) !== "withscore")) refuseSyntax();
   return args.length === 3;

@@ -30,7 +30,7 @@ interface Combination {
   readonly withScores: boolean;
 }
 
-/** `numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]`, beginning at this argument. */
+/** Parses `numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]` at position `from`. */
 function combination(name: string, operation: Operation, args: Args, from: number): Combination {
   const { keys, end } = numberedKeys(
     args,
@@ -58,11 +58,11 @@ function combination(name: string, operation: Operation, args: Args, from: numbe
   return { keys, weights, aggregate, withScores };
 }
 
-/** A sorted set, or a set, whose members count as of score 1. */
+/** An input of a set operation: a sorted set, or a plain set whose members all have the score 1. */
 interface Source {
-  /** In the order of hashes, which is the same in all of them. */
+  /** The members in hash order, which is the same for all inputs. */
   readonly tree: Tree;
-  /** Of the member at the tree's place. */
+  /** Returns the score of the member at the tree's cursor. */
   score(): number;
 }
 
@@ -83,7 +83,7 @@ function sourcesOf(context: CommandContext, slot: Slot, keys: Args): Source[] {
   });
 }
 
-/** Infinities that cancel each other make 0. */
+/** As in Redis, infinity times zero is 0 instead of NaN. */
 const weighted = (score: number, weight: number): number => {
   const product = score * weight;
   return Number.isNaN(product) ? 0 : product;
@@ -96,7 +96,7 @@ function combined(one: number, other: number, how: Aggregate): number {
   return Number.isNaN(sum) ? 0 : sum;
 }
 
-/** What is found is in the order of hashes; the values are the keys of the scores. */
+/** Creates an empty result batch. Results are in hash order and have score keys as values. */
 const found = (): MemberList => new MemberList(HASH_BYTES, 8, SCORE_KEY_BYTES);
 
 interface WeightedSource {
@@ -130,7 +130,7 @@ function unite(sources: readonly Source[], { weights, aggregate }: Combination, 
   return members;
 }
 
-/** `limit`: so many are enough; 0: all. */
+/** Stops after `limit` members, unless `limit` is 0. */
 function intersect(sources: readonly Source[], { weights, aggregate }: Combination, limit = 0): MemberList {
   const members = found();
   const [first, ...others] = withWeights(sources, weights).sort(smallestFirst) as [WeightedSource, ...WeightedSource[]];
@@ -185,7 +185,7 @@ const storedAs =
     return storeSet(context, slot, arg(args, 0), (set) => set.fill(members));
   };
 
-/** `numkeys key [key ...] [LIMIT limit]`, of SINTERCARD, too. */
+/** Parses `numkeys key [key ...] [LIMIT limit]` for ZINTERCARD and SINTERCARD. */
 export function cardOptions(args: Args): { readonly keys: Args; readonly limit: number } {
   const { keys, end } = numberedKeys(args, 0, NUMKEYS_POSITIVE, NUMKEYS_POSITIVE, TOO_MANY_KEYS);
   if (end === args.length) return { keys, limit: 0 };

@@ -4,7 +4,7 @@ import { combineCommands } from "./sorted-set-combine.ts";
 import { popCommands } from "./sorted-set-pop.ts";
 import { rangeCommands } from "./sorted-set-range.ts";
 
-/** Family "sorted-set". */
+/** All non-blocking sorted set commands. */
 export const sortedSetCommands: readonly CommandSpec[] = [
   ...basicCommands,
   ...popCommands,

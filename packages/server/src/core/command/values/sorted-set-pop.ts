@@ -18,7 +18,7 @@ const COUNT_POSITIVE = err("count should be greater than 0");
 
 export type Pair = readonly [Reply, Reply];
 
-/** Takes so many members from one end. */
+/** Removes and returns up to `count` members with the lowest or highest scores. */
 export function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
   const { count: size } = set.tree;
   const taken = Math.min(count, size);
@@ -57,7 +57,7 @@ interface ManyPop {
   readonly count: number;
 }
 
-/** `numkeys key [key ...] MIN|MAX [COUNT count]`. */
+/** Parses `numkeys key [key ...] MIN|MAX [COUNT count]` at position `at`. */
 export function manyPop(args: Args, at: number): ManyPop {
   const { keys, end } = numberedKeys(args, at, NUMKEYS_POSITIVE);
   const where = end < args.length ? word(arg(args, end)) : "";

@@ -34,13 +34,13 @@ function boundsOf(by: By, first: Uint8Array, last: Uint8Array): Bounds {
 }
 
 interface Interval {
-  /** The first index. */
+  /** The first rank. */
   readonly from: number;
-  /** The one behind the last. */
+  /** The rank after the last one. */
   readonly to: number;
 }
 
-/** Where the members of a range are. `isReverse`: ranks count from the highest score. */
+/** Converts bounds to an interval of ranks. If `isReverse`, rank bounds count from the highest score. */
 function intervalOf(tree: Places, bounds: Bounds, isReverse: boolean): Interval {
   const { count } = tree;
   if (bounds.by === "score")
@@ -56,21 +56,21 @@ interface Range {
   readonly bounds: Bounds;
   readonly isReverse: boolean;
   readonly offset: number;
-  /** Negative: all. */
+  /** The maximum number of members. A negative number means no limit. */
   readonly limit: number;
   readonly withScores: boolean;
 }
 
-/** What the options of a command may say beyond what its name says. */
+/** The options that a range command implies by its name, and those that it accepts. */
 interface Form {
   readonly by?: By;
   readonly isReverse?: boolean;
-  /** ZRANGE and ZRANGESTORE say all by options. */
+  /** True for ZRANGE and ZRANGESTORE, which accept BYSCORE, BYLEX and REV. */
   readonly isFree?: boolean;
   readonly withScores?: boolean;
 }
 
-/** `args` from the first bound on. */
+/** Parses a range and its options. `args` starts with the first bound. */
 function rangeOf(
   args: Args,
   { by: given, isReverse: reversed = false, isFree = false, withScores: may = true }: Form,
@@ -96,13 +96,13 @@ function rangeOf(
   }
   if (isLimited && by === "rank") throw new Refusal(LIMIT_ALONE);
   if (withScores && by === "member") throw new Refusal(SCORES_BY_MEMBER);
-  // The higher bound comes first then.
+  // Reverse ranges by score or member give the upper bound first.
   const isTurned = isReverse && by !== "rank";
   const bounds = boundsOf(by, arg(args, isTurned ? 1 : 0), arg(args, isTurned ? 0 : 1));
   return { bounds, isReverse, offset, limit, withScores };
 }
 
-/** Calls `give` at each member of a range, in its order. */
+/** Calls `visit` with the cursor at each member of a range, in the range's order. */
 function eachInRange(tree: Places, range: Range, level: Level, give: () => void): void {
   const { bounds, isReverse, offset, limit } = range;
   if (offset < 0) return;
@@ -115,7 +115,7 @@ function eachInRange(tree: Places, range: Range, level: Level, give: () => void)
   else eachFrom(tree, from + offset, count, 1, give);
 }
 
-/** The same by scores: where the range ends shows on the way, so that nobody has to look for it. */
+/** Implements `eachInRange` for score bounds. It detects the end of the range while iterating, which saves a seek. */
 function eachBetween(tree: Places, range: Range, low: ScoreBound, high: ScoreBound, give: () => void): void {
   const { isReverse, offset, limit } = range;
   const first = keyBehind(low, false);
@@ -130,7 +130,7 @@ function eachBetween(tree: Places, range: Range, low: ScoreBound, high: ScoreBou
   }
 }
 
-/** The same for a lexicographical range whose members are not adjacent. */
+/** Implements `eachInRange` for a lexicographical range whose members are not adjacent. */
 function eachScanned(tree: Places, { isReverse, offset, limit }: Range, bounds: LexRange, give: () => void): void {
   if (limit === 0) return;
   let seen = 0;
@@ -192,7 +192,7 @@ const counted =
     return sorted.find(context, slot, arg(args, 0)) ? integer(countIn(sorted.tree, bounds, context.level)) : ZERO;
   };
 
-/** Returns how many members it removed. */
+/** Removes the members within the bounds, and returns their number. */
 function removeIn(set: SortedSet, bounds: Bounds, level: Level): number {
   const { tree } = set;
   if (bounds.by === "member" && needsScan(tree, bounds, level)) {

@@ -6,13 +6,13 @@ import { SortedSet } from "./sorted-set.ts";
 import { SORTED_SET } from "./types.ts";
 import { Value, type ValueType } from "./value.ts";
 
-/** A new value in the place of whatever the key holds: nothing of that is looked at. */
+/** Returns an empty collection that will overwrite the key. The key's current value is not read. */
 export function replacing(context: CommandContext, slot: Slot, key: Uint8Array, type: ValueType): Value {
   if (context.exists(slot, key) === undefined) missPage();
   return new Value(context, slot, key, type, null);
 }
 
-/** Stores what `fill` puts into an empty set, or deletes the key if that is nothing. Answers how many members there are. */
+/** Stores the set that `fill` builds, or deletes the key if that set is empty. Replies with the number of members. */
 export function storeSet(context: CommandContext, slot: Slot, key: Uint8Array, fill: (set: SortedSet) => void): Reply {
   const set = new SortedSet(replacing(context, slot, key, SORTED_SET));
   fill(set);

@@ -9,7 +9,7 @@ import { findValue, type Value, valueOf } from "./value.ts";
 
 export const HASH_BYTES = 6;
 
-/** `members`: with their scores as values, which are the keys of what is returned. */
+/** Turns a batch whose values are score keys into a batch that is keyed by score. The result is not sorted yet. */
 export function inOrderOfScores(members: MemberList): MemberList {
   const byScore = new MemberList(SCORE_KEY_BYTES, members.count);
   for (let at = 0; at < members.count; at += 1) byScore.add(members.valueOf(at), members.tailOf(at));
@@ -17,12 +17,12 @@ export function inOrderOfScores(members: MemberList): MemberList {
 }
 
 /**
- * Members in the order of (score, member). One page needs nothing more; beside several there is a tree by member, whose values are
- * the scores.
+ * The slow path for sorted sets. The score tree is ordered by (score, member). If it has more than one page, a second
+ * tree, the member index, maps members to scores.
  */
 export class SortedSet {
   readonly value: Value;
-  /** By score and member. */
+  /** The score tree. */
   readonly tree: Tree;
 
   constructor(value: Value) {
@@ -43,7 +43,7 @@ export class SortedSet {
     return value === undefined ? undefined : new SortedSet(value);
   }
 
-  /** The tree in which members are found by their hashes. */
+  /** The member index, or undefined if the set is too small to have one. */
   get byMember(): Tree | undefined {
     return this.value.stored.countOf(1) > 0 ? this.#members() : undefined;
   }
@@ -54,10 +54,10 @@ export class SortedSet {
     return this.value.seek(member, byMember) ? scoreOfKey(byMember.value) : undefined;
   }
 
-  /** Gives a member a score, behind a `scoreOf` that found `before`. */
+  /** Sets a member's score. Call it after `scoreOf`, with that result as `before`. */
   set(member: Uint8Array, score: number, before: number | undefined): void {
     const key = scoreKey(score);
-    // It still stands where the member is, or would be.
+    // `scoreOf` left the cursor of the member index at the member or at its insertion point.
     const { byMember } = this;
     if (byMember !== undefined) {
       if (before !== undefined) byMember.replace(key);
@@ -69,7 +69,7 @@ export class SortedSet {
     this.#balance();
   }
 
-  /** Removes a member, behind a `scoreOf` that found it. */
+  /** Removes a member. Call it after `scoreOf` has found the member. */
   delete(member: Uint8Array, score: number): void {
     this.byMember?.remove();
     this.#removeFromTree(member, score);
@@ -81,12 +81,12 @@ export class SortedSet {
     this.tree.remove();
   }
 
-  /** Removes the members from one index up to another, and answers how many there were. */
+  /** Removes the members with ranks in [from, to), and returns their number. */
   removeRange(from: number, to: number): number {
     const count = Math.min(to, this.tree.count) - from;
     if (count <= 0) return 0;
     if (count > this.tree.count / 2) {
-      // It is made anew, from the few that stay.
+      // Rebuilding the member index from the remaining members is cheaper than removing the others from it.
       this.#members().clear();
     } else if (this.byMember !== undefined) {
       const gone = new MemberList(HASH_BYTES, count);
@@ -101,7 +101,7 @@ export class SortedSet {
     return count;
   }
 
-  /** Removes members that are in the set. They are given in its order, with their scores as keys. */
+  /** Removes members, which must exist. The batch must be keyed by score and be in the set's order. */
   removeAll(members: MemberList): void {
     if (members.count === 0) return;
     const { byMember } = this;
@@ -117,7 +117,7 @@ export class SortedSet {
     this.#balance();
   }
 
-  /** The tree by member comes and goes with the second page. */
+  /** Builds the member index when the score tree grows beyond one page, and drops it when the tree shrinks to one. */
   #balance(): void {
     if (this.tree.isLeaf) {
       if (this.#members().count > 0) this.#members().clear();
@@ -134,7 +134,7 @@ export class SortedSet {
     to.fill(members, members.sorted());
   }
 
-  /** All members in the order of their hashes, with their scores as values: to be looked at. */
+  /** A read-only tree of all members in hash order, with their scores as values. */
   get inHashOrder(): Tree {
     if (this.byMember !== undefined) return this.byMember;
     const tree = new TreeValue(SORTED_SET.shapes.slice(1), undefined, NO_STORE, this.value.slot).tree(0);
@@ -142,14 +142,14 @@ export class SortedSet {
     return tree;
   }
 
-  /** Puts members into an empty set: in the order of their hashes, with their scores as values. */
+  /** Fills an empty set from a batch that is in hash order and has scores as values. */
   fill(members: MemberList): void {
     const byScore = inOrderOfScores(members);
     this.tree.fill(byScore, byScore.sorted());
     if (!this.tree.isLeaf) this.#members().fill(members, members.asGiven());
   }
 
-  /** The same in any order, with the scores as their keys. */
+  /** Fills an empty set from a batch that is keyed by score and may be in any order. */
   fillByScore(members: MemberList): void {
     this.tree.fill(members, members.sorted());
     this.#balance();
@@ -158,6 +158,6 @@ export class SortedSet {
 
 export const double = (value: number): Reply => ({ type: "double", value });
 
-/** As a string, where Redis never answers with a number. */
+/** Returns a score as a bulk string, for the replies in which Redis never uses the double type. */
 export const scoreText = (score: number): Reply =>
   bulkText(Number.isFinite(score) ? String(score) : score > 0 ? "inf" : "-inf");

@@ -1,15 +1,18 @@
 import { RowKind } from "../../store/index.ts";
 import type { ValueType } from "./value.ts";
 
-/** Where the order is random, pages are small: a change writes one. */
+/** Trees with random access get small leaves, because each change rewrites one leaf. */
 const RANDOM_LEAF_BYTES = 1024;
-/** Appends fill a page before the next one begins. A value of one page still fits into a short row. */
+/** Appends fill one leaf before they start the next. A collection with one such leaf still fits into a small row. */
 const SORTED_LEAF_BYTES = 4000;
 
-/** By the hash of each member. */
+/** A tree ordered by the hash of each member. */
 const MEMBERS = { keyBytes: 6, leafBytes: RANDOM_LEAF_BYTES } as const;
 
-/** Fields, with a byte and perhaps their ends before their values; and those that end, by the moment when they do. */
+/**
+ * The first tree holds the fields, each with a flag byte, an optional expiry time and its value. The second tree
+ * indexes the fields that have a TTL by expiry time.
+ */
 export const HASH: ValueType = {
   kind: RowKind.hash,
   shapes: [
@@ -18,10 +21,13 @@ export const HASH: ValueType = {
   ],
 };
 export const SET: ValueType = { kind: RowKind.set, shapes: [MEMBERS] };
-/** By score and member; and, while there is more than one page, by member, with the score as its value. */
+/**
+ * The first tree is ordered by score and member. The second maps members to scores, and exists only while the first has
+ * more than one page.
+ */
 export const SORTED_SET: ValueType = {
   kind: RowKind.sortedSet,
   shapes: [{ keyBytes: 8, leafBytes: RANDOM_LEAF_BYTES }, MEMBERS],
 };
-/** By position. */
+/** A single tree, ordered by position. */
 export const LIST: ValueType = { kind: RowKind.list, shapes: [{ keyBytes: 0, leafBytes: SORTED_LEAF_BYTES }] };

@@ -21,7 +21,7 @@ import { withExclusiveId } from "./exclusive-id.ts";
 export type Answer = Reply | typeof NOT_RESIDENT;
 type Run = NonNullable<CommandSpec["run"]>;
 
-/** Ends a command without effect: this is its reply. */
+/** Thrown to abort a command without effect. The command returns `reply`. */
 export class Refusal extends Error {
   override readonly name = "Refusal";
   readonly reply: Reply;
@@ -32,7 +32,7 @@ export class Refusal extends Error {
   }
 }
 
-/** The refusal of arguments that `parse` cannot read, for `CommandSpec.check`. */
+/** Turns a parser that throws `ReplyError` into a `CommandSpec.check`, which returns the error reply. */
 export const checked =
   (parse: (args: readonly Uint8Array[]) => unknown): NonNullable<CommandSpec["check"]> =>
   (args) => {
@@ -45,7 +45,10 @@ export const checked =
     }
   };
 
-/** A command that works on values may end anywhere before its first effect: where a page is missing, or with a refusal. */
+/**
+ * Wraps a handler so that it can abort at any point before its first effect. `PageMissing` becomes NOT_RESIDENT, and a
+ * `ReplyError` becomes its reply.
+ */
 export const onValues =
   (run: (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => Answer): Run =>
   (context, slot, args) => {
@@ -58,24 +61,27 @@ export const onValues =
     }
   };
 
-/** What a type is made of. */
+/** The storage layout of a collection type. */
 export interface ValueType {
   readonly kind: RowKind;
   readonly shapes: readonly Shape[];
-  /** The key stays with its last member. */
+  /** True if the key continues to exist when its last element is removed, as a stream does. */
   readonly staysEmpty?: boolean;
 }
 
 const TOO_LONG = err(`a member and its value are at most ${VALUE_BYTES_MAX} bytes long together`);
 
-/** Refuses what no page could hold. */
+/** Rejects an element that exceeds the maximum size. */
 export function mustFit(member: Uint8Array, value: Uint8Array): void {
   if (member.length + value.length > VALUE_BYTES_MAX) throw new Refusal(TOO_LONG);
 }
 
 const hashed = new Uint8Array(6);
 
-/** The value of a key, while a command works on it. */
+/**
+ * The slow path: a collection opened for arbitrary changes by one command. Changes are buffered until `save`.
+ * `InPlaceEditor` is the fast path.
+ */
 export class Value {
   readonly context: CommandContext;
   readonly slot: Slot;
@@ -83,7 +89,7 @@ export class Value {
   readonly type: ValueType;
   readonly row: Row | null;
   readonly stored: TreeValue;
-  /** The first of its trees, by which its members are counted. */
+  /** The collection's first tree, whose element count is the size of the collection. */
   readonly tree: Tree;
 
   constructor(context: CommandContext, given: Slot, key: Uint8Array, type: ValueType, row: Row | null) {
@@ -100,29 +106,29 @@ export class Value {
     }
   }
 
-  /** By which members are ordered; valid until the next one is asked for. */
+  /** Returns the hash by which a member is ordered. The result is valid until the next call. */
   hash(member: Uint8Array): Uint8Array {
     hashMember(member, hashed, this.context.values.seeds);
     return hashed;
   }
 
-  /** In a tree in the order of members' hashes: goes to the member; false: there is none. */
+  /** Moves the cursor of a tree in hash order to a member. Returns false if the member does not exist. */
   seek(member: Uint8Array, tree: Tree = this.tree): boolean {
     return tree.seek(this.hash(member), member);
   }
 
-  /** Goes to where the member is, for the pages that it takes. */
+  /** Seeks a member only so that the pages on its path are fetched. See `eachMember`. */
   look(member: Uint8Array, tree: Tree): void {
     this.seek(member, tree);
   }
 
-  /** Behind a `seek` that did not find it. */
+  /** Inserts a member. Call it after a `seek` that did not find the member. */
   insert(member: Uint8Array, value: Uint8Array, tree: Tree = this.tree): void {
     mustFit(member, value);
     tree.insert(this.hash(member), member, value);
   }
 
-  /** See `saveAll`. */
+  /** Writes the buffered changes, under the same rules as `saveAll`. */
   save(expiresAtMs?: number): void {
     const saved = savedOf(this);
     mayWrite(this, writtenBytes(saved));
@@ -130,7 +136,7 @@ export class Value {
   }
 }
 
-/** Throws when the key's row is not in memory, or of another type. Null: there is none. */
+/** Returns the key's row, or null if the key does not exist. Throws if the row is not in memory or has another type. */
 export function rowOf(context: CommandContext, slot: Slot, key: Uint8Array, { kind }: ValueType): Row | null {
   const row = context.get(slot, key);
   if (row === undefined) missPage();
@@ -138,17 +144,20 @@ export function rowOf(context: CommandContext, slot: Slot, key: Uint8Array, { ki
   return row;
 }
 
-/** The key's value, or an empty one. */
+/** Opens the collection at a key, or an empty one if the key does not exist. */
 export const valueOf = (context: CommandContext, slot: Slot, key: Uint8Array, type: ValueType): Value =>
   new Value(context, slot, key, type, rowOf(context, slot, key, type));
 
-/** Undefined: there is none. */
+/** Opens the collection at a key, or returns undefined if the key does not exist. */
 export function findValue(context: CommandContext, slot: Slot, key: Uint8Array, type: ValueType): Value | undefined {
   const row = rowOf(context, slot, key, type);
   return row === null ? undefined : new Value(context, slot, key, type, row);
 }
 
-/** The first effect of a command, and the last thing that may refuse it: nothing may be missing behind it. */
+/**
+ * Writes the buffered changes of several collections, all or none. This must be the command's first effect and its last
+ * possible failure, so the caller must already have read every row and page that it needs.
+ */
 export function saveAll(values: readonly Value[], expiresAtMs?: number): void {
   const saved = values.map((value) => {
     const one = savedOf(value);
@@ -161,24 +170,24 @@ export function saveAll(values: readonly Value[], expiresAtMs?: number): void {
   for (const [at, value] of values.entries()) keep(value, ready[at], expiresAtMs);
 }
 
-/** Page numbers have 32 bits and are never used again. */
+/** Page numbers have 32 bits and are never reused. */
 const PAGE_NUMBER_MAX = 2 ** 32 - 1;
 const NO_PAGE_NUMBERS = err(
   "the key has used up its 2^32 page numbers and cannot grow; read its elements and write them to a new key",
 );
 
-/** From level 3 on, a value is saved only if it cannot overwrite pages of its own or of another value. */
+/** From format level 3 on, a collection is saved only if it cannot overwrite its own pages or another collection's. */
 function checkedForLevel(value: Value, saved: Saved | undefined): Saved | undefined {
   if (saved === undefined || value.context.level < LEVEL_3) return saved;
   if (value.stored.pages.next > PAGE_NUMBER_MAX) throw new Refusal(NO_PAGE_NUMBERS);
   return withExclusiveId(value, saved);
 }
 
-/** Undefined: the value is empty, and goes. */
+/** Serializes the changes. Returns undefined if the collection is empty and its key must be deleted. */
 const savedOf = ({ tree, type, stored }: Value): Saved | undefined =>
   tree.count === 0 && type.staysEmpty !== true ? undefined : stored.save();
 
-/** What `keep` writes beside the head row. */
+/** Returns the number of bytes that `write` writes in addition to the head row. */
 function writtenBytes(saved: Saved | undefined): number {
   if (saved === undefined) return 0;
   let bytes = 0;
@@ -197,7 +206,7 @@ function keep(
   expiresAtMs: number | undefined,
 ): void {
   if (saved === undefined) {
-    // Its pages go with the row that names them.
+    // Deleting the head row also frees the collection's pages.
     if (row !== null) context.delete(slot, key);
     return;
   }
@@ -211,7 +220,7 @@ function keep(
 
 export const REPLY_TOO_LARGE: Reply = err(`the reply exceeds ${REPLY_BYTES_MAX} bytes; ask for less at once`);
 
-/** Items of a reply, which is refused when it becomes too large. */
+/** Collects the items of a reply, and aborts the command if the reply becomes too large. */
 export class Items {
   readonly items: Reply[] = [];
   #bytes = 0;
@@ -226,7 +235,7 @@ export class Items {
     this.add({ type: "bulk", bytes });
   }
 
-  /** Each with the one behind it. */
+  /** The items, grouped into consecutive pairs. */
   get pairs(): (readonly [Reply, Reply])[] {
     const pairs: (readonly [Reply, Reply])[] = [];
     for (let i = 0; i < this.items.length; i += 2) pairs.push([this.items[i] as Reply, this.items[i + 1] as Reply]);
@@ -240,8 +249,8 @@ interface Searched<In> {
 }
 
 /**
- * Runs a step for each of several members. Where a page is missing for one, the others are looked for as well: a command that began
- * again for each page would take quadratic time.
+ * Runs `step` for each member. If one member needs a page that is not in memory, the remaining members are still looked
+ * up, so that all their pages are fetched together. Restarting the command once per page would take quadratic time.
  */
 export function eachMember<In>(
   value: Searched<In>,
