@@ -2,7 +2,7 @@
 import { assert, ByteWriter, type GroupId, groupId, type Index, type ReplicaId, type Term } from "../base/index.ts";
 import { EventReader, type ExecHeader } from "./events.ts";
 import type { CoreInstance } from "./instance.ts";
-import type { KeptData } from "./kept.ts";
+import type { PayloadStore } from "./kept.ts";
 import {
   type ConfState,
   type Entry,
@@ -46,31 +46,36 @@ const KIND_KEPT = 0x80;
 const NO_GROUP = groupId(0);
 
 /** The commands that do not count as activity, and so do not wake a quiescent group. */
-const ALWAYS: ReadonlySet<number> = new Set([Command.tick, Command.persisted, Command.applied, Command.truncated]);
+const BACKGROUND_COMMANDS: ReadonlySet<number> = new Set([
+  Command.tick,
+  Command.persisted,
+  Command.applied,
+  Command.truncated,
+]);
 
 /** The MessageType values of MsgHeartbeat and MsgHeartbeatResponse. The type is the first field of a message. */
 const HEARTBEATS: ReadonlySet<number | undefined> = new Set([8, 9]);
 
 /** A command buffer that has grown beyond this size is released after the `exec`. */
-const COMMAND_BYTES_KEPT = 1024 * 1024;
+const COMMAND_BYTES_RETAINED = 1024 * 1024;
 const COMMAND_BYTES_INITIAL = 64 * 1024;
 
 export class WasmRaftCore implements RaftCore {
   readonly #instance: CoreInstance;
-  readonly #kept: KeptData;
+  readonly #payloads: PayloadStore;
   readonly #reader: EventReader;
   #commands = new ByteWriter(COMMAND_BYTES_INITIAL);
   #running = false;
   /** The number of ticks since the last activity in each group. */
-  readonly #quietTicks: Map<GroupId, number> = new Map();
+  readonly #idleTicks: Map<GroupId, number> = new Map();
   /** True if a command other than `applied` has been queued since the last `exec` began. */
-  #waiting = false;
+  #hasQueuedCommands = false;
   #header: ExecHeader = { more: false, messagesMalformed: 0, messagesOverBudget: 0, heldBytes: 0 };
 
-  constructor(instance: CoreInstance, kept: KeptData) {
+  constructor(instance: CoreInstance, payloads: PayloadStore) {
     this.#instance = instance;
-    this.#kept = kept;
-    this.#reader = new EventReader(kept);
+    this.#payloads = payloads;
+    this.#reader = new EventReader(payloads);
   }
 
   get memoryBytes(): number {
@@ -78,7 +83,7 @@ export class WasmRaftCore implements RaftCore {
   }
 
   get counters(): RaftCounters {
-    return { ...this.#header, keptOutside: this.#kept.count };
+    return { ...this.#header, keptOutside: this.#payloads.count };
   }
 
   open(start: GroupStart): void {
@@ -104,22 +109,22 @@ export class WasmRaftCore implements RaftCore {
     this.#command(Command.close, group);
   }
 
-  tick(group: GroupId, restAfterTicks: number = Number.POSITIVE_INFINITY): boolean {
-    const quiet = (this.#quietTicks.get(group) ?? 0) + 1;
-    this.#quietTicks.set(group, quiet);
-    if (quiet > restAfterTicks) return false;
+  tick(group: GroupId, quiesceAfterTicks: number = Number.POSITIVE_INFINITY): boolean {
+    const idle = (this.#idleTicks.get(group) ?? 0) + 1;
+    this.#idleTicks.set(group, idle);
+    if (idle > quiesceAfterTicks) return false;
     this.#command(Command.tick, group);
     return true;
   }
 
   wake(group: GroupId): void {
-    this.#quietTicks.delete(group);
+    this.#idleTicks.delete(group);
   }
 
   propose(group: GroupId, ticket: number, data: Uint8Array): void {
     // raft-rs does not count an empty entry against its limits, and a new leader uses one as its no-op entry.
     assert(data.length > 0, "a proposal is not empty");
-    const large = this.#kept.isLarge(data.length);
+    const large = this.#payloads.isLarge(data.length);
     const out = this.#command(large ? Command.proposeKept : Command.propose, group);
     out.u64(ticket);
     if (large) this.#writeKept(out, data);
@@ -137,11 +142,11 @@ export class WasmRaftCore implements RaftCore {
   }
 
   step(group: GroupId, message: Uint8Array): void {
-    const quiet = HEARTBEATS.has(message[1]) ? this.#quietTicks.get(group) : undefined;
-    const taken = this.#kept.isLarge(message.length) ? this.#kept.takeOut(message) : undefined;
+    const idle = HEARTBEATS.has(message[1]) ? this.#idleTicks.get(group) : undefined;
+    const taken = this.#payloads.isLarge(message.length) ? this.#payloads.extractPayloads(message) : undefined;
     if (taken === undefined) this.#command(Command.step, group).block(message);
     else this.#command(Command.stepKept, group).block(taken);
-    if (quiet !== undefined) this.#quietTicks.set(group, quiet);
+    if (idle !== undefined) this.#idleTicks.set(group, idle);
   }
 
   stepSnapshot(group: GroupId, staged: Index, message: Uint8Array): void {
@@ -210,21 +215,21 @@ export class WasmRaftCore implements RaftCore {
   exec(events: RaftEvents): boolean {
     assert(!this.#running, "exec is not nested, and not called again after it failed");
     this.#running = true;
-    this.#tellKept();
-    this.#waiting = false;
+    this.#announcePayloads();
+    this.#hasQueuedCommands = false;
     const reader = this.#reader;
     reader.begin(this.#instance.exec(this.#commands.view()));
-    if (this.#commands.length > COMMAND_BYTES_KEPT) this.#commands = new ByteWriter(COMMAND_BYTES_INITIAL);
+    if (this.#commands.length > COMMAND_BYTES_RETAINED) this.#commands = new ByteWriter(COMMAND_BYTES_INITIAL);
     else this.#commands.reset();
     this.#header = reader.header();
     reader.deliver(events);
     this.#running = false;
-    return this.#header.more || this.#waiting;
+    return this.#header.more || this.#hasQueuedCommands;
   }
 
   progress(group: GroupId): PeerProgress[] {
     // This needs its own reader, because an event handler may call it while the main reader is in use.
-    const reader = new EventReader(this.#kept);
+    const reader = new EventReader(this.#payloads);
     reader.begin(this.#instance.progress(group));
     return reader.progress();
   }
@@ -232,7 +237,7 @@ export class WasmRaftCore implements RaftCore {
   #writeEntries(out: ByteWriter, entries: readonly Entry[]): void {
     out.u32(entries.length);
     for (const entry of entries) {
-      if (entry.kind !== EntryKind.normal || !this.#kept.isLarge(entry.data.length)) {
+      if (entry.kind !== EntryKind.normal || !this.#payloads.isLarge(entry.data.length)) {
         writeEntry(out, entry);
         continue;
       }
@@ -244,26 +249,26 @@ export class WasmRaftCore implements RaftCore {
   }
 
   #writeKept(out: ByteWriter, data: Uint8Array): void {
-    out.u64(this.#kept.keep(data));
+    out.u64(this.#payloads.keep(data));
     out.u32(data.length);
   }
 
   /**
    * Announces all new payload ids, so that the Raft core also releases the payloads of the commands that it rejected.
    */
-  #tellKept(): void {
-    const came = this.#kept.takeNew();
-    if (came === undefined) return;
+  #announcePayloads(): void {
+    const added = this.#payloads.takeNew();
+    if (added === undefined) return;
     const out = this.#commands;
     out.u8(Command.kept);
     out.u32(NO_GROUP);
-    out.u64(came.first);
-    out.u64(came.end);
+    out.u64(added.first);
+    out.u64(added.end);
   }
 
   #command(kind: number, group: GroupId): ByteWriter {
-    if (kind !== Command.applied) this.#waiting = true;
-    if (!ALWAYS.has(kind)) this.#quietTicks.delete(group);
+    if (kind !== Command.applied) this.#hasQueuedCommands = true;
+    if (!BACKGROUND_COMMANDS.has(kind)) this.#idleTicks.delete(group);
     const out = this.#commands;
     out.u8(kind);
     out.u32(group);

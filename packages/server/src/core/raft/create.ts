@@ -1,7 +1,7 @@
 import { ELECTION_TICKS, GROUP_UNCOMMITTED_BYTES_MAX } from "../base/index.ts";
 import { WasmRaftCore } from "./core.ts";
 import { CoreInstance } from "./instance.ts";
-import { KeptData } from "./kept.ts";
+import { PayloadStore } from "./kept.ts";
 import type { RaftCore, RaftCoreOptions, RaftImports } from "./types.ts";
 
 const KIB = 1024;
@@ -42,5 +42,5 @@ let compiled: { readonly bytes: Uint8Array; readonly module: WebAssembly.Module 
 /** `wasm` is the content of `packages/server/wasm/raft-core.wasm`. The caller must not modify it afterwards. */
 export function createRaftCore(wasm: Uint8Array, options: RaftCoreOptions, imports: RaftImports): RaftCore {
   if (compiled?.bytes !== wasm) compiled = { bytes: wasm, module: new WebAssembly.Module(wasm) };
-  return new WasmRaftCore(new CoreInstance(compiled.module, options, imports), new KeptData(options.keptBytesMin));
+  return new WasmRaftCore(new CoreInstance(compiled.module, options, imports), new PayloadStore(options.keptBytesMin));
 }

@@ -9,7 +9,7 @@ import {
   type Term,
 } from "../base/index.ts";
 import type { CoreOutput } from "./instance.ts";
-import type { KeptData } from "./kept.ts";
+import type { PayloadStore } from "./kept.ts";
 import type { ConfState, DropReason, Entry, EntryKind, OutMessage, PeerProgress, RaftEvents, Role } from "./types.ts";
 
 const EventKind = {
@@ -50,14 +50,14 @@ export interface ExecHeader {
  * output.
  */
 export class EventReader {
-  readonly #kept: KeptData;
+  readonly #payloads: PayloadStore;
   #bytes: Uint8Array = EMPTY_BYTES;
   #view: DataView = new DataView(EMPTY_BYTES.buffer);
   #at = 0;
   #end = 0;
 
-  constructor(kept: KeptData) {
-    this.#kept = kept;
+  constructor(payloads: PayloadStore) {
+    this.#payloads = payloads;
   }
 
   begin(output: CoreOutput): void {
@@ -135,7 +135,7 @@ export class EventReader {
         events.onConfState(group, this.#confState());
         return;
       case EventKind.needless:
-        for (let left = this.#u32(); left > 0; left -= 1) this.#kept.drop(this.#u64());
+        for (let left = this.#u32(); left > 0; left -= 1) this.#payloads.drop(this.#u64());
         return;
       default:
         assert(false, `event ${kind} of the Raft core is known`);
@@ -185,7 +185,7 @@ export class EventReader {
     const type = this.#u8();
     const bytes = this.#block();
     if (type < KEPT) return { to, type, bytes };
-    const parts = this.#kept.putIn(bytes);
+    const parts = this.#payloads.restorePayloads(bytes);
     const whole = parts.length === 1 ? parts[0] : undefined;
     if (whole !== undefined) return { to, type: type - KEPT, bytes: whole };
     return {
@@ -207,7 +207,7 @@ export class EventReader {
       const term = this.#u64() as Term;
       const kind = this.#u8();
       if (kind < KEPT) entries.push({ index, term, kind: kind as EntryKind, data: this.#block() });
-      else entries.push({ index, term, kind: (kind - KEPT) as EntryKind, data: this.#kept.get(this.#u64()) });
+      else entries.push({ index, term, kind: (kind - KEPT) as EntryKind, data: this.#payloads.get(this.#u64()) });
     }
     return entries;
   }

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { concatBytes } from "../base/index.ts";
-import { KeptData } from "./kept.ts";
+import { PayloadStore } from "./kept.ts";
 import { encodeMessage } from "./testing/message.ts";
 
 const BYTES_MIN = 200;
@@ -26,15 +26,15 @@ const message = fc.record({
 test("extracting and restoring the large payloads of a message preserves the message", () => {
   fc.assert(
     fc.property(message, (fields) => {
-      const kept = new KeptData(BYTES_MIN);
+      const payloads = new PayloadStore(BYTES_MIN);
       const whole = encodeMessage(fields);
       const large = fields.entries.filter(({ type, data }) => type === 0 && data.length >= BYTES_MIN);
-      const taken = kept.takeOut(whole);
+      const taken = payloads.extractPayloads(whole);
       expect(taken === undefined).toBe(large.length === 0);
-      expect(kept.count).toBe(large.length);
+      expect(payloads.count).toBe(large.length);
       if (taken === undefined) return;
       expect(taken.length).toBeLessThan(whole.length);
-      expect(concatBytes(kept.putIn(taken))).toEqual(whole);
+      expect(concatBytes(payloads.restorePayloads(taken))).toEqual(whole);
     }),
   );
 });
@@ -48,17 +48,17 @@ test("a malformed message stores no payload and does not throw", () => {
       { type: 0, term: 2, index: 4, data: new Uint8Array(300) },
     ],
   });
-  const kept = new KeptData(BYTES_MIN);
+  const payloads = new PayloadStore(BYTES_MIN);
   for (let end = 0; end < whole.length; end += 1) {
     // A message that is truncated between two fields is still valid.
-    if (kept.takeOut(whole.subarray(0, end)) !== undefined) expect(whole[end]).toBe(0x3a);
+    if (payloads.extractPayloads(whole.subarray(0, end)) !== undefined) expect(whole[end]).toBe(0x3a);
   }
   fc.assert(
     fc.property(fc.nat(whole.length - 1), fc.nat(255), fc.uint8Array({ maxLength: 30 }), (at, byte, noise) => {
       const changed = new Uint8Array([...whole, ...noise]);
       changed[at] = byte;
-      const before = kept.count;
-      if (kept.takeOut(changed) === undefined) expect(kept.count).toBe(before);
+      const before = payloads.count;
+      if (payloads.extractPayloads(changed) === undefined) expect(payloads.count).toBe(before);
     }),
   );
 });
@@ -69,7 +69,7 @@ test("an entry that already has a context is left for the Raft core to reject", 
   const lengthAt = whole.indexOf(0x3a) + 1;
   const forged = new Uint8Array([...whole, 0x32, 1, 1]);
   forged[lengthAt] = (forged[lengthAt] as number) + 3;
-  const kept = new KeptData(BYTES_MIN);
-  expect(kept.takeOut(whole)).toBeDefined();
-  expect(kept.takeOut(forged)).toBeUndefined();
+  const payloads = new PayloadStore(BYTES_MIN);
+  expect(payloads.extractPayloads(whole)).toBeDefined();
+  expect(payloads.extractPayloads(forged)).toBeUndefined();
 });

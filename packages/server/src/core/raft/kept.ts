@@ -9,8 +9,8 @@ const WireType = { varint: 0, fixed64: 1, bytes: 2, fixed32: 5 } as const;
  * In an entry whose payload is stored here, `data` holds the payload's u64 id and u32 length, and `context` is the byte
  * 1.
  */
-const STAND_IN_BYTES = 12;
-const STAND_IN_FIELDS_BYTES = 2 + STAND_IN_BYTES + 3;
+const PLACEHOLDER_BYTES = 12;
+const PLACEHOLDER_FIELDS_BYTES = 2 + PLACEHOLDER_BYTES + 3;
 
 const TWO_32 = 0x1_0000_0000;
 
@@ -18,11 +18,11 @@ const TWO_32 = 0x1_0000_0000;
  * Stores large entry payloads outside the Raft core, which refers to them by id. The Raft core would otherwise copy
  * each payload about a dozen times, into memory that is never released. It reports when a payload is no longer needed.
  */
-export class KeptData {
+export class PayloadStore {
   readonly #bytesMin: number;
   readonly #data: Map<number, Uint8Array> = new Map();
   #next = 1;
-  #toldBelow = 1;
+  #announcedBelow = 1;
 
   /** Payloads shorter than `bytesMin` are passed into the Raft core. */
   constructor(bytesMin: number) {
@@ -59,9 +59,9 @@ export class KeptData {
 
   /** Returns the range of ids added since the last call, or undefined if there are none. */
   takeNew(): { readonly first: number; readonly end: number } | undefined {
-    if (this.#toldBelow === this.#next) return undefined;
-    const first = this.#toldBelow;
-    this.#toldBelow = this.#next;
+    if (this.#announcedBelow === this.#next) return undefined;
+    const first = this.#announcedBelow;
+    this.#announcedBelow = this.#next;
     return { first, end: this.#next };
   }
 
@@ -72,7 +72,7 @@ export class KeptData {
    * Returns undefined if the message has no large payload or is not encoded the way replicas encode it. The caller then
    * passes the original to the Raft core, which validates it.
    */
-  takeOut(message: Uint8Array): Uint8Array | undefined {
+  extractPayloads(message: Uint8Array): Uint8Array | undefined {
     const out = new ByteWriter();
     const fields = new Fields(message, 0, message.length);
     let copiedTo = 0;
@@ -92,10 +92,10 @@ export class KeptData {
       const data = message.subarray(entry.dataFrom, entry.dataTo);
       const id = this.keep(data.length > UNSHARED_MESSAGE_BYTES_MIN ? data : data.slice());
       out.u8(Tag.entries);
-      writeVarint(out, entry.dataAt - entry.from + STAND_IN_FIELDS_BYTES);
+      writeVarint(out, entry.dataAt - entry.from + PLACEHOLDER_FIELDS_BYTES);
       out.bytes(message.subarray(entry.from, entry.dataAt));
       out.u8(Tag.data);
-      out.u8(STAND_IN_BYTES);
+      out.u8(PLACEHOLDER_BYTES);
       out.u64(id);
       out.u32(entry.dataTo - entry.dataFrom);
       out.u8(Tag.context);
@@ -107,7 +107,7 @@ export class KeptData {
   }
 
   /** Replaces the placeholders in an outgoing message with their payloads, and returns the message in parts. */
-  putIn(message: Uint8Array): readonly Uint8Array[] {
+  restorePayloads(message: Uint8Array): readonly Uint8Array[] {
     const out = new LendingWriter(message.length);
     const fields = new Fields(message, 0, message.length);
     let copiedTo = 0;

@@ -59,7 +59,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 /** Records every decision that was observed, and checks that nothing contradicts one. */
-class Judge {
+class SafetyChecker {
   readonly #leaders = new Map<number, number>();
   readonly #committed = new Map<Index, string>();
   #reads = new Map<number, Index>();
@@ -103,26 +103,26 @@ class Judge {
 }
 
 class World extends Cluster {
-  readonly judge = new Judge();
+  readonly judge = new SafetyChecker();
   #next = 0;
 
   override start(...args: Parameters<Cluster["start"]>): Replica {
     const replica = super.start(...args);
     replica.diskIsFast = false;
-    const { judge } = this;
+    const { judge: checker } = this;
     // The replica's own handlers run first, so that their assertions are checked too.
     const { onRole, onCommitted, onReadReady } = replica;
     replica.onRole = (group, role, leader, term) => {
-      if (role === 2) judge.leader(term, replica.id);
+      if (role === 2) checker.leader(term, replica.id);
       onRole.call(replica, group, role, leader, term);
     };
     replica.onCommitted = (group, entries) => {
-      for (const entry of entries) judge.committed(entry);
+      for (const entry of entries) checker.committed(entry);
       if (replica.role === 2) this.#expectDurable(replica, entries);
       onCommitted.call(replica, group, entries);
     };
     replica.onReadReady = (group, context, at) => {
-      judge.readReady(context, at);
+      checker.readReady(context, at);
       onReadReady.call(replica, group, context, at);
     };
     replica.run();

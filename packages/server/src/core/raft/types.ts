@@ -214,7 +214,7 @@ export interface RaftCore {
    * becomes quiescent: it is no longer ticked, so it neither sends nor expects heartbeats. Any other activity resets
    * the count. Returns false if the group is quiescent.
    */
-  tick(group: GroupId, restAfterTicks?: number): boolean;
+  tick(group: GroupId, quiesceAfterTicks?: number): boolean;
   /** Resets the count of idle ticks, which wakes a quiescent group. */
   wake(group: GroupId): void;
   /**

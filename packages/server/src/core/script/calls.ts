@@ -23,9 +23,14 @@ import {
   ZERO,
 } from "../command/index.ts";
 import { ReplyWriter } from "../resp/index.ts";
-import { answerAboutKeys } from "./all-keys.ts";
 import type { LuaHost, LuaInstance } from "./instance.ts";
-import { CALL_WORK_BYTES, INSTRUCTION_WORK_BYTES, SCOUTED_ROWS_MAX, SCOUTING_INSTRUCTIONS_MAX } from "./limits.ts";
+import { runKeyspaceCommand } from "./keyspace-commands.ts";
+import {
+  CALL_WORK_BYTES,
+  INSTRUCTION_WORK_BYTES,
+  SPECULATIVE_INSTRUCTIONS_MAX,
+  SPECULATIVE_ROWS_MAX,
+} from "./limits.ts";
 
 /** Thrown to abandon a run without effect. It unwinds through Lua, where `pcall` cannot catch it. */
 export const ABANDONED: unique symbol = Symbol("abandoned");
@@ -59,7 +64,7 @@ export interface Run {
   readonly shardOf: ShardOf;
   readonly readOnly: boolean;
   /** True if the script runs as a read, outside the log. */
-  readonly reads: boolean;
+  readonly isRead: boolean;
   /** The user whose ACL rules apply, or undefined if the script is unrestricted. */
   readonly user: User | undefined;
   readonly instance: LuaInstance;
@@ -92,7 +97,7 @@ export class Calls implements LuaHost {
 
   call(request: Uint8Array, resp: 2 | 3): readonly Uint8Array[] {
     this.charge(CALL_WORK_BYTES);
-    const reply = this.#answer(argumentsOf(request));
+    const reply = this.#execute(argumentsOf(request));
     const writer = this.#writer;
     writer.resp = resp;
     writer.reply(reply);
@@ -127,7 +132,7 @@ export class Calls implements LuaHost {
     instance.budget = left;
   }
 
-  #answer(given: readonly Uint8Array[]): Reply {
+  #execute(given: readonly Uint8Array[]): Reply {
     const name = given[0];
     const args = given.slice(1);
     const found = commandByName(name as Uint8Array);
@@ -140,12 +145,12 @@ export class Calls implements LuaHost {
     if (denied !== undefined) return denied;
     if (readOnly && (isWrite(spec) || isPublish(spec))) return NO_WRITES;
     const reply =
-      spec.opcode === 0 ? this.#answerHere(spec, args) : this.#answerOnShard(spec, name as Uint8Array, args);
+      spec.opcode === 0 ? this.#executeWithoutOpcode(spec, args) : this.#executeOnShard(spec, name as Uint8Array, args);
     if (reply !== NOT_FROM_SCRIPT && reply !== NOT_LOCAL) trace?.called(databaseOf(this.#slot), given);
     return reply;
   }
 
-  #answerOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
+  #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
     const { shardOf, context } = this.#run;
     const at = admit(spec, args, shardOf, context.level);
     if (typeof at !== "number") return at;
@@ -160,10 +165,10 @@ export class Calls implements LuaHost {
     const { instance, context } = this.#run;
     // Abandon the run if it has exceeded a limit or has found enough missing rows for one fetch.
     this.missed += 1;
-    if (!context.walk(0) || this.missed >= SCOUTED_ROWS_MAX) throw ABANDONED;
-    if (this.missed === 1 && this.#budget > SCOUTING_INSTRUCTIONS_MAX) {
-      this.#budget = SCOUTING_INSTRUCTIONS_MAX;
-      instance.budget = SCOUTING_INSTRUCTIONS_MAX;
+    if (!context.walk(0) || this.missed >= SPECULATIVE_ROWS_MAX) throw ABANDONED;
+    if (this.missed === 1 && this.#budget > SPECULATIVE_INSTRUCTIONS_MAX) {
+      this.#budget = SPECULATIVE_INSTRUCTIONS_MAX;
+      instance.budget = SPECULATIVE_INSTRUCTIONS_MAX;
     }
     return NIL;
   }
@@ -172,10 +177,10 @@ export class Calls implements LuaHost {
    * Runs the few commands without an opcode that are meaningful in a script. Their replies depend on the log entry and
    * the shard, never on the node.
    */
-  #answerHere({ name }: CommandSpec, args: readonly Uint8Array[]): Reply {
-    const { context, reads } = this.#run;
-    const aboutKeys = answerAboutKeys(name, context, this.#slot, args, reads);
-    if (aboutKeys !== undefined) return aboutKeys === NOT_RESIDENT ? this.#miss() : aboutKeys;
+  #executeWithoutOpcode({ name }: CommandSpec, args: readonly Uint8Array[]): Reply {
+    const { context, isRead } = this.#run;
+    const keyspaceReply = runKeyspaceCommand(name, context, this.#slot, args, isRead);
+    if (keyspaceReply !== undefined) return keyspaceReply === NOT_RESIDENT ? this.#miss() : keyspaceReply;
     const [first, second] = args;
     switch (name) {
       case "ping":

@@ -1,8 +1,8 @@
 import { type ErrorReply, err, type Reply } from "../command/index.ts";
 import { type Image, type LuaHost, LuaInstance, type Stopped } from "./instance.ts";
 import { IMAGES_BYTES_MAX, SCRIPT_INSTRUCTIONS_MAX } from "./limits.ts";
+import { replyOf } from "./reply-parser.ts";
 import { type Shebang, shebangOf } from "./shebang.ts";
-import { replyOf } from "./values.ts";
 
 /** Sources up to this size are looked up by their text, which avoids hashing. Longer ones are looked up by SHA-1. */
 const COMPARED_TEXT_BYTES_MAX = 16 * 1024;
@@ -70,7 +70,7 @@ export class ScriptEngine {
   }
 
   /** Returns the compiled script if it is in the cache. */
-  known(sha: string): Compiled | undefined {
+  cached(sha: string): Compiled | undefined {
     const compiled = this.#bySha.get(sha);
     if (compiled !== undefined) this.#used(compiled);
     return compiled;
@@ -86,8 +86,8 @@ export class ScriptEngine {
     }
     const { instance } = this;
     const sha = instance.sha1(text);
-    const known = this.known(sha);
-    if (known !== undefined) return known;
+    const cached = this.cached(sha);
+    if (cached !== undefined) return cached;
     const shebang = shebangOf(text, this.#latin1);
     if ("type" in shebang) return shebang;
     const result = instance.compile(text, shebang.length, this.instructionsMax);

@@ -58,7 +58,7 @@ export class LuaInstance {
   constructor(module: WebAssembly.Module, host: LuaHost) {
     const given = (at: number, length: number): Uint8Array => this.#bytes.subarray(at, at + length);
     const imports = {
-      call: (at: number, length: number, resp: 2 | 3): number => this.#give(host.call(given(at, length), resp)),
+      call: (at: number, length: number, resp: 2 | 3): number => this.#writeInput(host.call(given(at, length), resp)),
       allowed: (at: number, length: number): number => {
         const allowed = host.allowed(given(at, length));
         return allowed === undefined ? -1 : allowed ? 1 : 0;
@@ -96,7 +96,7 @@ export class LuaInstance {
   sha1(text: Uint8Array): string {
     this.#restore(this.#empty);
     this.budget = 2 ** 31 - 1;
-    this.#exports.digest(this.#give([text]));
+    this.#exports.digest(this.#writeInput([text]));
     let hex = "";
     for (const digit of this.#output()) hex += String.fromCharCode(digit);
     return hex;
@@ -108,7 +108,7 @@ export class LuaInstance {
     this.budget = budget;
     let failed = 0;
     const stopped = this.#guard(() => {
-      failed = this.#exports.load(this.#give([text]), skipped);
+      failed = this.#exports.load(this.#writeInput([text]), skipped);
     });
     if (stopped !== undefined) return stopped;
     return failed === 0 ? { image: this.#snapshot() } : this.#output();
@@ -125,7 +125,7 @@ export class LuaInstance {
     this.#restore(image);
     this.budget = budget;
     const stopped = this.#guard(() => {
-      this.#giveLists(keys, args);
+      this.#writeLists(keys, args);
       this.#exports.run(seed);
     });
     return stopped ?? this.#output();
@@ -171,7 +171,7 @@ export class LuaInstance {
   }
 
   /** Copies the parts into Lua's input buffer and returns their total length. */
-  #give(parts: readonly Uint8Array[]): number {
+  #writeInput(parts: readonly Uint8Array[]): number {
     let length = 0;
     for (const part of parts) length += part.length;
     let at = this.#exports.reserve(length);
@@ -183,7 +183,7 @@ export class LuaInstance {
   }
 
   /** Writes KEYS and ARGV into Lua's input buffer, each as a count followed by length-prefixed strings. */
-  #giveLists(...lists: readonly (readonly Uint8Array[])[]): void {
+  #writeLists(...lists: readonly (readonly Uint8Array[])[]): void {
     let length = 0;
     for (const list of lists) {
       length += 4;

@@ -25,7 +25,7 @@ export const SCRIPT_KEY_WORK_BYTES = 256;
 export const SCRIPT_MEMORY_BYTES_MAX: number = 32 * MIB;
 
 /** The maximum number of scripts stored by EVAL alone. Above it, the least recently used one is evicted. */
-export const PASSING_SCRIPTS_MAX = 500;
+export const EVICTABLE_SCRIPTS_MAX = 500;
 /**
  * The maximum total size of a shard's script sources, which every replica holds in memory. At the limit, scripts stored
  * by EVAL are evicted first, and then SCRIPT LOAD fails.
@@ -38,9 +38,9 @@ export const SCRIPT_TEXTS_BYTES_MAX: number = 32 * MIB;
  * After its first cache miss, a run continues speculatively for this many instructions, to discover which other rows it
  * needs. A speculative run has no effect.
  */
-export const SCOUTING_INSTRUCTIONS_MAX = 200_000;
+export const SPECULATIVE_INSTRUCTIONS_MAX = 200_000;
 /** The maximum number of missing rows that a speculative run collects for one fetch. */
-export const SCOUTED_ROWS_MAX = 512;
+export const SPECULATIVE_ROWS_MAX = 512;
 /**
  * The size of the cache of compiled scripts. Each memory image takes at least 60 KiB, and 0.02 to 0.5 ms to recompile.
  */

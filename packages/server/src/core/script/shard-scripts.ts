@@ -18,17 +18,17 @@ import {
 import { ABANDONED, Calls, type Effect } from "./calls.ts";
 import type { Compiled, ScriptEngine } from "./engine.ts";
 import { INSTRUCTION_WORK_BYTES, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
+import { replyOf } from "./reply-parser.ts";
 import type { ScriptTexts } from "./texts.ts";
-import { replyOf } from "./values.ts";
 
 const NO_SCRIPT = errorReply("NOSCRIPT", "No matching script. Please use EVAL.");
 const DECLARES_WRITES = err("Can not execute a script with write flag using *_ro command.");
-const NO_ROOM = err(
+const SCRIPTS_FULL = err(
   `the shard's scripts exceed ${SCRIPT_TEXTS_BYTES_MAX} bytes: SCRIPT FLUSH drops those that nobody uses any more`,
 );
 const SHA_BYTES = 40;
 /** The size limit for one page of loaded scripts. The last script of a page may exceed it. */
-const TEXTS_TOLD_BYTES = 1024 * 1024;
+const SCRIPT_PAGE_BYTES = 1024 * 1024;
 /** The number of EVAL_RO scripts that a node caches per shard, because clients try EVALSHA_RO first. */
 const READ_TEXTS_MAX = 100;
 const READ_TEXT_BYTES_MAX = 64 * 1024;
@@ -59,11 +59,11 @@ export interface ScriptsDone {
 
 /** Runs the scripts of one shard, on behalf of the command that is currently being applied or read. */
 export class ShardScripts implements Scripts {
-  readonly #site: Omit<ScriptSite, "onEffect"> | undefined;
+  readonly #dependencies: Omit<ScriptSite, "onEffect"> | undefined;
   readonly #texts: ScriptTexts;
   readonly #calls: Calls = new Calls();
   /** True if the command is a read outside the log. A read may use scripts that are not in the replicated state. */
-  #reads = false;
+  #isRead = false;
   /** The scripts and side effects that are committed together with the command. */
   #used: Used[] = [];
   #effects: Effect[] = [];
@@ -73,14 +73,14 @@ export class ShardScripts implements Scripts {
   /** Caches the user whose ACL rules were parsed last. */
   #user: User | undefined;
 
-  constructor(site: Omit<ScriptSite, "onEffect"> | undefined, texts: ScriptTexts) {
-    this.#site = site;
+  constructor(dependencies: Omit<ScriptSite, "onEffect"> | undefined, texts: ScriptTexts) {
+    this.#dependencies = dependencies;
     this.#texts = texts;
   }
 
   #lua(): Omit<ScriptSite, "onEffect"> {
-    assert(this.#site !== undefined, "a shard that is asked for scripts was opened with Lua");
-    return this.#site;
+    assert(this.#dependencies !== undefined, "a shard that is asked for scripts was opened with Lua");
+    return this.#dependencies;
   }
 
   #engine(): ScriptEngine {
@@ -88,8 +88,8 @@ export class ShardScripts implements Scripts {
   }
 
   /** Must be called when a command starts or restarts. */
-  begin(reads: boolean): void {
-    this.#reads = reads;
+  begin(isRead: boolean): void {
+    this.#isRead = isRead;
     if (this.#runs === 0) return;
     this.#runs = 0;
     this.#used = [];
@@ -133,7 +133,7 @@ export class ShardScripts implements Scripts {
 
   run(context: CommandContext, slot: Slot, call: ScriptCall): Reply | typeof NOT_RESIDENT {
     this.#runs += 1;
-    const script = call.bySha ? this.#named(call.script, context) : this.#engine().compile(call.script);
+    const script = call.bySha ? this.#findBySha(call.script, context) : this.#engine().compile(call.script);
     if ("type" in script) return script;
     const { declared, noWrites } = script.shebang;
     if (call.readOnly && declared && !noWrites) return DECLARES_WRITES;
@@ -142,7 +142,7 @@ export class ShardScripts implements Scripts {
     const reply = this.#execute(script, overlay, slot, call, trace);
     if (reply === NOT_RESIDENT) return reply;
     const text = call.bySha ? undefined : call.script;
-    if (!this.#reads) this.#used.push({ sha: script.sha, text });
+    if (!this.#isRead) this.#used.push({ sha: script.sha, text });
     else if (text !== undefined) this.#remember(script.sha, text);
     return withScriptCalls(reply, trace);
   }
@@ -164,7 +164,7 @@ export class ShardScripts implements Scripts {
         slot,
         shardOf: this.#lua().shardOf,
         readOnly,
-        reads: this.#reads,
+        isRead: this.#isRead,
         user: this.#userOf(call.rules),
         instance,
         trace,
@@ -196,17 +196,17 @@ export class ShardScripts implements Scripts {
     return (Math.imul(version % 2 ** 32, 0x9e3779b1) ^ Math.imul(this.#runs, 0x85ebca6b)) >>> 0;
   }
 
-  #named(name: Uint8Array, context: CommandContext): Compiled | Reply {
+  #findBySha(name: Uint8Array, context: CommandContext): Compiled | Reply {
     if (name.length !== SHA_BYTES) return NO_SCRIPT;
     const sha = context.latin1(name).toLowerCase();
-    const text = this.#texts.get(sha) ?? this.#brought(sha);
+    const text = this.#texts.get(sha) ?? this.#suppliedText(sha);
     if (text === undefined) return NO_SCRIPT;
-    return this.#engine().known(sha) ?? this.#engine().compile(text);
+    return this.#engine().cached(sha) ?? this.#engine().compile(text);
   }
 
   /** Returns a source supplied earlier by this command or, for a read, by an earlier read on this node. */
-  #brought(sha: string): Uint8Array | undefined {
-    return this.#used.find((used) => used.sha === sha)?.text ?? (this.#reads ? this.#read.get(sha) : undefined);
+  #suppliedText(sha: string): Uint8Array | undefined {
+    return this.#used.find((used) => used.sha === sha)?.text ?? (this.#isRead ? this.#read.get(sha) : undefined);
   }
 
   #remember(sha: string, text: Uint8Array): void {
@@ -225,11 +225,11 @@ export class ShardScripts implements Scripts {
   load(text: Uint8Array): Reply {
     const script = this.#engine().compile(text);
     if ("type" in script) return script;
-    return this.#texts.keep(script.sha, text) ? bulk(utf8Bytes(script.sha)) : NO_ROOM;
+    return this.#texts.pin(script.sha, text) ? bulk(utf8Bytes(script.sha)) : SCRIPTS_FULL;
   }
 
-  kept(behind: Uint8Array | undefined): Reply {
-    const found = this.#texts.keptBehind(behind === undefined ? "" : latin1(behind).toLowerCase(), TEXTS_TOLD_BYTES);
+  kept(after: Uint8Array | undefined): Reply {
+    const found = this.#texts.pinnedAfter(after === undefined ? "" : latin1(after).toLowerCase(), SCRIPT_PAGE_BYTES);
     return array(found.flatMap(([sha, text]) => [bulk(utf8Bytes(sha)), bulk(text)]));
   }
 

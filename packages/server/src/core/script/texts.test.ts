@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { latin1Bytes } from "../base/index.ts";
-import { PASSING_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
+import { EVICTABLE_SCRIPTS_MAX, SCRIPT_TEXTS_BYTES_MAX } from "./limits.ts";
 import { ScriptTexts } from "./texts.ts";
 
 /** A script store together with the rows that it has written. */
@@ -27,7 +27,7 @@ const text = (n: number): Uint8Array => latin1Bytes(`return ${n}`);
 
 test("golden rows: a script stored by SCRIPT LOAD and one stored by EVAL", () => {
   const stored = new Stored();
-  stored.texts.keep("aa", text(1));
+  stored.texts.pin("aa", text(1));
   stored.texts.used("bb", text(2));
   stored.flush();
   const lines = Array.from(stored.rows, ([name, bytes]) => `${name} ${Buffer.from(bytes).toString("hex")}\n`).join("");
@@ -36,18 +36,18 @@ test("golden rows: a script stored by SCRIPT LOAD and one stored by EVAL", () =>
 
 test("scripts stored by EVAL are evicted in LRU order, identically with and without a restart", () => {
   const [one, other] = [new Stored(), new Stored()];
-  for (let n = 0; n < 3 * PASSING_SCRIPTS_MAX; n += 1) {
+  for (let n = 0; n < 3 * EVICTABLE_SCRIPTS_MAX; n += 1) {
     if (n % 97 === 0) other.restart();
     for (const { texts } of [one, other]) {
-      if (n === 10) texts.keep("kept", text(-1));
-      if (n === 700) texts.keep("699", text(699));
+      if (n === 10) texts.pin("kept", text(-1));
+      if (n === 700) texts.pin("699", text(699));
       texts.used("always", text(0));
       texts.used(String(n), text(n));
     }
   }
   for (const stored of [one, other]) stored.flush();
-  expect(one.texts.size).toBe(PASSING_SCRIPTS_MAX + 2);
-  for (const name of ["kept", "699", "always", String(3 * PASSING_SCRIPTS_MAX - 1)]) {
+  expect(one.texts.size).toBe(EVICTABLE_SCRIPTS_MAX + 2);
+  for (const name of ["kept", "699", "always", String(3 * EVICTABLE_SCRIPTS_MAX - 1)]) {
     expect(one.texts.get(name), name).toBeDefined();
   }
   expect(one.texts.get("700")).toBeUndefined();
@@ -58,12 +58,12 @@ test("pinned scripts have a size limit, and displace evictable ones", () => {
   const { texts } = new Stored();
   const large = (fill: number): Uint8Array => new Uint8Array(SCRIPT_TEXTS_BYTES_MAX / 4).fill(fill);
   texts.used("passing", large(0));
-  for (const n of [1, 2, 3, 4]) expect(texts.keep(String(n), large(n))).toBe(true);
+  for (const n of [1, 2, 3, 4]) expect(texts.pin(String(n), large(n))).toBe(true);
   expect(texts.get("passing")).toBeUndefined();
-  expect(texts.keep("5", text(5))).toBe(false);
+  expect(texts.pin("5", text(5))).toBe(false);
   texts.used("6", text(6));
   expect(texts.get("6")).toBeUndefined();
   texts.clear();
   expect(texts.size).toBe(0);
-  expect(texts.keep("5", text(5))).toBe(true);
+  expect(texts.pin("5", text(5))).toBe(true);
 });

@@ -5,14 +5,14 @@ import { array } from "../replies.ts";
 import { CHANGES } from "../tips.ts";
 import { type CommandContext, type CommandSpec, ONE_KEY, type Reply } from "../types.ts";
 import { arg } from "../values/arguments.ts";
-import { parseFrom } from "../values/members.ts";
-import { Items, Refusal } from "../values/value.ts";
+import { parseIntegerAtLeast } from "../values/members.ts";
+import { ReplyError, ReplyItems } from "../values/value.ts";
 import { word } from "../words.ts";
 import { entryReply } from "./entry.ts";
 import { type Consumer, Group, type Pending } from "./groups.ts";
 import { type EntryId, ID_ZERO, idOf, idReply, parseId, parseStart } from "./id.ts";
 import { noSuchGroup } from "./pending.ts";
-import { eachOf, Stream } from "./stream.ts";
+import { eachWithPrefetch, Stream } from "./stream.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -22,7 +22,7 @@ const NO_IDLE_TIME = invalid("min-idle-time");
 const NO_IDLE = invalid("IDLE option");
 const NO_TIME = invalid("TIME option");
 const NO_RETRY_COUNT = invalid("RETRYCOUNT option");
-const NO_IDLE_TIME_OF_ALL = err("Invalid min-idle-time argument for XAUTOCLAIM");
+const NO_AUTOCLAIM_IDLE_TIME = err("Invalid min-idle-time argument for XAUTOCLAIM");
 const COUNT_POSITIVE = err("COUNT must be > 0");
 
 interface ClaimOptions {
@@ -55,14 +55,14 @@ function claimOptions(args: Args, nowMs: number): ClaimOptions {
     const value = args[at + 1];
     if (option === "force") isForced = true;
     else if (option === "justid") onlyIds = true;
-    else if (value === undefined) throw new Refusal(unknownOption(arg(args, at)));
+    else if (value === undefined) throw new ReplyError(unknownOption(arg(args, at)));
     else {
       at += 1;
-      if (option === "idle") deliveredMs = nowMs - parseFrom(value, ANY, NO_IDLE);
-      else if (option === "time") deliveredMs = parseFrom(value, ANY, NO_TIME);
-      else if (option === "retrycount") deliveries = parseFrom(value, ANY, NO_RETRY_COUNT);
+      if (option === "idle") deliveredMs = nowMs - parseIntegerAtLeast(value, ANY, NO_IDLE);
+      else if (option === "time") deliveredMs = parseIntegerAtLeast(value, ANY, NO_TIME);
+      else if (option === "retrycount") deliveries = parseIntegerAtLeast(value, ANY, NO_RETRY_COUNT);
       else if (option === "lastid") lastId = parseId(value);
-      else throw new Refusal(unknownOption(arg(args, at - 1)));
+      else throw new ReplyError(unknownOption(arg(args, at - 1)));
     }
   }
   // An out-of-range time is ignored instead of rejected, because the client may have computed it with its own clock.
@@ -79,7 +79,7 @@ class Claim {
   readonly group: Group;
   readonly consumer: Consumer;
   readonly onlyIds: boolean;
-  readonly items: Items = new Items();
+  readonly items: ReplyItems = new ReplyItems();
 
   constructor(stream: Stream, group: Group, consumer: Consumer, onlyIds: boolean) {
     this.stream = stream;
@@ -107,85 +107,85 @@ class Claim {
 function groupOf(context: CommandContext, slot: Slot, args: Args): { stream: Stream; group: Group } {
   const stream = Stream.find(context, slot, arg(args, 0));
   const group = stream === undefined ? undefined : Group.find(stream, arg(args, 1));
-  if (stream === undefined || group === undefined) throw new Refusal(noSuchGroup(arg(args, 0), arg(args, 1)));
+  if (stream === undefined || group === undefined) throw new ReplyError(noSuchGroup(arg(args, 0), arg(args, 1)));
   return { stream, group };
 }
 
 function claim(context: CommandContext, slot: Slot, args: Args): Reply {
   const { stream, group } = groupOf(context, slot, args);
   const { nowMs } = context;
-  const idleMs = parseFrom(arg(args, 3), ANY, NO_IDLE_TIME);
+  const idleMs = parseIntegerAtLeast(arg(args, 3), ANY, NO_IDLE_TIME);
   const { ids, deliveredMs = nowMs, deliveries, isForced, onlyIds, lastId } = claimOptions(args, nowMs);
   if (compareBytes(lastId, group.lastId) > 0) {
     group.lastId = lastId;
     group.save();
   }
   const consumer = group.consumer(arg(args, 2)) ?? group.createConsumer(stream, arg(args, 2), nowMs);
-  const taking = new Claim(stream, group, consumer, onlyIds);
+  const transfer = new Claim(stream, group, consumer, onlyIds);
   const step = (id: EntryId): void => {
     const pending = group.pending(id);
     if (!stream.seek(id)) {
       if (pending !== undefined) group.removePending(id, pending);
     } else if (pending === undefined ? isForced : idleMs <= 0 || nowMs - pending.deliveredMs >= idleMs)
-      taking.take(id, pending, deliveredMs, deliveries);
+      transfer.take(id, pending, deliveredMs, deliveries);
   };
-  const look = (id: EntryId): void => {
+  const prefetch = (id: EntryId): void => {
     group.pending(id);
     stream.seek(id);
   };
-  eachOf(ids, step, look);
-  taking.end(nowMs);
-  return array(taking.items.items);
+  eachWithPrefetch(ids, step, prefetch);
+  transfer.end(nowMs);
+  return array(transfer.items.items);
 }
 
-interface SweepOptions {
+interface AutoClaimOptions {
   readonly idleMs: number;
   readonly from: EntryId;
   readonly count: number;
   readonly onlyIds: boolean;
 }
 
-const SWEEP_COUNT = 100;
+const AUTOCLAIM_COUNT_DEFAULT = 100;
 /** The maximum number of entries that one XAUTOCLAIM claims, regardless of COUNT. */
-const SWEEP_COUNT_MAX = 10_000;
+const AUTOCLAIM_COUNT_MAX = 10_000;
 /** XAUTOCLAIM scans up to this many times COUNT pending entries. */
-const SWEEP_FACTOR = 10;
+const AUTOCLAIM_SCAN_FACTOR = 10;
 /** The maximum number of pending entries that one XAUTOCLAIM scans. */
-const SWEEP_LOOKS_MAX = 2 * SWEEP_COUNT_MAX;
+const AUTOCLAIM_SCAN_MAX = 2 * AUTOCLAIM_COUNT_MAX;
 const COUNT_MAX = Math.floor(2 ** 63 / 16);
 
-function sweepOptions(args: Args): SweepOptions {
-  const idleMs = parseFrom(arg(args, 3), ANY, NO_IDLE_TIME_OF_ALL);
+function autoClaimOptions(args: Args): AutoClaimOptions {
+  const idleMs = parseIntegerAtLeast(arg(args, 3), ANY, NO_AUTOCLAIM_IDLE_TIME);
   const from = parseStart(arg(args, 4));
-  let count = SWEEP_COUNT;
+  let count = AUTOCLAIM_COUNT_DEFAULT;
   let onlyIds = false;
   for (let at = 5; at < args.length; at += 1) {
     const option = word(arg(args, at));
     if (option === "justid") onlyIds = true;
     else if (option === "count" && at + 1 < args.length) {
       at += 1;
-      count = parseFrom(arg(args, at), 1, COUNT_POSITIVE);
-      if (count > COUNT_MAX) throw new Refusal(COUNT_POSITIVE);
-    } else throw new Refusal(SYNTAX_ERROR);
+      count = parseIntegerAtLeast(arg(args, at), 1, COUNT_POSITIVE);
+      if (count > COUNT_MAX) throw new ReplyError(COUNT_POSITIVE);
+    } else throw new ReplyError(SYNTAX_ERROR);
   }
-  return { idleMs, from, count: Math.min(count, SWEEP_COUNT_MAX), onlyIds };
+  return { idleMs, from, count: Math.min(count, AUTOCLAIM_COUNT_MAX), onlyIds };
 }
 
 /** Implements XAUTOCLAIM: claims idle pending entries, and returns the cursor for the next call. */
-function sweep(context: CommandContext, slot: Slot, args: Args): Reply {
-  const { idleMs, from, count, onlyIds } = sweepOptions(args);
+function autoClaim(context: CommandContext, slot: Slot, args: Args): Reply {
+  const { idleMs, from, count, onlyIds } = autoClaimOptions(args);
   const { stream, group } = groupOf(context, slot, args);
   const { nowMs } = context;
   const consumer = group.consumer(arg(args, 2)) ?? group.createConsumer(stream, arg(args, 2), nowMs);
-  const looked: (readonly [EntryId, Pending])[] = [];
-  const most = Math.min(count * SWEEP_FACTOR, SWEEP_LOOKS_MAX);
+  const scanned: (readonly [EntryId, Pending])[] = [];
+  const most = Math.min(count * AUTOCLAIM_SCAN_FACTOR, AUTOCLAIM_SCAN_MAX);
   // Read one extra entry, whose ID becomes the cursor.
-  group.eachPending(from, (id, pending) => looked.push([id, pending]) <= most);
-  const taking = new Claim(stream, group, consumer, onlyIds);
-  const deleted = new Items();
+  group.eachPending(from, (id, pending) => scanned.push([id, pending]) <= most);
+  const transfer = new Claim(stream, group, consumer, onlyIds);
+  const deleted = new ReplyItems();
   let left = count;
-  let next: EntryId = looked.length > most ? (looked.pop() as (typeof looked)[number])[0] : ID_ZERO;
-  const step = ([id, pending]: (typeof looked)[number]): void => {
+  let next: EntryId = scanned.length > most ? (scanned.pop() as (typeof scanned)[number])[0] : ID_ZERO;
+  const step = ([id, pending]: (typeof scanned)[number]): void => {
     if (left <= 0) {
       if (left === 0) next = id;
       left = -1;
@@ -196,13 +196,13 @@ function sweep(context: CommandContext, slot: Slot, args: Args): Reply {
       deleted.add(idReply(id));
       left -= 1;
     } else if (idleMs <= 0 || nowMs - pending.deliveredMs >= idleMs) {
-      taking.take(id, pending, nowMs, undefined);
+      transfer.take(id, pending, nowMs, undefined);
       left -= 1;
     }
   };
-  eachOf(looked, step, ([id]) => stream.seek(id));
-  taking.end(nowMs);
-  return array([idReply(next), array(taking.items.items), array(deleted.items)]);
+  eachWithPrefetch(scanned, step, ([id]) => stream.seek(id));
+  transfer.end(nowMs);
+  return array([idReply(next), array(transfer.items.items), array(deleted.items)]);
 }
 
 export const claimingCommands: readonly CommandSpec[] = defineCommands("stream", [
@@ -240,7 +240,7 @@ export const claimingCommands: readonly CommandSpec[] = defineCommands("stream",
     keyUses: ["RW delete"],
     replies: ["array"],
     tips: [CHANGES],
-    parse: sweepOptions,
-    run: sweep,
+    parse: autoClaimOptions,
+    run: autoClaim,
   },
 ]);

@@ -40,14 +40,14 @@ export function encodeFields(fields: readonly Uint8Array[]): Uint8Array {
 }
 
 /** The second result of `lengthAt`: the offset just after the length that it read. */
-let behind = 0;
+let afterLength = 0;
 
 function lengthAt(page: Uint8Array, at: number): number {
   let byte = page[at] as number;
   let length = byte % MORE;
-  behind = at + 1;
-  for (let unit = MORE; byte >= MORE; unit *= MORE, behind += 1) {
-    byte = page[behind] as number;
+  afterLength = at + 1;
+  for (let unit = MORE; byte >= MORE; unit *= MORE, afterLength += 1) {
+    byte = page[afterLength] as number;
     length += (byte % MORE) * unit;
   }
   return length;
@@ -56,8 +56,8 @@ function lengthAt(page: Uint8Array, at: number): number {
 function fieldsOf(value: Uint8Array): Reply[] {
   const fields: Reply[] = [];
   for (let at = 0; at < value.length; ) {
-    const end = lengthAt(value, at) + behind;
-    fields.push(bulk(value.subarray(behind, end)));
+    const end = lengthAt(value, at) + afterLength;
+    fields.push(bulk(value.subarray(afterLength, end)));
     at = end;
   }
   return fields;
@@ -71,20 +71,20 @@ const ENTRY_BYTES = 4 * REPLY_OVERHEAD_BYTES;
 
 /** Appends the entry at the cursor to the reply. Returns false if it does not fit into `batch`. */
 export function packEntry(entries: Places, batch?: Batch): boolean {
-  const isHere = entries.locate();
+  const isInline = entries.locate();
   const { page, keyFrom } = entries;
-  const value = isHere ? page : entries.value;
-  const from = isHere ? entries.valueFrom : 0;
-  const end = isHere ? entries.end : value.length;
+  const value = isInline ? page : entries.value;
+  const from = isInline ? entries.valueFrom : 0;
+  const end = isInline ? entries.end : value.length;
   let fields = 0;
-  for (let at = from; at < end; fields += 1) at = lengthAt(value, at) + behind;
+  for (let at = from; at < end; fields += 1) at = lengthAt(value, at) + afterLength;
   if (batch?.take(ENTRY_BYTES + fields * REPLY_OVERHEAD_BYTES + end - from) === false) return false;
   packer.array(2);
   packId(page, keyFrom);
   packer.array(fields);
   for (let at = from; at < end; ) {
-    const last = lengthAt(value, at) + behind;
-    packer.from(value, behind, last);
+    const last = lengthAt(value, at) + afterLength;
+    packer.from(value, afterLength, last);
     at = last;
   }
   return true;

@@ -4,8 +4,8 @@ import { err, errorReply, quoted, wrongForm } from "../errors.ts";
 import { integer } from "../replies.ts";
 import { type CommandSpec, type Handler, OK, ONE, type Reply, SUBCOMMAND_KEY, ZERO } from "../types.ts";
 import { arg } from "../values/arguments.ts";
-import { parseFrom, parseInteger } from "../values/members.ts";
-import { Refusal } from "../values/value.ts";
+import { parseInteger, parseIntegerAtLeast } from "../values/members.ts";
+import { ReplyError } from "../values/value.ts";
 import { word } from "../words.ts";
 import { Group } from "./groups.ts";
 import { type EntryId, parseAnyId, parseId } from "./id.ts";
@@ -23,32 +23,32 @@ const READ_NEGATIVE = err("value for ENTRIESREAD must be positive or -1");
 export const noGroupOf = (key: Uint8Array, group: Uint8Array): Reply =>
   errorReply("NOGROUP", `No such consumer group '${quoted(group)}' for key name '${quoted(key)}'`);
 
-const wrong = (args: Args): Refusal => new Refusal(wrongForm("XGROUP", quoted(arg(args, 0))));
+const wrong = (args: Args): ReplyError => new ReplyError(wrongForm("XGROUP", quoted(arg(args, 0))));
 
 interface GroupOptions {
-  readonly makes: boolean;
+  readonly createsStream: boolean;
   /** The value of ENTRIESREAD, or undefined if it is unknown. */
   readonly read: number | undefined;
 }
 
 /** Parses the options of XGROUP CREATE and XGROUP SETID. */
-function groupOptions(args: Args, mayMake: boolean): GroupOptions {
-  let makes = false;
+function groupOptions(args: Args, acceptsMkstream: boolean): GroupOptions {
+  let createsStream = false;
   let read: number | undefined;
   for (let at = 4; at < args.length; at += 1) {
     const option = word(arg(args, at));
-    if (mayMake && option === "mkstream") makes = true;
+    if (acceptsMkstream && option === "mkstream") createsStream = true;
     else if (option === "entriesread" && at + 1 < args.length) {
       at += 1;
       const given = parseInteger(arg(args, at));
-      read = given === -1 ? undefined : parseFrom(arg(args, at), 0, READ_NEGATIVE);
+      read = given === -1 ? undefined : parseIntegerAtLeast(arg(args, at), 0, READ_NEGATIVE);
     } else throw wrong(args);
   }
-  return { makes, read };
+  return { createsStream, read };
 }
 
 /** Parses a group's last delivered ID. `$` means the last ID of the stream. */
-const behind = (text: Uint8Array, stream: Stream, parse: (text: Uint8Array) => EntryId): EntryId =>
+const lastDeliveredId = (text: Uint8Array, stream: Stream, parse: (text: Uint8Array) => EntryId): EntryId =>
   text.length === 1 && latin1(text) === "$" ? stream.lastId : parse(text);
 
 type RunInGroup = (stream: Stream, group: Group, args: Args, nowMs: number) => Reply;
@@ -58,19 +58,19 @@ const inGroup =
   (run: RunInGroup): Handler =>
   (context, slot, args) => {
     const stream = Stream.find(context, slot, arg(args, 1));
-    if (stream === undefined) throw new Refusal(NO_KEY);
+    if (stream === undefined) throw new ReplyError(NO_KEY);
     const group = Group.find(stream, arg(args, 2));
-    if (group === undefined) throw new Refusal(noGroupOf(arg(args, 1), arg(args, 2)));
+    if (group === undefined) throw new ReplyError(noGroupOf(arg(args, 1), arg(args, 2)));
     const reply = run(stream, group, args, context.nowMs);
     stream.save();
     return reply;
   };
 
 const create: Handler = (context, slot, args) => {
-  const { makes, read } = groupOptions(args, true);
+  const { createsStream, read } = groupOptions(args, true);
   const stream = Stream.of(context, slot, arg(args, 1));
-  if (stream.value.row === null && !makes) throw new Refusal(NO_KEY);
-  const id = behind(arg(args, 3), stream, parseId);
+  if (stream.value.row === null && !createsStream) throw new ReplyError(NO_KEY);
+  const id = lastDeliveredId(arg(args, 3), stream, parseId);
   if (Group.find(stream, arg(args, 2)) !== undefined) return BUSY;
   Group.create(stream, arg(args, 2), id, read);
   stream.save();
@@ -79,14 +79,14 @@ const create: Handler = (context, slot, args) => {
 
 const setId: RunInGroup = (stream, group, args) => {
   group.read = groupOptions(args, false).read;
-  group.lastId = behind(arg(args, 3), stream, parseAnyId);
+  group.lastId = lastDeliveredId(arg(args, 3), stream, parseAnyId);
   group.save();
   return OK;
 };
 
 const destroy: Handler = (context, slot, args) => {
   const stream = Stream.find(context, slot, arg(args, 1));
-  if (stream === undefined) throw new Refusal(NO_KEY);
+  if (stream === undefined) throw new ReplyError(NO_KEY);
   const group = Group.find(stream, arg(args, 2));
   if (group === undefined) return ZERO;
   group.destroy();

@@ -5,15 +5,15 @@ import { integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { arg } from "../values/arguments.ts";
 import { packer } from "../values/packer.ts";
-import { Refusal, saveAll } from "../values/value.ts";
+import { ReplyError, saveAll } from "../values/value.ts";
 import { BATCH_ENTRIES_MAX, Batch } from "./batch.ts";
 import { packDeleted, packEntry } from "./entry.ts";
 import { type Consumer, Group } from "./groups.ts";
 import { type EntryId, ID_MAX, nextId, parseId } from "./id.ts";
 import { lagRulesOf } from "./lag.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
-import { eachEntry, eachOf, lookForAll, Stream } from "./stream.ts";
-import { waitsForEntries } from "./waiting.ts";
+import { eachEntry, eachWithPrefetch, prefetchRows, Stream } from "./stream.ts";
+import { streamReadHooks } from "./waiting.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -41,7 +41,7 @@ function advance({ stream, group }: Source, id: EntryId): void {
 }
 
 /** The state of one XREADGROUP call. */
-class Reader {
+class GroupReader {
   readonly #options: ReadOptions;
   readonly #nowMs: number;
   readonly batch: Batch = new Batch();
@@ -60,7 +60,7 @@ class Reader {
     const name = (asked as NonNullable<ReadOptions["group"]>).consumer;
     const consumer = group.consumer(name) ?? group.createConsumer(stream, name, this.#nowMs);
     packer.begin();
-    const entries = id === undefined ? this.#new(source, consumer) : this.#again(source, consumer, id);
+    const entries = id === undefined ? this.#deliverNew(source, consumer) : this.#deliverPending(source, consumer, id);
     // An empty history is included in the reply, because it tells the consumer that it has no pending entries.
     if (entries > 0 || (id !== undefined && !this.batch.isFull)) this.batch.add(key, packer.items("array", entries));
     const isActive = id === undefined && entries > 0 && !isNoAck;
@@ -68,7 +68,7 @@ class Reader {
   }
 
   /** Appends undelivered entries to the reply and returns their number. They become pending, unless NOACK is given. */
-  #new(source: Source, { number }: Consumer): number {
+  #deliverNew(source: Source, { number }: Consumer): number {
     const { stream, group } = source;
     const { entries } = stream;
     const ids: EntryId[] = [];
@@ -89,22 +89,22 @@ class Reader {
   }
 
   /** Appends the consumer's pending entries to the reply and returns their number. A deleted entry has only its ID. */
-  #again({ stream, group }: Source, { number }: Consumer, behind: EntryId): number {
+  #deliverPending({ stream, group }: Source, { number }: Consumer, after: EntryId): number {
     let entries = 0;
-    const from = nextId(behind);
+    const from = nextId(after);
     const { count } = this.#options;
     const most = count === 0 ? BATCH_ENTRIES_MAX : Math.min(count, BATCH_ENTRIES_MAX);
     const ids = from === undefined ? [] : group.pendingOf(number, from, most);
     const step = (id: EntryId): void => {
       if (this.batch.isFull) return;
-      const isThere = stream.seek(id);
-      if (!(isThere ? packEntry(stream.entries, this.batch) : packDeleted(id, this.batch))) return;
+      const exists = stream.seek(id);
+      if (!(exists ? packEntry(stream.entries, this.batch) : packDeleted(id, this.batch))) return;
       entries += 1;
       const pending = group.pending(id);
-      if (!isThere || pending === undefined) return;
+      if (!exists || pending === undefined) return;
       group.setPending(id, { ...pending, deliveredMs: this.#nowMs, deliveries: pending.deliveries + 1 }, pending);
     };
-    eachOf(ids, step, (id) => stream.seek(id));
+    eachWithPrefetch(ids, step, (id) => stream.seek(id));
     return entries;
   }
 }
@@ -113,22 +113,22 @@ function readGroup(context: CommandContext, slot: Slot, args: Args): Reply {
   const options = readOptions(args, true);
   const { keys, ids: texts } = options;
   const { name } = options.group as NonNullable<ReadOptions["group"]>;
-  lookForAll(context, slot, keys);
+  prefetchRows(context, slot, keys);
   /** The opened streams by key, because the command may name a key twice. */
   const sources = new Map<string, Source>();
   const ids = keys.map((key, at) => {
     const known = sources.get(latin1(key));
     const stream = known?.stream ?? Stream.find(context, slot, key);
     const group = known?.group ?? (stream === undefined ? undefined : Group.find(stream, name));
-    if (stream === undefined || group === undefined) throw new Refusal(noGroup(key, name));
+    if (stream === undefined || group === undefined) throw new ReplyError(noGroup(key, name));
     sources.set(latin1(key), { stream, group });
     const sign = arg(texts, at).length === 1 ? latin1(arg(texts, at)) : "";
-    if (sign === "$") throw new Refusal(LAST_ELSEWHERE);
+    if (sign === "$") throw new ReplyError(LAST_ELSEWHERE);
     const id = sign === ">" ? ID_MAX : parseId(arg(texts, at));
     // Redis treats the highest ID like `>`.
     return compareBytes(id, ID_MAX) === 0 ? undefined : id;
   });
-  const reader = new Reader(options, context.nowMs);
+  const reader = new GroupReader(options, context.nowMs);
   for (const [at, key] of keys.entries()) reader.read(key, sources.get(latin1(key)) as Source, ids[at]);
   saveAll(Array.from(sources.values(), ({ stream }) => stream.prepare()));
   return reader.batch.reply;
@@ -146,7 +146,7 @@ function acknowledge(context: CommandContext, slot: Slot, args: Args): Reply {
     acknowledged += 1;
   };
   const ids = args.slice(2).map((text) => parseId(text));
-  eachOf(ids, step, (id) => group.pending(id));
+  eachWithPrefetch(ids, step, (id) => group.pending(id));
   if (acknowledged > 0) stream.save();
   return integer(acknowledged);
 }
@@ -167,7 +167,7 @@ export const groupReadingCommands: readonly CommandSpec[] = defineCommands("stre
     flags: ["write", "blocking"],
     keyUses: ["RO access"],
     replies: ["named", "nilArray"],
-    ...waitsForEntries(true),
+    ...streamReadHooks(true),
     run: readGroup,
   },
   {

@@ -1,6 +1,6 @@
 import { assert, ByteReader, ByteWriter, compareBytes, EMPTY_BYTES } from "../../base/index.ts";
 import { MemberList, type Tree } from "../../tree/index.ts";
-import { mustFit } from "../values/value.ts";
+import { checkElementSize } from "../values/value.ts";
 import { type EntryId, ID_BYTES, ID_MAX, ID_ZERO } from "./id.ts";
 import type { Stream } from "./stream.ts";
 
@@ -78,7 +78,7 @@ function rankOf(tree: Tree, tail: Uint8Array): number {
 function set(tree: Tree, tail: Uint8Array, value: Uint8Array): void {
   if (tree.seek(EMPTY_BYTES, tail)) tree.replace(value);
   else {
-    mustFit(tail, value);
+    checkElementSize(tail, value);
     tree.insert(EMPTY_BYTES, tail, value);
   }
 }
@@ -90,11 +90,11 @@ function remove(tree: Tree, tail: Uint8Array): void {
 }
 
 /** Calls `visit` for each record with the given prefix, starting at `from`, until `visit` returns false. */
-function eachFrom(tree: Tree, from: Uint8Array, prefix: Uint8Array, give: (rest: Uint8Array) => boolean): void {
+function eachFrom(tree: Tree, from: Uint8Array, prefix: Uint8Array, visit: (rest: Uint8Array) => boolean): void {
   tree.seek(EMPTY_BYTES, from);
-  for (let isThere = tree.settle(); isThere; isThere = tree.next()) {
+  for (let exists = tree.settle(); exists; exists = tree.next()) {
     const { tail } = tree;
-    if (!startsWith(tail, prefix) || !give(tail.subarray(prefix.length))) return;
+    if (!startsWith(tail, prefix) || !visit(tail.subarray(prefix.length))) return;
   }
 }
 
@@ -216,9 +216,9 @@ export class Group {
     const tree = this.#tree;
     const ids = this.pendingOf(number, ID_ZERO, Number.POSITIVE_INFINITY);
     // A consumer can have hundreds of thousands of pending entries. Removing them in bulk writes each page once.
-    const gone = new MemberList(0, ids.length);
-    for (const id of ids) gone.add(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
-    tree.removeAll(gone, gone.asGiven());
+    const removals = new MemberList(0, ids.length);
+    for (const id of ids) removals.add(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
+    tree.removeAll(removals, removals.asGiven());
     const first = rankOf(tree, inGroup(this.number, Part.owned, number));
     tree.removeRange(first, first + ids.length);
     remove(tree, inGroup(this.number, Part.names, number));
@@ -280,13 +280,13 @@ export class Group {
    * Calls `visit` for each pending entry, starting at `from`, until `visit` returns false. `visit` must not modify the
    * group.
    */
-  eachPending(from: EntryId, give: (id: EntryId, pending: Pending) => boolean): void {
+  eachPending(from: EntryId, visit: (id: EntryId, pending: Pending) => boolean): void {
     const start = inGroup(this.number, Part.pending, undefined, from);
-    eachFrom(this.#tree, start, inGroup(this.number, Part.pending), (id) => give(id, pendingFrom(this.#tree.value)));
+    eachFrom(this.#tree, start, inGroup(this.number, Part.pending), (id) => visit(id, pendingFrom(this.#tree.value)));
   }
 
   /** Returns the IDs of the first and last pending entry. The group must have at least one. */
-  pendingEnds(): readonly [EntryId, EntryId] {
+  pendingBounds(): readonly [EntryId, EntryId] {
     const tree = this.#tree;
     const idAt = (index: number): EntryId => {
       tree.seekAt(index);

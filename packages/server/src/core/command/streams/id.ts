@@ -3,7 +3,7 @@ import { err } from "../errors.ts";
 import { bulk } from "../replies.ts";
 import type { Reply } from "../types.ts";
 import { packer } from "../values/packer.ts";
-import { Refusal } from "../values/value.ts";
+import { ReplyError } from "../values/value.ts";
 
 /**
  * A stream ID in the form of a tree key: the milliseconds and the sequence number, each a big-endian u64, so that byte
@@ -67,8 +67,8 @@ export function idAt(ms: number): EntryId {
 }
 
 /** Returns the lowest ID with the same milliseconds as `id`. */
-export const firstAlike = (id: EntryId): EntryId => id.slice().fill(0, HALF);
-const lastAlike = (id: EntryId): EntryId => id.slice().fill(0xff, HALF);
+export const firstWithSameMs = (id: EntryId): EntryId => id.slice().fill(0, HALF);
+const lastWithSameMs = (id: EntryId): EntryId => id.slice().fill(0xff, HALF);
 
 /** The maximum length of a stream ID argument, in bytes. */
 const TEXT_BYTES_MAX = 127;
@@ -112,27 +112,27 @@ export function idOf(text: Uint8Array, missing: "first" | "last" = "first"): Ent
   const given = text.length > TEXT_BYTES_MAX ? "" : latin1(text);
   const dash = given.indexOf("-");
   if (!putText(id, 0, dash < 0 ? given : given.slice(0, dash))) return undefined;
-  if (dash < 0) return missing === "first" ? id : lastAlike(id);
+  if (dash < 0) return missing === "first" ? id : lastWithSameMs(id);
   return putText(id, HALF, given.slice(dash + 1)) ? id : undefined;
 }
 
 /** Like `idOf`, but fails with Redis' error if the text is invalid. */
 export function parseId(text: Uint8Array, missing: "first" | "last" = "first"): EntryId {
   const id = idOf(text, missing);
-  if (id === undefined) throw new Refusal(INVALID);
+  if (id === undefined) throw new ReplyError(INVALID);
   return id;
 }
 
 /** The ID argument of XADD. It is undefined for `*`. For `ms-*`, `isAutoSequence` is true and `id` is `ms-0`. */
-export type NewId = { readonly id: EntryId; readonly isFirst: boolean } | undefined;
+export type NewId = { readonly id: EntryId; readonly isAutoSequence: boolean } | undefined;
 
 const ANY_NUMBER = "-*";
 
 export function parseNewId(text: Uint8Array): NewId {
   if (text.length === 1 && text[0] === 0x2a) return undefined;
   const given = text.length > TEXT_BYTES_MAX ? "" : latin1(text);
-  if (given.endsWith(ANY_NUMBER)) return { id: parseId(text.subarray(0, -ANY_NUMBER.length)), isFirst: true };
-  return { id: parseId(text), isFirst: false };
+  if (given.endsWith(ANY_NUMBER)) return { id: parseId(text.subarray(0, -ANY_NUMBER.length)), isAutoSequence: true };
+  return { id: parseId(text), isAutoSequence: false };
 }
 
 /** Like `parseId`, but also accepts `-` and `+` for the lowest and the highest ID. */
@@ -149,7 +149,7 @@ const isOpen = (text: Uint8Array): boolean => text.length > 1 && text[0] === OPE
 export function parseStart(text: Uint8Array): EntryId {
   if (!isOpen(text)) return parseAnyId(text, "first");
   const id = nextId(parseId(text.subarray(1), "first"));
-  if (id === undefined) throw new Refusal(INVALID_START);
+  if (id === undefined) throw new ReplyError(INVALID_START);
   return id;
 }
 
@@ -157,7 +157,7 @@ export function parseStart(text: Uint8Array): EntryId {
 export function parseEnd(text: Uint8Array): EntryId {
   if (!isOpen(text)) return parseAnyId(text, "last");
   const id = previousId(parseId(text.subarray(1), "last"));
-  if (id === undefined) throw new Refusal(INVALID_END);
+  if (id === undefined) throw new ReplyError(INVALID_END);
   return id;
 }
 

@@ -5,14 +5,14 @@ import { CHANGES } from "../tips.ts";
 import { type CommandSpec, type Handler, NIL, type Reply, SUBCOMMAND_KEY } from "../types.ts";
 import { arg } from "../values/arguments.ts";
 import { parseInteger } from "../values/members.ts";
-import { Items, Refusal } from "../values/value.ts";
+import { ReplyError, ReplyItems } from "../values/value.ts";
 import { word } from "../words.ts";
 import { entryReply } from "./entry.ts";
 import { noGroupOf } from "./group-commands.ts";
 import { type Consumer, Group } from "./groups.ts";
 import { ID_MAX, ID_ZERO, idReply } from "./id.ts";
 import { lagRulesOf } from "./lag.ts";
-import { Names } from "./pending.ts";
+import { ConsumerNames } from "./pending.ts";
 import { eachEntry, Stream } from "./stream.ts";
 
 /** The arguments, starting with the name of the subcommand. */
@@ -30,7 +30,7 @@ const onStream =
   (run: RunOnStream): Handler =>
   (context, slot, args) => {
     const stream = Stream.find(context, slot, arg(args, 1));
-    if (stream === undefined) throw new Refusal(NO_SUCH_KEY);
+    if (stream === undefined) throw new ReplyError(NO_SUCH_KEY);
     return run(stream, args, context.nowMs);
   };
 
@@ -39,7 +39,7 @@ const known = (value: number | undefined): Reply => (value === undefined ? NIL :
 const lag = (stream: Stream, group: Group): Reply => known(lagRulesOf(stream).lag(stream, group));
 
 const groups: RunOnStream = (stream) => {
-  const found = new Items();
+  const found = new ReplyItems();
   for (const group of Group.all(stream)) {
     found.add(
       mapOf([
@@ -57,8 +57,8 @@ const groups: RunOnStream = (stream) => {
 
 const consumers: RunOnStream = (stream, args, nowMs) => {
   const group = Group.find(stream, arg(args, 2));
-  if (group === undefined) throw new Refusal(noGroupOf(arg(args, 1), arg(args, 2)));
-  const found = new Items();
+  if (group === undefined) throw new ReplyError(noGroupOf(arg(args, 1), arg(args, 2)));
+  const found = new ReplyItems();
   for (const { name, number, seenMs, activeMs } of group.consumers()) {
     found.add(
       mapOf([
@@ -77,13 +77,13 @@ function fullCount(args: Args): number | undefined {
   if (args.length === 2) return undefined;
   const isFull = word(arg(args, 2)) === "full" && (args.length === 3 || args.length === 5);
   if (!isFull || (args.length === 5 && word(arg(args, 3)) !== "count"))
-    throw new Refusal(wrongForm("XINFO", quoted(arg(args, 0))));
+    throw new ReplyError(wrongForm("XINFO", quoted(arg(args, 0))));
   const count = args.length === 3 ? COUNT_DEFAULT : parseInteger(arg(args, 4));
   return count < 0 ? COUNT_DEFAULT : count;
 }
 
 function entries(stream: Stream, count: number): Reply {
-  const found = new Items();
+  const found = new ReplyItems();
   eachEntry(stream.entries, ID_ZERO, ID_MAX, false, () => {
     found.add(entryReply(stream.entries.key, stream.entries.value));
     return found.items.length !== count;
@@ -97,15 +97,15 @@ function pendingOfGroup(group: Group, count: number): Reply {
     found.push([idReply(id), consumer, deliveredMs, deliveries]);
     return found.length !== count;
   });
-  const names = new Names(group);
-  const items = new Items();
+  const names = new ConsumerNames(group);
+  const items = new ReplyItems();
   for (const [id, consumer, deliveredMs, deliveries] of found)
     items.add(array([id, bulk(names.of(consumer)), integer(deliveredMs), integer(deliveries)]));
   return array(items.items);
 }
 
 function fullConsumer(group: Group, { name, number, seenMs, activeMs }: Consumer, count: number): Reply {
-  const items = new Items();
+  const items = new ReplyItems();
   for (const id of group.pendingOf(number, ID_ZERO, count === 0 ? Number.POSITIVE_INFINITY : count)) {
     const pending = group.pending(id);
     if (pending !== undefined)
@@ -121,7 +121,7 @@ function fullConsumer(group: Group, { name, number, seenMs, activeMs }: Consumer
 }
 
 function fullGroup(stream: Stream, group: Group, count: number): Reply {
-  const found = new Items();
+  const found = new ReplyItems();
   for (const consumer of group.consumers()) found.add(fullConsumer(group, consumer, count));
   return mapOf([
     ["name", bulk(group.name)],
@@ -134,31 +134,31 @@ function fullGroup(stream: Stream, group: Group, count: number): Reply {
   ]);
 }
 
-const about: RunOnStream = (stream, args) => {
+const streamInfo: RunOnStream = (stream, args) => {
   const count = fullCount(args);
   const nodes = Math.ceil(stream.entries.count / NODE_ENTRIES);
   const { entries: tree } = stream;
   const entryAt = (index: number): Reply => (tree.seekAt(index) ? entryReply(tree.key, tree.value) : NIL);
-  const whole = [
+  const summary = [
     ["length", integer(tree.count)],
     ["radix-tree-keys", integer(nodes)],
     ["radix-tree-nodes", integer(nodes + 1)],
     ["last-generated-id", idReply(stream.lastId)],
-    ["max-deleted-entry-id", idReply(stream.deletedId)],
+    ["max-deleted-entry-id", idReply(stream.maxDeletedId)],
     ["entries-added", integer(stream.added)],
     ["recorded-first-entry-id", idReply(stream.firstId)],
   ] as const;
   if (count === undefined) {
     return mapOf([
-      ...whole,
+      ...summary,
       ["groups", integer(Group.count(stream))],
       ["first-entry", entryAt(0)],
       ["last-entry", tree.count === 0 ? NIL : entryAt(tree.count - 1)],
     ]);
   }
-  const found = new Items();
+  const found = new ReplyItems();
   for (const group of Group.all(stream)) found.add(fullGroup(stream, group, count));
-  return mapOf([...whole, ["entries", entries(stream, count)], ["groups", array(found.items)]]);
+  return mapOf([...summary, ["entries", entries(stream, count)], ["groups", array(found.items)]]);
 };
 
 export const infoContainer: CommandSpec = defineCommand("stream", {
@@ -214,7 +214,7 @@ export const infoContainer: CommandSpec = defineCommand("stream", {
       keys: SUBCOMMAND_KEY,
       keyUses: ["RO access"],
       replies: ["map"],
-      run: onStream(about),
+      run: onStream(streamInfo),
     },
     helpCommand("xinfo", "5.0.0"),
   ],

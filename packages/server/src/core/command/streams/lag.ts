@@ -15,8 +15,8 @@ interface LagRules {
 }
 
 /** Whether XDEL may have deleted an entry with this id or a higher one. */
-const hasDeletionsFrom = ({ deletedId }: Stream, id: EntryId): boolean =>
-  !isZero(deletedId) && compareBytes(id, deletedId) <= 0;
+const hasDeletionsFrom = ({ maxDeletedId }: Stream, id: EntryId): boolean =>
+  !isZero(maxDeletedId) && compareBytes(id, maxDeletedId) <= 0;
 
 /** Returns the number of entries ever added up to this ID, which is known only at the two ends of the stream. */
 function addedUpTo(stream: Stream, id: EntryId): number | undefined {
@@ -32,7 +32,7 @@ function addedUpTo(stream: Stream, id: EntryId): number | undefined {
   return added - entries.count + (fromFirst === 0 ? 1 : 0);
 }
 
-const lagBehind = (stream: Stream, read: number | undefined): number | undefined =>
+const lagFrom = (stream: Stream, read: number | undefined): number | undefined =>
   read === undefined ? undefined : stream.added - read;
 
 /**
@@ -51,10 +51,7 @@ const CURRENT_RULES: LagRules = {
     if (count === 0) return 0;
     const { firstId } = stream;
     if (compareBytes(lastId, firstId) < 0 && !hasDeletionsFrom(stream, firstId)) return count;
-    return lagBehind(
-      stream,
-      read !== undefined && !hasDeletionsFrom(stream, lastId) ? read : addedUpTo(stream, lastId),
-    );
+    return lagFrom(stream, read !== undefined && !hasDeletionsFrom(stream, lastId) ? read : addedUpTo(stream, lastId));
   },
 };
 
@@ -72,10 +69,7 @@ const LEVEL_2_RULES: LagRules = {
   },
   lag(stream, { read, lastId }) {
     if (stream.added === 0) return 0;
-    return lagBehind(
-      stream,
-      read !== undefined && !level2HasGapsFrom(stream, lastId) ? read : addedUpTo(stream, lastId),
-    );
+    return lagFrom(stream, read !== undefined && !level2HasGapsFrom(stream, lastId) ? read : addedUpTo(stream, lastId));
   },
 };
 

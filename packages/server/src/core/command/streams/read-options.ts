@@ -2,7 +2,7 @@ import { err, SYNTAX_ERROR } from "../errors.ts";
 import { parseTimeoutMs, TIMEOUT_OUT_OF_RANGE } from "../timeouts.ts";
 import type { Reply } from "../types.ts";
 import { parseInteger } from "../values/members.ts";
-import { Refusal } from "../values/value.ts";
+import { ReplyError } from "../values/value.ts";
 import { word } from "../words.ts";
 
 type Args = readonly Uint8Array[];
@@ -38,7 +38,7 @@ const BLOCK_MS_MAX = 2 ** 35;
 function parseBlock(text: Uint8Array, checksRange: boolean): number {
   const ms = parseTimeoutMs(text);
   if (ms === TIMEOUT_OUT_OF_RANGE && !checksRange) return 0;
-  if (typeof ms !== "number") throw new Refusal(ms);
+  if (typeof ms !== "number") throw new ReplyError(ms);
   return ms > BLOCK_MS_MAX ? 0 : ms;
 }
 
@@ -61,18 +61,18 @@ export function readOptions(args: Args, isOfGroup: boolean, checksRange = false)
       at += 1;
       count = Math.max(0, parseInteger(args[at] as Uint8Array));
     } else if (option === "streams" && more > 0) {
-      if (more % 2 === 1) throw new Refusal(isOfGroup ? UNBALANCED_OF_GROUP : UNBALANCED);
-      if (isOfGroup && group === undefined) throw new Refusal(NO_GROUP_GIVEN);
+      if (more % 2 === 1) throw new ReplyError(isOfGroup ? UNBALANCED_OF_GROUP : UNBALANCED);
+      if (isOfGroup && group === undefined) throw new ReplyError(NO_GROUP_GIVEN);
       const middle = at + 1 + more / 2;
       return { keys: args.slice(at + 1, middle), ids: args.slice(middle), count, blockMs, group, isNoAck };
     } else if (option === "group" && more > 1) {
-      if (!isOfGroup) throw new Refusal(GROUP_ELSEWHERE);
+      if (!isOfGroup) throw new ReplyError(GROUP_ELSEWHERE);
       group = { name: args[at + 1] as Uint8Array, consumer: args[at + 2] as Uint8Array };
       at += 2;
     } else if (option === "noack") {
-      if (!isOfGroup) throw new Refusal(NOACK_ELSEWHERE);
+      if (!isOfGroup) throw new ReplyError(NOACK_ELSEWHERE);
       isNoAck = true;
-    } else throw new Refusal(SYNTAX_ERROR);
+    } else throw new ReplyError(SYNTAX_ERROR);
   }
-  throw new Refusal(SYNTAX_ERROR);
+  throw new ReplyError(SYNTAX_ERROR);
 }

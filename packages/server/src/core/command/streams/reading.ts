@@ -3,17 +3,17 @@ import { defineCommands } from "../define.ts";
 import { err } from "../errors.ts";
 import { array, integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, type Handler, NIL_ARRAY, ONE_KEY, type Reply } from "../types.ts";
-import { arg, refuseSyntax } from "../values/arguments.ts";
+import { arg, throwSyntaxError } from "../values/arguments.ts";
 import { parseInteger } from "../values/members.ts";
 import { packer } from "../values/packer.ts";
-import { Refusal } from "../values/value.ts";
+import { ReplyError } from "../values/value.ts";
 import { isWord } from "../words.ts";
 import { Batch } from "./batch.ts";
 import { packEntry } from "./entry.ts";
 import { type EntryId, ID_MAX, nextId, parseEnd, parseId, parseStart } from "./id.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
-import { eachEntry, lookForAll, reading } from "./stream.ts";
-import { waitsForEntries } from "./waiting.ts";
+import { eachEntry, fastPath, prefetchRows } from "./stream.ts";
+import { streamReadHooks } from "./waiting.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -29,7 +29,7 @@ function rangeOf(args: Args, isReverse: boolean): Range {
   const to = parseEnd(arg(args, isReverse ? 1 : 2));
   let count: number | undefined;
   for (let at = 3; at < args.length; at += 2) {
-    if (!isWord(arg(args, at), "count") || at + 1 === args.length) refuseSyntax();
+    if (!isWord(arg(args, at), "count") || at + 1 === args.length) throwSyntaxError();
     count = Math.max(0, parseInteger(arg(args, at + 1)));
   }
   return { from, to, count };
@@ -37,7 +37,7 @@ function rangeOf(args: Args, isReverse: boolean): Range {
 
 /** Appends entries of the currently open stream to the reply, and returns their number. */
 function packEntries(from: EntryId, to: EntryId, isReverse: boolean, count: number | undefined, batch?: Batch): number {
-  const { tree } = reading;
+  const { tree } = fastPath;
   let packed = 0;
   eachEntry(tree, from, to, isReverse, () => {
     if (!packEntry(tree, batch)) return false;
@@ -51,7 +51,7 @@ const range =
   (isReverse: boolean): Handler =>
   (context, slot, args) => {
     const { from, to, count } = rangeOf(args, isReverse);
-    if (!reading.find(context, slot, arg(args, 0))) return array([]);
+    if (!fastPath.find(context, slot, arg(args, 0))) return array([]);
     if (count === 0) return NIL_ARRAY;
     packer.begin();
     return packer.items("array", packEntries(from, to, isReverse, count));
@@ -64,23 +64,23 @@ const ONLY_OF_GROUPS = err(
 /**
  * Parses the ID after which XREAD starts. `$` means the stream's last ID, or undefined if the stream does not exist.
  */
-function idBehind(text: Uint8Array, isThere: boolean): EntryId | undefined {
+function parseAfterId(text: Uint8Array, exists: boolean): EntryId | undefined {
   const sign = text.length === 1 ? latin1(text) : "";
-  if (sign === ">") throw new Refusal(ONLY_OF_GROUPS);
-  if (sign === "$") return isThere ? reading.lastId : undefined;
+  if (sign === ">") throw new ReplyError(ONLY_OF_GROUPS);
+  if (sign === "$") return exists ? fastPath.lastId : undefined;
   return parseId(text);
 }
 
 function read(context: CommandContext, slot: Slot, args: Args): Reply {
   const { keys, ids, count }: ReadOptions = readOptions(args, false);
-  lookForAll(context, slot, keys);
+  prefetchRows(context, slot, keys);
   // Check each key and its ID in argument order, so that the first error is the one that is reported.
-  const behind = keys.map((key, at) => idBehind(arg(ids, at), reading.find(context, slot, key)));
+  const afterIds = keys.map((key, at) => parseAfterId(arg(ids, at), fastPath.find(context, slot, key)));
   const batch = new Batch();
   for (const [at, key] of keys.entries()) {
-    const id = behind[at];
+    const id = afterIds[at];
     const from = id === undefined ? undefined : nextId(id);
-    if (from === undefined || !reading.find(context, slot, key) || compareBytes(reading.lastId, from) < 0) continue;
+    if (from === undefined || !fastPath.find(context, slot, key) || compareBytes(fastPath.lastId, from) < 0) continue;
     packer.begin();
     const packed = packEntries(from, ID_MAX, false, count, batch);
     if (packed > 0) batch.add(key, packer.items("array", packed));
@@ -102,7 +102,7 @@ export const readingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keys: ONE_KEY,
     keyUses: ["RO"],
     replies: ["integer"],
-    run: (context, slot, args) => integer(reading.count(context, slot, arg(args, 0))),
+    run: (context, slot, args) => integer(fastPath.count(context, slot, arg(args, 0))),
   },
   {
     name: "xrange",
@@ -150,7 +150,7 @@ export const readingCommands: readonly CommandSpec[] = defineCommands("stream", 
     flags: ["readonly", "blocking"],
     keyUses: ["RO access"],
     replies: ["named", "nilArray"],
-    ...waitsForEntries(false),
+    ...streamReadHooks(false),
     run: read,
   },
 ]);

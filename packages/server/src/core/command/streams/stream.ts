@@ -2,8 +2,14 @@ import { ByteReader, ByteWriter, EMPTY_BYTES, type Slot } from "../../base/index
 import { RowKind } from "../../store/index.ts";
 import { PageMissing, type Places, type Tree } from "../../tree/index.ts";
 import type { CommandContext } from "../types.ts";
-import { Changing } from "../values/changing.ts";
-import { findValue, mustFit, type Value, type ValueType, valueOf } from "../values/value.ts";
+import { InPlaceEditor } from "../values/in-place-editor.ts";
+import {
+  type Collection,
+  type CollectionType,
+  checkElementSize,
+  findCollection,
+  openCollection,
+} from "../values/value.ts";
 import { type EntryId, ID_BYTES, ID_ZERO } from "./id.ts";
 
 /** Appends fill one leaf before they start the next. */
@@ -12,19 +18,19 @@ const ENTRY_LEAF_BYTES = 4000;
 const GROUP_LEAF_BYTES = 1024;
 
 /** The first tree holds the entries by ID. The second holds the consumer group state; see `groups.ts`. */
-const STREAM: ValueType = {
+const STREAM: CollectionType = {
   kind: RowKind.stream,
   shapes: [
     { keyBytes: ID_BYTES, leafBytes: ENTRY_LEAF_BYTES },
     { keyBytes: 0, leafBytes: GROUP_LEAF_BYTES },
   ],
-  staysEmpty: true,
+  persistsWhenEmpty: true,
 };
 
 const out = new ByteWriter(64);
 
 /** Requests all missing rows together. Restarting the command once per row would take quadratic time. */
-export function lookForAll(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): void {
+export function prefetchRows(context: CommandContext, slot: Slot, keys: readonly Uint8Array[]): void {
   for (const key of keys) context.get(slot, key);
 }
 
@@ -32,15 +38,15 @@ export function lookForAll(context: CommandContext, slot: Slot, keys: readonly U
  * Runs `step` for each item. If one item needs a page that is not in memory, `prefetch` is called for the remaining
  * items, so that all their pages are fetched together instead of with one restart each.
  */
-export function eachOf<T>(things: readonly T[], step: (thing: T) => void, look: (thing: T) => void): void {
+export function eachWithPrefetch<T>(items: readonly T[], step: (item: T) => void, prefetch: (item: T) => void): void {
   let at = 0;
   try {
-    for (; at < things.length; at += 1) step(things[at] as T);
+    for (; at < items.length; at += 1) step(items[at] as T);
   } catch (error) {
     if (!(error instanceof PageMissing)) throw error;
-    for (at += 1; at < things.length; at += 1) {
+    for (at += 1; at < items.length; at += 1) {
       try {
-        look(things[at] as T);
+        prefetch(items[at] as T);
       } catch (other) {
         if (!(other instanceof PageMissing)) throw other;
       }
@@ -50,19 +56,19 @@ export function eachOf<T>(things: readonly T[], step: (thing: T) => void, look: 
 }
 
 /** Calls `visit` with the cursor at each entry in the ID range [from, to], until `visit` returns false. */
-export function eachEntry(entries: Places, from: EntryId, to: EntryId, isReverse: boolean, give: () => boolean): void {
+export function eachEntry(entries: Places, from: EntryId, to: EntryId, isReverse: boolean, visit: () => boolean): void {
   if (isReverse) {
-    let isThere = entries.seekLast(to, EMPTY_BYTES);
-    while (isThere && entries.compareKey(from) >= 0 && give()) isThere = entries.previous();
+    let exists = entries.seekLast(to, EMPTY_BYTES);
+    while (exists && entries.compareKey(from) >= 0 && visit()) exists = entries.previous();
   } else {
     entries.seek(from, EMPTY_BYTES);
-    let isThere = entries.settle();
-    while (isThere && entries.compareKey(to) <= 0 && give()) isThere = entries.next();
+    let exists = entries.settle();
+    while (exists && entries.compareKey(to) <= 0 && visit()) exists = entries.next();
   }
 }
 
 /** The fast path for reading a stream's entries and for appending one. `Stream` is the slow path. */
-class StreamReading extends Changing {
+class StreamEditor extends InPlaceEditor {
   /** A scratch copy of the head row's metadata: the last ID, the highest deleted ID and the entries-added counter. */
   readonly #added = new Uint8Array(2 * ID_BYTES + 8);
 
@@ -95,29 +101,29 @@ function addOne(bytes: Uint8Array, from: number): void {
   bytes[at] = (bytes[at] as number) + 1;
 }
 
-export const reading: StreamReading = new StreamReading(STREAM);
+export const fastPath: StreamEditor = new StreamEditor(STREAM);
 
 /** The slow path for streams. The stream's metadata is stored in the head row, after the trees. */
 export class Stream {
-  readonly value: Value;
+  readonly value: Collection;
   /** Maps each entry's ID to its encoded fields. */
   readonly entries: Tree;
   /** The ID of the last entry ever added. */
   lastId: EntryId = ID_ZERO;
   /** The highest ID that XDEL has deleted. */
-  deletedId: EntryId = ID_ZERO;
+  maxDeletedId: EntryId = ID_ZERO;
   /** The number of entries ever added. */
   added = 0;
   /** The number that identifies the next group or consumer to be created. */
   nextNumber = 1;
 
-  constructor(value: Value) {
+  constructor(value: Collection) {
     this.value = value;
     this.entries = value.tree;
     if (value.row === null) return;
     const input = new ByteReader(value.stored.added);
     this.lastId = input.take(ID_BYTES);
-    this.deletedId = input.take(ID_BYTES);
+    this.maxDeletedId = input.take(ID_BYTES);
     this.added = input.u64();
     this.nextNumber = input.u32();
   }
@@ -127,11 +133,11 @@ export class Stream {
   }
 
   static of(context: CommandContext, slot: Slot, key: Uint8Array): Stream {
-    return new Stream(valueOf(context, slot, key, STREAM));
+    return new Stream(openCollection(context, slot, key, STREAM));
   }
 
   static find(context: CommandContext, slot: Slot, key: Uint8Array): Stream | undefined {
-    const value = findValue(context, slot, key, STREAM);
+    const value = findCollection(context, slot, key, STREAM);
     return value === undefined ? undefined : new Stream(value);
   }
 
@@ -157,7 +163,7 @@ export class Stream {
   }
 
   append(id: EntryId, fields: Uint8Array): void {
-    mustFit(EMPTY_BYTES, fields);
+    checkElementSize(EMPTY_BYTES, fields);
     this.entries.seekAt(this.entries.count);
     this.entries.insert(id, EMPTY_BYTES, fields);
     this.lastId = id;
@@ -165,10 +171,10 @@ export class Stream {
   }
 
   /** Serializes the metadata, and returns the collection for the caller to pass to `saveAll`. */
-  prepare(): Value {
+  prepare(): Collection {
     out.reset();
     out.bytes(this.lastId);
-    out.bytes(this.deletedId);
+    out.bytes(this.maxDeletedId);
     out.u64(this.added);
     out.u32(this.nextNumber);
     this.value.stored.added = out.copy();

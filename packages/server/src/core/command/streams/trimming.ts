@@ -1,7 +1,7 @@
 import type { Places } from "../../tree/index.ts";
 import { err, SYNTAX_ERROR } from "../errors.ts";
-import { parseFrom, parseInteger } from "../values/members.ts";
-import { Refusal } from "../values/value.ts";
+import { parseInteger, parseIntegerAtLeast } from "../values/members.ts";
+import { ReplyError } from "../values/value.ts";
 import { word } from "../words.ts";
 import { type EntryId, ID_BYTES, type NewId, parseId, parseNewId } from "./id.ts";
 import type { Stream } from "./stream.ts";
@@ -10,10 +10,10 @@ import type { Stream } from "./stream.ts";
  * Approximate trimming (`~`) removes entries in chunks of this many, or of about CHUNK_BYTES if that is fewer. Most
  * XADD commands therefore change only one end of the stream.
  */
-const TOGETHER = 100;
-const TOGETHER_BYTES = 4096;
+const CHUNK_ENTRIES = 100;
+const CHUNK_BYTES = 4096;
 /** The default LIMIT of approximate trimming. */
-const LIMIT_DEFAULT = 100 * TOGETHER;
+const LIMIT_DEFAULT = 100 * CHUNK_ENTRIES;
 
 const BOTH = err("syntax error, MAXLEN and MINID options at the same time are not compatible");
 const NOTHING_TO_LIMIT = err("syntax error, LIMIT cannot be used without specifying a trimming strategy");
@@ -22,17 +22,17 @@ const EXACT_LIMIT = err("syntax error, LIMIT cannot be used without the special 
 const MAXLEN_NEGATIVE = err("The MAXLEN argument must be >= 0.");
 const LIMIT_NEGATIVE = err("The LIMIT argument must be >= 0.");
 
-export interface Trimming {
+export interface TrimPolicy {
   /** The number of entries to keep (MAXLEN), or the lowest ID to keep (MINID). */
-  readonly keeps: number | EntryId;
-  readonly isRough: boolean;
+  readonly threshold: number | EntryId;
+  readonly isApproximate: boolean;
   /** The maximum number of entries to remove, or 0 for no limit. */
   readonly limit: number;
 }
 
 export interface TrimOptions {
-  readonly trimming: Trimming | undefined;
-  readonly onlyOld: boolean;
+  readonly trimming: TrimPolicy | undefined;
+  readonly mustExist: boolean;
   /** The ID argument of XADD, which follows the options at position `end`. */
   readonly id: NewId;
   readonly end: number;
@@ -43,8 +43,8 @@ const isSign = (text: Uint8Array | undefined, sign: string): boolean =>
 
 /** Parses a non-negative integer. A negative number fails with `negative`, and a non-integer with the usual error. */
 function parseAmount(text: Uint8Array, negative: typeof MAXLEN_NEGATIVE): number {
-  if (parseInteger(text) < 0) throw new Refusal(negative);
-  return parseFrom(text, 0, negative);
+  if (parseInteger(text) < 0) throw new ReplyError(negative);
+  return parseIntegerAtLeast(text, 0, negative);
 }
 
 /** Returns whether the argument starts with `*` or a digit, which no option does. */
@@ -54,66 +54,70 @@ function beginsId(text: Uint8Array): boolean {
 }
 
 /** The options of `XADD key *`, the most common form. */
-const PLAIN: TrimOptions = { trimming: undefined, onlyOld: false, id: undefined, end: 1 };
+const PLAIN: TrimOptions = { trimming: undefined, mustExist: false, id: undefined, end: 1 };
 
 /** Parses the options of XADD and XTRIM, which follow the key. */
 export function trimOptions(args: readonly Uint8Array[], isAdding: boolean): TrimOptions {
   if (isAdding && isSign(args[1], "*")) return PLAIN;
-  let keeps: number | EntryId | undefined;
-  let isRough = false;
+  let threshold: number | EntryId | undefined;
+  let isApproximate = false;
   let limit: number | undefined;
-  let onlyOld = false;
+  let mustExist = false;
   let id: NewId;
   let at = 1;
   for (; at < args.length; at += 1) {
     const option = isAdding && beginsId(args[at] as Uint8Array) ? "" : word(args[at] as Uint8Array);
     const more = args.length - 1 - at;
     if ((option === "maxlen" || option === "minid") && more > 0) {
-      if (keeps !== undefined) throw new Refusal(BOTH);
-      isRough = more > 1 && isSign(args[at + 1], "~");
-      at += isRough || (more > 1 && isSign(args[at + 1], "=")) ? 2 : 1;
+      if (threshold !== undefined) throw new ReplyError(BOTH);
+      isApproximate = more > 1 && isSign(args[at + 1], "~");
+      at += isApproximate || (more > 1 && isSign(args[at + 1], "=")) ? 2 : 1;
       const given = args[at] as Uint8Array;
-      keeps = option === "maxlen" ? parseAmount(given, MAXLEN_NEGATIVE) : parseId(given);
+      threshold = option === "maxlen" ? parseAmount(given, MAXLEN_NEGATIVE) : parseId(given);
     } else if (option === "limit" && more > 0) {
       at += 1;
       limit = parseAmount(args[at] as Uint8Array, LIMIT_NEGATIVE);
-    } else if (isAdding && option === "nomkstream") onlyOld = true;
+    } else if (isAdding && option === "nomkstream") mustExist = true;
     else if (isAdding) {
       id = parseNewId(args[at] as Uint8Array);
       break;
-    } else throw new Refusal(SYNTAX_ERROR);
+    } else throw new ReplyError(SYNTAX_ERROR);
   }
-  if (keeps === undefined && limit !== undefined && limit > 0) throw new Refusal(NOTHING_TO_LIMIT);
-  if (keeps === undefined && !isAdding) throw new Refusal(NO_STRATEGY);
-  if (limit !== undefined && !isRough) throw new Refusal(EXACT_LIMIT);
-  const trimming = keeps === undefined ? undefined : { keeps, isRough, limit: limit ?? (isRough ? LIMIT_DEFAULT : 0) };
-  return { trimming, onlyOld, id, end: at };
+  if (threshold === undefined && limit !== undefined && limit > 0) throw new ReplyError(NOTHING_TO_LIMIT);
+  if (threshold === undefined && !isAdding) throw new ReplyError(NO_STRATEGY);
+  if (limit !== undefined && !isApproximate) throw new ReplyError(EXACT_LIMIT);
+  const trimming =
+    threshold === undefined
+      ? undefined
+      : { threshold, isApproximate, limit: limit ?? (isApproximate ? LIMIT_DEFAULT : 0) };
+  return { trimming, mustExist, id, end: at };
 }
 
 /** Returns the number of entries per chunk, assuming that all entries are as large as the first. */
-function togetherIn(entries: Places): number {
+function entriesPerChunk(entries: Places): number {
   entries.seekAt(0);
-  return Math.max(1, Math.min(TOGETHER, Math.floor(TOGETHER_BYTES / (ID_BYTES + entries.valueLength))));
+  return Math.max(1, Math.min(CHUNK_ENTRIES, Math.floor(CHUNK_BYTES / (ID_BYTES + entries.valueLength))));
 }
 
 /** Returns how many of `count` entries to remove if `excess` of them are beyond the threshold. */
-function goneOf(entries: Places, count: number, tooMany: number, { isRough, limit }: Trimming): number {
-  const most = limit === 0 ? tooMany : Math.min(tooMany, limit);
-  return isRough && most > 0 && most < count ? most - (most % togetherIn(entries)) : most;
+function countToRemove(entries: Places, count: number, excess: number, { isApproximate, limit }: TrimPolicy): number {
+  const most = limit === 0 ? excess : Math.min(excess, limit);
+  return isApproximate && most > 0 && most < count ? most - (most % entriesPerChunk(entries)) : most;
 }
 
 /** Returns true if a stream with `count` entries certainly needs no trimming. With MINID, the count cannot tell. */
-export const staysWhole = (entries: Places, count: number, trimming: Trimming | undefined): boolean =>
+export const needsNoTrimming = (entries: Places, count: number, trimming: TrimPolicy | undefined): boolean =>
   trimming === undefined ||
-  (typeof trimming.keeps === "number" && goneOf(entries, count, Math.max(0, count - trimming.keeps), trimming) === 0);
+  (typeof trimming.threshold === "number" &&
+    countToRemove(entries, count, Math.max(0, count - trimming.threshold), trimming) === 0);
 
 /** Removes entries from the start of the stream, and returns their number. */
-export function trim(stream: Stream, trimming: Trimming): number {
+export function trim(stream: Stream, trimming: TrimPolicy): number {
   const { entries } = stream;
   const { count } = entries;
-  const { keeps } = trimming;
-  const tooMany = typeof keeps === "number" ? Math.max(0, count - keeps) : stream.rankOf(keeps);
-  const gone = goneOf(entries, count, tooMany, trimming);
-  entries.removeRange(0, gone);
-  return gone;
+  const { threshold } = trimming;
+  const excess = typeof threshold === "number" ? Math.max(0, count - threshold) : stream.rankOf(threshold);
+  const removals = countToRemove(entries, count, excess, trimming);
+  entries.removeRange(0, removals);
+  return removals;
 }

@@ -23,13 +23,13 @@ import { Stream } from "./stream.ts";
 type Args = readonly Uint8Array[];
 
 /** The kinds of wait condition for a blocked client: entries after an ID, or entries not yet delivered to a group. */
-const BEHIND_ID = 0;
+const AFTER_ID = 0;
 const NEW_TO_GROUP = 1;
 
 const COUNT = latin1Bytes("COUNT");
 const STREAMS = latin1Bytes("STREAMS");
 
-function mark(kind: number, rest: Uint8Array): Uint8Array {
+function waitCondition(kind: number, rest: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(1 + rest.length);
   bytes[0] = kind;
   bytes.set(rest, 1);
@@ -37,7 +37,7 @@ function mark(kind: number, rest: Uint8Array): Uint8Array {
 }
 
 /** Returns whether a new entry serves all clients with this wait condition. In a group, only one consumer gets it. */
-export const isForAll = (given: Uint8Array): boolean => given[0] === BEHIND_ID;
+export const isForAll = (given: Uint8Array): boolean => given[0] === AFTER_ID;
 
 /** Declares a read on streams that nodes send and clients cannot. */
 const internal = (name: string, opcode: number, arity: number, keys: KeyPositions, run: Handler): CommandSpec =>
@@ -60,9 +60,9 @@ export const entriesReady: CommandSpec = internal("streams.ready", 0, 3, ONE_KEY
   const given = arg(args, 1);
   const stream = Stream.find(context, slot, arg(args, 0));
   const rest = given.subarray(1);
-  const behind = isForAll(given) ? rest : stream && Group.find(stream, rest)?.lastId;
-  if (behind === undefined) return NIL;
-  const next = nextId(behind);
+  const after = isForAll(given) ? rest : stream && Group.find(stream, rest)?.lastId;
+  if (after === undefined) return NIL;
+  const next = nextId(after);
   return stream === undefined || next === undefined ? ZERO : integer(stream.entries.count - stream.rankOf(next));
 });
 
@@ -86,30 +86,30 @@ function resolved(args: Args, { ids }: ReadOptions, reply: Reply): Args {
 }
 
 /** Returns the arguments for reading only the key at `at`. The appended COUNT overrides any earlier one. */
-function ofOne(args: Args, { keys, ids }: ReadOptions, at: number, most: number): Args {
+function argsForOneKey(args: Args, { keys, ids }: ReadOptions, at: number, most: number): Args {
   const options = args.slice(0, args.length - 2 * keys.length - 1);
   return [...options, COUNT, latin1Bytes(`${most}`), STREAMS, arg(keys, at), arg(ids, at)];
 }
 
-function waitOf(args: Args, isOfGroup: boolean): Blocking | undefined {
+function blockingRequestOf(args: Args, isOfGroup: boolean): Blocking | undefined {
   const options = readOptions(args, isOfGroup);
   const { keys, ids, group, blockMs, count } = options;
   if (blockMs === undefined) return undefined;
   const most = count === 0 ? Number.POSITIVE_INFINITY : count;
-  const from = (at: number, given: number): Args => ofOne(args, options, at, Math.min(most, given));
+  const from = (at: number, given: number): Args => argsForOneKey(args, options, at, Math.min(most, given));
   const wait = { kind: RowKind.stream, keys, timeoutMs: blockMs, most, from };
-  if (group !== undefined) return { ...wait, marks: keys.map(() => mark(NEW_TO_GROUP, group.name)) };
+  if (group !== undefined) return { ...wait, marks: keys.map(() => waitCondition(NEW_TO_GROUP, group.name)) };
   if (ids.some(isLast))
     return { ...wait, before: { spec: lastIds, args: keys, then: (reply) => resolved(args, options, reply) } };
-  const behind = ids.map((id) => idOf(id));
+  const after = ids.map((id) => idOf(id));
   // With an invalid ID, the command fails immediately instead of blocking.
-  return behind.includes(undefined)
+  return after.includes(undefined)
     ? undefined
-    : { ...wait, marks: behind.map((id) => mark(BEHIND_ID, id as EntryId)) };
+    : { ...wait, marks: after.map((id) => waitCondition(AFTER_ID, id as EntryId)) };
 }
 
 /** The hooks of XREAD and XREADGROUP, whose keys are the first half of the arguments after STREAMS. */
-export const waitsForEntries = (
+export const streamReadHooks = (
   isOfGroup: boolean,
 ): KeyLayout & Pick<ShardCommand, "parse" | "checkFromLevel3" | "blocks"> => ({
   keys: { first: 0, last: 0, step: 0 },
@@ -117,5 +117,5 @@ export const waitsForEntries = (
   keyWord: { word: "STREAMS", from: isOfGroup ? 4 : 1 },
   parse: (args) => readOptions(args, isOfGroup),
   checkFromLevel3: checked((args) => readOptions(args, isOfGroup, true)),
-  blocks: (args) => waitOf(args, isOfGroup),
+  blocks: (args) => blockingRequestOf(args, isOfGroup),
 });

@@ -5,13 +5,13 @@ import { integer } from "../replies.ts";
 import { CHANGES } from "../tips.ts";
 import { type CommandSpec, type Handler, NIL, OK, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { arg } from "../values/arguments.ts";
-import { parseFrom, parseInteger } from "../values/members.ts";
-import { Refusal } from "../values/value.ts";
+import { parseInteger, parseIntegerAtLeast } from "../values/members.ts";
+import { ReplyError } from "../values/value.ts";
 import { word } from "../words.ts";
 import { encodeFields } from "./entry.ts";
-import { type EntryId, firstAlike, ID_ZERO, idAt, idReply, isZero, type NewId, nextId, parseId } from "./id.ts";
-import { eachOf, reading, Stream } from "./stream.ts";
-import { staysWhole, type TrimOptions, trim, trimOptions } from "./trimming.ts";
+import { type EntryId, firstWithSameMs, ID_ZERO, idAt, idReply, isZero, type NewId, nextId, parseId } from "./id.ts";
+import { eachWithPrefetch, fastPath, Stream } from "./stream.ts";
+import { needsNoTrimming, type TrimOptions, trim, trimOptions } from "./trimming.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -19,16 +19,16 @@ const NOT_ABOVE_ZERO = err("The ID specified in XADD must be greater than 0-0");
 const NOT_ABOVE_LAST = err("The ID specified in XADD is equal or smaller than the target stream top item");
 const EXHAUSTED = err("The stream has exhausted the last possible ID, unable to add more items");
 
-interface Addition extends TrimOptions {
+interface AddOptions extends TrimOptions {
   readonly fields: Args;
 }
 
-function addition(args: Args): Addition {
-  const { trimming, onlyOld, id, end } = trimOptions(args, true);
+function addOptions(args: Args): AddOptions {
+  const { trimming, mustExist, id, end } = trimOptions(args, true);
   const fields = args.slice(end + 1);
-  if (fields.length < 2 || fields.length % 2 === 1) throw new Refusal(wrongArity("xadd"));
-  if (id?.isFirst === false && isZero(id.id)) throw new Refusal(NOT_ABOVE_ZERO);
-  return { trimming, onlyOld, id, end, fields };
+  if (fields.length < 2 || fields.length % 2 === 1) throw new ReplyError(wrongArity("xadd"));
+  if (id?.isAutoSequence === false && isZero(id.id)) throw new ReplyError(NOT_ABOVE_ZERO);
+  return { trimming, mustExist, id, end, fields };
 }
 
 /** Returns the ID for a new entry, which must be greater than all earlier IDs. */
@@ -38,23 +38,26 @@ function idFor({ lastId }: Pick<Stream, "lastId">, given: NewId, nowMs: number):
     if (compareBytes(now, lastId) > 0) return now;
   }
   const next = nextId(lastId);
-  if (next === undefined) throw new Refusal(EXHAUSTED);
+  if (next === undefined) throw new ReplyError(EXHAUSTED);
   if (given === undefined) return next;
-  const { id, isFirst } = given;
+  const { id, isAutoSequence } = given;
   if (compareBytes(id, lastId) > 0) return id;
   // With `ms-*` and the milliseconds of the last entry, use the next sequence number if one is left.
-  if (isFirst && compareBytes(firstAlike(next), id) === 0) return next;
-  throw new Refusal(NOT_ABOVE_LAST);
+  if (isAutoSequence && compareBytes(firstWithSameMs(next), id) === 0) return next;
+  throw new ReplyError(NOT_ABOVE_LAST);
 }
 
 const add: Handler = (context, slot, args) => {
-  const { trimming, onlyOld, id: given, fields } = addition(args);
-  if (reading.begin(context, slot, arg(args, 0)) && staysWhole(reading.tree, reading.tree.count + 1, trimming)) {
-    const id = idFor(reading, given, context.nowMs);
-    if (reading.append(id, encodeFields(fields))) return idReply(id);
+  const { trimming, mustExist, id: given, fields } = addOptions(args);
+  if (
+    fastPath.begin(context, slot, arg(args, 0)) &&
+    needsNoTrimming(fastPath.tree, fastPath.tree.count + 1, trimming)
+  ) {
+    const id = idFor(fastPath, given, context.nowMs);
+    if (fastPath.append(id, encodeFields(fields))) return idReply(id);
   }
   const stream = Stream.of(context, slot, arg(args, 0));
-  if (onlyOld && stream.value.row === null) return NIL;
+  if (mustExist && stream.value.row === null) return NIL;
   const id = idFor(stream, given, context.nowMs);
   stream.append(id, encodeFields(fields));
   if (trimming !== undefined) trim(stream, trimming);
@@ -66,9 +69,9 @@ const trimNow: Handler = (context, slot, args) => {
   const { trimming } = trimOptions(args, false);
   const stream = Stream.find(context, slot, arg(args, 0));
   if (stream === undefined || trimming === undefined) return ZERO;
-  const gone = trim(stream, trimming);
-  if (gone > 0) stream.save();
-  return integer(gone);
+  const removals = trim(stream, trimming);
+  if (removals > 0) stream.save();
+  return integer(removals);
 };
 
 const remove: Handler = (context, slot, args) => {
@@ -78,11 +81,11 @@ const remove: Handler = (context, slot, args) => {
   const step = (id: EntryId): void => {
     if (!stream.seek(id)) return;
     stream.entries.remove();
-    if (compareBytes(id, stream.deletedId) > 0) stream.deletedId = id;
+    if (compareBytes(id, stream.maxDeletedId) > 0) stream.maxDeletedId = id;
     removed += 1;
   };
   const ids = args.slice(1).map((text) => parseId(text));
-  eachOf(ids, step, (id) => stream.seek(id));
+  eachWithPrefetch(ids, step, (id) => stream.seek(id));
   if (removed > 0) stream.save();
   return integer(removed);
 };
@@ -94,42 +97,42 @@ const BELOW_DELETED = err("The ID specified in XSETID is smaller than current ma
 const BELOW_TOP = err("The ID specified in XSETID is smaller than the target stream top item");
 const BELOW_LENGTH = err("The entries_added specified in XSETID is smaller than the target stream length");
 
-interface Setting {
+interface SetIdOptions {
   readonly id: EntryId;
   readonly added: number | undefined;
-  readonly deletedId: EntryId;
+  readonly maxDeletedId: EntryId;
 }
 
-function setting(args: Args): Setting {
+function setIdOptions(args: Args): SetIdOptions {
   const id = parseId(arg(args, 1));
   let added: number | undefined;
-  let deletedId = ID_ZERO;
+  let maxDeletedId = ID_ZERO;
   for (let at = 2; at < args.length; at += 2) {
     const option = word(arg(args, at));
     const given = args[at + 1];
     if (option === "entriesadded" && given !== undefined) {
       parseInteger(given);
-      added = parseFrom(given, 0, ADDED_NEGATIVE);
+      added = parseIntegerAtLeast(given, 0, ADDED_NEGATIVE);
     } else if (option === "maxdeletedid" && given !== undefined) {
-      deletedId = parseId(given);
-      if (compareBytes(id, deletedId) < 0) throw new Refusal(BELOW_GIVEN);
-    } else throw new Refusal(SYNTAX_ERROR);
+      maxDeletedId = parseId(given);
+      if (compareBytes(id, maxDeletedId) < 0) throw new ReplyError(BELOW_GIVEN);
+    } else throw new ReplyError(SYNTAX_ERROR);
   }
-  return { id, added, deletedId };
+  return { id, added, maxDeletedId };
 }
 
 const setId: Handler = (context, slot, args): Reply => {
-  const { id, added, deletedId } = setting(args);
+  const { id, added, maxDeletedId } = setIdOptions(args);
   const stream = Stream.find(context, slot, arg(args, 0));
-  if (stream === undefined) throw new Refusal(NO_SUCH_KEY);
-  if (compareBytes(id, stream.deletedId) < 0) throw new Refusal(BELOW_DELETED);
+  if (stream === undefined) throw new ReplyError(NO_SUCH_KEY);
+  if (compareBytes(id, stream.maxDeletedId) < 0) throw new ReplyError(BELOW_DELETED);
   if (stream.entries.count > 0) {
-    if (compareBytes(id, stream.topId) < 0) throw new Refusal(BELOW_TOP);
-    if (added !== undefined && added < stream.entries.count) throw new Refusal(BELOW_LENGTH);
+    if (compareBytes(id, stream.topId) < 0) throw new ReplyError(BELOW_TOP);
+    if (added !== undefined && added < stream.entries.count) throw new ReplyError(BELOW_LENGTH);
   }
   stream.lastId = id;
   stream.added = added ?? stream.added;
-  if (!isZero(deletedId)) stream.deletedId = deletedId;
+  if (!isZero(maxDeletedId)) stream.maxDeletedId = maxDeletedId;
   stream.save();
   return OK;
 };
@@ -152,7 +155,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     replies: ["bulk", "nil"],
     tips: [CHANGES],
     isReplyOwn: true,
-    parse: addition,
+    parse: addOptions,
     run: add,
   },
   {
@@ -200,7 +203,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["simple"],
-    parse: setting,
+    parse: setIdOptions,
     run: setId,
   },
 ]);

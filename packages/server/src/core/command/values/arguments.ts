@@ -1,9 +1,9 @@
 import { SYNTAX_ERROR } from "../errors.ts";
-import { Refusal } from "./value.ts";
+import { ReplyError } from "./value.ts";
 
 /** Aborts the command with Redis' syntax error. */
-export function refuseSyntax(): never {
-  throw new Refusal(SYNTAX_ERROR);
+export function throwSyntaxError(): never {
+  throw new ReplyError(SYNTAX_ERROR);
 }
 
 /** Returns an argument that the command's arity guarantees to be present. */

@@ -6,16 +6,16 @@ import { secondsOutOfRange, TIMEOUT_NEGATIVE, TIMEOUT_NOT_A_FLOAT, TIMEOUT_TEXT_
 import { type Blocking, type CommandSpec, type Handler, NIL_ARRAY, type Reply, TWO_KEYS } from "../types.ts";
 import { arg } from "./arguments.ts";
 import {
-  manyPop as manyElements,
+  parseMultiPop as manyElements,
   moveElement,
   moveOf,
   popAndPush,
   type Side,
   popFromMany as takeFromMany,
-} from "./list-ends.ts";
-import { keysBehindNumber } from "./numbered-keys.ts";
-import { manyPop as manyMembers, popFromMany } from "./sorted-set-pop.ts";
-import { checked, Refusal } from "./value.ts";
+} from "./list-push-pop.ts";
+import { numkeysLayout } from "./numkeys.ts";
+import { parseMultiPop as manyMembers, popFromMany } from "./sorted-set-pop.ts";
+import { checked, ReplyError } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -27,8 +27,8 @@ const SECONDS_MAX = 2 ** 32;
 export function parseTimeout(text: Uint8Array): number {
   const given = text.length > TIMEOUT_TEXT_BYTES_MAX ? "" : latin1(text);
   const seconds = SECONDS.test(given) ? Number(given) : Number.NaN;
-  if (!Number.isFinite(seconds)) throw new Refusal(TIMEOUT_NOT_A_FLOAT);
-  if (seconds < 0) throw new Refusal(TIMEOUT_NEGATIVE);
+  if (!Number.isFinite(seconds)) throw new ReplyError(TIMEOUT_NOT_A_FLOAT);
+  if (seconds < 0) throw new ReplyError(TIMEOUT_NEGATIVE);
   return seconds > SECONDS_MAX ? 0 : Math.ceil(seconds * 1_000);
 }
 
@@ -46,7 +46,7 @@ const popFirst =
     return key === undefined || items === undefined ? NIL_ARRAY : array([key, ...itemsOf(items)]);
   };
 
-const popBest =
+const popByScore =
   (isMax: boolean): Handler =>
   (context, slot, args) => {
     const taken = popFromMany(context, slot, { keys: keysBefore(args), isMax, count: 1 });
@@ -57,15 +57,15 @@ const popBest =
 const itemsOf = (reply: Reply): readonly Reply[] => (reply.type === "array" ? reply.items : []);
 
 /** Describes how a command of the form `key [key ...] timeout` blocks until it can pop one element. */
-const waitsForOne =
+const blocksForOne =
   (kind: RowKind) =>
   (args: Args): Blocking => {
     const keys = keysBefore(args);
     return { kind, keys, timeoutMs: parseTimeout(last(args)), most: 1, from: (at) => [arg(keys, at), last(args)] };
   };
 
-const LIST_KEYS = waitsForOne(RowKind.list);
-const SORTED_KEYS = waitsForOne(RowKind.sortedSet);
+const LIST_KEYS = blocksForOne(RowKind.list);
+const SORTED_KEYS = blocksForOne(RowKind.sortedSet);
 const FIRST_KEY = (args: Args): Blocking => ({ ...LIST_KEYS([arg(args, 0), last(args)]), from: () => args });
 
 type Blocks = NonNullable<CommandSpec["blocks"]>;
@@ -75,9 +75,9 @@ type BlockingHooks = Pick<ShardCommand, "blocks" | "parse" | "checkFromLevel3">;
 function blockingHooks(blocks: Blocks, parse: (args: Args) => unknown = blocks, timeoutOf = last): BlockingHooks {
   const check = checked(parse);
   const checkFromLevel3 = (args: Args): Reply | undefined => {
-    const refusal = check(args);
-    if (refusal !== undefined && refusal !== TIMEOUT_NOT_A_FLOAT) return refusal;
-    return secondsOutOfRange(timeoutOf(args)) ?? refusal;
+    const failure = check(args);
+    if (failure !== undefined && failure !== TIMEOUT_NOT_A_FLOAT) return failure;
+    return secondsOutOfRange(timeoutOf(args)) ?? failure;
   };
   return { blocks, parse, checkFromLevel3 };
 }
@@ -103,7 +103,7 @@ const timeoutFirst = (
     ];
     return { kind, keys, timeoutMs: parseTimeout(arg(args, 0)), most: count, from };
   };
-  return { ...keysBehindNumber(1), ...blockingHooks(blocks, blocks, (args) => arg(args, 0)) };
+  return { ...numkeysLayout(1), ...blockingHooks(blocks, blocks, (args) => arg(args, 0)) };
 };
 
 const listCommands: readonly CommandSpec[] = defineCommands("list", [
@@ -203,7 +203,7 @@ const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
     ...blockingHooks(SORTED_KEYS),
-    run: popBest(false),
+    run: popByScore(false),
   },
   {
     name: "bzpopmax",
@@ -219,7 +219,7 @@ const sortedSetCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
     ...blockingHooks(SORTED_KEYS),
-    run: popBest(true),
+    run: popByScore(true),
   },
   {
     name: "bzmpop",

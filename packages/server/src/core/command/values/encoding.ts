@@ -4,7 +4,7 @@ import { nextEndOf, type Tree } from "../../tree/index.ts";
 import { parseInt64 } from "../integer-text.ts";
 import type { CommandContext } from "../types.ts";
 import { HASH, LIST, SET, SORTED_SET } from "./types.ts";
-import { Value, type ValueType } from "./value.ts";
+import { Collection, type CollectionType } from "./value.ts";
 
 /** Redis' default thresholds, in elements and in bytes per element, up to which it uses a compact encoding. */
 const HASH_ENTRIES = 512;
@@ -17,7 +17,7 @@ const LIST_BYTES = 8192;
 
 /** Returns the encoding that Redis 7.2 would report for a collection that has grown to this content. */
 export function valueEncoding(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): string {
-  const open = (type: ValueType): Tree => new Value(context, slot, key, type, row).tree;
+  const open = (type: CollectionType): Tree => new Collection(context, slot, key, type, row).tree;
   // A hash with field TTLs is always reported as a hash table.
   if (nextEndOf(row.payload) !== 0) return "hashtable";
   switch (row.kind) {
@@ -52,6 +52,6 @@ const isShort = (tree: Tree, entries: number, extra: number): boolean =>
   every(tree, () => tree.tail.length <= MEMBER_BYTES && tree.valueLength - extra <= MEMBER_BYTES);
 
 function every(tree: Tree, holds: () => boolean): boolean {
-  for (let isThere = tree.seekAt(0); isThere; isThere = tree.next()) if (!holds()) return false;
+  for (let exists = tree.seekAt(0); exists; exists = tree.next()) if (!holds()) return false;
   return true;
 }

@@ -9,50 +9,50 @@ import { array, bulk, integer } from "../replies.ts";
 import { CHANGES } from "../tips.ts";
 import { type CommandContext, type CommandSpec, type Handler, NIL, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { word } from "../words.ts";
-import { arg, refuseSyntax } from "./arguments.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
 import { Hash } from "./hash-value.ts";
 import { HASH } from "./types.ts";
-import { type Answer, eachMember, Items, onValues, Refusal } from "./value.ts";
+import { type Answer, eachMember, onValues, ReplyError, ReplyItems } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 
 const WRONG_COUNT = err("numfields should be greater than 0 and match the provided number of fields");
 /** The replies for individual fields. */
 const NO_FIELD = integer(-2);
-const NO_END = integer(-1);
+const NO_TTL = integer(-1);
 const REMOVED = integer(2);
 
 /** Returns the position of the FIELDS keyword, which follows the options. */
 function fieldsAt(args: Args, first: number): number {
-  const at = args.findIndex((one, place) => place >= first && word(one) === "fields");
-  if (at < 0 || at + 1 >= args.length) throw new Refusal(WRONG_COUNT);
+  const at = args.findIndex((one, position) => position >= first && word(one) === "fields");
+  if (at < 0 || at + 1 >= args.length) throw new ReplyError(WRONG_COUNT);
   return at;
 }
 
 /** Parses `FIELDS numfields field ...`. `size` is the number of arguments per field. */
-function fieldsBehind(args: Args, at: number, size = 1, refusal: Reply = WRONG_COUNT): Args {
+function parseFields(args: Args, at: number, size = 1, failure: Reply = WRONG_COUNT): Args {
   const count = parseInt64(arg(args, at + 1));
-  if (count === undefined) throw new Refusal(NOT_AN_INTEGER);
+  if (count === undefined) throw new ReplyError(NOT_AN_INTEGER);
   const fields = args.slice(at + 2);
-  if (count <= 0n || count * BigInt(size) !== BigInt(fields.length)) throw new Refusal(refusal);
+  if (count <= 0n || count * BigInt(size) !== BigInt(fields.length)) throw new ReplyError(failure);
   return fields;
 }
 
 /** Parses the fields of a command that has no options. */
-function onlyFields(args: Args, refusal?: Reply): Args {
-  if (word(arg(args, 1)) !== "fields") refuseSyntax();
-  return fieldsBehind(args, 1, 1, refusal);
+function onlyFields(args: Args, failure?: Reply): Args {
+  if (word(arg(args, 1)) !== "fields") throwSyntaxError();
+  return parseFields(args, 1, 1, failure);
 }
 
 const timedFields = (args: Args): Args => onlyFields(args, SYNTAX_ERROR);
 
 /** Converts a TTL or timestamp argument to an absolute expiry time, which may be in the past. */
-function momentOf(name: string, form: ExpireForm, time: Uint8Array, nowMs: number): number {
+function expiryTimeOf(name: string, form: ExpireForm, time: Uint8Array, nowMs: number): number {
   const value = parseInt64(time);
-  if (value === undefined) throw new Refusal(NOT_AN_INTEGER);
-  const moment = value < 0n ? undefined : expireMoment(value, form, nowMs);
-  if (moment === undefined) throw new Refusal(invalidExpireTime(name));
-  return moment;
+  if (value === undefined) throw new ReplyError(NOT_AN_INTEGER);
+  const expiryMs = value < 0n ? undefined : expireMoment(value, form, nowMs);
+  if (expiryMs === undefined) throw new ReplyError(invalidExpireTime(name));
+  return expiryMs;
 }
 
 type FieldStep = (hash: Hash, field: Uint8Array) => Reply;
@@ -72,38 +72,38 @@ const eachField = (
 
 function eachFieldOf(hash: Hash | undefined, fields: Args, none: Reply, step: FieldStep): Reply {
   if (hash === undefined) return array(fields.map(() => none));
-  const found = new Items();
+  const found = new ReplyItems();
   eachMember(hash, fields, (field) => found.add(hash.has(field) ? step(hash, field) : none));
   if (hash.isChanged) hash.save();
   return array(found.items);
 }
 
 /** Sets the expiry time of the field at the cursor. If that time has passed, removes the field and returns false. */
-function giveEnd(hash: Hash, field: Uint8Array, momentMs: number): boolean {
-  if (momentMs > hash.context.nowMs) hash.setEnd(field, momentMs);
+function applyExpiry(hash: Hash, field: Uint8Array, expiryMs: number): boolean {
+  if (expiryMs > hash.context.nowMs) hash.setExpiry(field, expiryMs);
   else hash.remove(field);
-  return momentMs > hash.context.nowMs;
+  return expiryMs > hash.context.nowMs;
 }
 
 function expireOptions(args: Args): { readonly conditions: Conditions; readonly fields: Args } {
   const at = fieldsAt(args, 2);
   const conditions = conditionsOf(args.slice(0, at));
-  if ("type" in conditions) throw new Refusal(conditions);
-  return { conditions, fields: fieldsBehind(args, at) };
+  if ("type" in conditions) throw new ReplyError(conditions);
+  return { conditions, fields: parseFields(args, at) };
 }
 
-function setExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "parse" | "run"> {
+function expireHooks(name: string, form: ExpireForm): Pick<ShardCommand, "parse" | "run"> {
   return {
     parse(args) {
       expireOptions(args);
-      momentOf(name, form, arg(args, 1), 0);
+      expiryTimeOf(name, form, arg(args, 1), 0);
     },
     run(context, slot, args) {
       const { conditions, fields } = expireOptions(args);
-      const momentMs = momentOf(name, form, arg(args, 1), context.nowMs);
+      const expiryMs = expiryTimeOf(name, form, arg(args, 1), context.nowMs);
       return eachField(context, slot, arg(args, 0), fields, NO_FIELD, (hash, field) => {
-        if (!holds(conditions, hash.endsAtMs, momentMs)) return ZERO;
-        return giveEnd(hash, field, momentMs) ? ONE : REMOVED;
+        if (!holds(conditions, hash.expiresAtMs, expiryMs)) return ZERO;
+        return applyExpiry(hash, field, expiryMs) ? ONE : REMOVED;
       });
     },
   };
@@ -111,9 +111,9 @@ function setExpiry(name: string, form: ExpireForm): Pick<ShardCommand, "parse" |
 
 function getExpiry(form: ExpireForm): Handler {
   return (context, slot, args) =>
-    eachField(context, slot, arg(args, 0), timedFields(args), NO_FIELD, ({ endsAtMs }) => {
-      if (endsAtMs === 0) return NO_END;
-      return integer(Math.round((form.relative ? endsAtMs - context.nowMs : endsAtMs) / form.unitMs));
+    eachField(context, slot, arg(args, 0), timedFields(args), NO_FIELD, ({ expiresAtMs }) => {
+      if (expiresAtMs === 0) return NO_TTL;
+      return integer(Math.round((form.relative ? expiresAtMs - context.nowMs : expiresAtMs) / form.unitMs));
     });
 }
 
@@ -128,84 +128,84 @@ interface FieldOptions {
   readonly fields: Args;
 }
 
-const EXCLUDING: readonly (readonly string[])[] = [
+const EXCLUSIVE_OPTIONS: readonly (readonly string[])[] = [
   ["nx", "xx"],
   ["fnx", "fxx"],
   ["keepttl", "persist", ...Object.keys(FORMS)],
 ];
 
-function fieldOptions(args: Args, words: readonly string[], size: 1 | 2): FieldOptions {
+function fieldOptions(args: Args, keywords: readonly string[], size: 1 | 2): FieldOptions {
   const end = fieldsAt(args, 1);
   const flags = new Set<string>();
   let time: Uint8Array | undefined;
   for (let at = 1; at < end; at += 1) {
     const option = word(arg(args, at));
-    const excluded = EXCLUDING.find((group) => group.includes(option));
-    if (excluded?.some((other) => other !== option && flags.has(other)) !== false) refuseSyntax();
+    const excluded = EXCLUSIVE_OPTIONS.find((group) => group.includes(option));
+    if (excluded?.some((other) => other !== option && flags.has(other)) !== false) throwSyntaxError();
     flags.add(option);
-    if (words.includes(option)) continue;
+    if (keywords.includes(option)) continue;
     at += 1;
-    if (!Object.hasOwn(FORMS, option) || at === end) refuseSyntax();
+    if (!Object.hasOwn(FORMS, option) || at === end) throwSyntaxError();
     time = args[at];
   }
   const form = Object.keys(FORMS).find((name) => flags.has(name));
-  return { flags, form: form === undefined ? undefined : FORMS[form], time, fields: fieldsBehind(args, end, size) };
+  return { flags, form: form === undefined ? undefined : FORMS[form], time, fields: parseFields(args, end, size) };
 }
 
 /**
  * Returns the requested expiry time, or undefined if there is none. Callers open the key first, because a wrong type is
  * reported before an invalid time.
  */
-const givenMoment = (name: string, { form, time }: FieldOptions, nowMs: number): number | undefined =>
-  form === undefined ? undefined : momentOf(name, form, time as Uint8Array, nowMs);
+const requestedExpiry = (name: string, { form, time }: FieldOptions, nowMs: number): number | undefined =>
+  form === undefined ? undefined : expiryTimeOf(name, form, time as Uint8Array, nowMs);
 
 const getOptions = (args: Args): FieldOptions => fieldOptions(args, ["persist"], 1);
 const setOptions = (args: Args): FieldOptions => fieldOptions(args, ["nx", "xx", "fnx", "fxx", "keepttl"], 2);
 
-function getAndSetEnds(context: CommandContext, slot: Slot, args: Args): Reply {
+function getWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
   const options = getOptions(args);
   const found = Hash.find(context, slot, arg(args, 0));
-  const momentMs = givenMoment("hgetex", options, context.nowMs);
+  const expiryMs = requestedExpiry("hgetex", options, context.nowMs);
   return eachFieldOf(found, options.fields, NIL, (hash, field) => {
-    const value = bulk(hash.shown);
-    if (momentMs !== undefined) giveEnd(hash, field, momentMs);
-    else if (options.flags.has("persist")) hash.setEnd(field, 0);
+    const value = bulk(hash.fieldValue);
+    if (expiryMs !== undefined) applyExpiry(hash, field, expiryMs);
+    else if (options.flags.has("persist")) hash.setExpiry(field, 0);
     return value;
   });
 }
 
-function setWithEnds(context: CommandContext, slot: Slot, args: Args): Reply {
+function setWithExpiry(context: CommandContext, slot: Slot, args: Args): Reply {
   const options = setOptions(args);
   const { flags } = options;
   const hash = Hash.of(context, slot, arg(args, 0));
   if (hash.row === null ? flags.has("xx") : flags.has("nx")) return ZERO;
-  const momentMs = givenMoment("hsetex", options, context.nowMs) ?? 0;
+  const expiryMs = requestedExpiry("hsetex", options, context.nowMs) ?? 0;
   const fields = options.fields.filter((_, at) => at % 2 === 0);
   if (flags.has("fnx") || flags.has("fxx")) {
-    let holding = 0;
+    let matching = 0;
     eachMember(hash, fields, (field) => {
-      if (hash.has(field) === flags.has("fxx")) holding += 1;
+      if (hash.has(field) === flags.has("fxx")) matching += 1;
     });
-    if (holding < fields.length) return ZERO;
+    if (matching < fields.length) return ZERO;
   }
   eachMember(hash, fields, (field, at) => {
-    if (options.form !== undefined && momentMs <= context.nowMs) {
+    if (options.form !== undefined && expiryMs <= context.nowMs) {
       if (hash.has(field)) hash.remove(field);
       return;
     }
-    const endsAtMs = flags.has("keepttl") && hash.has(field) ? hash.endsAtMs : momentMs;
-    hash.set(field, arg(options.fields, at * 2 + 1), endsAtMs);
+    const expiresAtMs = flags.has("keepttl") && hash.has(field) ? hash.expiresAtMs : expiryMs;
+    hash.set(field, arg(options.fields, at * 2 + 1), expiresAtMs);
   });
   if (hash.isChanged) hash.save();
   return ONE;
 }
 
 /** Returns the hash at a key if it may have expired fields. Throws if the key's row is not in memory. */
-function hashWithEnded(context: CommandContext, slot: Slot, key: Uint8Array): Hash | undefined {
+function hashWithExpiredFields(context: CommandContext, slot: Slot, key: Uint8Array): Hash | undefined {
   const row = context.get(slot, key);
   if (row === undefined) missPage();
   const hash = row?.kind === HASH.kind ? new Hash(context, slot, key, row) : undefined;
-  return hash?.mayHaveEnded === true ? hash : undefined;
+  return hash?.mayHaveExpiredFields === true ? hash : undefined;
 }
 
 /**
@@ -214,23 +214,24 @@ function hashWithEnded(context: CommandContext, slot: Slot, key: Uint8Array): Ha
  */
 export const removeEndedFields = (context: CommandContext, slot: Slot, key: Uint8Array, fieldsMax: number): Answer =>
   onValues(() => {
-    const hash = hashWithEnded(context, slot, key);
+    const hash = hashWithExpiredFields(context, slot, key);
     if (hash === undefined) return ZERO;
     // The hash's pages are garbage-collected later, so this command need not read them.
-    if (hash.isOver) {
+    if (hash.isFullyExpired) {
       context.delete(slot, key);
       return ZERO;
     }
-    hash.removeEnded(hash.ended(fieldsMax));
+    hash.removeExpired(hash.expiredFields(fieldsMax));
     hash.save();
-    return hash.mayHaveEnded ? ONE : ZERO;
+    return hash.mayHaveExpiredFields ? ONE : ZERO;
   })(context, slot, []);
 
 /** Fetches the rows that `removeExpiredFields` will need, without changing anything. */
 export const lookForEndedFields = (context: CommandContext, slot: Slot, key: Uint8Array, fieldsMax: number): Answer =>
   onValues(() => {
-    const hash = hashWithEnded(context, slot, key);
-    if (hash !== undefined && !hash.isOver) eachMember(hash, hash.ended(fieldsMax), (field) => hash.seek(field));
+    const hash = hashWithExpiredFields(context, slot, key);
+    if (hash !== undefined && !hash.isFullyExpired)
+      eachMember(hash, hash.expiredFields(fieldsMax), (field) => hash.seek(field));
     return ZERO;
   })(context, slot, []);
 
@@ -250,7 +251,7 @@ export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["array"],
-    ...setExpiry("hexpire", EX),
+    ...expireHooks("hexpire", EX),
   },
   {
     name: "hpexpire",
@@ -265,7 +266,7 @@ export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["array"],
-    ...setExpiry("hpexpire", PX),
+    ...expireHooks("hpexpire", PX),
   },
   {
     name: "hexpireat",
@@ -280,7 +281,7 @@ export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["array"],
-    ...setExpiry("hexpireat", EXAT),
+    ...expireHooks("hexpireat", EXAT),
   },
   {
     name: "hpexpireat",
@@ -295,7 +296,7 @@ export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["array"],
-    ...setExpiry("hpexpireat", PXAT),
+    ...expireHooks("hpexpireat", PXAT),
   },
   {
     name: "httl",
@@ -379,8 +380,8 @@ export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
     parse: (args) => onlyFields(args),
     run: (context, slot, args) =>
       eachField(context, slot, arg(args, 0), onlyFields(args), NO_FIELD, (hash, field) => {
-        if (hash.endsAtMs === 0) return NO_END;
-        hash.setEnd(field, 0);
+        if (hash.expiresAtMs === 0) return NO_TTL;
+        hash.setExpiry(field, 0);
         return ONE;
       }),
   },
@@ -400,7 +401,7 @@ export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RW access update"],
     replies: ["array"],
     parse: getOptions,
-    run: getAndSetEnds,
+    run: getWithExpiry,
   },
   {
     name: "hsetex",
@@ -420,7 +421,7 @@ export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
     keyUses: ["RW insert"],
     replies: ["integer"],
     parse: setOptions,
-    run: setWithEnds,
+    run: setWithExpiry,
   },
   {
     name: "hgetdel",
@@ -438,7 +439,7 @@ export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
     parse: (args) => onlyFields(args),
     run: (context, slot, args) =>
       eachField(context, slot, arg(args, 0), onlyFields(args), NIL, (hash, field) => {
-        const value = bulk(hash.shown);
+        const value = bulk(hash.fieldValue);
         hash.remove(field);
         return value;
       }),

@@ -8,10 +8,10 @@ import { CHANGES, UNORDERED } from "../tips.ts";
 import { type CommandContext, type CommandSpec, OK, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { arg } from "./arguments.ts";
 import { randomFields, randomOptions } from "./hash-random.ts";
-import { changing, countFields, getAll, getField, getFields, hasField, lengthOfField } from "./hash-reading.ts";
+import { countFields, fastPath, getAll, getField, getFields, hasField, lengthOfField } from "./hash-reader.ts";
 import { Hash } from "./hash-value.ts";
 import { scanMembers, scanOptions } from "./members.ts";
-import { eachMember, Refusal } from "./value.ts";
+import { eachMember, ReplyError } from "./value.ts";
 
 const NOT_A_FLOAT = err("value is not a valid float");
 const HASH_NOT_A_FLOAT = err("hash value is not a float");
@@ -23,8 +23,8 @@ const INFINITE = err("value is NaN or Infinity");
 type Args = readonly Uint8Array[];
 
 function setFields(context: CommandContext, slot: Slot, args: Args): number {
-  if (args.length === 3 && changing.begin(context, slot, arg(args, 0))) {
-    const isNew = changing.set(arg(args, 1), arg(args, 2));
+  if (args.length === 3 && fastPath.begin(context, slot, arg(args, 0))) {
+    const isNew = fastPath.set(arg(args, 1), arg(args, 2));
     if (isNew !== undefined) return isNew ? 1 : 0;
   }
   const hash = Hash.of(context, slot, arg(args, 0));
@@ -40,12 +40,12 @@ function setFields(context: CommandContext, slot: Slot, args: Args): number {
 const pairsOf =
   (name: string) =>
   (args: Args): void => {
-    if (args.length % 2 === 0) throw new Refusal(wrongArity(name));
+    if (args.length % 2 === 0) throw new ReplyError(wrongArity(name));
   };
 
 function removeFields(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (args.length === 2 && changing.begin(context, slot, arg(args, 0))) {
-    const wasThere = changing.remove(arg(args, 1));
+  if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
+    const wasThere = fastPath.remove(arg(args, 1));
     if (wasThere !== undefined) return wasThere ? ONE : ZERO;
   }
   const hash = Hash.find(context, slot, arg(args, 0));
@@ -61,44 +61,44 @@ function removeFields(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (changing.begin(context, slot, arg(args, 0))) {
-    const short = changing.add(arg(args, 1), parseShortInteger(arg(args, 2)));
+  if (fastPath.begin(context, slot, arg(args, 0))) {
+    const short = fastPath.add(arg(args, 1), parseShortInteger(arg(args, 2)));
     if (short !== undefined) return integer(short);
   }
   const hash = Hash.of(context, slot, arg(args, 0));
-  const isThere = hash.has(arg(args, 1));
-  const before = isThere ? parseInt64(hash.shown) : 0n;
-  if (before === undefined) throw new Refusal(HASH_NOT_AN_INTEGER);
+  const exists = hash.has(arg(args, 1));
+  const before = exists ? parseInt64(hash.fieldValue) : 0n;
+  if (before === undefined) throw new ReplyError(HASH_NOT_AN_INTEGER);
   const sum = before + integerOf(arg(args, 2));
-  if (!isInt64(sum)) throw new Refusal(WOULD_OVERFLOW);
-  hash.set(arg(args, 1), latin1Bytes(String(sum)), isThere ? hash.endsAtMs : 0);
+  if (!isInt64(sum)) throw new ReplyError(WOULD_OVERFLOW);
+  hash.set(arg(args, 1), latin1Bytes(String(sum)), exists ? hash.expiresAtMs : 0);
   hash.save();
   return { type: "integer", value: exact(sum) };
 }
 
 function integerOf(text: Uint8Array): bigint {
   const value = parseInt64(text);
-  if (value === undefined) throw new Refusal(NOT_AN_INTEGER);
+  if (value === undefined) throw new ReplyError(NOT_AN_INTEGER);
   return value;
 }
 
 function decimalOf(text: Uint8Array): ReturnType<typeof parseDecimal> & object {
   const value = parseDecimal(text);
-  if (value === undefined) throw new Refusal(NOT_A_FLOAT);
-  if (value === "infinite") throw new Refusal(INFINITE);
+  if (value === undefined) throw new ReplyError(NOT_A_FLOAT);
+  if (value === "infinite") throw new ReplyError(INFINITE);
   return value;
 }
 
 function incrementByFloat(context: CommandContext, slot: Slot, args: Args): Reply {
   const hash = Hash.of(context, slot, arg(args, 0));
-  const isThere = hash.has(arg(args, 1));
-  const before = isThere ? parseDecimal(hash.shown) : ZERO_DECIMAL;
-  if (before === undefined) throw new Refusal(HASH_NOT_A_FLOAT);
+  const exists = hash.has(arg(args, 1));
+  const before = exists ? parseDecimal(hash.fieldValue) : ZERO_DECIMAL;
+  if (before === undefined) throw new ReplyError(HASH_NOT_A_FLOAT);
   const by = decimalOf(arg(args, 2));
   const sum = before === "infinite" ? undefined : decimalText(addDecimals(before, by));
-  if (sum === undefined) throw new Refusal(NOT_FINITE);
+  if (sum === undefined) throw new ReplyError(NOT_FINITE);
   const bytes = latin1Bytes(sum);
-  hash.set(arg(args, 1), bytes, isThere ? hash.endsAtMs : 0);
+  hash.set(arg(args, 1), bytes, exists ? hash.expiresAtMs : 0);
   hash.save();
   return bulk(bytes);
 }
@@ -371,7 +371,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
       return scanMembers(hash, args, hash?.tree, (tree, items) => {
         if (hash?.isLive !== true) return;
         items.bulk(tree.tail);
-        items.bulk(hash.shown);
+        items.bulk(hash.fieldValue);
       });
     },
   },

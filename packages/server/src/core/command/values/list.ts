@@ -1,6 +1,6 @@
 import type { CommandSpec } from "../types.ts";
-import { endCommands } from "./list-ends.ts";
-import { insideCommands } from "./list-inside.ts";
+import { indexCommands } from "./list-index.ts";
+import { pushPopCommands } from "./list-push-pop.ts";
 
 /** All non-blocking list commands. */
-export const listCommands: readonly CommandSpec[] = [...endCommands, ...insideCommands];
+export const listCommands: readonly CommandSpec[] = [...pushPopCommands, ...indexCommands];

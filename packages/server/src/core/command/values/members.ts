@@ -5,8 +5,8 @@ import { parseInt64, parseShortInteger } from "../integer-text.ts";
 import { array, bulkText } from "../replies.ts";
 import type { Reply } from "../types.ts";
 import { word } from "../words.ts";
-import { arg, refuseSyntax } from "./arguments.ts";
-import { Items, Refusal, type Value } from "./value.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
+import { type Collection, ReplyError, ReplyItems } from "./value.ts";
 
 const INVALID_CURSOR = err("invalid cursor");
 const PATTERN_TOO_LONG = err(`a pattern is at most ${PATTERN_BYTES_MAX} bytes long`);
@@ -19,22 +19,22 @@ export function parseInteger(text: Uint8Array): number {
   const short = parseShortInteger(text);
   if (!Number.isNaN(short)) return short;
   const value = parseInt64(text);
-  if (value === undefined) throw new Refusal(NOT_AN_INTEGER);
+  if (value === undefined) throw new ReplyError(NOT_AN_INTEGER);
   const number = Number(value);
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, number));
 }
 
 /** Like `parseInteger`, but fails with the given reply if the argument is invalid or below `min`. */
-export function parseFrom(text: Uint8Array, min: number, refusal: Reply): number {
+export function parseIntegerAtLeast(text: Uint8Array, min: number, failure: Reply): number {
   const value = parseInt64(text);
-  if (value === undefined || value < BigInt(min)) throw new Refusal(refusal);
+  if (value === undefined || value < BigInt(min)) throw new ReplyError(failure);
   return Math.min(Number.MAX_SAFE_INTEGER, Number(value));
 }
 
 const NOT_POSITIVE = err("value is out of range, must be positive");
 
 /** Parses the count argument of a pop command. */
-export const parseCount = (text: Uint8Array): number => parseFrom(text, 0, NOT_POSITIVE);
+export const parseCount = (text: Uint8Array): number => parseIntegerAtLeast(text, 0, NOT_POSITIVE);
 
 interface ScanOptions {
   readonly cursor: number;
@@ -45,18 +45,18 @@ interface ScanOptions {
 /** Parses the arguments of HSCAN, SSCAN and ZSCAN. */
 export function scanOptions(args: readonly Uint8Array[]): ScanOptions {
   const cursor = latin1(arg(args, 1));
-  if (!/^\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new Refusal(INVALID_CURSOR);
+  if (!/^\d{1,20}$/.test(cursor) || BigInt(cursor) >= 2n ** 64n) throw new ReplyError(INVALID_CURSOR);
   let pattern: Uint8Array | undefined;
   let count = COUNT_DEFAULT;
   for (let at = 2; at < args.length; at += 2) {
     const option = word(arg(args, at));
-    if (at + 1 === args.length) refuseSyntax();
+    if (at + 1 === args.length) throwSyntaxError();
     if (option === "match") pattern = arg(args, at + 1);
     else if (option === "count") count = parseInteger(arg(args, at + 1));
-    else refuseSyntax();
-    if (count < 1) refuseSyntax();
+    else throwSyntaxError();
+    if (count < 1) throwSyntaxError();
   }
-  if (pattern !== undefined && pattern.length > PATTERN_BYTES_MAX) throw new Refusal(PATTERN_TOO_LONG);
+  if (pattern !== undefined && pattern.length > PATTERN_BYTES_MAX) throw new ReplyError(PATTERN_TOO_LONG);
   return { cursor: Number(cursor), pattern, count };
 }
 
@@ -66,42 +66,42 @@ export function scanOptions(args: readonly Uint8Array[]): ScanOptions {
  * in the same batch.
  */
 export function scanMembers(
-  value: Value | undefined,
+  value: Collection | undefined,
   args: readonly Uint8Array[],
   tree: Tree | undefined,
-  give: (tree: Tree, items: Items) => void,
+  visit: (tree: Tree, items: ReplyItems) => void,
 ): Reply {
   const { cursor, pattern, count } = scanOptions(args);
-  const found = new Items();
+  const found = new ReplyItems();
   if (value === undefined || tree === undefined || cursor >= CURSOR_END) return array([bulkText("0"), array([])]);
   const glob = pattern === undefined ? undefined : new Glob(latin1(pattern));
   tree.seek(cursorKey(cursor), new Uint8Array(0));
-  let isThere = tree.settle();
+  let exists = tree.settle();
   let last = -1;
-  for (let examined = 0; isThere; examined += 1) {
+  for (let examined = 0; exists; examined += 1) {
     const hash = hashAt(tree.key);
     if (examined >= count && hash !== last) return array([bulkText(String(hash)), array(found.items)]);
     last = hash;
-    if (glob === undefined || glob.matches(latin1(tree.tail))) give(tree, found);
+    if (glob === undefined || glob.matches(latin1(tree.tail))) visit(tree, found);
     if (glob !== undefined) value.context.walk(glob.steps);
     if (glob !== undefined) glob.steps = 0;
-    isThere = tree.next();
+    exists = tree.next();
   }
   return array([bulkText("0"), array(found.items)]);
 }
 
 /** Like `scanMembers`, for a single page that is not in hash order. It ignores the cursor and returns all members. */
 export function scanWhole(
-  value: Value | undefined,
+  value: Collection | undefined,
   args: readonly Uint8Array[],
   tree: Tree | undefined,
-  give: (tree: Tree, items: Items) => void,
+  visit: (tree: Tree, items: ReplyItems) => void,
 ): Reply {
   const { pattern } = scanOptions(args);
-  const found = new Items();
+  const found = new ReplyItems();
   const glob = pattern === undefined ? undefined : new Glob(latin1(pattern));
-  for (let isThere = tree?.seekAt(0); tree !== undefined && isThere; isThere = tree.next()) {
-    if (glob === undefined || glob.matches(latin1(tree.tail))) give(tree, found);
+  for (let exists = tree?.seekAt(0); tree !== undefined && exists; exists = tree.next()) {
+    if (glob === undefined || glob.matches(latin1(tree.tail))) visit(tree, found);
   }
   if (glob !== undefined) value?.context.walk(glob.steps);
   return array([bulkText("0"), array(found.items)]);
@@ -123,7 +123,7 @@ function hashAt(key: Uint8Array): number {
  * Returns `wanted` distinct indexes below `size` in ascending order, sampled uniformly with Floyd's algorithm. Returns
  * all indexes if `wanted` is at least `size`.
  */
-function drawIndexes(value: Value, size: number, wanted: number): Uint32Array {
+function drawIndexes(value: Collection, size: number, wanted: number): Uint32Array {
   if (wanted >= size) return Uint32Array.from({ length: size }, (_, index) => index);
   const { values } = value.context;
   const drawn = new Set<number>();
@@ -138,11 +138,11 @@ function drawIndexes(value: Value, size: number, wanted: number): Uint32Array {
  * Calls `visit` with the cursor at each of `count` random members. A positive count selects distinct members, in tree
  * order. A negative count samples with replacement.
  */
-export function eachRandom(value: Value, tree: Tree, count: number, give: () => void): void {
+export function eachRandom(value: Collection, tree: Tree, count: number, visit: () => void): void {
   if (count < 0) {
     for (let left = Math.min(-count, RANDOM_MAX); left > 0; left -= 1) {
       tree.seekAt(Math.floor(value.context.values.random() * tree.count));
-      give();
+      visit();
     }
     return;
   }
@@ -151,7 +151,7 @@ export function eachRandom(value: Value, tree: Tree, count: number, give: () => 
     if (before === undefined) tree.seekAt(index);
     else tree.skip(index - before);
     before = index;
-    give();
+    visit();
   }
 }
 

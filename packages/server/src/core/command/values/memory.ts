@@ -2,7 +2,7 @@ import type { Slot } from "../../base/index.ts";
 import type { Row } from "../../store/index.ts";
 import type { Shape, Tree } from "../../tree/index.ts";
 import type { CommandContext } from "../types.ts";
-import { Value } from "./value.ts";
+import { Collection } from "./value.ts";
 
 /** The approximate size of a page's row key plus its entry in the parent page. */
 const PAGE_NAME_BYTES = 40;
@@ -21,7 +21,7 @@ export function pagesBytes(
   samples: number,
   rowBytes: number,
 ): number {
-  const value = new Value(context, slot, key, { kind: row.kind, shapes: SHAPES }, row);
+  const value = new Collection(context, slot, key, { kind: row.kind, shapes: SHAPES }, row);
   let bytes = 0;
   for (const tree of value.stored.trees) {
     if (tree.isLeaf) bytes += tree.count === 0 || !tree.seekAt(0) ? 0 : tree.leaf.restBytes;

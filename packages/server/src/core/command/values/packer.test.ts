@@ -5,7 +5,7 @@ import { ReplyWriter, type RespVersion } from "../../resp/index.ts";
 import { replyBytes } from "../replies.ts";
 import type { Reply } from "../types.ts";
 import { packer } from "./packer.ts";
-import { Refusal } from "./value.ts";
+import { ReplyError } from "./value.ts";
 
 function wireOf(reply: Reply, resp: RespVersion): Uint8Array {
   const writer = new ReplyWriter();
@@ -73,7 +73,7 @@ test("an oversized reply is rejected and does not affect the next one", () => {
   const value = new Uint8Array(1024 * 1024);
   expect(() => {
     for (let count = 0; count < 20; count += 1) packer.bulk(value);
-  }).toThrow(Refusal);
+  }).toThrow(ReplyError);
   packer.begin();
   packer.bulk(Uint8Array.of(7));
   const reply = packer.items("array", 1);

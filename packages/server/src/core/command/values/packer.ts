@@ -3,7 +3,7 @@ import type { Places } from "../../tree/index.ts";
 import { PackedEntries, PackedItems } from "../packed.ts";
 import { REPLY_OVERHEAD_BYTES } from "../replies.ts";
 import type { Reply } from "../types.ts";
-import { REPLY_TOO_LARGE, Refusal } from "./value.ts";
+import { REPLY_TOO_LARGE, ReplyError } from "./value.ts";
 
 /** Replies share buffers of this size, because allocating one per reply would cost more than filling it. */
 const BUFFER_BYTES = 64 * 1024;
@@ -31,25 +31,32 @@ class Packer {
   /** The start of the current reply. Earlier bytes belong to finished replies and are never overwritten. */
   #from = 0;
   #at = 0;
-  #before: Uint8Array[] | undefined;
-  #weight = 0;
+  #finishedParts: Uint8Array[] | undefined;
+  #replyBytes = 0;
   #isOfResp2 = false;
 
   begin(): void {
     this.#at = this.#from;
-    this.#before = undefined;
-    this.#weight = 0;
+    this.#finishedParts = undefined;
+    this.#replyBytes = 0;
     this.#isOfResp2 = false;
   }
 
   items(type: "array" | "set", count: number): Reply {
-    return new PackedItems(type, count, this.#before ?? NOTHING, this.#finish(), this.#isOfResp2, this.#weight);
+    return new PackedItems(
+      type,
+      count,
+      this.#finishedParts ?? NOTHING,
+      this.#finish(),
+      this.#isOfResp2,
+      this.#replyBytes,
+    );
   }
 
   /** Finishes a map, or a list of member and score `pairs`. `count` includes both items of each entry. */
   entries(type: "map" | "pairs", count: number): Reply {
     const isOfResp2 = type === "pairs";
-    return new PackedEntries(type, count, this.#before ?? NOTHING, this.#finish(), isOfResp2, this.#weight);
+    return new PackedEntries(type, count, this.#finishedParts ?? NOTHING, this.#finish(), isOfResp2, this.#replyBytes);
   }
 
   #finish(): Uint8Array {
@@ -70,16 +77,16 @@ class Packer {
 
   #seal(): void {
     if (this.#at === this.#from) return;
-    this.#before ??= [];
-    this.#before.push(this.#finish());
+    this.#finishedParts ??= [];
+    this.#finishedParts.push(this.#finish());
   }
 
-  #weigh(bytes: number): void {
-    this.#weight += REPLY_OVERHEAD_BYTES + bytes;
-    if (this.#weight > REPLY_BYTES_MAX) throw new Refusal(REPLY_TOO_LARGE);
+  #account(bytes: number): void {
+    this.#replyBytes += REPLY_OVERHEAD_BYTES + bytes;
+    if (this.#replyBytes > REPLY_BYTES_MAX) throw new ReplyError(REPLY_TOO_LARGE);
   }
 
-  #head(raw: Uint8Array, type: number, value: number): void {
+  #header(raw: Uint8Array, type: number, value: number): void {
     const at = this.#at;
     raw[at] = type;
     let end = at + 2;
@@ -92,8 +99,8 @@ class Packer {
 
   /** Writes the header of a nested array. */
   array(length: number): void {
-    this.#weigh(0);
-    this.#head(this.#reserve(BULK_BYTES), STAR, length);
+    this.#account(0);
+    this.#header(this.#reserve(BULK_BYTES), STAR, length);
   }
 
   nil(): void {
@@ -106,7 +113,7 @@ class Packer {
   }
 
   #nil(type: number): void {
-    this.#weigh(0);
+    this.#account(0);
     const raw = this.#reserve(BULK_BYTES);
     const at = this.#at;
     raw[at] = type;
@@ -124,20 +131,20 @@ class Packer {
   /** Writes the range [from, end) of a page as a bulk string. */
   from(page: Uint8Array, from: number, end: number): void {
     const length = end - from;
-    this.#weigh(length);
-    if (length > COPIED_BYTES_MAX) return this.#uncopied(page.subarray(from, end));
+    this.#account(length);
+    if (length > COPIED_BYTES_MAX) return this.#reference(page.subarray(from, end));
     const raw = this.#reserve(length + BULK_BYTES);
-    this.#head(raw, DOLLAR, length);
+    this.#header(raw, DOLLAR, length);
     const at = this.#at;
     copyPart(raw, at, page, from, end);
     this.#at = at + length;
     this.#endLine(raw);
   }
 
-  #uncopied(bytes: Uint8Array): void {
-    this.#head(this.#reserve(BULK_BYTES), DOLLAR, bytes.length);
+  #reference(bytes: Uint8Array): void {
+    this.#header(this.#reserve(BULK_BYTES), DOLLAR, bytes.length);
     this.#seal();
-    this.#before?.push(bytes);
+    this.#finishedParts?.push(bytes);
     this.#endLine(this.#reserve(2));
   }
 
@@ -161,13 +168,13 @@ class Packer {
 
   /** Writes a score as the shortest text that parses back to the same number. */
   score(score: number): void {
-    this.#weigh(0);
+    this.#account(0);
     const size = Math.abs(score);
     if (Number.isSafeInteger(score)) {
       const digits = digitsOf(size);
       const sign = score < 0 ? 1 : 0;
       const raw = this.#reserve(digits + 1 + BULK_BYTES);
-      this.#head(raw, DOLLAR, digits + sign);
+      this.#header(raw, DOLLAR, digits + sign);
       if (sign === 1) raw[this.#at] = MINUS;
       this.#at = putDigits(raw, this.#at + sign, digits, size);
       this.#endLine(raw);
@@ -178,7 +185,7 @@ class Packer {
   #text(text: string): void {
     const { length } = text;
     const raw = this.#reserve(length + BULK_BYTES);
-    this.#head(raw, DOLLAR, length);
+    this.#header(raw, DOLLAR, length);
     for (let i = 0; i < length; i += 1) raw[this.#at + i] = text.charCodeAt(i);
     this.#at += length;
     this.#endLine(raw);
@@ -189,9 +196,9 @@ class Packer {
     const digits = digitsOf(one);
     const otherDigits = digitsOf(other);
     const length = digits + otherDigits + 1;
-    this.#weigh(length);
+    this.#account(length);
     const raw = this.#reserve(length + BULK_BYTES);
-    this.#head(raw, DOLLAR, length);
+    this.#header(raw, DOLLAR, length);
     const dash = putDigits(raw, this.#at, digits, one);
     raw[dash] = MINUS;
     this.#at = putDigits(raw, dash + 1, otherDigits, other);

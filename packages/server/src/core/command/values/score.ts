@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, latin1, putWord } from "../../base/index.ts";
 import { err } from "../errors.ts";
 import type { Reply } from "../types.ts";
-import { Refusal } from "./value.ts";
+import { ReplyError } from "./value.ts";
 
 const NOT_A_FLOAT = err("value is not a valid float");
 const NOT_A_RANGE = err("min or max is not a float");
@@ -39,9 +39,9 @@ export function scoreIn(bytes: Uint8Array): number {
   return Number.isFinite(score) ? score : Number.NaN;
 }
 
-export function parseScore(bytes: Uint8Array, refusal: Reply = NOT_A_FLOAT): number {
+export function parseScore(bytes: Uint8Array, failure: Reply = NOT_A_FLOAT): number {
   const score = scoreIn(bytes);
-  if (Number.isNaN(score)) throw new Refusal(refusal);
+  if (Number.isNaN(score)) throw new ReplyError(failure);
   return score;
 }
 
@@ -105,6 +105,6 @@ export type MemberBound = "least" | "most" | { readonly member: Uint8Array; read
 export function parseMemberBound(bytes: Uint8Array): MemberBound {
   if (bytes.length === 1 && bytes[0] === 0x2d) return "least";
   if (bytes.length === 1 && bytes[0] === 0x2b) return "most";
-  if (bytes[0] !== OPEN && bytes[0] !== CLOSED) throw new Refusal(NOT_A_STRING_RANGE);
+  if (bytes[0] !== OPEN && bytes[0] !== CLOSED) throw new ReplyError(NOT_A_STRING_RANGE);
   return { member: bytes.length === 1 ? EMPTY_BYTES : bytes.subarray(1), inclusive: bytes[0] === CLOSED };
 }

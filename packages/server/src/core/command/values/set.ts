@@ -15,40 +15,40 @@ import {
   TWO_KEYS,
   ZERO,
 } from "../types.ts";
-import { arg, refuseSyntax } from "./arguments.ts";
-import { Changing } from "./changing.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
+import { InPlaceEditor } from "./in-place-editor.ts";
 import { eachRandom, parseCount, parseInteger, scanMembers, scanOptions } from "./members.ts";
-import { keysBehindNumber } from "./numbered-keys.ts";
+import { numkeysLayout } from "./numkeys.ts";
 import { packer } from "./packer.ts";
 import { HASH_BYTES } from "./sorted-set.ts";
 import { cardOptions } from "./sorted-set-combine.ts";
-import { replacing } from "./sorted-set-store.ts";
+import { openForOverwrite } from "./sorted-set-store.ts";
 import { SET } from "./types.ts";
-import { eachMember, findValue, Items, rowOf, saveAll, Value, valueOf } from "./value.ts";
+import { Collection, eachMember, findCollection, openCollection, ReplyItems, rowOf, saveAll } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 
 /** Returns true if the member is new. */
-function addMember(set: Value, member: Uint8Array): boolean {
+function addMember(set: Collection, member: Uint8Array): boolean {
   if (set.seek(member)) return false;
   set.insert(member, EMPTY_BYTES);
   return true;
 }
 
 /** The fast path, for adding or removing a single member. */
-const changing = new Changing(SET);
+const fastPath = new InPlaceEditor(SET);
 
 function add(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (args.length === 2 && changing.begin(context, slot, arg(args, 0))) {
+  if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
     const member = arg(args, 1);
-    if (changing.seek(member)) return ZERO;
-    const edit = changing.inserting(member, EMPTY_BYTES);
+    if (fastPath.seek(member)) return ZERO;
+    const edit = fastPath.inserting(member, EMPTY_BYTES);
     if (edit !== undefined) {
-      changing.change(edit, 1);
+      fastPath.change(edit, 1);
       return ONE;
     }
   }
-  const set = valueOf(context, slot, arg(args, 0), SET);
+  const set = openCollection(context, slot, arg(args, 0), SET);
   let added = 0;
   eachMember(set, args.slice(1), (member) => {
     if (addMember(set, member)) added += 1;
@@ -58,15 +58,15 @@ function add(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function remove(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (args.length === 2 && changing.begin(context, slot, arg(args, 0))) {
-    if (!changing.seek(arg(args, 1))) return ZERO;
-    const edit = changing.tree.removing();
+  if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
+    if (!fastPath.seek(arg(args, 1))) return ZERO;
+    const edit = fastPath.tree.removing();
     if (edit !== undefined) {
-      changing.change(edit, -1);
+      fastPath.change(edit, -1);
       return ONE;
     }
   }
-  const set = findValue(context, slot, arg(args, 0), SET);
+  const set = findCollection(context, slot, arg(args, 0), SET);
   if (set === undefined) return ZERO;
   let removed = 0;
   eachMember(set, args.slice(1), (member) => {
@@ -80,68 +80,68 @@ function remove(context: CommandContext, slot: Slot, args: Args): Reply {
 
 function move(context: CommandContext, slot: Slot, args: Args): Reply {
   const [from, to, member] = args as [Uint8Array, Uint8Array, Uint8Array];
-  const set = findValue(context, slot, from, SET);
+  const set = findCollection(context, slot, from, SET);
   if (set === undefined) return ZERO;
   const target = rowOf(context, slot, to, SET);
   if (!set.seek(member)) return ZERO;
   if (bytesEqual(from, to)) return ONE;
   set.tree.remove();
-  const other = new Value(context, slot, to, SET, target);
+  const other = new Collection(context, slot, to, SET, target);
   addMember(other, member);
   saveAll([set, other]);
   return ONE;
 }
 
 /** The fast path for reads. `CollectionReader` explains why it is an editor. */
-const reading = new Changing(SET);
+const reader = new InPlaceEditor(SET);
 
 function allMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   packer.begin();
-  if (!reading.find(context, slot, arg(args, 0))) return packer.items("set", 0);
-  const { tree } = reading;
-  for (let isThere = tree.seekAt(0); isThere; isThere = tree.next()) packer.tail(tree);
+  if (!reader.find(context, slot, arg(args, 0))) return packer.items("set", 0);
+  const { tree } = reader;
+  for (let exists = tree.seekAt(0); exists; exists = tree.next()) packer.tail(tree);
   return packer.items("set", tree.count);
 }
 
 function areMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const members = args.slice(1);
-  if (!reading.find(context, slot, arg(args, 0))) return array(members.map(() => ZERO));
+  if (!reader.find(context, slot, arg(args, 0))) return array(members.map(() => ZERO));
   const found: Reply[] = [];
-  eachMember(reading, members, (member) => found.push(reading.seek(member) ? ONE : ZERO));
+  eachMember(reader, members, (member) => found.push(reader.seek(member) ? ONE : ZERO));
   return array(found);
 }
 
 function popCount(args: Args): number | undefined {
-  if (args.length > 2) refuseSyntax();
+  if (args.length > 2) throwSyntaxError();
   return args.length === 1 ? undefined : parseCount(arg(args, 1));
 }
 
 function pop(context: CommandContext, slot: Slot, args: Args): Reply {
   const count = popCount(args);
-  const set = findValue(context, slot, arg(args, 0), SET);
+  const set = findCollection(context, slot, arg(args, 0), SET);
   if (set === undefined) return count === undefined ? NIL : { type: "set", items: [] };
-  const found = new Items();
+  const found = new ReplyItems();
   const { tree } = set;
-  const gone = new MemberList(HASH_BYTES);
+  const removedMembers = new MemberList(HASH_BYTES);
   eachRandom(set, tree, count ?? 1, () => {
     found.bulk(tree.tail);
-    gone.add(tree.key, tree.tail);
+    removedMembers.add(tree.key, tree.tail);
   });
-  tree.removeAll(gone, gone.sorted());
-  if (gone.count > 0) set.save();
+  tree.removeAll(removedMembers, removedMembers.sorted());
+  if (removedMembers.count > 0) set.save();
   return count === undefined ? (found.items[0] as Reply) : { type: "set", items: found.items };
 }
 
 function randomCount(args: Args): number | undefined {
-  if (args.length > 2) refuseSyntax();
+  if (args.length > 2) throwSyntaxError();
   return args.length === 1 ? undefined : parseInteger(arg(args, 1));
 }
 
 function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const count = randomCount(args);
-  const set = findValue(context, slot, arg(args, 0), SET);
+  const set = findCollection(context, slot, arg(args, 0), SET);
   if (set === undefined) return count === undefined ? NIL : array([]);
-  const found = new Items();
+  const found = new ReplyItems();
   eachRandom(set, set.tree, count ?? 1, () => found.bulk(set.tree.tail));
   return count === undefined ? (found.items[0] as Reply) : array(found.items);
 }
@@ -149,14 +149,14 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
 type Operation = "union" | "inter" | "diff";
 
 /** Opens the sets at all keys, with undefined for a key that does not exist. */
-function setsOf(context: CommandContext, slot: Slot, keys: Args): (Value | undefined)[] {
-  const isThere = keys.map((key) => context.get(slot, key) !== undefined);
-  if (isThere.includes(false)) missPage();
-  return keys.map((key) => findValue(context, slot, key, SET));
+function setsOf(context: CommandContext, slot: Slot, keys: Args): (Collection | undefined)[] {
+  const exists = keys.map((key) => context.get(slot, key) !== undefined);
+  if (exists.includes(false)) missPage();
+  return keys.map((key) => findCollection(context, slot, key, SET));
 }
 
 /** Returns the resulting members in hash order. An intersection stops after `limit` members, unless `limit` is 0. */
-function combine(sets: readonly (Value | undefined)[], operation: Operation, limit = 0): MemberList {
+function combine(sets: readonly (Collection | undefined)[], operation: Operation, limit = 0): MemberList {
   const found = new MemberList(HASH_BYTES);
   const trees = sets.flatMap((set) => (set === undefined ? [] : [set.tree]));
   if (operation === "union") {
@@ -170,27 +170,27 @@ function combine(sets: readonly (Value | undefined)[], operation: Operation, lim
   if (operation === "inter") trees.sort((one, other) => one.count - other.count);
   const [first, ...others] = trees as [Tree, ...Tree[]];
   const isIn = (other: Tree): boolean => other.follow(first);
-  for (let isThere = first.seekAt(0); isThere; isThere = first.next()) {
+  for (let exists = first.seekAt(0); exists; exists = first.next()) {
     if (operation === "inter" ? others.every(isIn) : !others.some(isIn)) found.add(first.key, first.tail);
     if (found.count === limit && limit > 0) break;
   }
   return found;
 }
 
-const answered =
+const combineAndReply =
   (operation: Operation): Handler =>
   (context, slot, args) => {
-    const found = new Items();
+    const found = new ReplyItems();
     const members = combine(setsOf(context, slot, args), operation);
     for (let at = 0; at < members.count; at += 1) found.bulk(members.tailOf(at));
     return { type: "set", items: found.items };
   };
 
-const stored =
+const combineAndStore =
   (operation: Operation): Handler =>
   (context, slot, args) => {
     const members = combine(setsOf(context, slot, args.slice(1)), operation);
-    const set = replacing(context, slot, arg(args, 0), SET);
+    const set = openForOverwrite(context, slot, arg(args, 0), SET);
     set.tree.fill(members, members.asGiven());
     if (members.count > 0) set.save();
     else context.delete(slot, arg(args, 0));
@@ -241,7 +241,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ONE_KEY,
     keyUses: ["RO"],
     replies: ["integer"],
-    run: (context, slot, args) => integer(reading.count(context, slot, arg(args, 0))),
+    run: (context, slot, args) => integer(reader.count(context, slot, arg(args, 0))),
   },
   {
     name: "sismember",
@@ -256,8 +256,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ONE_KEY,
     keyUses: ["RO"],
     replies: ["integer"],
-    run: (context, slot, args) =>
-      reading.find(context, slot, arg(args, 0)) && reading.seek(arg(args, 1)) ? ONE : ZERO,
+    run: (context, slot, args) => (reader.find(context, slot, arg(args, 0)) && reader.seek(arg(args, 1)) ? ONE : ZERO),
   },
   {
     name: "smismember",
@@ -356,7 +355,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     tips: [CHANGES],
     parse: scanOptions,
     run: (context, slot, args) => {
-      const set = findValue(context, slot, arg(args, 0), SET);
+      const set = findCollection(context, slot, arg(args, 0), SET);
       return scanMembers(set, args, set?.tree, (tree, items) => items.bulk(tree.tail));
     },
   },
@@ -374,7 +373,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keyUses: ["RO access"],
     replies: ["set"],
     tips: [UNORDERED],
-    run: answered("union"),
+    run: combineAndReply("union"),
   },
   {
     name: "sinter",
@@ -390,7 +389,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keyUses: ["RO access"],
     replies: ["set"],
     tips: [UNORDERED],
-    run: answered("inter"),
+    run: combineAndReply("inter"),
   },
   {
     name: "sdiff",
@@ -406,7 +405,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keyUses: ["RO access"],
     replies: ["set"],
     tips: [UNORDERED],
-    run: answered("diff"),
+    run: combineAndReply("diff"),
   },
   {
     name: "sunionstore",
@@ -421,7 +420,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ALL_KEYS,
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
-    run: stored("union"),
+    run: combineAndStore("union"),
   },
   {
     name: "sinterstore",
@@ -436,7 +435,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ALL_KEYS,
     keyUses: ["RW update", "RO access"],
     replies: ["integer"],
-    run: stored("inter"),
+    run: combineAndStore("inter"),
   },
   {
     name: "sdiffstore",
@@ -451,7 +450,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ALL_KEYS,
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
-    run: stored("diff"),
+    run: combineAndStore("diff"),
   },
   {
     name: "sintercard",
@@ -466,7 +465,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keyUses: ["RO access"],
     replies: ["integer"],
     parse: cardOptions,
-    ...keysBehindNumber(0),
+    ...numkeysLayout(0),
     run: (context, slot, args) => {
       const { keys, limit } = cardOptions(args);
       return integer(combine(setsOf(context, slot, keys), "inter", limit).count);

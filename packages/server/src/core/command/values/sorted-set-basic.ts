@@ -15,13 +15,13 @@ import {
   ZERO,
 } from "../types.ts";
 import { word } from "../words.ts";
-import { arg, refuseSyntax } from "./arguments.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
 import { eachRandom, parseInteger, scanMembers, scanOptions, scanWhole } from "./members.ts";
 import { parseScore, scoreOfKey } from "./score.ts";
-import { sorted } from "./sorted-changing.ts";
 import { double, SortedSet, scoreText } from "./sorted-set.ts";
+import { fastPath } from "./sorted-set-editor.ts";
 import type { Pair } from "./sorted-set-pop.ts";
-import { eachMember, Items, Refusal } from "./value.ts";
+import { eachMember, ReplyError, ReplyItems } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -33,7 +33,7 @@ const OUT_OF_RANGE = err("value is out of range");
 
 const FLAGS = ["nx", "xx", "gt", "lt", "ch", "incr"] as const;
 
-interface Adding {
+interface AddOptions {
   readonly options: ReadonlySet<string>;
   readonly scores: readonly number[];
   readonly members: Args;
@@ -45,7 +45,7 @@ const NINE = 0x39;
 /** A quick test that rules out most scores: a finite score starts with a digit, a sign or a dot, not with a letter. */
 const mayBeOption = (text: Uint8Array): boolean => (text[0] ?? 0) > NINE;
 
-function adding(args: Args): Adding {
+function addOptions(args: Args): AddOptions {
   let options = NO_OPTIONS;
   let at = 1;
   for (; at < args.length && mayBeOption(arg(args, at)); at += 1) {
@@ -54,11 +54,11 @@ function adding(args: Args): Adding {
     options = new Set([...options, option]);
   }
   const given = args.length - at;
-  if (given <= 0 || given % 2 !== 0) refuseSyntax();
-  if (options.has("nx") && options.has("xx")) throw new Refusal(NX_AND_XX);
+  if (given <= 0 || given % 2 !== 0) throwSyntaxError();
+  if (options.has("nx") && options.has("xx")) throw new ReplyError(NX_AND_XX);
   if ((options.has("gt") && (options.has("lt") || options.has("nx"))) || (options.has("lt") && options.has("nx")))
-    throw new Refusal(GT_AND_LT);
-  if (options.has("incr") && given > 2) throw new Refusal(ONE_PAIR);
+    throw new ReplyError(GT_AND_LT);
+  if (options.has("incr") && given > 2) throw new ReplyError(ONE_PAIR);
   const scores: number[] = [];
   const members: Uint8Array[] = [];
   for (; at < args.length; at += 2) {
@@ -68,15 +68,15 @@ function adding(args: Args): Adding {
   return { options, scores, members };
 }
 
-interface Added {
+interface AddResult {
   added: number;
   changed: number;
   /** The new score of the last member, or undefined if an option prevented its update. */
   score: number | undefined;
 }
 
-function addScores(set: SortedSet, { options, scores, members }: Adding): Added {
-  const done: Added = { added: 0, changed: 0, score: undefined };
+function addScores(set: SortedSet, { options, scores, members }: AddOptions): AddResult {
+  const done: AddResult = { added: 0, changed: 0, score: undefined };
   eachMember(
     set.value,
     members,
@@ -84,7 +84,7 @@ function addScores(set: SortedSet, { options, scores, members }: Adding): Added 
       const before = set.scoreOf(member);
       const given = scores[at] as number;
       const score = options.has("incr") ? (before ?? 0) + given : given;
-      if (Number.isNaN(score)) throw new Refusal(NOT_A_NUMBER);
+      if (Number.isNaN(score)) throw new ReplyError(NOT_A_NUMBER);
       done.score = undefined;
       if (before === undefined ? options.has("xx") : options.has("nx")) return;
       if (before !== undefined && ((options.has("gt") && score <= before) || (options.has("lt") && score >= before)))
@@ -103,17 +103,17 @@ function addScores(set: SortedSet, { options, scores, members }: Adding): Added 
 /** The fast path of ZADD, for one member without options. Returns undefined if the caller must use the slow path. */
 function addOne(context: CommandContext, slot: Slot, args: Args): Reply | undefined {
   const score = parseScore(arg(args, 1));
-  if (!sorted.begin(context, slot, arg(args, 0))) return undefined;
+  if (!fastPath.begin(context, slot, arg(args, 0))) return undefined;
   const member = arg(args, 2);
-  const before = sorted.scoreOf(member);
-  if (score !== before && !sorted.set(member, score, before)) return undefined;
+  const before = fastPath.scoreOf(member);
+  if (score !== before && !fastPath.set(member, score, before)) return undefined;
   return before === undefined ? ONE : ZERO;
 }
 
 function add(context: CommandContext, slot: Slot, args: Args): Reply {
   const done = args.length === 3 && !mayBeOption(arg(args, 1)) ? addOne(context, slot, args) : undefined;
   if (done !== undefined) return done;
-  const given = adding(args);
+  const given = addOptions(args);
   const set = SortedSet.of(context, slot, arg(args, 0));
   const { added, changed, score } = addScores(set, given);
   if (added + changed > 0) set.value.save();
@@ -122,11 +122,11 @@ function add(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (sorted.begin(context, slot, arg(args, 0))) {
+  if (fastPath.begin(context, slot, arg(args, 0))) {
     const member = arg(args, 2);
-    const before = sorted.scoreOf(member);
+    const before = fastPath.scoreOf(member);
     const score = (before ?? 0) + parseScore(arg(args, 1));
-    if (!Number.isNaN(score) && (score === before || sorted.set(member, score, before))) return double(score);
+    if (!Number.isNaN(score) && (score === before || fastPath.set(member, score, before))) return double(score);
   }
   const set = SortedSet.of(context, slot, arg(args, 0));
   const by = parseScore(arg(args, 1));
@@ -140,10 +140,10 @@ function incrementBy(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function remove(context: CommandContext, slot: Slot, args: Args): Reply {
-  if (args.length === 2 && sorted.begin(context, slot, arg(args, 0))) {
-    const score = sorted.scoreOf(arg(args, 1));
+  if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
+    const score = fastPath.scoreOf(arg(args, 1));
     if (score === undefined) return ZERO;
-    if (sorted.remove(arg(args, 1), score)) return ONE;
+    if (fastPath.remove(arg(args, 1), score)) return ONE;
   }
   const set = SortedSet.find(context, slot, arg(args, 0));
   if (set === undefined) return ZERO;
@@ -161,7 +161,7 @@ function remove(context: CommandContext, slot: Slot, args: Args): Reply {
 
 /** Returns whether WITHSCORE was given, which Redis added in 7.2.0. */
 function rankOptions(args: Args): boolean {
-  if (args.length > 3 || (args.length === 3 && word(arg(args, 2)) !== "withscore")) refuseSyntax();
+  if (args.length > 3 || (args.length === 3 && word(arg(args, 2)) !== "withscore")) throwSyntaxError();
   return args.length === 3;
 }
 
@@ -169,8 +169,8 @@ const rank =
   (isReverse: boolean): Handler =>
   (context, slot, args) => {
     const withScore = rankOptions(args);
-    if (!sorted.find(context, slot, arg(args, 0))) return withScore ? NIL_ARRAY : NIL;
-    return sorted.rank(arg(args, 1), isReverse, withScore);
+    if (!fastPath.find(context, slot, arg(args, 0))) return withScore ? NIL_ARRAY : NIL;
+    return fastPath.rank(arg(args, 1), isReverse, withScore);
   };
 
 interface RandomOptions {
@@ -181,8 +181,8 @@ interface RandomOptions {
 function randomOptions(args: Args): RandomOptions {
   if (args.length === 1) return { count: undefined, withScores: false };
   const count = parseInteger(arg(args, 1));
-  if (args.length > 3 || (args.length === 3 && word(arg(args, 2)) !== "withscores")) throw new Refusal(SYNTAX_ERROR);
-  if (args.length === 3 && Math.abs(count) >= Number.MAX_SAFE_INTEGER) throw new Refusal(OUT_OF_RANGE);
+  if (args.length > 3 || (args.length === 3 && word(arg(args, 2)) !== "withscores")) throw new ReplyError(SYNTAX_ERROR);
+  if (args.length === 3 && Math.abs(count) >= Number.MAX_SAFE_INTEGER) throw new ReplyError(OUT_OF_RANGE);
   return { count, withScores: args.length === 3 };
 }
 
@@ -190,7 +190,7 @@ function randomMembers(context: CommandContext, slot: Slot, args: Args): Reply {
   const { count, withScores } = randomOptions(args);
   const set = SortedSet.find(context, slot, arg(args, 0));
   if (set === undefined) return count === undefined ? NIL : array([]);
-  const found = new Items();
+  const found = new ReplyItems();
   const entries: Pair[] = [];
   eachRandom(set.value, set.tree, count ?? 1, () => {
     const { tail } = set.tree;
@@ -232,7 +232,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["integer", "double", "nil"],
-    parse: adding,
+    parse: addOptions,
     run: add,
   },
   {
@@ -279,7 +279,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO"],
     replies: ["integer"],
-    run: (context, slot, args) => integer(sorted.count(context, slot, arg(args, 0))),
+    run: (context, slot, args) => integer(fastPath.count(context, slot, arg(args, 0))),
   },
   {
     name: "zscore",
@@ -295,7 +295,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RO access"],
     replies: ["double", "nil"],
     run: (context, slot, args) =>
-      sorted.find(context, slot, arg(args, 0)) && sorted.seekMember(arg(args, 1)) ? double(sorted.score) : NIL,
+      fastPath.find(context, slot, arg(args, 0)) && fastPath.seekMember(arg(args, 1)) ? double(fastPath.score) : NIL,
   },
   {
     name: "zmscore",
@@ -312,9 +312,11 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     replies: ["array"],
     run: (context, slot, args) => {
       const members = args.slice(1);
-      if (!sorted.find(context, slot, arg(args, 0))) return array(members.map(() => NIL));
+      if (!fastPath.find(context, slot, arg(args, 0))) return array(members.map(() => NIL));
       const scores: Reply[] = [];
-      eachMember(sorted, members, (member) => scores.push(sorted.seekMember(member) ? double(sorted.score) : NIL));
+      eachMember(fastPath, members, (member) =>
+        scores.push(fastPath.seekMember(member) ? double(fastPath.score) : NIL),
+      );
       return array(scores);
     },
   },

@@ -7,14 +7,14 @@ import { array, integer } from "../replies.ts";
 import { WRONG_TYPE } from "../string-row.ts";
 import type { CommandContext, CommandSpec, Handler } from "../types.ts";
 import { word } from "../words.ts";
-import { arg, refuseSyntax } from "./arguments.ts";
-import { parseFrom } from "./members.ts";
-import { keysBehindNumber, NUMKEYS_POSITIVE, numberedKeys, TOO_MANY_KEYS } from "./numbered-keys.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
+import { parseIntegerAtLeast } from "./members.ts";
+import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys, TOO_MANY_KEYS } from "./numkeys.ts";
 import { parseScore, SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "./score.ts";
 import { double, HASH_BYTES, inOrderOfScores, SortedSet } from "./sorted-set.ts";
 import { storeSet } from "./sorted-set-store.ts";
 import { SET, SORTED_SET } from "./types.ts";
-import { Items, Refusal, Value } from "./value.ts";
+import { Collection, ReplyError, ReplyItems } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 type Operation = "union" | "inter" | "diff";
@@ -32,7 +32,7 @@ interface Combination {
 
 /** Parses `numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM|MIN|MAX] [WITHSCORES]` at position `from`. */
 function combination(name: string, operation: Operation, args: Args, from: number): Combination {
-  const { keys, end } = numberedKeys(
+  const { keys, end } = parseNumkeys(
     args,
     from,
     err(`at least 1 input key is needed for '${name}' command`),
@@ -50,10 +50,10 @@ function combination(name: string, operation: Operation, args: Args, from: numbe
     } else if (isWeighted && option === "aggregate" && at + 1 < args.length) {
       at += 1;
       const how = word(arg(args, at));
-      if (how !== "sum" && how !== "min" && how !== "max") refuseSyntax();
+      if (how !== "sum" && how !== "min" && how !== "max") throwSyntaxError();
       aggregate = how;
     } else if (from === 0 && option === "withscores") withScores = true;
-    else refuseSyntax();
+    else throwSyntaxError();
   }
   return { keys, weights, aggregate, withScores };
 }
@@ -75,11 +75,11 @@ function sourcesOf(context: CommandContext, slot: Slot, keys: Args): Source[] {
     const row = rows[at] ?? null;
     if (row === null) return { tree: EMPTY, score: () => 0 };
     if (row.kind === RowKind.sortedSet) {
-      const tree = new SortedSet(new Value(context, slot, key, SORTED_SET, row)).inHashOrder;
+      const tree = new SortedSet(new Collection(context, slot, key, SORTED_SET, row)).inHashOrder;
       return { tree, score: () => scoreOfKey(tree.value) };
     }
-    if (row.kind !== RowKind.set) throw new Refusal(WRONG_TYPE);
-    return { tree: new Value(context, slot, key, SET, row).tree, score: () => 1 };
+    if (row.kind !== RowKind.set) throw new ReplyError(WRONG_TYPE);
+    return { tree: new Collection(context, slot, key, SET, row).tree, score: () => 1 };
   });
 }
 
@@ -111,7 +111,7 @@ const withWeights = (sources: readonly Source[], weights: readonly number[]): We
 const smallestFirst = (one: WeightedSource, other: WeightedSource): number =>
   one.source.tree.count - other.source.tree.count;
 
-function unite(sources: readonly Source[], { weights, aggregate }: Combination, level: Level): MemberList {
+function union(sources: readonly Source[], { weights, aggregate }: Combination, level: Level): MemberList {
   const members = found();
   const order = withWeights(sources, weights);
   // Level 2 is frozen: it adds scores in the order of the keys.
@@ -135,7 +135,7 @@ function intersect(sources: readonly Source[], { weights, aggregate }: Combinati
   const members = found();
   const [first, ...others] = withWeights(sources, weights).sort(smallestFirst) as [WeightedSource, ...WeightedSource[]];
   const { tree } = first.source;
-  for (let isThere = tree.seekAt(0); isThere; isThere = tree.next()) {
+  for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
     if (!others.every(({ source }) => source.tree.follow(tree))) continue;
     let score = weighted(first.source.score(), first.weight);
     for (const { source, weight } of others) score = combined(score, weighted(source.score(), weight), aggregate);
@@ -148,7 +148,7 @@ function intersect(sources: readonly Source[], { weights, aggregate }: Combinati
 function subtract([first, ...others]: readonly Source[]): MemberList {
   const members = found();
   const { tree, score } = first as Source;
-  for (let isThere = tree.seekAt(0); isThere; isThere = tree.next()) {
+  for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
     if (!others.some((other) => other.tree.follow(tree))) members.add(tree.key, tree.tail, scoreKey(score()));
   }
   return members;
@@ -156,28 +156,28 @@ function subtract([first, ...others]: readonly Source[]): MemberList {
 
 function combine(context: CommandContext, slot: Slot, operation: Operation, given: Combination): MemberList {
   const sources = sourcesOf(context, slot, given.keys);
-  if (operation === "union") return unite(sources, given, context.level);
+  if (operation === "union") return union(sources, given, context.level);
   return operation === "inter" ? intersect(sources, given) : subtract(sources);
 }
 
-const answered =
+const combineAndReply =
   (name: string, operation: Operation): Handler =>
   (context, slot, args) => {
     const given = combination(name, operation, args, 0);
     const members = inOrderOfScores(combine(context, slot, operation, given));
     const order = members.sorted();
-    const answers = new Items();
-    for (const at of order) answers.bulk(members.tailOf(at));
-    if (!given.withScores) return array(answers.items);
+    const reply = new ReplyItems();
+    for (const at of order) reply.bulk(members.tailOf(at));
+    if (!given.withScores) return array(reply.items);
     return {
       type: "pairs",
-      entries: answers.items.map(
+      entries: reply.items.map(
         (member, at) => [member, double(scoreOfKey(members.keyOf(order[at] as number)))] as const,
       ),
     };
   };
 
-const storedAs =
+const combineAndStore =
   (name: string, operation: Operation): Handler =>
   (context, slot, args) => {
     const given = combination(name, operation, args, 1);
@@ -187,10 +187,10 @@ const storedAs =
 
 /** Parses `numkeys key [key ...] [LIMIT limit]` for ZINTERCARD and SINTERCARD. */
 export function cardOptions(args: Args): { readonly keys: Args; readonly limit: number } {
-  const { keys, end } = numberedKeys(args, 0, NUMKEYS_POSITIVE, NUMKEYS_POSITIVE, TOO_MANY_KEYS);
+  const { keys, end } = parseNumkeys(args, 0, NUMKEYS_POSITIVE, NUMKEYS_POSITIVE, TOO_MANY_KEYS);
   if (end === args.length) return { keys, limit: 0 };
-  if (args.length !== end + 2 || word(arg(args, end)) !== "limit") refuseSyntax();
-  return { keys, limit: parseFrom(arg(args, end + 1), 0, LIMIT_NEGATIVE) };
+  if (args.length !== end + 2 || word(arg(args, end)) !== "limit") throwSyntaxError();
+  return { keys, limit: parseIntegerAtLeast(arg(args, end + 1), 0, LIMIT_NEGATIVE) };
 }
 
 export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-set", [
@@ -206,9 +206,9 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     flags: ["readonly"],
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    ...keysBehindNumber(0),
+    ...numkeysLayout(0),
     parse: (args) => combination("zunion", "union", args, 0),
-    run: answered("zunion", "union"),
+    run: combineAndReply("zunion", "union"),
   },
   {
     name: "zinter",
@@ -222,9 +222,9 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     flags: ["readonly"],
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    ...keysBehindNumber(0),
+    ...numkeysLayout(0),
     parse: (args) => combination("zinter", "inter", args, 0),
-    run: answered("zinter", "inter"),
+    run: combineAndReply("zinter", "inter"),
   },
   {
     name: "zdiff",
@@ -238,9 +238,9 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     flags: ["readonly"],
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
-    ...keysBehindNumber(0),
+    ...numkeysLayout(0),
     parse: (args) => combination("zdiff", "diff", args, 0),
-    run: answered("zdiff", "diff"),
+    run: combineAndReply("zdiff", "diff"),
   },
   {
     name: "zunionstore",
@@ -254,9 +254,9 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     flags: ["write", "denyoom"],
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
-    ...keysBehindNumber(1, true),
+    ...numkeysLayout(1, true),
     parse: (args) => combination("zunionstore", "union", args, 1),
-    run: storedAs("zunionstore", "union"),
+    run: combineAndStore("zunionstore", "union"),
   },
   {
     name: "zinterstore",
@@ -270,9 +270,9 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     flags: ["write", "denyoom"],
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
-    ...keysBehindNumber(1, true),
+    ...numkeysLayout(1, true),
     parse: (args) => combination("zinterstore", "inter", args, 1),
-    run: storedAs("zinterstore", "inter"),
+    run: combineAndStore("zinterstore", "inter"),
   },
   {
     name: "zdiffstore",
@@ -286,9 +286,9 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     flags: ["write", "denyoom"],
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
-    ...keysBehindNumber(1, true),
+    ...numkeysLayout(1, true),
     parse: (args) => combination("zdiffstore", "diff", args, 1),
-    run: storedAs("zdiffstore", "diff"),
+    run: combineAndStore("zdiffstore", "diff"),
   },
   {
     name: "zintercard",
@@ -303,7 +303,7 @@ export const combineCommands: readonly CommandSpec[] = defineCommands("sorted-se
     keyUses: ["RO access"],
     replies: ["integer"],
     parse: cardOptions,
-    ...keysBehindNumber(0),
+    ...numkeysLayout(0),
     run: (context, slot, args) => {
       const { keys, limit } = cardOptions(args);
       const given: Combination = { keys, weights: keys.map(() => 1), aggregate: "sum", withScores: false };

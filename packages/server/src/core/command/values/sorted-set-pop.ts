@@ -4,13 +4,13 @@ import { err } from "../errors.ts";
 import { array, bulk } from "../replies.ts";
 import { type CommandContext, type CommandSpec, type Handler, NIL_ARRAY, ONE_KEY, type Reply } from "../types.ts";
 import { word } from "../words.ts";
-import { arg, refuseSyntax } from "./arguments.ts";
-import { parseCount, parseFrom } from "./members.ts";
-import { keysBehindNumber, NUMKEYS_POSITIVE, numberedKeys } from "./numbered-keys.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
+import { parseCount, parseIntegerAtLeast } from "./members.ts";
+import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys } from "./numkeys.ts";
 import { scoreOfKey } from "./score.ts";
-import { eachFrom } from "./sorted-places.ts";
 import { double, SortedSet } from "./sorted-set.ts";
-import { Items } from "./value.ts";
+import { eachFrom } from "./sorted-set-ranks.ts";
+import { ReplyItems } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -22,7 +22,7 @@ export type Pair = readonly [Reply, Reply];
 export function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[] {
   const { count: size } = set.tree;
   const taken = Math.min(count, size);
-  const found = new Items();
+  const found = new ReplyItems();
   const entries: Pair[] = [];
   const { tree } = set;
   eachFrom(tree, isMax ? size - 1 : 0, taken, isMax ? -1 : 1, () => {
@@ -37,7 +37,7 @@ export function popMembers(set: SortedSet, count: number, isMax: boolean): Pair[
 
 function popCount(args: Args): number | undefined {
   if (args.length === 1) return undefined;
-  if (args.length > 2) refuseSyntax();
+  if (args.length > 2) throwSyntaxError();
   return parseCount(arg(args, 1));
 }
 
@@ -51,26 +51,26 @@ const pop =
     return count === undefined ? array(entries.flat()) : { type: "pairs", entries };
   };
 
-interface ManyPop {
+interface MultiPop {
   readonly keys: Args;
   readonly isMax: boolean;
   readonly count: number;
 }
 
 /** Parses `numkeys key [key ...] MIN|MAX [COUNT count]` at position `at`. */
-export function manyPop(args: Args, at: number): ManyPop {
-  const { keys, end } = numberedKeys(args, at, NUMKEYS_POSITIVE);
+export function parseMultiPop(args: Args, at: number): MultiPop {
+  const { keys, end } = parseNumkeys(args, at, NUMKEYS_POSITIVE);
   const where = end < args.length ? word(arg(args, end)) : "";
-  if (where !== "min" && where !== "max") refuseSyntax();
+  if (where !== "min" && where !== "max") throwSyntaxError();
   let count = 1;
   if (args.length > end + 1) {
-    if (args.length !== end + 3 || word(arg(args, end + 1)) !== "count") refuseSyntax();
-    count = parseFrom(arg(args, end + 2), 1, COUNT_POSITIVE);
+    if (args.length !== end + 3 || word(arg(args, end + 1)) !== "count") throwSyntaxError();
+    count = parseIntegerAtLeast(arg(args, end + 2), 1, COUNT_POSITIVE);
   }
   return { keys, isMax: where === "max", count };
 }
 
-export function popFromMany(context: CommandContext, slot: Slot, { keys, isMax, count }: ManyPop): Reply {
+export function popFromMany(context: CommandContext, slot: Slot, { keys, isMax, count }: MultiPop): Reply {
   for (const key of keys) {
     const set = SortedSet.find(context, slot, key);
     if (set === undefined) continue;
@@ -124,8 +124,8 @@ export const popCommands: readonly CommandSpec[] = defineCommands("sorted-set", 
     flags: ["write"],
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
-    parse: (args) => manyPop(args, 0),
-    ...keysBehindNumber(0),
-    run: (context, slot, args) => popFromMany(context, slot, manyPop(args, 0)),
+    parse: (args) => parseMultiPop(args, 0),
+    ...numkeysLayout(0),
+    run: (context, slot, args) => popFromMany(context, slot, parseMultiPop(args, 0)),
   },
 ]);

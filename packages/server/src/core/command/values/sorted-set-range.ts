@@ -5,16 +5,16 @@ import { err } from "../errors.ts";
 import { integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, type Handler, ONE_KEY, type Reply, TWO_KEYS, ZERO } from "../types.ts";
 import { isWord } from "../words.ts";
-import { arg, refuseSyntax } from "./arguments.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
 import { parseInteger } from "./members.ts";
 import { packer } from "./packer.ts";
 import { type MemberBound, parseMemberBound, parseScoreBound, SCORE_KEY_BYTES, type ScoreBound } from "./score.ts";
-import { sorted } from "./sorted-changing.ts";
-import { type LexRange, needsScan, scanLexRange } from "./sorted-lex.ts";
-import { eachFrom, indexOfMember, indexOfScore, keyBehind } from "./sorted-places.ts";
 import { SortedSet } from "./sorted-set.ts";
+import { fastPath } from "./sorted-set-editor.ts";
+import { type LexRange, needsScan, scanLexRange } from "./sorted-set-lex.ts";
+import { boundaryKey, eachFrom, indexOfMember, indexOfScore } from "./sorted-set-ranks.ts";
 import { storeSet } from "./sorted-set-store.ts";
-import { Refusal } from "./value.ts";
+import { ReplyError } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 type By = "rank" | "score" | "member";
@@ -66,14 +66,14 @@ interface Form {
   readonly by?: By;
   readonly isReverse?: boolean;
   /** True for ZRANGE and ZRANGESTORE, which accept BYSCORE, BYLEX and REV. */
-  readonly isFree?: boolean;
+  readonly acceptsRangeOptions?: boolean;
   readonly withScores?: boolean;
 }
 
 /** Parses a range and its options. `args` starts with the first bound. */
 function rangeOf(
   args: Args,
-  { by: given, isReverse: reversed = false, isFree = false, withScores: may = true }: Form,
+  { by: given, isReverse: reversed = false, acceptsRangeOptions = false, withScores: acceptsWithScores = true }: Form,
 ): Range {
   let by: By = given ?? "rank";
   let isReverse = reversed;
@@ -83,89 +83,89 @@ function rangeOf(
   let isLimited = false;
   for (let at = 2; at < args.length; at += 1) {
     const option = arg(args, at);
-    if (may && isWord(option, "withscores")) withScores = true;
+    if (acceptsWithScores && isWord(option, "withscores")) withScores = true;
     else if (isWord(option, "limit") && at + 2 < args.length) {
       offset = parseInteger(arg(args, at + 1));
       limit = parseInteger(arg(args, at + 2));
       isLimited = true;
       at += 2;
-    } else if (isFree && !isReverse && isWord(option, "rev")) isReverse = true;
-    else if (isFree && by === "rank" && isWord(option, "byscore")) by = "score";
-    else if (isFree && by === "rank" && isWord(option, "bylex")) by = "member";
-    else refuseSyntax();
+    } else if (acceptsRangeOptions && !isReverse && isWord(option, "rev")) isReverse = true;
+    else if (acceptsRangeOptions && by === "rank" && isWord(option, "byscore")) by = "score";
+    else if (acceptsRangeOptions && by === "rank" && isWord(option, "bylex")) by = "member";
+    else throwSyntaxError();
   }
-  if (isLimited && by === "rank") throw new Refusal(LIMIT_ALONE);
-  if (withScores && by === "member") throw new Refusal(SCORES_BY_MEMBER);
+  if (isLimited && by === "rank") throw new ReplyError(LIMIT_ALONE);
+  if (withScores && by === "member") throw new ReplyError(SCORES_BY_MEMBER);
   // Reverse ranges by score or member give the upper bound first.
-  const isTurned = isReverse && by !== "rank";
-  const bounds = boundsOf(by, arg(args, isTurned ? 1 : 0), arg(args, isTurned ? 0 : 1));
+  const isSwapped = isReverse && by !== "rank";
+  const bounds = boundsOf(by, arg(args, isSwapped ? 1 : 0), arg(args, isSwapped ? 0 : 1));
   return { bounds, isReverse, offset, limit, withScores };
 }
 
 /** Calls `visit` with the cursor at each member of a range, in the range's order. */
-function eachInRange(tree: Places, range: Range, level: Level, give: () => void): void {
+function eachInRange(tree: Places, range: Range, level: Level, visit: () => void): void {
   const { bounds, isReverse, offset, limit } = range;
   if (offset < 0) return;
-  if (bounds.by === "score") return eachBetween(tree, range, bounds.from, bounds.to, give);
-  if (bounds.by === "member" && needsScan(tree, bounds, level)) return eachScanned(tree, range, bounds, give);
+  if (bounds.by === "score") return eachBetween(tree, range, bounds.from, bounds.to, visit);
+  if (bounds.by === "member" && needsScan(tree, bounds, level)) return eachScanned(tree, range, bounds, visit);
   const { from, to } = intervalOf(tree, bounds, isReverse);
   const left = to - from - offset;
   const count = limit < 0 ? left : Math.min(limit, left);
-  if (isReverse) eachFrom(tree, to - 1 - offset, count, -1, give);
-  else eachFrom(tree, from + offset, count, 1, give);
+  if (isReverse) eachFrom(tree, to - 1 - offset, count, -1, visit);
+  else eachFrom(tree, from + offset, count, 1, visit);
 }
 
 /** Implements `eachInRange` for score bounds. It detects the end of the range while iterating, which saves a seek. */
-function eachBetween(tree: Places, range: Range, low: ScoreBound, high: ScoreBound, give: () => void): void {
+function eachBetween(tree: Places, range: Range, low: ScoreBound, high: ScoreBound, visit: () => void): void {
   const { isReverse, offset, limit } = range;
-  const first = keyBehind(low, false);
-  const end = keyBehind(high, true);
+  const first = boundaryKey(low, false);
+  const end = boundaryKey(high, true);
   tree.seek(isReverse ? end : first, EMPTY_BYTES);
-  let isThere = isReverse ? tree.previous() : tree.settle();
-  if (isThere && offset > 0) isThere = isReverse ? goBack(tree, offset) : tree.skip(offset);
-  for (let left = limit; isThere && left !== 0; left -= 1) {
+  let exists = isReverse ? tree.previous() : tree.settle();
+  if (exists && offset > 0) exists = isReverse ? skipBackwards(tree, offset) : tree.skip(offset);
+  for (let left = limit; exists && left !== 0; left -= 1) {
     if (isReverse ? tree.compareKey(first) < 0 : tree.compareKey(end) >= 0) return;
-    give();
-    isThere = left !== 1 && (isReverse ? tree.previous() : tree.next());
+    visit();
+    exists = left !== 1 && (isReverse ? tree.previous() : tree.next());
   }
 }
 
 /** Implements `eachInRange` for a lexicographical range whose members are not adjacent. */
-function eachScanned(tree: Places, { isReverse, offset, limit }: Range, bounds: LexRange, give: () => void): void {
+function eachScanned(tree: Places, { isReverse, offset, limit }: Range, bounds: LexRange, visit: () => void): void {
   if (limit === 0) return;
   let seen = 0;
   scanLexRange(tree, bounds, isReverse, () => {
     seen += 1;
-    if (seen > offset) give();
+    if (seen > offset) visit();
     return limit < 0 || seen - offset < limit;
   });
 }
 
-function goBack(tree: Places, members: number): boolean {
+function skipBackwards(tree: Places, members: number): boolean {
   const index = tree.rank() - members;
   return index >= 0 && tree.seekAt(index);
 }
 
-const ranged =
+const rangeHandler =
   (form: Form): Handler =>
   (context, slot, args) => {
     const range = rangeOf(args.slice(1), form);
     const { withScores } = range;
     let count = 0;
     packer.begin();
-    if (sorted.find(context, slot, arg(args, 0))) {
-      eachInRange(sorted.tree, range, context.level, () => {
-        sorted.pack(withScores);
+    if (fastPath.find(context, slot, arg(args, 0))) {
+      eachInRange(fastPath.tree, range, context.level, () => {
+        fastPath.pack(withScores);
         count += 1;
       });
     }
     return withScores ? packer.entries("pairs", count * 2) : packer.items("array", count);
   };
 
-const FREE: Form = { isFree: true };
+const GENERIC: Form = { acceptsRangeOptions: true };
 
 function storeRange(context: CommandContext, slot: Slot, args: Args): Reply {
-  const range = rangeOf(args.slice(2), { ...FREE, withScores: false });
+  const range = rangeOf(args.slice(2), { ...GENERIC, withScores: false });
   const set = SortedSet.find(context, slot, arg(args, 1));
   const found = new MemberList(SCORE_KEY_BYTES);
   if (set !== undefined) eachInRange(set.tree, range, context.level, () => found.add(set.tree.key, set.tree.tail));
@@ -185,11 +185,11 @@ function countIn(tree: Places, bounds: Bounds, level: Level): number {
   return Math.max(0, to - from);
 }
 
-const counted =
+const countHandler =
   (by: By): Handler =>
   (context, slot, args) => {
     const bounds = boundsOf(by, arg(args, 1), arg(args, 2));
-    return sorted.find(context, slot, arg(args, 0)) ? integer(countIn(sorted.tree, bounds, context.level)) : ZERO;
+    return fastPath.find(context, slot, arg(args, 0)) ? integer(countIn(fastPath.tree, bounds, context.level)) : ZERO;
   };
 
 /** Removes the members within the bounds, and returns their number. */
@@ -208,7 +208,7 @@ function removeIn(set: SortedSet, bounds: Bounds, level: Level): number {
   return set.removeRange(from, to);
 }
 
-const removed =
+const removeHandler =
   (by: By): Handler =>
   (context, slot, args) => {
     const bounds = boundsOf(by, arg(args, 1), arg(args, 2));
@@ -221,7 +221,7 @@ const removed =
 
 const readRange = (form: Form): Pick<ShardCommand, "parse" | "run"> => ({
   parse: (args) => rangeOf(args.slice(1), form),
-  run: ranged(form),
+  run: rangeHandler(form),
 });
 
 const parseBounds =
@@ -244,7 +244,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RO access"],
     replies: ["array", "pairs"],
     isReplyOwn: true,
-    ...readRange(FREE),
+    ...readRange(GENERIC),
   },
   {
     name: "zrevrange",
@@ -339,7 +339,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: TWO_KEYS,
     keyUses: ["OW update", "RO access"],
     replies: ["integer"],
-    parse: (args) => rangeOf(args.slice(2), { ...FREE, withScores: false }),
+    parse: (args) => rangeOf(args.slice(2), { ...GENERIC, withScores: false }),
     run: storeRange,
   },
   {
@@ -356,7 +356,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RO access"],
     replies: ["integer"],
     parse: parseBounds("score"),
-    run: counted("score"),
+    run: countHandler("score"),
   },
   {
     name: "zlexcount",
@@ -372,7 +372,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RO access"],
     replies: ["integer"],
     parse: parseBounds("member"),
-    run: counted("member"),
+    run: countHandler("member"),
   },
   {
     name: "zremrangebyrank",
@@ -388,7 +388,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RW delete"],
     replies: ["integer"],
     parse: parseBounds("rank"),
-    run: removed("rank"),
+    run: removeHandler("rank"),
   },
   {
     name: "zremrangebyscore",
@@ -404,7 +404,7 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RW delete"],
     replies: ["integer"],
     parse: parseBounds("score"),
-    run: removed("score"),
+    run: removeHandler("score"),
   },
   {
     name: "zremrangebylex",
@@ -420,6 +420,6 @@ export const rangeCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keyUses: ["RW delete"],
     replies: ["integer"],
     parse: parseBounds("member"),
-    run: removed("member"),
+    run: removeHandler("member"),
   },
 ]);

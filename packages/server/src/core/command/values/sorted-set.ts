@@ -3,9 +3,9 @@ import { MemberList, NO_STORE, type Tree, TreeValue } from "../../tree/index.ts"
 import { bulkText } from "../replies.ts";
 import type { CommandContext, Reply } from "../types.ts";
 import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "./score.ts";
-import { eachFrom } from "./sorted-places.ts";
+import { eachFrom } from "./sorted-set-ranks.ts";
 import { SORTED_SET } from "./types.ts";
-import { findValue, type Value, valueOf } from "./value.ts";
+import { type Collection, findCollection, openCollection } from "./value.ts";
 
 export const HASH_BYTES = 6;
 
@@ -21,31 +21,31 @@ export function inOrderOfScores(members: MemberList): MemberList {
  * tree, the member index, maps members to scores.
  */
 export class SortedSet {
-  readonly value: Value;
+  readonly value: Collection;
   /** The score tree. */
   readonly tree: Tree;
 
-  constructor(value: Value) {
+  constructor(value: Collection) {
     this.value = value;
     this.tree = value.tree;
   }
 
-  #members(): Tree {
+  #memberIndex(): Tree {
     return this.value.stored.tree(1);
   }
 
   static of(context: CommandContext, slot: Slot, key: Uint8Array): SortedSet {
-    return new SortedSet(valueOf(context, slot, key, SORTED_SET));
+    return new SortedSet(openCollection(context, slot, key, SORTED_SET));
   }
 
   static find(context: CommandContext, slot: Slot, key: Uint8Array): SortedSet | undefined {
-    const value = findValue(context, slot, key, SORTED_SET);
+    const value = findCollection(context, slot, key, SORTED_SET);
     return value === undefined ? undefined : new SortedSet(value);
   }
 
   /** The member index, or undefined if the set is too small to have one. */
   get byMember(): Tree | undefined {
-    return this.value.stored.countOf(1) > 0 ? this.#members() : undefined;
+    return this.value.stored.countOf(1) > 0 ? this.#memberIndex() : undefined;
   }
 
   scoreOf(member: Uint8Array): number | undefined {
@@ -66,14 +66,14 @@ export class SortedSet {
     if (before !== undefined) this.#removeFromTree(member, before);
     this.tree.seek(key, member);
     this.tree.insert(key, member, EMPTY_BYTES);
-    this.#balance();
+    this.#syncMemberIndex();
   }
 
   /** Removes a member. Call it after `scoreOf` has found the member. */
   delete(member: Uint8Array, score: number): void {
     this.byMember?.remove();
     this.#removeFromTree(member, score);
-    this.#balance();
+    this.#syncMemberIndex();
   }
 
   #removeFromTree(member: Uint8Array, score: number): void {
@@ -87,17 +87,17 @@ export class SortedSet {
     if (count <= 0) return 0;
     if (count > this.tree.count / 2) {
       // Rebuilding the member index from the remaining members is cheaper than removing the others from it.
-      this.#members().clear();
+      this.#memberIndex().clear();
     } else if (this.byMember !== undefined) {
-      const gone = new MemberList(HASH_BYTES, count);
+      const removedMembers = new MemberList(HASH_BYTES, count);
       eachFrom(this.tree, from, count, 1, () => {
         const { tail } = this.tree;
-        gone.add(this.value.hash(tail), tail);
+        removedMembers.add(this.value.hash(tail), tail);
       });
-      this.#members().removeAll(gone, gone.sorted());
+      this.#memberIndex().removeAll(removedMembers, removedMembers.sorted());
     }
     this.tree.removeRange(from, to);
-    this.#balance();
+    this.#syncMemberIndex();
     return count;
   }
 
@@ -114,20 +114,20 @@ export class SortedSet {
       byMember.removeAll(hashed, hashed.sorted());
     }
     this.tree.removeAll(members, members.asGiven());
-    this.#balance();
+    this.#syncMemberIndex();
   }
 
   /** Builds the member index when the score tree grows beyond one page, and drops it when the tree shrinks to one. */
-  #balance(): void {
+  #syncMemberIndex(): void {
     if (this.tree.isLeaf) {
-      if (this.#members().count > 0) this.#members().clear();
-    } else if (this.#members().count === 0) this.#fillByMember(this.#members());
+      if (this.#memberIndex().count > 0) this.#memberIndex().clear();
+    } else if (this.#memberIndex().count === 0) this.#fillMemberIndex(this.#memberIndex());
   }
 
-  #fillByMember(to: Tree): void {
+  #fillMemberIndex(to: Tree): void {
     const { tree } = this;
     const members = new MemberList(HASH_BYTES, tree.count, SCORE_KEY_BYTES);
-    for (let isThere = tree.seekAt(0); isThere; isThere = tree.next()) {
+    for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
       const { tail } = tree;
       members.add(this.value.hash(tail), tail, tree.key);
     }
@@ -138,7 +138,7 @@ export class SortedSet {
   get inHashOrder(): Tree {
     if (this.byMember !== undefined) return this.byMember;
     const tree = new TreeValue(SORTED_SET.shapes.slice(1), undefined, NO_STORE, this.value.slot).tree(0);
-    this.#fillByMember(tree);
+    this.#fillMemberIndex(tree);
     return tree;
   }
 
@@ -146,13 +146,13 @@ export class SortedSet {
   fill(members: MemberList): void {
     const byScore = inOrderOfScores(members);
     this.tree.fill(byScore, byScore.sorted());
-    if (!this.tree.isLeaf) this.#members().fill(members, members.asGiven());
+    if (!this.tree.isLeaf) this.#memberIndex().fill(members, members.asGiven());
   }
 
   /** Fills an empty set from a batch that is keyed by score and may be in any order. */
   fillByScore(members: MemberList): void {
     this.tree.fill(members, members.sorted());
-    this.#balance();
+    this.#syncMemberIndex();
   }
 }
 

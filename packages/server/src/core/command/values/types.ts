@@ -1,5 +1,5 @@
 import { RowKind } from "../../store/index.ts";
-import type { ValueType } from "./value.ts";
+import type { CollectionType } from "./value.ts";
 
 /** Trees with random access get small leaves, because each change rewrites one leaf. */
 const RANDOM_LEAF_BYTES = 1024;
@@ -13,21 +13,21 @@ const MEMBERS = { keyBytes: 6, leafBytes: RANDOM_LEAF_BYTES } as const;
  * The first tree holds the fields, each with a flag byte, an optional expiry time and its value. The second tree
  * indexes the fields that have a TTL by expiry time.
  */
-export const HASH: ValueType = {
+export const HASH: CollectionType = {
   kind: RowKind.hash,
   shapes: [
     { ...MEMBERS, firstBytes: 9 },
     { keyBytes: 8, leafBytes: RANDOM_LEAF_BYTES },
   ],
 };
-export const SET: ValueType = { kind: RowKind.set, shapes: [MEMBERS] };
+export const SET: CollectionType = { kind: RowKind.set, shapes: [MEMBERS] };
 /**
  * The first tree is ordered by score and member. The second maps members to scores, and exists only while the first has
  * more than one page.
  */
-export const SORTED_SET: ValueType = {
+export const SORTED_SET: CollectionType = {
   kind: RowKind.sortedSet,
   shapes: [{ keyBytes: 8, leafBytes: RANDOM_LEAF_BYTES }, MEMBERS],
 };
 /** A single tree, ordered by position. */
-export const LIST: ValueType = { kind: RowKind.list, shapes: [{ keyBytes: 0, leafBytes: SORTED_LEAF_BYTES }] };
+export const LIST: CollectionType = { kind: RowKind.list, shapes: [{ keyBytes: 0, leafBytes: SORTED_LEAF_BYTES }] };

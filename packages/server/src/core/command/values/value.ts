@@ -22,12 +22,12 @@ export type Answer = Reply | typeof NOT_RESIDENT;
 type Run = NonNullable<CommandSpec["run"]>;
 
 /** Thrown to abort a command without effect. The command returns `reply`. */
-export class Refusal extends Error {
-  override readonly name = "Refusal";
+export class ReplyError extends Error {
+  override readonly name = "ReplyError";
   readonly reply: Reply;
 
   constructor(reply: Reply) {
-    super("refused");
+    super("the command was aborted with an error reply");
     this.reply = reply;
   }
 }
@@ -40,7 +40,7 @@ export const checked =
       parse(args);
       return undefined;
     } catch (error) {
-      if (error instanceof Refusal) return error.reply;
+      if (error instanceof ReplyError) return error.reply;
       throw error;
     }
   };
@@ -56,24 +56,24 @@ export const onValues =
       return run(context, slot, args);
     } catch (error) {
       if (error instanceof PageMissing) return NOT_RESIDENT;
-      if (error instanceof Refusal) return error.reply;
+      if (error instanceof ReplyError) return error.reply;
       throw error;
     }
   };
 
 /** The storage layout of a collection type. */
-export interface ValueType {
+export interface CollectionType {
   readonly kind: RowKind;
   readonly shapes: readonly Shape[];
   /** True if the key continues to exist when its last element is removed, as a stream does. */
-  readonly staysEmpty?: boolean;
+  readonly persistsWhenEmpty?: boolean;
 }
 
 const TOO_LONG = err(`a member and its value are at most ${VALUE_BYTES_MAX} bytes long together`);
 
 /** Rejects an element that exceeds the maximum size. */
-export function mustFit(member: Uint8Array, value: Uint8Array): void {
-  if (member.length + value.length > VALUE_BYTES_MAX) throw new Refusal(TOO_LONG);
+export function checkElementSize(member: Uint8Array, value: Uint8Array): void {
+  if (member.length + value.length > VALUE_BYTES_MAX) throw new ReplyError(TOO_LONG);
 }
 
 const hashed = new Uint8Array(6);
@@ -82,17 +82,17 @@ const hashed = new Uint8Array(6);
  * The slow path: a collection opened for arbitrary changes by one command. Changes are buffered until `save`.
  * `InPlaceEditor` is the fast path.
  */
-export class Value {
+export class Collection {
   readonly context: CommandContext;
   readonly slot: Slot;
   readonly key: Uint8Array;
-  readonly type: ValueType;
+  readonly type: CollectionType;
   readonly row: Row | null;
   readonly stored: TreeValue;
   /** The collection's first tree, whose element count is the size of the collection. */
   readonly tree: Tree;
 
-  constructor(context: CommandContext, given: Slot, key: Uint8Array, type: ValueType, row: Row | null) {
+  constructor(context: CommandContext, given: Slot, key: Uint8Array, type: CollectionType, row: Row | null) {
     this.context = context;
     const slot = slotFor(given, key);
     this.slot = slot;
@@ -118,56 +118,65 @@ export class Value {
   }
 
   /** Seeks a member only so that the pages on its path are fetched. See `eachMember`. */
-  look(member: Uint8Array, tree: Tree): void {
+  prefetch(member: Uint8Array, tree: Tree): void {
     this.seek(member, tree);
   }
 
   /** Inserts a member. Call it after a `seek` that did not find the member. */
   insert(member: Uint8Array, value: Uint8Array, tree: Tree = this.tree): void {
-    mustFit(member, value);
+    checkElementSize(member, value);
     tree.insert(this.hash(member), member, value);
   }
 
   /** Writes the buffered changes, under the same rules as `saveAll`. */
   save(expiresAtMs?: number): void {
     const saved = savedOf(this);
-    mayWrite(this, writtenBytes(saved));
-    keep(this, checkedForLevel(this, saved), expiresAtMs);
+    chargeForWrite(this, writtenBytes(saved));
+    write(this, checkedForLevel(this, saved), expiresAtMs);
   }
 }
 
 /** Returns the key's row, or null if the key does not exist. Throws if the row is not in memory or has another type. */
-export function rowOf(context: CommandContext, slot: Slot, key: Uint8Array, { kind }: ValueType): Row | null {
+export function rowOf(context: CommandContext, slot: Slot, key: Uint8Array, { kind }: CollectionType): Row | null {
   const row = context.get(slot, key);
   if (row === undefined) missPage();
-  if (row !== null && row.kind !== kind) throw new Refusal(WRONG_TYPE);
+  if (row !== null && row.kind !== kind) throw new ReplyError(WRONG_TYPE);
   return row;
 }
 
 /** Opens the collection at a key, or an empty one if the key does not exist. */
-export const valueOf = (context: CommandContext, slot: Slot, key: Uint8Array, type: ValueType): Value =>
-  new Value(context, slot, key, type, rowOf(context, slot, key, type));
+export const openCollection = (
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  type: CollectionType,
+): Collection => new Collection(context, slot, key, type, rowOf(context, slot, key, type));
 
 /** Opens the collection at a key, or returns undefined if the key does not exist. */
-export function findValue(context: CommandContext, slot: Slot, key: Uint8Array, type: ValueType): Value | undefined {
+export function findCollection(
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  type: CollectionType,
+): Collection | undefined {
   const row = rowOf(context, slot, key, type);
-  return row === null ? undefined : new Value(context, slot, key, type, row);
+  return row === null ? undefined : new Collection(context, slot, key, type, row);
 }
 
 /**
  * Writes the buffered changes of several collections, all or none. This must be the command's first effect and its last
  * possible failure, so the caller must already have read every row and page that it needs.
  */
-export function saveAll(values: readonly Value[], expiresAtMs?: number): void {
+export function saveAll(values: readonly Collection[], expiresAtMs?: number): void {
   const saved = values.map((value) => {
     const one = savedOf(value);
     return one === undefined ? undefined : { ...one, payload: one.payload.slice() };
   });
   let bytes = 0;
   for (const one of saved) bytes += writtenBytes(one);
-  mayWrite(values[0], bytes);
+  chargeForWrite(values[0], bytes);
   const ready = values.map((value, at) => checkedForLevel(value, saved[at]));
-  for (const [at, value] of values.entries()) keep(value, ready[at], expiresAtMs);
+  for (const [at, value] of values.entries()) write(value, ready[at], expiresAtMs);
 }
 
 /** Page numbers have 32 bits and are never reused. */
@@ -177,15 +186,15 @@ const NO_PAGE_NUMBERS = err(
 );
 
 /** From format level 3 on, a collection is saved only if it cannot overwrite its own pages or another collection's. */
-function checkedForLevel(value: Value, saved: Saved | undefined): Saved | undefined {
+function checkedForLevel(value: Collection, saved: Saved | undefined): Saved | undefined {
   if (saved === undefined || value.context.level < LEVEL_3) return saved;
-  if (value.stored.pages.next > PAGE_NUMBER_MAX) throw new Refusal(NO_PAGE_NUMBERS);
+  if (value.stored.pages.next > PAGE_NUMBER_MAX) throw new ReplyError(NO_PAGE_NUMBERS);
   return withExclusiveId(value, saved);
 }
 
 /** Serializes the changes. Returns undefined if the collection is empty and its key must be deleted. */
-const savedOf = ({ tree, type, stored }: Value): Saved | undefined =>
-  tree.count === 0 && type.staysEmpty !== true ? undefined : stored.save();
+const savedOf = ({ tree, type, stored }: Collection): Saved | undefined =>
+  tree.count === 0 && type.persistsWhenEmpty !== true ? undefined : stored.save();
 
 /** Returns the number of bytes that `write` writes in addition to the head row. */
 function writtenBytes(saved: Saved | undefined): number {
@@ -196,12 +205,12 @@ function writtenBytes(saved: Saved | undefined): number {
   return bytes;
 }
 
-function mayWrite(value: Value | undefined, bytes: number): void {
+function chargeForWrite(value: Collection | undefined, bytes: number): void {
   if (value?.context.walk(bytes) === false) throw new PageMissing("the command changes too much");
 }
 
-function keep(
-  { context, slot, key, type, row }: Value,
+function write(
+  { context, slot, key, type, row }: Collection,
   saved: Saved | undefined,
   expiresAtMs: number | undefined,
 ): void {
@@ -221,13 +230,13 @@ function keep(
 export const REPLY_TOO_LARGE: Reply = err(`the reply exceeds ${REPLY_BYTES_MAX} bytes; ask for less at once`);
 
 /** Collects the items of a reply, and aborts the command if the reply becomes too large. */
-export class Items {
+export class ReplyItems {
   readonly items: Reply[] = [];
   #bytes = 0;
 
   add(item: Reply): void {
     this.#bytes += replyBytes(item);
-    if (this.#bytes > REPLY_BYTES_MAX) throw new Refusal(REPLY_TOO_LARGE);
+    if (this.#bytes > REPLY_BYTES_MAX) throw new ReplyError(REPLY_TOO_LARGE);
     this.items.push(item);
   }
 
@@ -243,34 +252,34 @@ export class Items {
   }
 }
 
-interface Searched<In> {
-  readonly tree: In;
-  look(member: Uint8Array, tree: In): void;
+interface Searchable<Cursor> {
+  readonly tree: Cursor;
+  prefetch(member: Uint8Array, tree: Cursor): void;
 }
 
 /**
  * Runs `step` for each member. If one member needs a page that is not in memory, the remaining members are still looked
  * up, so that all their pages are fetched together. Restarting the command once per page would take quadratic time.
  */
-export function eachMember<In>(
-  value: Searched<In>,
+export function eachMember<Cursor>(
+  value: Searchable<Cursor>,
   members: readonly Uint8Array[],
   step: (member: Uint8Array, at: number) => void,
-  tree: In = value.tree,
+  tree: Cursor = value.tree,
 ): void {
   let at = 0;
   try {
     for (; at < members.length; at += 1) step(members[at] as Uint8Array, at);
   } catch (error) {
     if (error instanceof PageMissing)
-      for (at += 1; at < members.length; at += 1) look(value, members[at] as Uint8Array, tree);
+      for (at += 1; at < members.length; at += 1) prefetch(value, members[at] as Uint8Array, tree);
     throw error;
   }
 }
 
-function look<In>(value: Searched<In>, member: Uint8Array, tree: In): void {
+function prefetch<Cursor>(value: Searchable<Cursor>, member: Uint8Array, tree: Cursor): void {
   try {
-    value.look(member, tree);
+    value.prefetch(member, tree);
   } catch (error) {
     if (!(error instanceof PageMissing)) throw error;
   }

@@ -2,7 +2,7 @@ import type { Slot } from "../../base/index.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { type CommandContext, NIL, type Reply, ZERO } from "../types.ts";
 import { arg } from "./arguments.ts";
-import { endOfField, HashChanging, headBytesOf } from "./hash-value.ts";
+import { expiryOfField, HashEditor, headerBytesOf } from "./hash-value.ts";
 import { packer } from "./packer.ts";
 import { HASH } from "./types.ts";
 import { eachMember } from "./value.ts";
@@ -10,7 +10,7 @@ import { eachMember } from "./value.ts";
 type Args = readonly Uint8Array[];
 
 /** The fast path for reading a hash. It inherits the in-place edits, and `Hash` is the slow path. */
-class HashReading extends HashChanging {
+class HashReader extends HashEditor {
   /** Moves the cursor to a field. Returns false if the field does not exist or has expired. */
   hasField(field: Uint8Array): boolean {
     return this.seek(field) && this.isLive;
@@ -22,39 +22,39 @@ class HashReading extends HashChanging {
    */
   get isLive(): boolean {
     const { nextEndMs, context } = this;
-    return nextEndMs === 0 || nextEndMs > context.nowMs || context.lives(endOfField(this.tree.valueStart));
+    return nextEndMs === 0 || nextEndMs > context.nowMs || context.lives(expiryOfField(this.tree.valueStart));
   }
 
   /** The value of the field at the cursor. */
-  get shown(): Uint8Array {
+  get fieldValue(): Uint8Array {
     const { tree } = this;
-    if (tree.locate()) return tree.page.subarray(tree.valueFrom + headBytesOf(tree.page[tree.valueFrom]), tree.end);
-    return tree.value.subarray(headBytesOf(tree.valueStart[0]));
+    if (tree.locate()) return tree.page.subarray(tree.valueFrom + headerBytesOf(tree.page[tree.valueFrom]), tree.end);
+    return tree.value.subarray(headerBytesOf(tree.valueStart[0]));
   }
 
-  get shownLength(): number {
-    return this.tree.valueLength - headBytesOf(this.tree.valueStart[0]);
+  get fieldValueLength(): number {
+    return this.tree.valueLength - headerBytesOf(this.tree.valueStart[0]);
   }
 
   /** Appends the value of the field at the cursor to the reply. */
-  packShown(): void {
+  packFieldValue(): void {
     const { tree } = this;
-    if (tree.locate()) packer.from(tree.page, tree.valueFrom + headBytesOf(tree.page[tree.valueFrom]), tree.end);
-    else packer.bulk(this.shown);
+    if (tree.locate()) packer.from(tree.page, tree.valueFrom + headerBytesOf(tree.page[tree.valueFrom]), tree.end);
+    else packer.bulk(this.fieldValue);
   }
 }
 
-const hash = new HashReading(HASH);
-export const changing: HashChanging = hash;
+const hash = new HashReader(HASH);
+export const fastPath: HashEditor = hash;
 
 export const getField = (context: CommandContext, slot: Slot, args: Args): Reply =>
-  hash.find(context, slot, arg(args, 0)) && hash.hasField(arg(args, 1)) ? bulk(hash.shown) : NIL;
+  hash.find(context, slot, arg(args, 0)) && hash.hasField(arg(args, 1)) ? bulk(hash.fieldValue) : NIL;
 
 export const hasField = (context: CommandContext, slot: Slot, args: Args): boolean =>
   hash.find(context, slot, arg(args, 0)) && hash.hasField(arg(args, 1));
 
 export const lengthOfField = (context: CommandContext, slot: Slot, args: Args): Reply =>
-  hasField(context, slot, args) ? integer(hash.shownLength) : ZERO;
+  hasField(context, slot, args) ? integer(hash.fieldValueLength) : ZERO;
 
 export const countFields = (context: CommandContext, slot: Slot, args: Args): Reply =>
   integer(hash.count(context, slot, arg(args, 0)));
@@ -64,7 +64,7 @@ export function getFields(context: CommandContext, slot: Slot, args: Args): Repl
   if (!hash.find(context, slot, arg(args, 0))) return array(fields.map(() => NIL));
   packer.begin();
   eachMember(hash, fields, (field) => {
-    if (hash.hasField(field)) hash.packShown();
+    if (hash.hasField(field)) hash.packFieldValue();
     else packer.nil();
   });
   return packer.items("array", fields.length);
@@ -76,10 +76,10 @@ export function getAll(context: CommandContext, slot: Slot, args: Args, what: "f
   let count = 0;
   if (hash.find(context, slot, arg(args, 0))) {
     const { tree } = hash;
-    for (let isThere = tree.seekAt(0); isThere; isThere = tree.next()) {
+    for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
       if (!hash.isLive) continue;
       if (what !== "values") packer.tail(tree);
-      if (what !== "fields") hash.packShown();
+      if (what !== "fields") hash.packFieldValue();
       count += 1;
     }
   }

@@ -5,13 +5,13 @@ import { err } from "../errors.ts";
 import { array, bulk, integer } from "../replies.ts";
 import { type CommandContext, type CommandSpec, NIL, OK, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { word } from "../words.ts";
-import { arg, refuseSyntax } from "./arguments.ts";
-import { Changing } from "./changing.ts";
-import { insertAt } from "./list-ends.ts";
-import { parseFrom, parseInteger } from "./members.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
+import { InPlaceEditor } from "./in-place-editor.ts";
+import { insertAt } from "./list-push-pop.ts";
+import { parseInteger, parseIntegerAtLeast } from "./members.ts";
 import { packer } from "./packer.ts";
 import { LIST } from "./types.ts";
-import { findValue, mustFit, Refusal } from "./value.ts";
+import { checkElementSize, findCollection, ReplyError } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -27,35 +27,35 @@ const RANK_ZERO = err(
 const absolute = (index: number, count: number): number => (index < 0 ? index + count : index);
 
 /** The fast path for reads. `CollectionReader` explains why it is an editor. */
-const reading = new Changing(LIST);
+const reader = new InPlaceEditor(LIST);
 
 function range(context: CommandContext, slot: Slot, args: Args): Reply {
   const [first, last] = [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))];
-  if (!reading.find(context, slot, arg(args, 0))) return array([]);
-  const { tree } = reading;
+  if (!reader.find(context, slot, arg(args, 0))) return array([]);
+  const { tree } = reader;
   const from = Math.max(0, absolute(first, tree.count));
   const to = Math.min(tree.count, absolute(last, tree.count) + 1);
   packer.begin();
-  let isThere = from < to && tree.seekAt(from);
-  for (let left = to - from; isThere && left > 0; left -= 1) {
+  let exists = from < to && tree.seekAt(from);
+  for (let left = to - from; exists && left > 0; left -= 1) {
     packer.value(tree);
-    isThere = left > 1 && tree.next();
+    exists = left > 1 && tree.next();
   }
   return packer.items("array", Math.max(0, to - from));
 }
 
 function elementAt(context: CommandContext, slot: Slot, args: Args): Reply {
   const given = parseInteger(arg(args, 1));
-  const count = reading.count(context, slot, arg(args, 0));
+  const count = reader.count(context, slot, arg(args, 0));
   const index = absolute(given, count);
   if (index < 0 || index >= count) return NIL;
-  reading.tree.seekAt(index);
-  return bulk(reading.tree.value);
+  reader.tree.seekAt(index);
+  return bulk(reader.tree.value);
 }
 
 function trim(context: CommandContext, slot: Slot, args: Args): Reply {
   const [first, last] = [parseInteger(arg(args, 1)), parseInteger(arg(args, 2))];
-  const list = findValue(context, slot, arg(args, 0), LIST);
+  const list = findCollection(context, slot, arg(args, 0), LIST);
   if (list === undefined) return OK;
   const { tree } = list;
   const from = Math.max(0, absolute(first, tree.count));
@@ -77,17 +77,17 @@ function eachEqual(
   found: (index: number) => boolean,
   examinedMax: number = Number.POSITIVE_INFINITY,
 ): void {
-  let isThere = tree.seekAt(isBackwards ? tree.count - 1 : 0);
-  for (let examined = 0; isThere && examined < examinedMax; examined += 1) {
+  let exists = tree.seekAt(isBackwards ? tree.count - 1 : 0);
+  for (let examined = 0; exists && examined < examinedMax; examined += 1) {
     const isEqual = tree.valueLength === element.length && bytesEqual(tree.value, element);
     if (isEqual && !found(isBackwards ? tree.count - 1 - examined : examined)) return;
-    isThere = isBackwards ? tree.previous() : tree.next();
+    exists = isBackwards ? tree.previous() : tree.next();
   }
 }
 
 function removeEqual(context: CommandContext, slot: Slot, args: Args): Reply {
   const count = parseInteger(arg(args, 1));
-  const list = findValue(context, slot, arg(args, 0), LIST);
+  const list = findCollection(context, slot, arg(args, 0), LIST);
   if (list === undefined) return ZERO;
   const indexes: number[] = [];
   eachEqual(list.tree, arg(args, 2), count < 0, (index) => indexes.push(index) !== Math.abs(count));
@@ -98,11 +98,11 @@ function removeEqual(context: CommandContext, slot: Slot, args: Args): Reply {
 }
 
 function setAt(context: CommandContext, slot: Slot, args: Args): Reply {
-  const list = findValue(context, slot, arg(args, 0), LIST);
-  if (list === undefined) throw new Refusal(NO_SUCH_KEY);
+  const list = findCollection(context, slot, arg(args, 0), LIST);
+  if (list === undefined) throw new ReplyError(NO_SUCH_KEY);
   const index = absolute(parseInteger(arg(args, 1)), list.tree.count);
-  if (index < 0 || index >= list.tree.count) throw new Refusal(OUT_OF_RANGE);
-  mustFit(EMPTY_BYTES, arg(args, 2));
+  if (index < 0 || index >= list.tree.count) throw new ReplyError(OUT_OF_RANGE);
+  checkElementSize(EMPTY_BYTES, arg(args, 2));
   list.tree.seekAt(index);
   list.tree.replace(arg(args, 2));
   list.save();
@@ -111,52 +111,52 @@ function setAt(context: CommandContext, slot: Slot, args: Args): Reply {
 
 function insertOptions(args: Args): boolean {
   const where = word(arg(args, 1));
-  if (where !== "before" && where !== "after") refuseSyntax();
+  if (where !== "before" && where !== "after") throwSyntaxError();
   return where === "after";
 }
 
 function insertBeside(context: CommandContext, slot: Slot, args: Args): Reply {
   const isAfter = insertOptions(args);
-  const list = findValue(context, slot, arg(args, 0), LIST);
+  const list = findCollection(context, slot, arg(args, 0), LIST);
   if (list === undefined) return ZERO;
-  let place = -1;
+  let pivotIndex = -1;
   eachEqual(list.tree, arg(args, 2), false, (index) => {
-    place = index;
+    pivotIndex = index;
     return false;
   });
-  if (place < 0) return integer(-1);
-  insertAt(list, place + (isAfter ? 1 : 0), arg(args, 3));
+  if (pivotIndex < 0) return integer(-1);
+  insertAt(list, pivotIndex + (isAfter ? 1 : 0), arg(args, 3));
   list.save();
   return integer(list.tree.count);
 }
 
-interface Search {
+interface PositionOptions {
   readonly rank: number;
   /** The number of matches to return. 0 means all, and undefined means one match that is not wrapped in an array. */
   readonly count: number | undefined;
   readonly lengthMax: number;
 }
 
-function searchOf(args: Args): Search {
+function positionOptions(args: Args): PositionOptions {
   let rank = 1;
   let count: number | undefined;
   let lengthMax = 0;
   for (let at = 2; at < args.length; at += 2) {
     const option = word(arg(args, at));
-    if (at + 1 === args.length) refuseSyntax();
+    if (at + 1 === args.length) throwSyntaxError();
     if (option === "rank") {
       rank = parseInteger(arg(args, at + 1));
-      if (rank === 0) throw new Refusal(RANK_ZERO);
-    } else if (option === "count") count = parseFrom(arg(args, at + 1), 0, COUNT_NEGATIVE);
-    else if (option === "maxlen") lengthMax = parseFrom(arg(args, at + 1), 0, MAXLEN_NEGATIVE);
-    else refuseSyntax();
+      if (rank === 0) throw new ReplyError(RANK_ZERO);
+    } else if (option === "count") count = parseIntegerAtLeast(arg(args, at + 1), 0, COUNT_NEGATIVE);
+    else if (option === "maxlen") lengthMax = parseIntegerAtLeast(arg(args, at + 1), 0, MAXLEN_NEGATIVE);
+    else throwSyntaxError();
   }
   return { rank, count, lengthMax };
 }
 
 function position(context: CommandContext, slot: Slot, args: Args): Reply {
-  const { rank, count, lengthMax } = searchOf(args);
-  const list = findValue(context, slot, arg(args, 0), LIST);
+  const { rank, count, lengthMax } = positionOptions(args);
+  const list = findCollection(context, slot, arg(args, 0), LIST);
   if (list === undefined) return count === undefined ? NIL : array([]);
   const indexes: number[] = [];
   let toSkip = Math.abs(rank) - 1;
@@ -174,7 +174,7 @@ function position(context: CommandContext, slot: Slot, args: Args): Reply {
   return indexes[0] === undefined ? NIL : integer(indexes[0]);
 }
 
-export const insideCommands: readonly CommandSpec[] = defineCommands("list", [
+export const indexCommands: readonly CommandSpec[] = defineCommands("list", [
   {
     name: "llen",
     syntax: "LLEN key",
@@ -188,7 +188,7 @@ export const insideCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RO"],
     replies: ["integer"],
-    run: (context, slot, args) => integer(reading.count(context, slot, arg(args, 0))),
+    run: (context, slot, args) => integer(reader.count(context, slot, arg(args, 0))),
   },
   {
     name: "lindex",
@@ -301,7 +301,7 @@ export const insideCommands: readonly CommandSpec[] = defineCommands("list", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["integer", "nil", "array"],
-    parse: searchOf,
+    parse: positionOptions,
     run: position,
   },
 ]);

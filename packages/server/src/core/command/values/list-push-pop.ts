@@ -14,60 +14,60 @@ import {
   ZERO,
 } from "../types.ts";
 import { word } from "../words.ts";
-import { arg, refuseSyntax } from "./arguments.ts";
-import { Changing } from "./changing.ts";
-import { parseCount, parseFrom } from "./members.ts";
-import { keysBehindNumber, NUMKEYS_POSITIVE, numberedKeys } from "./numbered-keys.ts";
+import { arg, throwSyntaxError } from "./arguments.ts";
+import { InPlaceEditor } from "./in-place-editor.ts";
+import { parseCount, parseIntegerAtLeast } from "./members.ts";
+import { NUMKEYS_POSITIVE, numkeysLayout, parseNumkeys } from "./numkeys.ts";
 import { LIST } from "./types.ts";
-import { findValue, Items, mustFit, rowOf, saveAll, Value, valueOf } from "./value.ts";
+import { Collection, checkElementSize, findCollection, openCollection, ReplyItems, rowOf, saveAll } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 export type Side = "left" | "right";
 
 const COUNT_POSITIVE = err("count should be greater than 0");
 
-export function insertAt({ tree }: Value, index: number, element: Uint8Array): void {
-  mustFit(EMPTY_BYTES, element);
+export function insertAt({ tree }: Collection, index: number, element: Uint8Array): void {
+  checkElementSize(EMPTY_BYTES, element);
   tree.seekAt(index);
   tree.insert(EMPTY_BYTES, EMPTY_BYTES, element);
 }
 
-export const pushOne = (list: Value, side: Side, element: Uint8Array): void =>
+export const pushOne = (list: Collection, side: Side, element: Uint8Array): void =>
   insertAt(list, side === "left" ? 0 : list.tree.count, element);
 
 /** The fast path, for pushing or popping a single element. */
-const changing = new Changing(LIST);
+const fastPath = new InPlaceEditor(LIST);
 
 const push =
-  (side: Side, onlyOld: boolean): Handler =>
+  (side: Side, mustExist: boolean): Handler =>
   (context, slot, args) => {
-    if (args.length === 2 && changing.begin(context, slot, arg(args, 0))) {
-      const { tree } = changing;
+    if (args.length === 2 && fastPath.begin(context, slot, arg(args, 0))) {
+      const { tree } = fastPath;
       const { count } = tree;
       tree.seekAt(side === "left" ? 0 : count);
       const edit = tree.inserting(EMPTY_BYTES, EMPTY_BYTES, arg(args, 1));
       if (edit !== undefined) {
-        changing.change(edit, 1);
+        fastPath.change(edit, 1);
         return integer(count + 1);
       }
     }
-    const list = valueOf(context, slot, arg(args, 0), LIST);
-    if (onlyOld && list.row === null) return ZERO;
+    const list = openCollection(context, slot, arg(args, 0), LIST);
+    if (mustExist && list.row === null) return ZERO;
     for (let at = 1; at < args.length; at += 1) pushOne(list, side, arg(args, at));
     list.save();
     return integer(list.tree.count);
   };
 
 /** Removes and returns up to `count` elements from one end of the list. */
-export function take(list: Value, side: Side, count: number): Reply[] {
+export function take(list: Collection, side: Side, count: number): Reply[] {
   const { tree } = list;
   const { count: size } = tree;
   const taken = Math.min(count, size);
-  const found = new Items();
-  let isThere = taken > 0 && tree.seekAt(side === "left" ? 0 : size - 1);
-  for (let left = taken; isThere && left > 0; left -= 1) {
+  const found = new ReplyItems();
+  let exists = taken > 0 && tree.seekAt(side === "left" ? 0 : size - 1);
+  for (let left = taken; exists && left > 0; left -= 1) {
     found.bulk(tree.valueToKeep);
-    if (left > 1) isThere = side === "left" ? tree.next() : tree.previous();
+    if (left > 1) exists = side === "left" ? tree.next() : tree.previous();
   }
   if (taken === 1) tree.remove();
   else if (side === "left") tree.removeRange(0, taken);
@@ -76,7 +76,7 @@ export function take(list: Value, side: Side, count: number): Reply[] {
 }
 
 function popCount(args: Args): number | undefined {
-  if (args.length > 2) refuseSyntax();
+  if (args.length > 2) throwSyntaxError();
   return args.length === 1 ? undefined : parseCount(arg(args, 1));
 }
 
@@ -84,17 +84,17 @@ const pop =
   (side: Side): Handler =>
   (context, slot, args) => {
     const count = popCount(args);
-    if (count === undefined && changing.begin(context, slot, arg(args, 0))) {
-      const { tree } = changing;
+    if (count === undefined && fastPath.begin(context, slot, arg(args, 0))) {
+      const { tree } = fastPath;
       tree.seekAt(side === "left" ? 0 : tree.count - 1);
       const edit = tree.removing();
       if (edit !== undefined) {
         const element = bulk(tree.valueToKeep);
-        changing.change(edit, -1);
+        fastPath.change(edit, -1);
         return element;
       }
     }
-    const list = findValue(context, slot, arg(args, 0), LIST);
+    const list = findCollection(context, slot, arg(args, 0), LIST);
     if (list === undefined) return count === undefined ? NIL : NIL_ARRAY;
     if (count === 0) return array([]);
     const items = take(list, side, count ?? 1);
@@ -102,7 +102,7 @@ const pop =
     return count === undefined ? (items[0] as Reply) : array(items);
   };
 
-interface ManyPop {
+interface MultiPop {
   readonly keys: Args;
   readonly side: Side;
   readonly count: number;
@@ -110,23 +110,23 @@ interface ManyPop {
 
 function sideOf(text: Uint8Array): Side {
   const side = word(text);
-  if (side !== "left" && side !== "right") refuseSyntax();
+  if (side !== "left" && side !== "right") throwSyntaxError();
   return side;
 }
 
 /** Parses `numkeys key [key ...] LEFT|RIGHT [COUNT count]` at position `at`. */
-export function manyPop(args: Args, at: number): ManyPop {
-  const { keys, end } = numberedKeys(args, at, NUMKEYS_POSITIVE);
-  if (end >= args.length) refuseSyntax();
+export function parseMultiPop(args: Args, at: number): MultiPop {
+  const { keys, end } = parseNumkeys(args, at, NUMKEYS_POSITIVE);
+  if (end >= args.length) throwSyntaxError();
   const side = sideOf(arg(args, end));
   if (args.length === end + 1) return { keys, side, count: 1 };
-  if (args.length !== end + 3 || word(arg(args, end + 1)) !== "count") refuseSyntax();
-  return { keys, side, count: parseFrom(arg(args, end + 2), 1, COUNT_POSITIVE) };
+  if (args.length !== end + 3 || word(arg(args, end + 1)) !== "count") throwSyntaxError();
+  return { keys, side, count: parseIntegerAtLeast(arg(args, end + 2), 1, COUNT_POSITIVE) };
 }
 
-export function popFromMany(context: CommandContext, slot: Slot, { keys, side, count }: ManyPop): Reply {
+export function popFromMany(context: CommandContext, slot: Slot, { keys, side, count }: MultiPop): Reply {
   for (const key of keys) {
-    const list = findValue(context, slot, key, LIST);
+    const list = findCollection(context, slot, key, LIST);
     if (list === undefined) continue;
     const items = take(list, side, count);
     list.save();
@@ -157,17 +157,17 @@ export const popAndPush = (args: Args): Move => ({
 });
 
 export function moveElement(context: CommandContext, slot: Slot, { from, to, fromSide, toSide }: Move): Reply {
-  const source = findValue(context, slot, from, LIST);
+  const source = findCollection(context, slot, from, LIST);
   if (source === undefined) return NIL;
   const isSame = bytesEqual(from, to);
-  const target = isSame ? source : new Value(context, slot, to, LIST, rowOf(context, slot, to, LIST));
+  const target = isSame ? source : new Collection(context, slot, to, LIST, rowOf(context, slot, to, LIST));
   const [element] = take(source, fromSide, 1) as [Reply & { type: "bulk" }];
   pushOne(target, toSide, element.bytes);
   saveAll(isSame ? [source] : [source, target]);
   return element;
 }
 
-export const endCommands: readonly CommandSpec[] = defineCommands("list", [
+export const pushPopCommands: readonly CommandSpec[] = defineCommands("list", [
   {
     name: "lpush",
     syntax: "LPUSH key element [element ...]",
@@ -274,9 +274,9 @@ export const endCommands: readonly CommandSpec[] = defineCommands("list", [
     flags: ["write"],
     keyUses: ["RW access delete"],
     replies: ["array", "nilArray"],
-    parse: (args) => manyPop(args, 0),
-    ...keysBehindNumber(0),
-    run: (context, slot, args) => popFromMany(context, slot, manyPop(args, 0)),
+    parse: (args) => parseMultiPop(args, 0),
+    ...numkeysLayout(0),
+    run: (context, slot, args) => popFromMany(context, slot, parseMultiPop(args, 0)),
   },
   {
     name: "lmove",

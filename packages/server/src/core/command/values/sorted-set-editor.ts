@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from "../../base/index.ts";
 import { SCORE_KEY_BYTES, scoreKey } from "./score.ts";
-import { SortedReading } from "./sorted-reading.ts";
+import { SortedSetReader } from "./sorted-set-reader.ts";
 import { SORTED_SET } from "./types.ts";
 
 /** The numbers of a sorted set's trees: the score tree and the member index. */
@@ -8,7 +8,7 @@ const SCORES = 0;
 const MEMBERS = 1;
 
 /** The fast path for setting the score of one member or removing one member. `SortedSet` is the slow path. */
-class SortedChanging extends SortedReading {
+class SortedSetEditor extends SortedSetReader {
   /** The key of the member's new score. */
   readonly #key = new Uint8Array(SCORE_KEY_BYTES);
 
@@ -23,8 +23,8 @@ class SortedChanging extends SortedReading {
    */
   set(member: Uint8Array, score: number, before: number | undefined): boolean {
     const key = scoreKey(score, this.#key);
-    const isNoted = before === undefined ? this.#insert(key, member) : this.#move(before, key, member);
-    if (!isNoted) return false;
+    const isRecorded = before === undefined ? this.#insert(key, member) : this.#move(before, key, member);
+    if (!isRecorded) return false;
     const { byMember } = this;
     if (byMember !== this.tree) {
       const edit = before === undefined ? this.inserting(member, key, byMember) : byMember.replacing(key);
@@ -78,4 +78,4 @@ class SortedChanging extends SortedReading {
   }
 }
 
-export const sorted: SortedChanging = new SortedChanging(SORTED_SET);
+export const fastPath: SortedSetEditor = new SortedSetEditor(SORTED_SET);

@@ -39,7 +39,7 @@ const NOT_IN_READS = err(
   "KEYS, SCAN and RANDOMKEY are not allowed in EVAL_RO and EVALSHA_RO: use EVAL, which sees all keys as of one moment",
 );
 
-type Answer = Reply | typeof NOT_RESIDENT;
+type Result = Reply | typeof NOT_RESIDENT;
 type Args = readonly Uint8Array[];
 type Keys = NonNullable<ReturnType<CommandContext["keysOf"]>>;
 
@@ -47,24 +47,24 @@ type Keys = NonNullable<ReturnType<CommandContext["keysOf"]>>;
  * Runs DBSIZE, KEYS, SCAN or RANDOMKEY for a script, and returns undefined for any other command. A script sees only
  * the keys of its own shard, as it sees only those of its own node in Redis Cluster. `slot` selects the database.
  */
-export function answerAboutKeys(
+export function runKeyspaceCommand(
   name: string,
   context: CommandContext,
   slot: Slot,
   args: Args,
-  reads: boolean,
-): Answer | undefined {
+  isRead: boolean,
+): Result | undefined {
   switch (name) {
     case "dbsize": {
       const count = context.keyCount(slot);
       return count === undefined ? NOT_RESIDENT : integer(count);
     }
     case "keys":
-      return withKeys(context, slot, reads, (keys) => matching(context, keys, args[0]));
+      return withKeys(context, slot, isRead, (keys) => matching(context, keys, args[0]));
     case "scan":
-      return withKeys(context, slot, reads, (keys) => scan(context, slot, keys, args));
+      return withKeys(context, slot, isRead, (keys) => scan(context, slot, keys, args));
     case "randomkey":
-      return withKeys(context, slot, reads, (keys) => {
+      return withKeys(context, slot, isRead, (keys) => {
         const drawn = keys[Math.floor(context.values.random() * keys.length)];
         return drawn === undefined ? NIL : bulk(latin1Bytes(drawn.key));
       });
@@ -73,15 +73,15 @@ export function answerAboutKeys(
   }
 }
 
-function withKeys(context: CommandContext, slot: Slot, reads: boolean, answer: (keys: Keys) => Answer): Answer {
+function withKeys(context: CommandContext, slot: Slot, isRead: boolean, run: (keys: Keys) => Result): Result {
   // A read runs concurrently with applying, so it would not see all keys as of one point in time.
-  if (reads) return NOT_IN_READS;
+  if (isRead) return NOT_IN_READS;
   const count = context.keyCount(slot);
   if (count === undefined) return NOT_RESIDENT;
   if (count > SCRIPT_KEYS_MAX) return TOO_MANY;
   if (!context.walk(count * SCRIPT_KEY_WORK_BYTES)) return NOT_RESIDENT;
   const keys = context.keysOf(slot);
-  return keys === undefined ? NOT_RESIDENT : answer(keys);
+  return keys === undefined ? NOT_RESIDENT : run(keys);
 }
 
 /** Returns the keys that match the pattern, or undefined if the command has exceeded its cost limit. */
@@ -100,14 +100,14 @@ function found(context: CommandContext, keys: Keys, pattern: Uint8Array | undefi
 
 const names = (keys: Keys): Reply => array(keys.map(({ key }) => bulk(latin1Bytes(key))));
 
-function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): Answer {
+function matching(context: CommandContext, keys: Keys, pattern: Uint8Array | undefined): Result {
   const matches = found(context, keys, pattern);
   if (matches === undefined) return NOT_RESIDENT;
   return "type" in matches ? matches : names(matches);
 }
 
 /** Returns all matching keys in one batch with cursor 0. That is allowed, because COUNT is only a hint. */
-function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...options]: Args): Answer {
+function scan(context: CommandContext, slot: Slot, keys: Keys, [cursor, ...options]: Args): Result {
   if (!/^\d{1,20}$/.test(latin1(cursor as Uint8Array))) return INVALID_CURSOR;
   let pattern: Uint8Array | undefined;
   let kind: string | undefined;

@@ -1,7 +1,7 @@
 import type { StoredTree } from "../../tree/index.ts";
 import { array, integer } from "../replies.ts";
 import { NIL, NIL_ARRAY, type Reply } from "../types.ts";
-import { Changing } from "./changing.ts";
+import { InPlaceEditor } from "./in-place-editor.ts";
 import { packer } from "./packer.ts";
 import { SCORE_KEY_BYTES, scoreAt, scoreKey, scoreOfKey } from "./score.ts";
 import { double } from "./sorted-set.ts";
@@ -9,8 +9,8 @@ import { double } from "./sorted-set.ts";
 /**
  * The fast path for reading a sorted set. `SortedSetEditor` adds the in-place edits, and `SortedSet` is the slow path.
  */
-export abstract class SortedReading extends Changing {
-  readonly #sought = new Uint8Array(SCORE_KEY_BYTES);
+export abstract class SortedSetReader extends InPlaceEditor {
+  readonly #searchKey = new Uint8Array(SCORE_KEY_BYTES);
 
   /** The tree in which to look members up: the member index if it exists, and otherwise the single-page score tree. */
   get byMember(): StoredTree {
@@ -26,22 +26,22 @@ export abstract class SortedReading extends Changing {
 
   /** Moves the cursor of the score tree to a member whose score is known. */
   protected seekScore(score: number, member: Uint8Array): void {
-    this.tree.seek(scoreKey(score, this.#sought), member);
+    this.tree.seek(scoreKey(score, this.#searchKey), member);
   }
 
-  override look(member: Uint8Array): void {
+  override prefetch(member: Uint8Array): void {
     this.seekMember(member);
   }
 
   /** The score of the member that `seekMember` found. */
   get score(): number {
     const { byMember } = this;
-    if (byMember === this.tree) return this.scoreHere;
+    if (byMember === this.tree) return this.scoreAtCursor;
     return byMember.locate() ? scoreAt(byMember.page, byMember.valueFrom) : scoreOfKey(byMember.value);
   }
 
   /** The score at the cursor of the score tree. */
-  get scoreHere(): number {
+  get scoreAtCursor(): number {
     this.tree.locate();
     return scoreAt(this.tree.page, this.tree.keyFrom);
   }
@@ -49,7 +49,7 @@ export abstract class SortedReading extends Changing {
   /** Appends the member at the cursor of the score tree to the reply. */
   pack(withScore: boolean): void {
     packer.tail(this.tree);
-    if (withScore) packer.score(this.scoreHere);
+    if (withScore) packer.score(this.scoreAtCursor);
   }
 
   rank(member: Uint8Array, isReverse: boolean, withScore: boolean): Reply {

@@ -31,8 +31,8 @@ function isWithin(member: Uint8Array, bound: MemberBound, side: 1 | -1): boolean
 
 /** Calls `visit` at each member of the range, in the set's order or its reverse, until it returns false. */
 export function scanLexRange(tree: Places, { from, to }: LexRange, isReverse: boolean, visit: () => boolean): void {
-  let isThere = tree.seekAt(isReverse ? tree.count - 1 : 0);
-  for (; isThere; isThere = isReverse ? tree.previous() : tree.next()) {
+  let exists = tree.seekAt(isReverse ? tree.count - 1 : 0);
+  for (; exists; exists = isReverse ? tree.previous() : tree.next()) {
     const member = tree.tail;
     if (isWithin(member, from, 1) && isWithin(member, to, -1) && !visit()) return;
   }

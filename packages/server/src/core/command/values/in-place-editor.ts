@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, type Slot } from "../../base/index.ts";
 import { type PageEdit, PageMissing, type StoredTree } from "../../tree/index.ts";
 import type { CommandContext } from "../types.ts";
-import { Reading } from "./reading.ts";
+import { CollectionReader } from "./collection-reader.ts";
 
 /**
  * The fast path for writes to a collection. It inserts, removes or updates one element in place, provided that no page
@@ -10,7 +10,7 @@ import { Reading } from "./reading.ts";
  * When an edit is not possible, the method says so before anything has changed. The caller must then fall back to the
  * slow path, `Collection`.
  */
-export class Changing extends Reading {
+export class InPlaceEditor extends CollectionReader {
   #slot: Slot = 0 as Slot;
   #key: Uint8Array = EMPTY_BYTES;
 

@@ -8,7 +8,7 @@ import { increment, type MemberBound, type ScoreBound, scoreKey } from "./score.
  * Returns the key that represents a bound in a half-open range. That is the score's key for an inclusive start or
  * exclusive end, and its successor otherwise.
  */
-export function keyBehind({ score, inclusive }: ScoreBound, isEnd: boolean): Uint8Array {
+export function boundaryKey({ score, inclusive }: ScoreBound, isEnd: boolean): Uint8Array {
   const key = scoreKey(score);
   if (inclusive === isEnd) increment(key);
   return key;
@@ -16,7 +16,7 @@ export function keyBehind({ score, inclusive }: ScoreBound, isEnd: boolean): Uin
 
 /** Returns the rank at which a score range starts or, if `isEnd`, the rank just after its end. */
 export function indexOfScore(tree: Places, bound: ScoreBound, isEnd: boolean): number {
-  tree.seek(keyBehind(bound, isEnd), EMPTY_BYTES);
+  tree.seek(boundaryKey(bound, isEnd), EMPTY_BYTES);
   return tree.rank();
 }
 
@@ -30,11 +30,11 @@ export function indexOfMember(tree: Places, bound: MemberBound, isEnd: boolean):
 }
 
 /** Calls `visit` with the cursor at each of up to `count` members, starting at rank `from` and moving by `step`. */
-export function eachFrom(tree: Places, from: number, count: number, step: 1 | -1, give: () => void): void {
+export function eachFrom(tree: Places, from: number, count: number, step: 1 | -1, visit: () => void): void {
   if (count <= 0 || from < 0 || from >= tree.count) return;
-  let isThere = tree.seekAt(from);
-  for (let left = count; isThere && left > 0; left -= 1) {
-    give();
-    isThere = left > 1 && (step > 0 ? tree.next() : tree.previous());
+  let exists = tree.seekAt(from);
+  for (let left = count; exists && left > 0; left -= 1) {
+    visit();
+    exists = left > 1 && (step > 0 ? tree.next() : tree.previous());
   }
 }

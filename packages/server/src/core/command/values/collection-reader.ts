@@ -2,7 +2,7 @@ import type { Slot } from "../../base/index.ts";
 import { hashMember, type Places, type StoredTree, StoredValue } from "../../tree/index.ts";
 import { slotFor } from "../slots.ts";
 import type { CommandContext } from "../types.ts";
-import { rowOf, type ValueType } from "./value.ts";
+import { type CollectionType, rowOf } from "./value.ts";
 
 /**
  * The fast path for reads of a collection. An instance is reused for all commands on its type, and its state is valid
@@ -11,15 +11,15 @@ import { rowOf, type ValueType } from "./value.ts";
  * The instances that read are also those that edit (`InPlaceEditor`). That keeps the number of concrete classes at
  * four, the most that V8's polymorphic inline caches handle.
  */
-export abstract class Reading extends StoredValue {
-  readonly type: ValueType;
+export abstract class CollectionReader extends StoredValue {
+  readonly type: CollectionType;
   /** The collection's first tree, whose element count is the size of the collection. */
   readonly tree: StoredTree;
   /** The hash of the member that was last passed to `seek`. */
   protected readonly hashed: Uint8Array = new Uint8Array(6);
   #context: CommandContext | undefined;
 
-  constructor(type: ValueType) {
+  constructor(type: CollectionType) {
     super(type.shapes);
     this.type = type;
     this.tree = this.trees[0] as StoredTree;
@@ -50,7 +50,7 @@ export abstract class Reading extends StoredValue {
   }
 
   /** Seeks a member only so that the pages on its path are fetched. See `eachMember`. */
-  look(member: Uint8Array, tree: Places): void {
+  prefetch(member: Uint8Array, tree: Places): void {
     this.seek(member, tree);
   }
 }
