@@ -150,6 +150,6 @@ test("the cache of compiled scripts is bounded", () => {
   }
   expect(writer.length).toBe(0);
   expect(engine.imageBytes).toBeLessThanOrEqual(16 * 1024 * 1024);
-  expect(engine.known(engine.instance.sha1(latin1Bytes("return 0")))).toBeUndefined();
-  expect(engine.known(engine.instance.sha1(latin1Bytes("return 399")))).toBeDefined();
+  expect(engine.cached(engine.instance.sha1(latin1Bytes("return 0")))).toBeUndefined();
+  expect(engine.cached(engine.instance.sha1(latin1Bytes("return 399")))).toBeDefined();
 });

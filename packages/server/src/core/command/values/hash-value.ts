@@ -25,9 +25,9 @@ function expiryKey(expiresAtMs: number): Uint8Array {
 }
 
 function expiryAt(bytes: Uint8Array, at: number): number {
-  let end = 0;
-  for (let i = at; i < at + 8; i += 1) end = end * 256 + (bytes[i] as number);
-  return end;
+  let ms = 0;
+  for (let i = at; i < at + 8; i += 1) ms = ms * 256 + (bytes[i] as number);
+  return ms;
 }
 
 /** Returns the length of the header that precedes a field's value, given the header's first byte. */
