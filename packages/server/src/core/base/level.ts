@@ -1,10 +1,11 @@
 /**
- * A format level names everything that may appear in a log entry, a row, a snapshot or a message between nodes, and the rules
- * by which entries are applied. Each group stores its level in its own state, and a log entry raises it. Replicas see the cluster
- * map at different times, so the state machine never takes the level from there.
+ * A format level names everything that may appear in a log entry, a row, a snapshot or a message between nodes, and the
+ * rules by which entries are applied. Each group stores its level in its own state, and a log entry raises it. Replicas
+ * see the cluster map at different times, so the state machine never takes the level from there.
  *
- * Levels 1 and 2 are frozen. Entries that were logged at these levels are applied by the same rules for ever, bugs included, because
- * replicas of an older release may apply the same entries. Code that depends on a level names it by number, never as `LEVEL_NEWEST`.
+ * Levels 1 and 2 are frozen. Entries that were logged at these levels are applied by the same rules for ever, bugs
+ * included, because replicas of an older release may apply the same entries. Code that depends on a level names it by
+ * number, never as `LEVEL_NEWEST`.
  */
 export type Level = number;
 

@@ -40,7 +40,10 @@ export interface ScriptSite {
   readonly shardOf: ShardOf;
   /** Receives the side effects of the scripts that this node proposed or ran as reads. */
   readonly onEffect: (effect: Effect) => void;
-  /** Whether replies should carry the commands that their scripts called. This changes nothing that is stored or counted. */
+  /**
+   * Returns whether replies should list the commands that their scripts called. This does not affect stored state or
+   * charged cost.
+   */
   readonly isTracing?: () => boolean;
 }
 

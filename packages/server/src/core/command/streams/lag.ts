@@ -4,8 +4,8 @@ import { type EntryId, isZero } from "./id.ts";
 import type { Stream } from "./stream.ts";
 
 /**
- * The `entries-read` and `lag` of a consumer group. `entries-read` is the position of the last delivered entry among all entries
- * ever added, removed ones included. Undefined means that a number is unknown, which XINFO shows as nil.
+ * The `entries-read` and `lag` of a consumer group. `entries-read` is the position of the last delivered entry among
+ * all entries ever added, including removed ones. Undefined means that a number is unknown, which XINFO shows as nil.
  */
 interface LagRules {
   /** Returns the group's `entries-read` after delivering `id`, the next entry after its last delivered one. */
@@ -36,8 +36,8 @@ const lagFrom = (stream: Stream, read: number | undefined): number | undefined =
   read === undefined ? undefined : stream.added - read;
 
 /**
- * The rules of Valkey 9, with one correction that Redis 8 has, too: entries that were removed from the start of the stream before the
- * group read them are not part of its lag.
+ * The rules of Valkey 9, with one correction that Redis 8 also has: entries that were removed from the start of the
+ * stream before the group read them are not part of its lag.
  */
 const CURRENT_RULES: LagRules = {
   entriesReadAfter(stream, { read, lastId }, id) {
@@ -59,8 +59,8 @@ const level2HasGapsFrom = (stream: Stream, id: EntryId): boolean =>
   stream.entries.count > 0 && hasDeletionsFrom(stream, id) && hasDeletionsFrom(stream, stream.firstId);
 
 /**
- * The rules of Redis 7.0, which miss entries that were removed before the group read them. They are frozen, down to the pages that
- * they read: replicas of older versions apply the same entries.
+ * The rules of Redis 7.0, which overlook entries that were removed before the group read them. They are frozen,
+ * including which pages they read, because replicas of older releases apply the same entries.
  */
 const LEVEL_2_RULES: LagRules = {
   entriesReadAfter(stream, { read }, id) {

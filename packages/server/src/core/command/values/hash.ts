@@ -22,6 +22,10 @@ const INFINITE = err("value is NaN or Infinity");
 
 type Args = readonly Uint8Array[];
 
+/**
+ * Implements HSET and HMSET, and returns the number of new fields. A single field is first tried on the fast path,
+ * which edits one page in place. Everything else takes the slow path through `Hash`.
+ */
 function setFields(context: CommandContext, slot: Slot, args: Args): number {
   if (args.length === 3 && fastPath.begin(context, slot, arg(args, 0))) {
     const isNew = fastPath.set(arg(args, 1), arg(args, 2));

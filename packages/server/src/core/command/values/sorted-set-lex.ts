@@ -3,8 +3,8 @@ import type { Places } from "../../tree/index.ts";
 import type { MemberBound } from "./score.ts";
 
 /**
- * Lexicographical ranges (BYLEX) in a sorted set whose scores differ. The set is ordered by score first, so the members of such a
- * range can be anywhere in it, and each member is compared with the bounds. Redis leaves the result unspecified.
+ * A lexicographical range (BYLEX). A sorted set is ordered by score first, so if its scores differ, the members of such
+ * a range can be anywhere in it, and each member is compared with the bounds. Redis leaves that result unspecified.
  */
 export interface LexRange {
   readonly from: MemberBound;
@@ -13,7 +13,8 @@ export interface LexRange {
 
 /** Whether the members of the range may not be adjacent. If they are, `indexOfMember` finds both ends in O(log N). */
 export function needsScan(tree: Places, { from, to }: LexRange, level: Level): boolean {
-  // Level 2 is frozen: it seeks both bounds among the members of the lowest score, and so takes members outside the range.
+  // Format level 2 is frozen: it seeks both bounds among the members with the lowest score, and so includes members
+  // outside the range.
   if (level < LEVEL_3) return false;
   if (tree.count === 0 || (typeof from === "string" && typeof to === "string")) return false;
   tree.seekAt(0);

@@ -5,7 +5,10 @@ import { sequenceOf } from "../testing/random-commands.ts";
 import { member } from "../testing/random-values.ts";
 import { Rows } from "../testing/rows.ts";
 
-/** What the comparison with Redis cannot check: results that Redis leaves unspecified, costs, and the frozen rules of level 2. */
+/**
+ * Tests what the comparison with Redis cannot: results that Redis leaves unspecified, costs, and the frozen rules of
+ * format level 2.
+ */
 
 function rowsAt(level: Level, ...lines: readonly string[]): Rows {
   const rows = new Rows();
