@@ -226,7 +226,7 @@ export const removeEndedFields = (context: CommandContext, slot: Slot, key: Uint
     return hash.mayHaveExpiredFields ? ONE : ZERO;
   })(context, slot, []);
 
-/** Fetches the rows that `removeExpiredFields` will need, without changing anything. */
+/** Fetches the rows that `deleteExpiredFields` will need, without changing anything. */
 export const lookForEndedFields = (context: CommandContext, slot: Slot, key: Uint8Array, fieldsMax: number): Answer =>
   onValues(() => {
     const hash = hashWithExpiredFields(context, slot, key);
