@@ -82,7 +82,7 @@ test.each(Object.entries(GOLDEN))("golden bytes: %s", (name, bytes) => {
 test("golden bytes can be read: what they say is what was written", () => {
   expect(decodeSegmentHeader(GOLDEN["segment-header"] as Uint8Array)).toEqual(SEGMENT);
   const frames = new FrameReader(GOLDEN["append"] as Uint8Array, SEGMENT, ENV);
-  expect(frames.sound(0)).toBe(true);
+  expect(frames.isValid(0)).toBe(true);
   expect([frames.number(0), frames.kind(0), frames.firstLive(0)]).toEqual([2 ** 33 + 5, FrameKind.records, 6]);
   expect(frames.next(0)).toBe(frames.bytes.length);
   const records = frames.records(0);
@@ -103,14 +103,14 @@ test("every single flipped bit of a frame is noticed", () => {
     const bytes = (GOLDEN["append"] as Uint8Array).slice();
     bytes[bit >> 3] = (bytes[bit >> 3] as number) ^ (1 << (bit & 7));
     const frames = new FrameReader(bytes, SEGMENT, ENV);
-    expect(frames.sound(0), `bit ${bit}`).toBe(false);
+    expect(frames.isValid(0), `bit ${bit}`).toBe(false);
   }
 });
 
 test("a frame of another use of the segment is no frame", () => {
   const bytes = GOLDEN["append"] as Uint8Array;
-  expect(new FrameReader(bytes, { ...SEGMENT, epochHigh: 1 }, ENV).sound(0)).toBe(false);
-  expect(new FrameReader(bytes, { ...SEGMENT, epochLow: 1 }, ENV).begun(0)).toBe(false);
+  expect(new FrameReader(bytes, { ...SEGMENT, epochHigh: 1 }, ENV).isValid(0)).toBe(false);
+  expect(new FrameReader(bytes, { ...SEGMENT, epochLow: 1 }, ENV).hasHeader(0)).toBe(false);
 });
 
 test("headers: blank, damaged, and of another version", () => {

@@ -154,7 +154,7 @@ export class FrameReader {
   }
 
   /** A frame of this use of the segment was begun here, whole or not. */
-  begun(at: number): boolean {
+  hasHeader(at: number): boolean {
     if (at + FRAME_HEADER_BYTES > this.bytes.length) return false;
     return (
       this.#view.getUint32(at + FRAME_EPOCH_AT, true) === this.#segment.epochLow &&
@@ -163,8 +163,8 @@ export class FrameReader {
   }
 
   /** A whole frame with a right checksum is here. */
-  sound(at: number): boolean {
-    if (!this.begun(at)) return false;
+  isValid(at: number): boolean {
+    if (!this.hasHeader(at)) return false;
     const end = at + FRAME_HEADER_BYTES + this.bodyLength(at);
     if (end > this.bytes.length) return false;
     return this.#view.getUint32(at, true) === this.#env.checksum(this.bytes.subarray(at + FRAME_LENGTH_AT, end));
@@ -173,7 +173,7 @@ export class FrameReader {
   /** Where the first sound frame at or behind `from` begins. */
   find(from: number): number | undefined {
     for (let at = alignFrame(from); at + FRAME_HEADER_BYTES <= this.bytes.length; at += FRAME_ALIGN) {
-      if (this.sound(at)) return at;
+      if (this.isValid(at)) return at;
     }
     return undefined;
   }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { zerosBehind } from "./frames.ts";
+import { zerosAfter } from "./frames.ts";
 
 test.each([
   { what: "begins a page", position: 4_096, end: 4_200, zeros: 3_992 },
@@ -8,5 +8,5 @@ test.each([
   { what: "ends with a page", position: 4_200, end: 12_288, zeros: 0 },
   { what: "begins the part of a page with which its segment ends", position: 16_000, end: 16_400, zeros: 600 },
 ])("behind a frame that $what, $zeros zeros are written", ({ position, end, zeros }) => {
-  expect(zerosBehind({ position, end }, 17_000)).toBe(zeros);
+  expect(zerosAfter({ position, end }, 17_000)).toBe(zeros);
 });

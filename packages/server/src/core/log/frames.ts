@@ -7,7 +7,7 @@ const MIB = 1024 * 1024;
 const LOG_FRAME_BUFFER_BYTES_KEPT = 4 * MIB;
 
 /** Where the next frame goes. */
-export interface Place {
+export interface FrameLocation {
   readonly sequence: number;
   readonly position: number;
   /** Frames are numbered 1.. over all segments. */
@@ -29,13 +29,13 @@ export class Frame {
     this.writer = new LendingWriter(64 * 1024, lentBytesMin);
   }
 
-  begin(place: Place): void {
+  begin(location: FrameLocation): void {
     this.writer.reset();
     this.writer.skip(FRAME_HEADER_BYTES);
     this.done.length = 0;
-    this.sequence = place.sequence;
-    this.position = place.position;
-    this.number = place.number;
+    this.sequence = location.sequence;
+    this.position = location.position;
+    this.number = location.number;
     this.kind = FrameKind.records;
     this.firstLive = 0;
   }
@@ -62,7 +62,7 @@ export const PAGE_OF_ZEROS: Uint8Array = new Uint8Array(PAGE_BYTES);
  * So many zeros are written behind a frame that begins a page, and fill it. Given a part of a page that it has not cached, as those of a file that is used again,
  * the system would first read the rest from the disk.
  */
-export function zerosBehind({ position, end }: Pick<Frame, "position" | "end">, segmentBytes: number): number {
+export function zerosAfter({ position, end }: Pick<Frame, "position" | "end">, segmentBytes: number): number {
   const pageEnd = Math.ceil(end / PAGE_BYTES) * PAGE_BYTES;
   return pageEnd - PAGE_BYTES < position ? 0 : Math.min(pageEnd, segmentBytes) - end;
 }
@@ -86,7 +86,7 @@ export class FrameQueue {
   firstLive: number;
 
   constructor(options: {
-    readonly place: Place;
+    readonly location: FrameLocation;
     readonly firstLive: number;
     readonly segmentBytes: number;
     readonly frameBytesMax: number;
@@ -102,7 +102,7 @@ export class FrameQueue {
     this.#bytesOf = options.bytesOf;
     this.firstLive = options.firstLive;
     this.#open = new Frame(options.lentBytesMin);
-    this.#open.begin(options.place);
+    this.#open.begin(options.location);
   }
 
   /** The segment that is being filled; it may not exist yet. */
@@ -127,7 +127,7 @@ export class FrameQueue {
   }
 
   /** The frame to add to, with room for `bytes` more. */
-  room(bytes: number): Frame {
+  reserve(bytes: number): Frame {
     if (bytes > this.recordBytesMax) {
       throw new SherdError("SHERD_LOG_ENTRY_TOO_LARGE", `A record of ${bytes} bytes, limit ${this.recordBytesMax}.`);
     }
@@ -187,8 +187,8 @@ export class FrameQueue {
     this.#begin({ sequence: frame.sequence + 1, position: SEGMENT_HEADER_BYTES, number: frame.number + 1 });
   }
 
-  #begin(place: Place): void {
+  #begin(location: FrameLocation): void {
     this.#open = this.#spare.pop() ?? new Frame(this.#lentBytesMin);
-    this.#open.begin(place);
+    this.#open.begin(location);
   }
 }

@@ -1,7 +1,7 @@
 import { assert, type GroupId, index, replicaId, type Term, term } from "../base/index.ts";
 import type { HardState } from "../raft/index.ts";
+import { EntryIndex } from "./entry-index.ts";
 import type { Position } from "./format.ts";
-import { EntryPlaces } from "./places.ts";
 import type { RecoveredGroup } from "./types.ts";
 
 const NO_HARD_STATE: HardState = { term: term(0), vote: replicaId(0), commit: index(0) };
@@ -14,7 +14,7 @@ export class GroupState {
   truncatedIndex: number;
   truncatedTerm: number;
   last: number;
-  readonly places: EntryPlaces = new EntryPlaces();
+  readonly locations: EntryIndex = new EntryIndex();
   #termRuns: { first: number; readonly term: number }[] = [];
   /** The segment of the newest record. It tells hard state and position, so it is needed even without any entry. */
   newestSequence = 0;
@@ -30,7 +30,7 @@ export class GroupState {
     this.truncatedIndex = start.index;
     this.truncatedTerm = start.term;
     this.last = start.index;
-    this.places.clear(start.index + 1);
+    this.locations.clear(start.index + 1);
   }
 
   /** Discards all entries: the log of the group begins behind `start`. */
@@ -39,13 +39,13 @@ export class GroupState {
     this.truncatedTerm = start.term;
     this.last = start.index;
     this.#termRuns = [];
-    this.places.clear(start.index + 1);
+    this.locations.clear(start.index + 1);
   }
 
   /** The place of the next entry. */
   push(entryIndex: number, entryTerm: number, sequence: number, offset: number, bytes: number): void {
     assert(entryIndex === this.last + 1, "entries of a group follow each other without gaps");
-    this.places.push(sequence, offset, bytes);
+    this.locations.push(sequence, offset, bytes);
     const run = this.#termRuns.at(-1);
     if (run === undefined || run.term !== entryTerm) this.#termRuns.push({ first: entryIndex, term: entryTerm });
     this.last = entryIndex;
@@ -54,7 +54,7 @@ export class GroupState {
   truncateAfter(keep: number): void {
     assert(keep >= this.truncatedIndex, "what the log has dropped is never replaced");
     if (keep >= this.last) return;
-    this.places.truncateAfter(keep);
+    this.locations.truncateAfter(keep);
     while ((this.#termRuns.at(-1)?.first ?? -1) > keep) this.#termRuns.pop();
     this.last = keep;
   }
@@ -63,7 +63,7 @@ export class GroupState {
     if (drop <= this.truncatedIndex) return;
     this.truncatedTerm = this.position(drop).term;
     this.truncatedIndex = drop;
-    this.places.dropThrough(drop);
+    this.locations.dropThrough(drop);
     while (this.#termRuns.length > 1 && (this.#termRuns[1]?.first ?? 0) <= drop + 1) this.#termRuns.shift();
     if (drop === this.last) this.#termRuns = [];
     else if (this.#termRuns[0] !== undefined) this.#termRuns[0].first = Math.max(this.#termRuns[0].first, drop + 1);
@@ -89,14 +89,14 @@ export class GroupState {
   /** The first segment that still matters for this group once the entries up to `drop` do not. */
   firstNeeded(drop: number): number {
     const first = Math.max(drop, this.truncatedIndex) + 1;
-    return first <= this.last ? this.places.sequence(first) : this.newestSequence;
+    return first <= this.last ? this.locations.sequence(first) : this.newestSequence;
   }
 
   /** Bytes of the entries above `after`, with their headers; stops counting beyond `bytesMax`. */
   bytesAbove(after: number, bytesMax: number): number {
     let bytes = 0;
     for (let at = Math.max(after, this.truncatedIndex) + 1; at <= this.last && bytes <= bytesMax; at += 1) {
-      bytes += this.places.bytes(at);
+      bytes += this.locations.bytes(at);
     }
     return bytes;
   }

@@ -27,7 +27,7 @@ import {
   writeRecordHeader,
   writeRemove,
 } from "./format.ts";
-import { type Frame, FrameQueue, PAGE_OF_ZEROS, zerosBehind } from "./frames.ts";
+import { type Frame, FrameQueue, PAGE_OF_ZEROS, zerosAfter } from "./frames.ts";
 import { GroupState } from "./group.ts";
 import { EntryReader } from "./reader.ts";
 import { recover } from "./recovery.ts";
@@ -66,7 +66,7 @@ const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
  * Live entries of a group that a carry record may copy: all that can be uncommitted, because a flush cannot shrink that.
  * A group with more is flushed first. Less than a frame.
  */
-const LOG_CARRY_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + ENTRY_BYTES_MAX;
+const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + ENTRY_BYTES_MAX;
 
 /**
  * Recovers the log in the directory and opens it. `ready` comes when the log has proved that it can write.
@@ -80,13 +80,13 @@ export function openLog(
   handler: LogHandler,
   ready: (log: Log) => void,
 ): void {
-  const log: NodeLog = new NodeLog(env, disk, options, handler, () => ready(log));
+  const log: WriteAheadLog = new WriteAheadLog(env, disk, options, handler, () => ready(log));
 }
 
 /** What one tick counts at most. After a pause of the whole process its disk is not to blame for the time. */
 const TICK_MS_COUNTED_MAX = 2 * TICK_MS;
 
-class NodeLog implements Log {
+class WriteAheadLog implements Log {
   readonly created: boolean;
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
   readonly #env: Env;
@@ -138,7 +138,7 @@ class NodeLog implements Log {
       onPrepared: () => this.#onPrepared(),
     });
     this.#frames = new FrameQueue({
-      place: recovery.place,
+      location: recovery.location,
       firstLive: recovery.firstLive,
       segmentBytes,
       frameBytesMax: options.frameBytesMax ?? LOG_FRAME_BYTES_MAX,
@@ -146,7 +146,7 @@ class NodeLog implements Log {
       bytesOf: (sequence) => this.#segments.bytesOf(sequence),
     });
     this.#reader = new EntryReader(env, disk, this.#segments, (state) => this.#groups.get(state.id) === state);
-    this.#reader.advance(recovery.place.sequence, recovery.place.position);
+    this.#reader.advance(recovery.location.sequence, recovery.location.position);
     this.#retention = new Retention({
       groups: this.#groups,
       frames: this.#frames,
@@ -157,7 +157,7 @@ class NodeLog implements Log {
       retainedBytesMax: options.retainedBytesMax ?? LOG_RETAINED_BYTES_MAX,
       pinnedBytesMax: options.pinnedBytesMax ?? LOG_PINNED_BYTES_MAX,
       keptBytesMax: options.keptBytesMax ?? LOG_KEPT_BYTES_MAX,
-      carryBytesMax: options.carryBytesMax ?? LOG_CARRY_BYTES_MAX,
+      rewriteBytesMax: options.carryBytesMax ?? LOG_REWRITE_BYTES_MAX,
     });
     this.#lastTickMs = env.monotonicMs();
     this.#quietMs = options.quietMs ?? LOG_QUIET_MS;
@@ -213,7 +213,7 @@ class NodeLog implements Log {
   }
 
   get stats(): LogStats {
-    return { ...this.#stats, carries: this.#retention.carries, syncs: this.#syncs };
+    return { ...this.#stats, carries: this.#retention.rewrites, syncs: this.#syncs };
   }
 
   // --- what is added
@@ -230,24 +230,24 @@ class NodeLog implements Log {
     let from = 0;
     do from = this.#appendSome(state, entries, from);
     while (from < entries.length);
-    this.#gathered(done);
+    this.#appended(done);
   }
 
   reset(group: GroupId, at: Index, atTerm: Term, hardState: HardState, done: () => void): void {
     const state = this.#group(group);
-    const frame = this.#frames.room(RECORD_HEADER_BYTES);
+    const frame = this.#frames.reserve(RECORD_HEADER_BYTES);
     state.hardState = hardState;
     state.restart({ index: at, term: atTerm });
     writeRecordHeader(frame.writer, RecordKind.image, group, hardState, { index: at, term: atTerm }, 0);
     state.newestSequence = frame.sequence;
-    this.#gathered(done);
+    this.#appended(done);
   }
 
   remove(group: GroupId, done: () => void): void {
-    const frame = this.#frames.room(REMOVE_RECORD_BYTES);
+    const frame = this.#frames.reserve(REMOVE_RECORD_BYTES);
     writeRemove(frame.writer, group);
     this.#groups.delete(group);
-    this.#gathered(done);
+    this.#appended(done);
   }
 
   release(group: GroupId, durable: Index, wanted: Index): void {
@@ -275,7 +275,7 @@ class NodeLog implements Log {
   #appendSome(state: GroupState, entries: readonly Entry[], from: number): number {
     const first = entries[from];
     let bytes = RECORD_HEADER_BYTES + (first === undefined ? 0 : entryBytes(first));
-    const frame = this.#room(bytes);
+    const frame = this.#reserve(bytes);
     const left = this.#frames.left;
     let to = first === undefined ? from : from + 1;
     for (let entry = entries[to]; entry !== undefined; entry = entries[to]) {
@@ -293,7 +293,7 @@ class NodeLog implements Log {
     const previous = state.position(keepAfter);
     let bytes = RECORD_HEADER_BYTES;
     for (const entry of entries) bytes += entryBytes(entry);
-    const frame = this.#room(bytes);
+    const frame = this.#reserve(bytes);
     state.restart(previous);
     writeRecordHeader(frame.writer, RecordKind.image, state.id, state.hardState, previous, entries.length);
     this.#writeEntries(state, frame, entries, 0, entries.length);
@@ -310,15 +310,15 @@ class NodeLog implements Log {
     this.#stats.entries += to - from;
   }
 
-  #room(bytes: number): Frame {
+  #reserve(bytes: number): Frame {
     if (bytes > this.#frames.recordBytesMax) {
       const detail = `A record of ${bytes} bytes, the limit is ${this.#frames.recordBytesMax}.`;
       this.#env.fatal(new SherdError("SHERD_LOG_ENTRY_TOO_LARGE", detail));
     }
-    return this.#frames.room(bytes);
+    return this.#frames.reserve(bytes);
   }
 
-  #gathered(done: () => void): void {
+  #appended(done: () => void): void {
     assert(this.#onClosed === undefined, "nothing is appended to a log that is being closed");
     this.#sealed = false;
     this.#frames.whenDurable(done);
@@ -350,7 +350,7 @@ class NodeLog implements Log {
     if (missing) return;
     this.#writeStarted = true;
     const parts = finishFrame(frame.writer, segment, frame, this.#env);
-    const zeros = zerosBehind(frame, segment.bytes);
+    const zeros = zerosAfter(frame, segment.bytes);
     if (zeros > 0) parts.push(PAGE_OF_ZEROS.subarray(0, zeros));
     this.#stats.writes += 1;
     this.#stats.writtenBytes += frame.end - frame.position;
@@ -382,11 +382,11 @@ class NodeLog implements Log {
 
   holdsTooMuch(group: GroupId): boolean {
     const state = this.#groups.get(group);
-    return state !== undefined && this.#retention.holdsTooMuch(state);
+    return state !== undefined && this.#retention.exceedsRetention(state);
   }
 
-  roomIsScarce(scarce: boolean): void {
-    this.#retention.roomIsScarce = scarce;
+  roomIsScarce(nearlyFull: boolean): void {
+    this.#retention.diskNearlyFull = nearlyFull;
   }
 
   tick(): void {
@@ -452,7 +452,7 @@ class NodeLog implements Log {
 
   #closeWhenIdle(): void {
     if (this.#onClosed === undefined || this.#closed || this.busy) return;
-    if (this.#segments.busy) return this.#segments.giveUp();
+    if (this.#segments.busy) return this.#segments.stopPreparing();
     this.#closed = true;
     this.#segments.close();
     this.#onClosed();

@@ -24,14 +24,14 @@ interface Span {
   last: number;
 }
 
-interface Reading {
+interface ActiveRead {
   readonly state: GroupState;
   readonly spans: Span[];
   readonly entries: Entry[];
   readonly done: (entries: Entry[]) => void;
 }
 
-interface Waiting {
+interface PendingRead {
   readonly state: GroupState;
   readonly from: number;
   readonly to: number;
@@ -48,7 +48,7 @@ export class EntryReader {
   /** Everything before this place is durable and can be read. */
   #durableSequence = 0;
   #durableOffset = 0;
-  #waiting: Waiting[] = [];
+  #waiting: PendingRead[] = [];
   #empty: ((entries: Entry[]) => void)[] = [];
   #readsInFlight = 0;
 
@@ -114,17 +114,17 @@ export class EntryReader {
       const bytes = new Uint8Array(span.bytes);
       const segment = this.#segment(span.sequence);
       const length = this.#disk.readInto(segment.path, span.offset, bytes);
-      if (!this.#decode(state, span, bytes.subarray(0, length), entries)) throw damaged(segment, span.offset);
+      if (!this.#decode(state, span, bytes.subarray(0, length), entries)) throw corruptionError(segment, span.offset);
     }
     return entries;
   }
 
   /** True when the entry at `at` is durable, so that it can be read without waiting. */
   isReadable(state: GroupState, at: number): boolean {
-    const sequence = state.places.sequence(at);
+    const sequence = state.locations.sequence(at);
     return (
       sequence < this.#durableSequence ||
-      (sequence === this.#durableSequence && state.places.offset(at) < this.#durableOffset)
+      (sequence === this.#durableSequence && state.locations.offset(at) < this.#durableOffset)
     );
   }
 
@@ -137,9 +137,9 @@ export class EntryReader {
     let span: Span | undefined;
     let total = 0;
     for (let at = from; at < to && this.isReadable(state, at); at += 1) {
-      const sequence = state.places.sequence(at);
-      const offset = state.places.offset(at);
-      const bytes = state.places.bytes(at);
+      const sequence = state.locations.sequence(at);
+      const offset = state.locations.offset(at);
+      const bytes = state.locations.bytes(at);
       if (total > 0 && total + bytes > bytesMax) break;
       total += bytes;
       const near =
@@ -160,10 +160,10 @@ export class EntryReader {
   }
 
   /** One span after the other: a large read must not fill the pool's queue in front of the log's write. */
-  #next(reading: Reading): void {
-    const span = reading.spans.shift();
+  #next(read: ActiveRead): void {
+    const span = read.spans.shift();
     if (span === undefined) {
-      reading.done(reading.entries);
+      read.done(read.entries);
       return;
     }
     const segment = this.#segment(span.sequence);
@@ -171,12 +171,12 @@ export class EntryReader {
     segment.file.read(span.offset, span.bytes, (bytes) => {
       this.#readsInFlight -= 1;
       // What was dropped, replaced or removed meanwhile may lie in a segment that already has another use.
-      if (!this.#unmoved(reading.state, span)) {
+      if (!this.#unmoved(read.state, span)) {
         mark("log: read of entries that moved");
-        reading.done([]);
-      } else if (!this.#decode(reading.state, span, bytes, reading.entries))
-        this.#env.fatal(damaged(segment, span.offset));
-      else this.#next(reading);
+        read.done([]);
+      } else if (!this.#decode(read.state, span, bytes, read.entries))
+        this.#env.fatal(corruptionError(segment, span.offset));
+      else this.#next(read);
     });
   }
 
@@ -184,17 +184,17 @@ export class EntryReader {
     return (
       this.#holds(state, span.first) &&
       this.#holds(state, span.last) &&
-      state.places.sequence(span.first) === span.sequence &&
-      state.places.offset(span.first) === span.offset &&
-      state.places.sequence(span.last) === span.sequence &&
-      state.places.offset(span.last) + state.places.bytes(span.last) === span.offset + span.bytes
+      state.locations.sequence(span.first) === span.sequence &&
+      state.locations.offset(span.first) === span.offset &&
+      state.locations.sequence(span.last) === span.sequence &&
+      state.locations.offset(span.last) + state.locations.bytes(span.last) === span.offset + span.bytes
     );
   }
 
   #decode(state: GroupState, span: Span, bytes: Uint8Array, into: Entry[]): boolean {
     for (let at = span.first; at <= span.last; at += 1) {
       const expected = { index: index(at), term: state.termAt(at) as Term };
-      const entry = readEntry(bytes, state.places.offset(at) - span.offset, expected, this.#env);
+      const entry = readEntry(bytes, state.locations.offset(at) - span.offset, expected, this.#env);
       if (entry === undefined) return false;
       into.push(entry);
     }
@@ -209,7 +209,7 @@ export class EntryReader {
   }
 }
 
-function damaged(segment: Segment, offset: number): SherdError {
+function corruptionError(segment: Segment, offset: number): SherdError {
   return new SherdError(
     "SHERD_LOG_DAMAGED",
     `${segment.path} at offset ${offset}: an entry that was written there cannot be read back.`,

@@ -11,7 +11,7 @@ import {
   SEGMENT_HEADER_BYTES,
   type SegmentHeader,
 } from "./format.ts";
-import type { Place } from "./frames.ts";
+import type { FrameLocation } from "./frames.ts";
 import { GroupState } from "./group.ts";
 import { type FreeFile, segmentFileNumber } from "./segments.ts";
 
@@ -27,7 +27,7 @@ export interface Recovery {
   readonly nextFile: number;
   readonly firstLive: number;
   /** Where the next frame goes. */
-  readonly place: Place;
+  readonly location: FrameLocation;
   /** There was no log in the directory. */
   readonly created: boolean;
 }
@@ -42,10 +42,10 @@ export interface Recovery {
 export function recover(env: Env, disk: Disk, directory: string, segmentBytes: number): Recovery {
   disk.makeDirectory(directory);
   const files = new SegmentFiles(env, disk, directory);
-  const recovered = files.segments.length === 0 ? nothing(files) : new Replay(env, disk, files.segments).run();
-  if (files.damagedPath !== undefined) {
+  const recovered = files.segments.length === 0 ? emptyLog(files) : new Replay(env, disk, files.segments).run();
+  if (files.corruptPath !== undefined) {
     env.log("warn", "the header of a segment file cannot be read; no segment is missing, the file is used anew", {
-      file: files.damagedPath,
+      file: files.corruptPath,
     });
   }
   const retired = files.segments.filter((segment) => segment.sequence < recovered.firstLive);
@@ -62,14 +62,14 @@ export function recover(env: Env, disk: Disk, directory: string, segmentBytes: n
   return { ...recovered, live, free, nextFile: files.nextFile };
 }
 
-function nothing(files: SegmentFiles): Pick<Recovery, "groups" | "firstLive" | "place" | "created"> {
-  if (files.damagedPath !== undefined) {
-    throw new SherdError("SHERD_LOG_DAMAGED", `${files.damagedPath} at offset 0: the segment header cannot be read.`);
+function emptyLog(files: SegmentFiles): Pick<Recovery, "groups" | "firstLive" | "location" | "created"> {
+  if (files.corruptPath !== undefined) {
+    throw new SherdError("SHERD_LOG_DAMAGED", `${files.corruptPath} at offset 0: the segment header cannot be read.`);
   }
   return {
     groups: new Map(),
     firstLive: 1,
-    place: { sequence: 1, position: SEGMENT_HEADER_BYTES, number: 1 },
+    location: { sequence: 1, position: SEGMENT_HEADER_BYTES, number: 1 },
     created: true,
   };
 }
@@ -94,7 +94,7 @@ class SegmentFiles {
   readonly segments: FoundSegment[] = [];
   readonly unused: FreeFile[] = [];
   /** A file whose header cannot be read. Harmless if no segment is missing: then its creation was interrupted. */
-  damagedPath: string | undefined;
+  corruptPath: string | undefined;
   nextFile = 1;
 
   constructor(env: Env, disk: Disk, directory: string) {
@@ -129,7 +129,7 @@ class SegmentFiles {
       );
     }
     if (typeof decoded === "string") {
-      if (decoded === "damaged") this.damagedPath = path;
+      if (decoded === "damaged") this.corruptPath = path;
       this.unused.push({ path, bytes });
       return;
     }
@@ -164,7 +164,7 @@ class Replay {
     this.#buffer = new Uint8Array(Math.max(...segments.map((segment) => segment.bytes)));
   }
 
-  run(): Pick<Recovery, "groups" | "firstLive" | "place" | "created"> {
+  run(): Pick<Recovery, "groups" | "firstLive" | "location" | "created"> {
     const firstLive = this.#findFirstLive();
     for (let sequence = firstLive; ; sequence += 1) {
       const segment = this.#segments.get(sequence);
@@ -177,7 +177,7 @@ class Replay {
       return {
         groups: this.#groups,
         firstLive,
-        place: { sequence, position: at, number: this.#number ?? 1 },
+        location: { sequence, position: at, number: this.#number ?? 1 },
         created: false,
       };
     }
@@ -193,16 +193,16 @@ class Replay {
     for (let sequence = this.#newest; newestSegment === undefined; sequence -= 1) {
       const segment = this.#segments.get(sequence);
       if (segment === undefined) break;
-      if (!this.#begins(segment)) continue;
+      if (!this.#startsWithFrame(segment)) continue;
       const frames = this.#read(segment);
-      for (let at = SEGMENT_HEADER_BYTES; frames.sound(at); at = frames.next(at)) {
+      for (let at = SEGMENT_HEADER_BYTES; frames.isValid(at); at = frames.next(at)) {
         firstLive = frames.firstLive(at);
         newestSegment = segment;
       }
     }
     for (const segment of this.#segments.values()) {
       if (segment.firstLive <= firstLive) continue;
-      throw damage(
+      throw corruptionError(
         newestSegment ?? segment,
         SEGMENT_HEADER_BYTES,
         `the frame that released the segments before ${segment.firstLive} cannot be read.`,
@@ -213,13 +213,13 @@ class Replay {
 
   #replaySegment(segment: FoundSegment, frames: FrameReader): { at: number; ended: boolean } {
     let at = SEGMENT_HEADER_BYTES;
-    while (frames.sound(at)) {
+    while (frames.isValid(at)) {
       const number = frames.number(at);
       if (this.#number !== undefined && number !== this.#number) {
-        throw damage(segment, at, `frame ${number} lies where frame ${this.#number} belongs.`);
+        throw corruptionError(segment, at, `frame ${number} lies where frame ${this.#number} belongs.`);
       }
       if (frames.kind(at) > FrameKind.end)
-        throw damage(segment, at, `a frame has the unknown kind ${frames.kind(at)}.`);
+        throw corruptionError(segment, at, `a frame has the unknown kind ${frames.kind(at)}.`);
       this.#number = number + 1;
       this.#replayFrame(segment, frames, at);
       const ended = frames.kind(at) === FrameKind.end;
@@ -234,11 +234,15 @@ class Replay {
     try {
       while (records.next()) {
         if (!this.#apply(records, segment.sequence)) {
-          throw damage(segment, at, `a record of group ${records.group} does not follow from those before it.`);
+          throw corruptionError(
+            segment,
+            at,
+            `a record of group ${records.group} does not follow from those before it.`,
+          );
         }
       }
     } catch (error) {
-      if (error instanceof ShortInput) throw damage(segment, at, "a record passes the end of its frame.");
+      if (error instanceof ShortInput) throw corruptionError(segment, at, "a record passes the end of its frame.");
       throw error;
     }
   }
@@ -277,11 +281,11 @@ class Replay {
 
   /** The log ends at `at`. That is a torn write or the clean end only if nothing of the log lies behind. */
   #checkTail(segment: FoundSegment, frames: FrameReader, at: number): void {
-    const behind = frames.find(at);
-    if (behind !== undefined) {
-      throw damage(segment, at, `a frame cannot be read, but the one at offset ${behind} behind it is whole.`);
+    const later = frames.find(at);
+    if (later !== undefined) {
+      throw corruptionError(segment, at, `a frame cannot be read, but the one at offset ${later} behind it is whole.`);
     }
-    if (frames.begun(at)) {
+    if (frames.hasHeader(at)) {
       mark("log: torn final frame cut");
       this.#env.log("warn", "the log's last write was torn by the end of the process before; it is cut", {
         file: segment.path,
@@ -290,8 +294,8 @@ class Replay {
     }
     // Reading reuses the buffer that `frames` looks at: nothing may look at it from here on.
     for (const next of this.#segments.values()) {
-      if (next.sequence > segment.sequence && this.#begins(next)) {
-        throw damage(
+      if (next.sequence > segment.sequence && this.#startsWithFrame(next)) {
+        throw corruptionError(
           segment,
           at,
           `a frame cannot be read, but segment ${next.sequence} (${next.path}) goes on behind it.`,
@@ -307,12 +311,14 @@ class Replay {
   }
 
   /** Whether a segment has a sound frame at its beginning. One that was only prepared is not read for that. */
-  #begins(segment: FoundSegment): boolean {
+  #startsWithFrame(segment: FoundSegment): boolean {
     const first = SEGMENT_HEADER_BYTES + FRAME_HEADER_BYTES;
     this.#held = undefined;
     this.#fill(segment, first);
-    const begun = new FrameReader(this.#buffer.subarray(0, first), segment, this.#env).begun(SEGMENT_HEADER_BYTES);
-    return begun && this.#read(segment).sound(SEGMENT_HEADER_BYTES);
+    const started = new FrameReader(this.#buffer.subarray(0, first), segment, this.#env).hasHeader(
+      SEGMENT_HEADER_BYTES,
+    );
+    return started && this.#read(segment).isValid(SEGMENT_HEADER_BYTES);
   }
 
   #fill(segment: FoundSegment, bytes: number): void {
@@ -336,6 +342,6 @@ function clampCommit(state: GroupState): void {
   state.hardState = { ...state.hardState, commit: index(state.last) };
 }
 
-function damage(segment: FoundSegment, offset: number, what: string): SherdError {
+function corruptionError(segment: FoundSegment, offset: number, what: string): SherdError {
   return new SherdError("SHERD_LOG_DAMAGED", `${segment.path} at offset ${offset}: ${what}`);
 }

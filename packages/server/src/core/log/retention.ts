@@ -16,17 +16,17 @@ const LOG_QUIET_PRESSURE_REPEAT_MS = 30_000;
 export type WriteImage = (state: GroupState, keepAfter: number, entries: readonly Entry[]) => void;
 
 /** The owner of these groups was asked to flush them. */
-interface Asked {
+interface FlushRequest {
   durable: number;
   untilMs: number;
 }
 
 /** How far a group's entries can be dropped: nobody wants them, ... */
-const wantedByNone = (state: GroupState): number => Math.min(pinnedByNone(state), state.wanted - 1);
+const droppableUnlessWanted = (state: GroupState): number => Math.min(droppableUnlessPinned(state), state.wanted - 1);
 /** ... or others do, but no snapshot needs them to follow it, ... */
-const pinnedByNone = (state: GroupState): number => Math.min(state.durable, state.pinned - 1);
+const droppableUnlessPinned = (state: GroupState): number => Math.min(state.durable, state.pinned - 1);
 /** ... or it would; but the store has them. */
-const flushed = (state: GroupState): number => state.durable;
+const droppableIfFlushed = (state: GroupState): number => state.durable;
 
 /**
  * Decides which segments are still needed. Entries are dropped by whole segments, oldest first: an entry that nobody
@@ -47,13 +47,13 @@ export class Retention {
   readonly #retainedBytesMax: number;
   readonly #pinnedBytesMax: number;
   readonly #keptBytesMax: number;
-  readonly #carryBytesMax: number;
-  readonly #asked = new Map<GroupId, Asked>();
-  #carrying = false;
-  #askWhileQuietAtMs = 0;
-  carries = 0;
+  readonly #rewriteBytesMax: number;
+  readonly #flushRequests = new Map<GroupId, FlushRequest>();
+  #rewriting = false;
+  #nextQuietFlushMs = 0;
+  rewrites = 0;
   /** A snapshot in vain costs less than a disk without room: that would end the node with all of its groups. */
-  roomIsScarce = false;
+  diskNearlyFull = false;
 
   constructor(options: {
     readonly groups: ReadonlyMap<GroupId, GroupState>;
@@ -65,7 +65,7 @@ export class Retention {
     readonly retainedBytesMax: number;
     readonly pinnedBytesMax: number;
     readonly keptBytesMax: number;
-    readonly carryBytesMax: number;
+    readonly rewriteBytesMax: number;
   }) {
     this.#groups = options.groups;
     this.#frames = options.frames;
@@ -76,7 +76,7 @@ export class Retention {
     this.#retainedBytesMax = options.retainedBytesMax;
     this.#pinnedBytesMax = options.pinnedBytesMax;
     this.#keptBytesMax = options.keptBytesMax;
-    this.#carryBytesMax = options.carryBytesMax;
+    this.#rewriteBytesMax = options.rewriteBytesMax;
   }
 
   get retainedBytes(): number {
@@ -87,27 +87,27 @@ export class Retention {
 
   /** Of the log, beyond which pins hold nothing. */
   get #pinnedLimit(): number {
-    return this.#retainedBytesMax + (this.roomIsScarce ? 0 : this.#pinnedBytesMax);
+    return this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#pinnedBytesMax);
   }
 
   /** What the store has not flushed is held in any case; a replica whose rows are damaged will never flush it. */
-  holdsTooMuch(state: GroupState): boolean {
-    const limit = this.#retainedBytesMax + (this.roomIsScarce ? 0 : this.#keptBytesMax);
+  exceedsRetention(state: GroupState): boolean {
+    const limit = this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#keptBytesMax);
     return this.retainedBytes > limit && state.firstNeeded(state.durable) <= this.#frames.firstLive;
   }
 
   tick(nowMs: number): void {
     // Nothing to gain while one segment is all there is.
     if (this.#frames.firstLive === this.#frames.sequence) return;
-    this.#dropBefore(this.#firstNeeded(wantedByNone));
+    this.#dropBefore(this.#firstNeeded(droppableUnlessWanted));
     if (this.retainedBytes <= this.#retainedBytesMax) {
-      this.#asked.clear();
+      this.#flushRequests.clear();
       return;
     }
     mark("log: entries given up for want of room");
-    this.#shrinkTo(this.#retainedBytesMax, pinnedByNone);
-    this.#shrinkTo(this.#pinnedLimit, flushed);
-    if (this.retainedBytes > this.#retainedBytesMax) this.#relieve(nowMs);
+    this.#shrinkTo(this.#retainedBytesMax, droppableUnlessPinned);
+    this.#shrinkTo(this.#pinnedLimit, droppableIfFlushed);
+    if (this.retainedBytes > this.#retainedBytesMax) this.#freeOldestSegment(nowMs);
   }
 
   /**
@@ -117,13 +117,15 @@ export class Retention {
   freeOldSegments(nowMs: number): void {
     const oldest = this.#frames.firstLive;
     if (oldest === this.#frames.sequence) return;
-    const droppable = (state: GroupState): number => Math.max(state.truncatedIndex, wantedByNone(state));
-    const holders = [...this.#groups.values()].filter((state) => state.firstNeeded(wantedByNone(state)) <= oldest);
+    const droppable = (state: GroupState): number => Math.max(state.truncatedIndex, droppableUnlessWanted(state));
+    const holders = [...this.#groups.values()].filter(
+      (state) => state.firstNeeded(droppableUnlessWanted(state)) <= oldest,
+    );
     // A flush would be in vain as long as others want flushed entries of that segment.
     if (holders.some((state) => droppable(state) < Math.min(state.durable, state.last))) return;
     const unflushed = holders.filter((state) => state.last > state.durable);
-    if (unflushed.length > 0 && nowMs >= this.#askWhileQuietAtMs) {
-      this.#askWhileQuietAtMs = nowMs + LOG_QUIET_PRESSURE_REPEAT_MS;
+    if (unflushed.length > 0 && nowMs >= this.#nextQuietFlushMs) {
+      this.#nextQuietFlushMs = nowMs + LOG_QUIET_PRESSURE_REPEAT_MS;
       this.#handler.onPressure(unflushed.map(({ id }) => id));
     }
     for (const state of holders) if (droppable(state) >= state.last) this.#write(state, state.last, []);
@@ -155,7 +157,7 @@ export class Retention {
     if (sequence <= this.#frames.firstLive) return;
     this.#frames.firstLive = sequence;
     for (const state of this.#groups.values()) {
-      const drop = state.places.firstIn(sequence) - 1;
+      const drop = state.locations.firstIn(sequence) - 1;
       if (drop <= state.truncatedIndex) continue;
       assert(drop <= state.durable, "only what the store has durably flushed is dropped");
       state.dropThrough(drop);
@@ -164,48 +166,48 @@ export class Retention {
   }
 
   /** Works on the groups that hold back the oldest segment. */
-  #relieve(nowMs: number): void {
+  #freeOldestSegment(nowMs: number): void {
     const oldest = this.#frames.firstLive;
     const ask: GroupId[] = [];
     for (const state of this.#groups.values()) {
       if (state.firstNeeded(state.durable) > oldest) continue;
-      if ((state.last <= state.durable || this.#hadItsChance(state, nowMs)) && this.#carry(state)) continue;
-      if (this.#mayAsk(state, nowMs)) ask.push(state.id);
+      if ((state.last <= state.durable || this.#flushWasTried(state, nowMs)) && this.#rewrite(state)) continue;
+      if (this.#shouldRequestFlush(state, nowMs)) ask.push(state.id);
     }
     if (ask.length > 0) this.#handler.onPressure(ask);
   }
 
   /** The owner was asked, and what is left is what a flush does not take: it is not applied, or not even committed. */
-  #hadItsChance(state: GroupState, nowMs: number): boolean {
-    const asked = this.#asked.get(state.id);
-    return asked !== undefined && (state.durable > asked.durable || nowMs >= asked.untilMs);
+  #flushWasTried(state: GroupState, nowMs: number): boolean {
+    const request = this.#flushRequests.get(state.id);
+    return request !== undefined && (state.durable > request.durable || nowMs >= request.untilMs);
   }
 
-  #mayAsk(state: GroupState, nowMs: number): boolean {
+  #shouldRequestFlush(state: GroupState, nowMs: number): boolean {
     if (state.last <= state.durable) return false;
-    const asked = this.#asked.get(state.id);
-    if (asked !== undefined && nowMs < asked.untilMs) return false;
-    this.#asked.set(state.id, { durable: state.durable, untilMs: nowMs + LOG_PRESSURE_REPEAT_MS });
+    const request = this.#flushRequests.get(state.id);
+    if (request !== undefined && nowMs < request.untilMs) return false;
+    this.#flushRequests.set(state.id, { durable: state.durable, untilMs: nowMs + LOG_PRESSURE_REPEAT_MS });
     return true;
   }
 
   /** False: the group is too large to be carried. */
-  #carry(state: GroupState): boolean {
-    const limit = Math.min(this.#carryBytesMax, this.#frames.recordBytesMax - RECORD_HEADER_BYTES);
+  #rewrite(state: GroupState): boolean {
+    const limit = Math.min(this.#rewriteBytesMax, this.#frames.recordBytesMax - RECORD_HEADER_BYTES);
     const pinsHold = this.retainedBytes <= this.#pinnedLimit;
-    const givenUp = pinsHold ? pinnedByNone(state) : flushed(state);
-    let keepAfter = Math.max(state.truncatedIndex, wantedByNone(state));
-    if (state.bytesAbove(keepAfter, limit) > limit) keepAfter = Math.max(state.truncatedIndex, givenUp);
+    const droppable = pinsHold ? droppableUnlessPinned(state) : droppableIfFlushed(state);
+    let keepAfter = Math.max(state.truncatedIndex, droppableUnlessWanted(state));
+    if (state.bytesAbove(keepAfter, limit) > limit) keepAfter = Math.max(state.truncatedIndex, droppable);
     if (state.bytesAbove(keepAfter, limit) > limit) {
       mark("log: group too large to be carried");
       return false;
     }
     if (keepAfter >= state.last) {
       this.#write(state, state.last, []);
-    } else if (!this.#carrying && this.#reader.isReadable(state, state.last)) {
-      this.#carrying = true;
+    } else if (!this.#rewriting && this.#reader.isReadable(state, state.last)) {
+      this.#rewriting = true;
       this.#reader.readAll(state, keepAfter + 1, (entries) => {
-        this.#carrying = false;
+        this.#rewriting = false;
         // An image must hold all there is: a record that came meanwhile would be erased by one that does not know it.
         // Whatever replaces entries moves the last one, which the reader notices. The next tick tries again.
         const current = this.#groups.get(state.id) === state && state.truncatedIndex <= keepAfter;
@@ -220,8 +222,8 @@ export class Retention {
     const truncated = state.truncatedIndex;
     mark(entries.length === 0 ? "log: carried without entries" : "log: carried with entries");
     this.#writeImage(state, keepAfter, entries);
-    this.carries += 1;
-    this.#asked.delete(state.id);
+    this.rewrites += 1;
+    this.#flushRequests.delete(state.id);
     if (keepAfter > truncated) this.#handler.onTruncated(state.id, index(keepAfter));
   }
 }

@@ -44,8 +44,8 @@ export class Segments {
   #firstLive: number;
   #preparing = false;
   /** Ends the making of a file early. */
-  #stopMaking: (() => void) | undefined;
-  #enough = false;
+  #cancelCreation: (() => void) | undefined;
+  #stopped = false;
 
   constructor(options: {
     readonly env: Env;
@@ -89,7 +89,7 @@ export class Segments {
 
   /** In the background: makes the segments up to `sequence` exist, one after the other. */
   prepare(sequence: number): void {
-    if (this.#preparing || this.#enough || this.#nextSequence > sequence) return;
+    if (this.#preparing || this.#stopped || this.#nextSequence > sequence) return;
     this.#preparing = true;
     const next = (path: string): void => this.#begin(this.#nextSequence, path);
     const free = this.#free.pop();
@@ -100,9 +100,9 @@ export class Segments {
     }
     const path = segmentPath(this.#directory, this.#nextFile);
     this.#nextFile += 1;
-    this.#stopMaking = this.#disk.createZeroed(path, this.#bytes, (whole) => {
-      this.#stopMaking = undefined;
-      if (whole) return next(path);
+    this.#cancelCreation = this.#disk.createZeroed(path, this.#bytes, (complete) => {
+      this.#cancelCreation = undefined;
+      if (complete) return next(path);
       this.#preparing = false;
       this.#onPrepared();
     });
@@ -112,9 +112,9 @@ export class Segments {
    * No more segments are wanted: the log closes. A file that is being made would hold that up for as long as a slow disk takes
    * for all of it; the next start deletes what there is.
    */
-  giveUp(): void {
-    this.#enough = true;
-    this.#stopMaking?.();
+  stopPreparing(): void {
+    this.#stopped = true;
+    this.#cancelCreation?.();
   }
 
   /** A durable frame says that segments before this one are not needed any more: their files may be used again. */

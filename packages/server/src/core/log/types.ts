@@ -93,7 +93,7 @@ export interface Log {
    */
   holdsTooMuch(group: GroupId): boolean;
   /** The disk is nearly full, or not any more: while it is, pins hold nothing, so that files are used again, not made. */
-  roomIsScarce(scarce: boolean): void;
+  roomIsScarce(nearlyFull: boolean): void;
   /** Every TICK_MS: seals when idle, watches slow writes, prepares segments. */
   tick(): void;
   /** True while a write runs or something waits for one. */

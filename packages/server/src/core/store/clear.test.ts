@@ -1,29 +1,24 @@
 import { expect, test } from "vitest";
 import { FLUSH_ENDED_AGE_MS, index, KEY_PAGE_KEYS_MAX, latin1, latin1Bytes, slot } from "../base/index.ts";
-import {
-  CLEAR_BATCH_LONG_MS,
-  CLEAR_BATCH_SHORT_MS,
-  CLEAR_ROWS_PER_BATCH_MAX,
-  CLEAR_ROWS_PER_BATCH_MIN,
-} from "./clearing.ts";
 import type { KeyPage, KeyPlace, KeyRange, SnapshotReader, Space, Stage } from "./index.ts";
+import { GC_BATCH_LONG_MS, GC_BATCH_SHORT_MS, GC_ROWS_PER_BATCH_MAX, GC_ROWS_PER_BATCH_MIN } from "./keyspace-gc.ts";
 import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
-import { EVICT_STEPS_PER_PASS } from "./store.ts";
+import { EVICT_STEPS_PER_ITERATION } from "./store.ts";
 import {
   chunksOf,
   databaseZero,
   flush,
   GROUP,
-  makeSpace,
+  keyspaceOf,
+  makeKeyspace,
   Owner,
   peek,
   put,
   read,
   restOf,
-  spaceOf,
 } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
-import { FLUSH_ROWS_PER_PASS } from "./writes.ts";
+import { FLUSH_ROWS_PER_ITERATION } from "./write-queue.ts";
 
 /** Numbers of the spaces that the engine holds rows of keys of. */
 function numbersWithRows(world: World): number[] {
@@ -34,56 +29,56 @@ function numbersWithRows(world: World): number[] {
   return [...numbers];
 }
 
-function filled(keys = 3): { world: World; space: Space } {
+function filled(keys = 3): { world: World; keyspace: Space } {
   const world = new World();
-  const space = makeSpace(world);
-  space.putSystem("sessions", latin1Bytes("kept"));
-  put(space, 1, Object.fromEntries(Array.from({ length: keys }, (_, n) => [`k${n}`, `v${n}`])));
+  const keyspace = makeKeyspace(world);
+  keyspace.putSystem("sessions", latin1Bytes("kept"));
+  put(keyspace, 1, Object.fromEntries(Array.from({ length: keys }, (_, n) => [`k${n}`, `v${n}`])));
   flush(world);
-  return { world, space };
+  return { world, keyspace };
 }
 
-function pageOf(world: World, space: Space, range: KeyRange): KeyPage {
-  const page = world.get<KeyPage | undefined>((done) => world.store?.keys(databaseZero(space), range, done));
+function pageOf(world: World, keyspace: Space, range: KeyRange): KeyPage {
+  const page = world.get<KeyPage | undefined>((done) => world.store?.keys(databaseZero(keyspace), range, done));
   if (page === undefined) throw new Error("the space went");
   return page;
 }
 
 /** As the entry that empties a shard does. */
-function clear(space: Space, at: number, then: Record<string, string | null> = {}): void {
-  space.clear();
-  put(space, at, then);
+function clear(keyspace: Space, at: number, then: Record<string, string | null> = {}): void {
+  keyspace.clear();
+  put(keyspace, at, then);
 }
 
 test("what is cleared is gone at once, in the same entry, and what comes after stays", () => {
-  const { world, space } = filled();
-  space.clear();
-  expect([peek(space, "k0"), peek(space, "never")]).toEqual([null, null]);
-  put(space, 2, { k1: "new" });
-  expect(read(world, space, "k0", "k1")).toEqual([null, "new"]);
-  expect(latin1(space.system("sessions") as Uint8Array)).toBe("kept");
+  const { world, keyspace } = filled();
+  keyspace.clear();
+  expect([peek(keyspace, "k0"), peek(keyspace, "never")]).toEqual([null, null]);
+  put(keyspace, 2, { k1: "new" });
+  expect(read(world, keyspace, "k0", "k1")).toEqual([null, "new"]);
+  expect(latin1(keyspace.system("sessions") as Uint8Array)).toBe("kept");
   flush(world);
-  expect(read(world, space, "k0", "k1")).toEqual([null, "new"]);
+  expect(read(world, keyspace, "k0", "k1")).toEqual([null, "new"]);
 });
 
 test("cleared rows leave the engine within seconds, without waiting for a flush that is due by age", () => {
-  const { world, space } = filled();
-  clear(space, 2);
+  const { world, keyspace } = filled();
+  clear(keyspace, 2);
   world.elapse(2 * FLUSH_ENDED_AGE_MS);
   expect(numbersWithRows(world)).toEqual([]);
 });
 
 test("a crash before the flush finds all rows, one behind it none, and the old ones are cleared in the background", () => {
-  const { world, space } = filled();
-  clear(space, 2, { k1: "new" });
+  const { world, keyspace } = filled();
+  clear(keyspace, 2, { k1: "new" });
   const before = new World(undefined, world.engine.crash());
-  expect(read(before, spaceOf(before), "k0", "k1")).toEqual(["v0", "v1"]);
+  expect(read(before, keyspaceOf(before), "k0", "k1")).toEqual(["v0", "v1"]);
 
-  const { world: other, space: cleared } = filled();
+  const { world: other, keyspace: cleared } = filled();
   clear(cleared, 2, { k1: "new" });
   flush(other);
   const again = other.crash();
-  const found = spaceOf(again);
+  const found = keyspaceOf(again);
   expect(found.appliedIndex).toBe(2);
   expect(again.store?.spaces).toHaveLength(1);
   expect(read(again, found, "k0", "k1")).toEqual([null, "new"]);
@@ -94,10 +89,10 @@ test("a crash before the flush finds all rows, one behind it none, and the old o
 
 test("cleared while a flush of its rows is being filled: these go under the old number, and a crash finds them there", () => {
   const world = new World();
-  const space = makeSpace(world);
-  const keys = FLUSH_ROWS_PER_PASS + 1;
-  put(space, 1, Object.fromEntries(Array.from({ length: keys }, (_, n) => [`k${n}`, "old"])));
-  const number = space.id;
+  const keyspace = makeKeyspace(world);
+  const keys = FLUSH_ROWS_PER_ITERATION + 1;
+  put(keyspace, 1, Object.fromEntries(Array.from({ length: keys }, (_, n) => [`k${n}`, "old"])));
+  const number = keyspace.id;
   let flushed = false;
   world.store?.flush(() => {
     flushed = true;
@@ -105,27 +100,27 @@ test("cleared while a flush of its rows is being filled: these go under the old 
   // One portion of the batch.
   world.step();
   expect(flushed).toBe(false);
-  clear(space, 2, { [`k${keys - 1}`]: "new" });
+  clear(keyspace, 2, { [`k${keys - 1}`]: "new" });
   while (!flushed) world.step();
   const between = new World(undefined, world.engine.crash());
-  const found = spaceOf(between);
+  const found = keyspaceOf(between);
   expect([found.id, found.appliedIndex]).toEqual([number, 1]);
   expect(read(between, found, "k0", `k${keys - 1}`)).toEqual(["old", "old"]);
 });
 
 test("cleared again and again before a flush: one number, and nothing of what was between", () => {
-  const { world, space } = filled();
-  const first = space.id;
-  clear(space, 2, { between: "x" });
-  const second = space.id;
-  clear(space, 3);
-  expect([first === second, space.id]).toEqual([false, second]);
+  const { world, keyspace } = filled();
+  const first = keyspace.id;
+  clear(keyspace, 2, { between: "x" });
+  const second = keyspace.id;
+  clear(keyspace, 3);
+  expect([first === second, keyspace.id]).toEqual([false, second]);
   flush(world);
-  clear(space, 4, { last: "y" });
-  expect(space.id).not.toBe(second);
+  clear(keyspace, 4, { last: "y" });
+  expect(keyspace.id).not.toBe(second);
   flush(world);
   const again = world.crash();
-  const found = spaceOf(again);
+  const found = keyspaceOf(again);
   expect(read(again, found, "between", "k0", "last")).toEqual([null, null, "y"]);
   again.elapse(200);
   expect(numbersWithRows(again)).toEqual([found.id]);
@@ -134,16 +129,16 @@ test("cleared again and again before a flush: one number, and nothing of what wa
 test("a row that was asked for before all were cleared does not come back", () => {
   const { world } = filled();
   const again = world.crash();
-  const space = spaceOf(again);
+  const keyspace = keyspaceOf(again);
   let arrived = false;
-  space.fetch([{ slot: slotOf("k0"), key: "k0" }], (pins) => {
+  keyspace.fetch([{ slot: slotOf("k0"), key: "k0" }], (pins) => {
     arrived = true;
     pins.release();
   });
   again.step();
-  clear(space, 2);
+  clear(keyspace, 2);
   again.settle();
-  expect([arrived, read(again, space, "k0")]).toEqual([true, [null]]);
+  expect([arrived, read(again, keyspace, "k0")]).toEqual([true, [null]]);
   // The answer for the old generation is not counted either.
   expect(again.store?.stats.cacheBytes).toBe(0);
 });
@@ -151,15 +146,15 @@ test("a row that was asked for before all were cleared does not come back", () =
 test("memory of what was cleared is given back, a portion a pass: changed, being flushed, or as in the engine", () => {
   for (const state of ["changed", "frozen", "clean"]) {
     const world = new World();
-    const space = makeSpace(world);
-    const keys = Array.from({ length: 3 * EVICT_STEPS_PER_PASS }, (_, n) => `k${n}`);
-    put(space, 1, Object.fromEntries(keys.map((key) => [key, "v"])));
+    const keyspace = makeKeyspace(world);
+    const keys = Array.from({ length: 3 * EVICT_STEPS_PER_ITERATION }, (_, n) => `k${n}`);
+    put(keyspace, 1, Object.fromEntries(keys.map((key) => [key, "v"])));
     if (state === "frozen") {
       world.store?.flush(() => undefined);
       world.step();
     }
     if (state === "clean") flush(world);
-    clear(space, 2);
+    clear(keyspace, 2);
     world.settle();
     flush(world);
     expect(world.store?.stats, state).toMatchObject({ memtableBytes: 0, cacheBytes: 0 });
@@ -168,10 +163,10 @@ test("memory of what was cleared is given back, a portion a pass: changed, being
 
 test("a space that is dropped after it was cleared leaves no rows, flushed in between or not", () => {
   for (const flushed of [false, true]) {
-    const { world, space } = filled();
-    clear(space, 2, { k1: "new" });
+    const { world, keyspace } = filled();
+    clear(keyspace, 2, { k1: "new" });
     if (flushed) flush(world);
-    world.done((done) => world.store?.dropSpace(space, done));
+    world.done((done) => world.store?.dropSpace(keyspace, done));
     world.elapse(300);
     expect(numbersWithRows(world)).toEqual([]);
   }
@@ -179,8 +174,8 @@ test("a space that is dropped after it was cleared leaves no rows, flushed in be
 
 /** Rows that the batches of these ticks delete, when each takes so long. */
 function clearedPerTick(keys: number, ticks: number, batchMs: number): number[] {
-  const { world, space } = filled(keys);
-  clear(space, 2);
+  const { world, keyspace } = filled(keys);
+  clear(keyspace, 2);
   flush(world);
   const { engine } = world;
   const begin = engine.batch.bind(engine);
@@ -211,32 +206,32 @@ function clearedPerTick(keys: number, ticks: number, batchMs: number): number[] 
 }
 
 test("rows are cleared in batches that grow while they are quick, and never beyond a limit", () => {
-  const min = CLEAR_ROWS_PER_BATCH_MIN;
-  const max = CLEAR_ROWS_PER_BATCH_MAX;
+  const min = GC_ROWS_PER_BATCH_MIN;
+  const max = GC_ROWS_PER_BATCH_MAX;
   const keys = 2 * max + min;
-  const quick = clearedPerTick(keys, 7, CLEAR_BATCH_SHORT_MS - 1);
+  const quick = clearedPerTick(keys, 7, GC_BATCH_SHORT_MS - 1);
   expect(quick).toEqual([min, 2 * min, 4 * min, 8 * min, max, keys - max - 15 * min, 0]);
-  expect(clearedPerTick(keys, 3, CLEAR_BATCH_SHORT_MS)).toEqual([min, min, min]);
-  expect(clearedPerTick(keys, 3, CLEAR_BATCH_LONG_MS + 1)).toEqual([min, min, min]);
+  expect(clearedPerTick(keys, 3, GC_BATCH_SHORT_MS)).toEqual([min, min, min]);
+  expect(clearedPerTick(keys, 3, GC_BATCH_LONG_MS + 1)).toEqual([min, min, min]);
 });
 
 test("a snapshot shows the rows of its moment, whatever is cleared while it opens and while it is read", () => {
-  const { world, space } = filled();
-  put(space, 2, { late: "yes" });
+  const { world, keyspace } = filled();
+  put(keyspace, 2, { late: "yes" });
   let reader: SnapshotReader | undefined;
-  world.store?.openSnapshot(space, (opened) => {
+  world.store?.openSnapshot(keyspace, (opened) => {
     reader = opened;
   });
   // The flush has begun; it does not carry what is applied from here on.
   world.step();
-  clear(space, 3, { after: "no" });
+  clear(keyspace, 3, { after: "no" });
   world.settle();
   expect(reader?.applied).toBe(2);
   world.elapse(500);
   const chunks = restOf(world, reader as SnapshotReader);
 
   const other = new World();
-  const old = makeSpace(other);
+  const old = makeKeyspace(other);
   const stage = other.get<Stage>((done) => other.store?.stage(old, "snapshot", done));
   for (const chunk of chunks) expect(other.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
   other.done((done) => stage.commit(done));
@@ -245,16 +240,16 @@ test("a snapshot shows the rows of its moment, whatever is cleared while it open
 
 test("a snapshot arrives over a space that was cleared meanwhile: its rows serve, and no other generation stays", () => {
   for (const flushed of [false, true]) {
-    const { world: sender, space: source } = filled();
+    const { world: sender, keyspace: source } = filled();
     const chunks = chunksOf(sender, source);
-    const { world, space } = filled(1);
-    const stage = world.get<Stage>((done) => world.store?.stage(space, "snapshot", done));
+    const { world, keyspace } = filled(1);
+    const stage = world.get<Stage>((done) => world.store?.stage(keyspace, "snapshot", done));
     for (const chunk of chunks) expect(world.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
-    clear(space, 2, { only: "here" });
+    clear(keyspace, 2, { only: "here" });
     if (flushed) flush(world);
     world.done((done) => stage.commit(done));
     const again = world.crash();
-    const found = spaceOf(again);
+    const found = keyspaceOf(again);
     expect(again.store?.spaces).toHaveLength(1);
     expect(read(again, found, "k2", "only")).toEqual(["v2", null]);
     again.elapse(300);
@@ -266,15 +261,15 @@ const FIRST_SLOT: KeyPlace = { slot: slot(0), key: undefined };
 
 test("pages of keys go through slots in order and say when a key ends; a walk of pages sees each once", () => {
   const world = new World();
-  const space = makeSpace(world);
+  const keyspace = makeKeyspace(world);
   for (let n = 0; n < 40; n += 1)
-    space.put(slotOf(`${n}`), latin1Bytes(`${n}`), row("v", 1, n % 2 === 0 ? 0 : 1_000 + n));
-  space.applied(index(1));
+    keyspace.put(slotOf(`${n}`), latin1Bytes(`${n}`), row("v", 1, n % 2 === 0 ? 0 : 1_000 + n));
+  keyspace.applied(index(1));
   flush(world);
-  put(space, 2, { "7": null, extra: "x" });
+  put(keyspace, 2, { "7": null, extra: "x" });
   const seen: string[] = [];
   for (let behind = FIRST_SLOT, complete = false; !complete; ) {
-    const page = pageOf(world, space, { behind, toSlot: slot(3), keysMax: 6, endings: true });
+    const page = pageOf(world, keyspace, { behind, toSlot: slot(3), keysMax: 6, endings: true });
     seen.push(...page.keys.map(({ slot: at, key, expiresAtMs }) => `${at}:${key}:${expiresAtMs}`));
     ({ complete, upTo: behind } = page);
   }
@@ -286,18 +281,18 @@ test("pages of keys go through slots in order and say when a key ends; a walk of
 
 test("a page of one slot of many keys does not grow with what is in memory", () => {
   const world = new World();
-  const space = makeSpace(world);
+  const keyspace = makeKeyspace(world);
   const keys = Array.from({ length: 5_000 }, (_, n) => `a${String(n).padStart(5, "0")}`);
-  put(space, 1, Object.fromEntries(keys.map((key) => [key, "v"])));
+  put(keyspace, 1, Object.fromEntries(keys.map((key) => [key, "v"])));
   const range = { behind: FIRST_SLOT, toSlot: slot(3), keysMax: KEY_PAGE_KEYS_MAX, endings: true };
-  const page = pageOf(world, space, range);
+  const page = pageOf(world, keyspace, range);
   expect(page.keys.map(({ key }) => key)).toEqual(keys.slice(0, KEY_PAGE_KEYS_MAX));
   expect(page).toMatchObject({ complete: false, upTo: { slot: slotOf("a"), key: keys[KEY_PAGE_KEYS_MAX - 1] } });
 });
 
 test("pages that are asked for together are read a few at a time, each as of its turn; none once its space has gone", () => {
   for (const goes of [false, true]) {
-    const { world, space } = filled();
+    const { world, keyspace } = filled();
     const range = { behind: FIRST_SLOT, toSlot: slot(3), keysMax: 10, endings: false };
     const pages: (KeyPage | undefined)[] = [];
     let open = 0;
@@ -315,10 +310,10 @@ test("pages that are asked for together are read a few at a time, each as of its
       return taken;
     };
     for (let n = 0; n < 5 * KEY_PAGES_AT_ONCE_MAX; n += 1) {
-      world.store?.keys(databaseZero(space), range, (page) => pages.push(page));
+      world.store?.keys(databaseZero(keyspace), range, (page) => pages.push(page));
     }
-    if (goes) world.store?.dropSpace(space, () => undefined);
-    else put(space, 2, { k1: null, late: "v" });
+    if (goes) world.store?.dropSpace(keyspace, () => undefined);
+    else put(keyspace, 2, { k1: null, late: "v" });
     world.settle();
     const shown = pages.map((page) => page?.keys.map(({ key }) => key).toSorted());
     const first = Array.from({ length: KEY_PAGES_AT_ONCE_MAX }, () => ["k0", "k1", "k2"]);
@@ -340,10 +335,10 @@ test("a damaged row in a page of keys stops the replica instead of hiding a key"
   value[3] = (value[3] as number) ^ 1;
   damaged.set(key, value);
   const again = new World(undefined, { rows: damaged });
-  const space = spaceOf(again, GROUP);
+  const keyspace = keyspaceOf(again, GROUP);
   const owner = new Owner();
-  space.setOwner(owner);
-  again.store?.keys(databaseZero(space), { behind: FIRST_SLOT, toSlot: slot(3), keysMax: 10, endings: true }, () => {
+  keyspace.setOwner(owner);
+  again.store?.keys(databaseZero(keyspace), { behind: FIRST_SLOT, toSlot: slot(3), keysMax: 10, endings: true }, () => {
     throw new Error("a page with a hole was given");
   });
   again.settle();

@@ -2,22 +2,22 @@ import { expect, test } from "vitest";
 import { compareBytes, inDatabase, index, latin1Bytes } from "../base/index.ts";
 import type { SnapshotReader, Space, Stage } from "./index.ts";
 import { spaceStart } from "./layout.ts";
-import { chunksOf, flush, makeSpace, Owner, peek, put, read, spaceOf } from "./testing/steps.ts";
+import { chunksOf, flush, keyspaceOf, makeKeyspace, Owner, peek, put, read } from "./testing/steps.ts";
 import { OTHER_DATABASE, row, slotOf, World } from "./testing/world.ts";
 
 /** Keys that begin with `@` are in another database. */
 const BOTH = ["a", "@a", "@b"];
 
-function filled(): { world: World; space: Space } {
+function filled(): { world: World; keyspace: Space } {
   const world = new World();
-  const space = makeSpace(world);
-  space.setOwner(new Owner());
-  put(space, 1, { a: "zero", "@a": "other", "@b": "more" });
-  return { world, space };
+  const keyspace = makeKeyspace(world);
+  keyspace.setOwner(new Owner());
+  put(keyspace, 1, { a: "zero", "@a": "other", "@b": "more" });
+  return { world, keyspace };
 }
 
 /** Numbers of spaces that have rows in the engine, when all that is to be cleared has been. */
-function spacesLeft(world: World): number {
+function keyspacesLeft(world: World): number {
   world.elapse(1_000);
   const { rows } = world.get<{ rows: readonly (readonly [Uint8Array, Uint8Array])[] }>((done) =>
     world.engine.range(
@@ -29,36 +29,36 @@ function spacesLeft(world: World): number {
 }
 
 test("keys of the same name in two databases are two, also after a restart", () => {
-  const { world, space } = filled();
-  expect(BOTH.map((key) => peek(space, key))).toEqual(["zero", "other", "more"]);
-  expect(space.get(slotOf("a"), latin1Bytes("@a"))).toBeNull();
+  const { world, keyspace } = filled();
+  expect(BOTH.map((key) => peek(keyspace, key))).toEqual(["zero", "other", "more"]);
+  expect(keyspace.get(slotOf("a"), latin1Bytes("@a"))).toBeNull();
   flush(world);
   const next = world.crash();
-  expect(read(next, spaceOf(next), ...BOTH)).toEqual(["zero", "other", "more"]);
+  expect(read(next, keyspaceOf(next), ...BOTH)).toEqual(["zero", "other", "more"]);
 });
 
 test("a database that no flush has carried is gone after a crash, and the next one begins with a number of its own", () => {
   const { world } = filled();
   const next = world.crash();
-  const space = spaceOf(next);
-  expect(space.database(OTHER_DATABASE)).toBeUndefined();
-  put(space, 1, { "@a": "again" });
+  const keyspace = keyspaceOf(next);
+  expect(keyspace.database(OTHER_DATABASE)).toBeUndefined();
+  put(keyspace, 1, { "@a": "again" });
   flush(next);
   const last = next.crash();
-  expect(read(last, spaceOf(last), ...BOTH)).toEqual([null, "again", null]);
+  expect(read(last, keyspaceOf(last), ...BOTH)).toEqual([null, "again", null]);
 });
 
 test("one database is cleared, or all are, and nothing of them is left in the engine", () => {
-  const { world, space } = filled();
+  const { world, keyspace } = filled();
   flush(world);
-  expect(spacesLeft(world)).toBe(2);
-  space.clear(OTHER_DATABASE);
-  expect(BOTH.map((key) => peek(space, key))).toEqual(["zero", null, null]);
-  put(space, 2, { "@b": "new" });
+  expect(keyspacesLeft(world)).toBe(2);
+  keyspace.clear(OTHER_DATABASE);
+  expect(BOTH.map((key) => peek(keyspace, key))).toEqual(["zero", null, null]);
+  put(keyspace, 2, { "@b": "new" });
   flush(world);
-  expect(spacesLeft(world)).toBe(2);
+  expect(keyspacesLeft(world)).toBe(2);
   const next = world.crash();
-  const found = spaceOf(next);
+  const found = keyspaceOf(next);
   found.setOwner(new Owner());
   expect(read(next, found, ...BOTH)).toEqual(["zero", null, "new"]);
   found.clear(0);
@@ -71,17 +71,17 @@ test("one database is cleared, or all are, and nothing of them is left in the en
 });
 
 test("a snapshot has all databases, takes the place of all, and leaves nothing when it is given up", () => {
-  const { world, space } = filled();
-  const chunks = chunksOf(world, space);
+  const { world, keyspace } = filled();
+  const chunks = chunksOf(world, keyspace);
   const receiver = new World();
-  const old = makeSpace(receiver);
+  const old = makeKeyspace(receiver);
   old.setOwner(new Owner());
   put(old, 1, { "@c": "old" });
   flush(receiver);
   const given = receiver.get<Stage>((done) => receiver.store?.stage(old, "snapshot", done));
   for (const chunk of chunks.slice(0, -1)) receiver.get<boolean>((done) => given.add(chunk, done));
   given.drop();
-  expect(spacesLeft(receiver)).toBe(2);
+  expect(keyspacesLeft(receiver)).toBe(2);
   expect(read(receiver, old, "@c")).toEqual(["old"]);
 
   const stage = receiver.get<Stage>((done) => receiver.store?.stage(old, "snapshot", done));
@@ -89,14 +89,14 @@ test("a snapshot has all databases, takes the place of all, and leaves nothing w
   receiver.done((done) => stage.commit(done));
   stage.space.setOwner(new Owner());
   expect(read(receiver, stage.space, ...BOTH, "@c")).toEqual(["zero", "other", "more", null]);
-  expect(spacesLeft(receiver)).toBe(2);
+  expect(keyspacesLeft(receiver)).toBe(2);
   const next = receiver.crash();
-  expect(read(next, spaceOf(next), ...BOTH, "@c")).toEqual(["zero", "other", "more", null]);
+  expect(read(next, keyspaceOf(next), ...BOTH, "@c")).toEqual(["zero", "other", "more", null]);
 });
 
 test("a snapshot goes on from any chunk with the same bytes, whatever database that is of", () => {
-  const { world, space } = filled();
-  const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(space, done));
+  const { world, keyspace } = filled();
+  const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done));
   const next = (): Uint8Array => world.get<Uint8Array | undefined>((done) => reader.next(done)) as Uint8Array;
   const chunks = [next(), next(), next()].map((chunk) => chunk.slice());
   for (const [at, chunk] of chunks.entries()) {
@@ -107,35 +107,35 @@ test("a snapshot goes on from any chunk with the same bytes, whatever database t
 
 test("replicas with the same rows give the same snapshot, whenever they flushed or began again", () => {
   const [steady, restless] = [new World(), new World()];
-  const spaces = [steady, restless].map((world) => makeSpace(world));
+  const keyspaces = [steady, restless].map((world) => makeKeyspace(world));
   const putIn = (database: number): void => {
-    for (const space of spaces) space.put(inDatabase(database, slotOf("a")), latin1Bytes("a"), row("same"));
+    for (const keyspace of keyspaces) keyspace.put(inDatabase(database, slotOf("a")), latin1Bytes("a"), row("same"));
   };
   const applied = (at: number): void => {
-    for (const space of spaces) space.applied(index(at));
+    for (const keyspace of keyspaces) keyspace.applied(index(at));
   };
-  for (const space of spaces) space.setOwner(new Owner());
+  for (const keyspace of keyspaces) keyspace.setOwner(new Owner());
   putIn(5);
   putIn(2);
   // Within an entry: one of them has to wait for rows that its next command needs.
-  spaces[1]?.applied(index(0));
+  keyspaces[1]?.applied(index(0));
   flush(restless);
   applied(1);
-  for (const space of spaces) space.clear(5);
+  for (const keyspace of keyspaces) keyspace.clear(5);
   putIn(5);
   applied(2);
   flush(restless);
   const next = restless.crash();
-  const again = spaceOf(next);
+  const again = keyspaceOf(next);
   again.setOwner(new Owner());
-  const chunks = chunksOf(steady, spaces[0] as Space);
+  const chunks = chunksOf(steady, keyspaces[0] as Space);
   expect(chunks.length).toBe(4);
   expect(chunksOf(next, again)).toEqual(chunks);
 });
 
 test("a space that is dropped takes its databases with it", () => {
-  const { world, space } = filled();
+  const { world, keyspace } = filled();
   flush(world);
-  world.done((done) => world.store?.dropSpace(space, done));
-  expect(spacesLeft(world)).toBe(0);
+  world.done((done) => world.store?.dropSpace(keyspace, done));
+  expect(keyspacesLeft(world)).toBe(0);
 });

@@ -3,7 +3,7 @@ import { HEAD_VALUE_BYTES_MAX, index, latin1Bytes } from "../base/index.ts";
 import { FETCH_KEYS_PER_BATCH_MAX } from "./fetches.ts";
 import type { FetchUrgency, Pins, RowNeed, Space, StoreOptions } from "./index.ts";
 import { ENGINE_READ_BYTES } from "./limits.ts";
-import { flush, makeSpace, peek, put } from "./testing/steps.ts";
+import { flush, makeKeyspace, peek, put } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
 const MIB = 1 << 20;
@@ -11,17 +11,17 @@ const LARGE = "x".repeat(HEAD_VALUE_BYTES_MAX + 1);
 const SMALL = "y".repeat(HEAD_VALUE_BYTES_MAX);
 
 const need = (key: string, more: Partial<RowNeed> = {}): RowNeed => ({ slot: slotOf(key), key, ...more });
-const head = (space: Space, key: string): number | null | undefined => {
-  const found = space.head(slotOf(key), latin1Bytes(key));
+const head = (keyspace: Space, key: string): number | null | undefined => {
+  const found = keyspace.head(slotOf(key), latin1Bytes(key));
   return found === null || found === undefined ? found : found.payload.length;
 };
 
-const isWhole = (space: Space, key: string): boolean => space.get(slotOf(key), latin1Bytes(key)) !== undefined;
+const isWhole = (keyspace: Space, key: string): boolean => keyspace.get(slotOf(key), latin1Bytes(key)) !== undefined;
 
 /** Rows that are in the engine, and a store that has nothing in memory. */
 class Cold {
   readonly world: World;
-  readonly space: Space;
+  readonly keyspace: Space;
   /** How many keys each read of the engine asked for, and how many bytes it brought. */
   readonly reads: { readonly keys: number; bytes: number }[] = [];
   inflight = 0;
@@ -29,16 +29,16 @@ class Cold {
   constructor(rows: Record<string, Uint8Array | string>, options: StoreOptions = { cacheBytesMax: 0 }) {
     const before = new World();
     before.open(0);
-    const space = makeSpace(before);
+    const keyspace = makeKeyspace(before);
     for (const [key, value] of Object.entries(rows)) {
       const payload = typeof value === "string" ? latin1Bytes(value) : value;
-      space.put(slotOf(key), latin1Bytes(key), { ...row(""), payload });
+      keyspace.put(slotOf(key), latin1Bytes(key), { ...row(""), payload });
     }
-    space.applied(index(1));
+    keyspace.applied(index(1));
     flush(before);
     this.world = before.crash();
     this.world.open(options.cacheBytesMax, this.world.engine, options);
-    this.space = this.world.store?.spaces[0] as Space;
+    this.keyspace = this.world.store?.spaces[0] as Space;
     this.#watch();
   }
 
@@ -62,7 +62,7 @@ class Cold {
   }
 
   fetch(...needs: RowNeed[]): Pins {
-    return this.world.get<Pins>((done) => this.space.fetch(needs, done));
+    return this.world.get<Pins>((done) => this.keyspace.fetch(needs, done));
   }
 
   get stats(): NonNullable<World["store"]>["stats"] {
@@ -77,13 +77,13 @@ describe("heads", () => {
   test("of a row that is not looked at only the head stays, unless it is small", () => {
     const cold = new Cold({ large: LARGE, small: SMALL });
     const pins = cold.fetch(need("large", { headOnly: true }), need("small", { headOnly: true }), need("none"));
-    expect([head(cold.space, "large"), head(cold.space, "small")]).toEqual([LARGE.length, SMALL.length]);
-    expect(head(cold.space, "none")).toBeNull();
-    expect(peek(cold.space, "large")).toBeUndefined();
-    expect(peek(cold.space, "small")).toBe(SMALL);
+    expect([head(cold.keyspace, "large"), head(cold.keyspace, "small")]).toEqual([LARGE.length, SMALL.length]);
+    expect(head(cold.keyspace, "none")).toBeNull();
+    expect(peek(cold.keyspace, "large")).toBeUndefined();
+    expect(peek(cold.keyspace, "small")).toBe(SMALL);
     // Whoever looks at it gets it, without losing what is known.
     const whole = cold.fetch(need("large"));
-    expect(peek(cold.space, "large")).toBe(LARGE);
+    expect(peek(cold.keyspace, "large")).toBe(LARGE);
     whole.release();
     pins.release();
   });
@@ -92,24 +92,24 @@ describe("heads", () => {
     const cold = new Cold({ k: LARGE });
     const pins = cold.fetch(need("k", { headOnly: true }));
     let arrived = false;
-    cold.space.fetch([need("k")], (whole) => {
+    cold.keyspace.fetch([need("k")], (whole) => {
       arrived = true;
       whole.release();
     });
     cold.world.step();
     expect(cold.inflight).toBe(1);
-    put(cold.space, 9, { k: "new" });
+    put(cold.keyspace, 9, { k: "new" });
     // Flushed, and of no use to anybody but the fetches: nothing may forget it and then believe the older answer.
     flush(cold.world);
     expect(arrived).toBe(true);
-    expect(peek(cold.space, "k")).toBe("new");
+    expect(peek(cold.keyspace, "k")).toBe("new");
     pins.release();
   });
 
   test("many large rows of which the heads are needed take little memory at any moment", () => {
     const cold = new Cold(many(40, new Uint8Array(MIB)));
     const pins = cold.fetch(...Object.keys(many(40, "")).map((key) => need(key, { headOnly: true })));
-    for (const key of Object.keys(many(40, ""))) expect(head(cold.space, key)).toBe(MIB);
+    for (const key of Object.keys(many(40, ""))) expect(head(cold.keyspace, key)).toBe(MIB);
     expect(cold.stats.cacheBytesPeak).toBeLessThan(MIB);
     pins.release();
     cold.world.elapse(100);
@@ -122,8 +122,8 @@ describe("heads", () => {
     const whole = cold.fetch(need("k"));
     whole.release();
     heads.release();
-    while (isWhole(cold.space, "k") && cold.world.step());
-    expect(head(cold.space, "k")).toBe(LARGE.length);
+    while (isWhole(cold.keyspace, "k") && cold.world.step());
+    expect(head(cold.keyspace, "k")).toBe(LARGE.length);
     expect(cold.stats.pinnedBytes).toBe(0);
   });
 });
@@ -135,7 +135,7 @@ describe("a read of the engine ends when it has enough bytes", () => {
   test("and the keys that are left are read next, in their order", () => {
     const cold = new Cold(many(9, value));
     const ended: string[] = [];
-    for (const key of keys) cold.space.fetch([need(key)], () => ended.push(key));
+    for (const key of keys) cold.keyspace.fetch([need(key)], () => ended.push(key));
     cold.world.settle();
     expect(ended).toEqual(keys);
     expect(cold.reads.map(({ keys }) => keys)).toEqual([9, 7, 5, 3, 1]);
@@ -149,7 +149,7 @@ describe("a read of the engine ends when it has enough bytes", () => {
     let [asked, answered, longestWait] = [0, 0, 0];
     const ask = (): void => {
       const since = answered;
-      cold.space.fetch([need(`k${asked}`)], (pins) => {
+      cold.keyspace.fetch([need(`k${asked}`)], (pins) => {
         pins.release();
         longestWait = Math.max(longestWait, answered - since);
         answered += 1;
@@ -167,9 +167,9 @@ describe("a read of the engine ends when it has enough bytes", () => {
     const cold = new Cold(many(9, value), { cacheBytesMax: 0, fetchedBytesMax: 1_000 });
     const ended: string[] = [];
     const needs = keys.map((key) => need(key));
-    cold.space.fetch(needs, () => ended.push("ahead"), "ahead");
+    cold.keyspace.fetch(needs, () => ended.push("ahead"), "ahead");
     while (cold.inflight === 0) cold.world.step();
-    cold.space.fetch([need("k8")], () => ended.push("now"));
+    cold.keyspace.fetch([need("k8")], () => ended.push("now"));
     cold.world.settle();
     expect(ended).toEqual(["now"]);
   });
@@ -190,7 +190,7 @@ describe("what is fetched in the background", () => {
     const ended: string[] = [];
     for (const [urgency, from, to] of asks) {
       const needs = keys.slice(from, to).map((key) => need(key));
-      cold.space.fetch(needs, () => ended.push(`${urgency} ${from}`), urgency);
+      cold.keyspace.fetch(needs, () => ended.push(`${urgency} ${from}`), urgency);
     }
     cold.world.settle();
     return ended.join(", ");
@@ -199,7 +199,7 @@ describe("what is fetched in the background", () => {
   test("is read alone, one read at a time, when nobody wants anything else", () => {
     const cold = new Cold(many(400, "1"));
     let ended = false;
-    cold.space.fetch(
+    cold.keyspace.fetch(
       keys.map((key) => need(key)),
       () => {
         ended = true;
@@ -245,7 +245,7 @@ describe("when the rows in memory are far beyond the cache's limit", () => {
         this.ended.push(name);
         this.pins.set(name, pins);
       };
-      this.space.fetch(needs, done, urgency);
+      this.keyspace.fetch(needs, done, urgency);
     }
   }
 
@@ -282,8 +282,8 @@ test("the bytes of heads are accounted for exactly, whatever becomes of their ro
   const cold = new Cold({ changed: LARGE, deleted: LARGE, kept: LARGE, filled: LARGE });
   const keys = ["changed", "deleted", "kept", "filled"];
   const heads = cold.fetch(...keys.map((key) => need(key, { headOnly: true })));
-  cold.space.put(slotOf("changed"), latin1Bytes("changed"), row(`${LARGE}!`, 20));
-  put(cold.space, 20, { deleted: null });
+  cold.keyspace.put(slotOf("changed"), latin1Bytes("changed"), row(`${LARGE}!`, 20));
+  put(cold.keyspace, 20, { deleted: null });
   const whole = cold.fetch(need("filled"));
   flush(cold.world);
   heads.release();
@@ -291,7 +291,7 @@ test("the bytes of heads are accounted for exactly, whatever becomes of their ro
   cold.world.elapse(100);
   expect(cold.stats).toMatchObject({ memtableBytes: 0, cacheBytes: 0, pinnedBytes: 0 });
   const again = cold.fetch(...keys.map((key) => need(key)));
-  expect(keys.map((key) => peek(cold.space, key)?.length ?? null)).toEqual([
+  expect(keys.map((key) => peek(cold.keyspace, key)?.length ?? null)).toEqual([
     LARGE.length + 1,
     null,
     LARGE.length,

@@ -1,12 +1,12 @@
 import { assert, hashSlotOf, mark, type Slot } from "../base/index.ts";
 import type { Engine, Env } from "../env/index.ts";
-import { damageError } from "./damage.ts";
+import { corruptionError } from "./corruption.ts";
 import type { Databases } from "./databases.ts";
 import { fillStoredKey, KEY_PREFIX_BYTES, type RowCodec } from "./layout.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
-import type { Home } from "./rows/home.ts";
-import type { Page } from "./rows/pages.ts";
+import type { Block } from "./rows/arena.ts";
+import type { KeyIndex } from "./rows/key-index.ts";
 import { ABSENT, type Rows } from "./rows/rows.ts";
 import type { FetchUrgency, Pins, RowNeed } from "./types.ts";
 
@@ -28,7 +28,7 @@ class Fetch implements Pins {
   readonly number: number;
   readonly lifecycle: Lifecycle;
   readonly done: (pins: Pins) => void;
-  readonly pages: Page[] = [];
+  readonly blocks: Block[] = [];
   /** Places in asks that have not been answered. */
   waiting = 0;
   #released = false;
@@ -43,16 +43,16 @@ class Fetch implements Pins {
   release(): void {
     assert(!this.#released, "pins are released once");
     this.#released = true;
-    this.#fetches.released(this.pages);
+    this.#fetches.released(this.blocks);
   }
 }
 
 /** A row that the engine is asked for, or will be. */
-class Ask {
+class RowRequest {
   /** In the order in which they were made. */
   readonly number: number;
   readonly database: MemoryDatabase;
-  readonly home: Home;
+  readonly keyIndex: KeyIndex;
   readonly slot: Slot;
   readonly key: string;
   readonly name: string;
@@ -63,12 +63,12 @@ class Ask {
   /** The most urgent of those who wait for it; it stands in that queue, and perhaps in less urgent ones, too. */
   urgency: FetchUrgency;
   /** The engine is being asked, or need not be. */
-  begun = false;
+  started = false;
 
   constructor(
     number: number,
     database: MemoryDatabase,
-    home: Home,
+    keyIndex: KeyIndex,
     slot: Slot,
     key: string,
     name: string,
@@ -76,7 +76,7 @@ class Ask {
   ) {
     this.number = number;
     this.database = database;
-    this.home = home;
+    this.keyIndex = keyIndex;
     this.slot = slot;
     this.key = key;
     this.name = name;
@@ -89,43 +89,43 @@ const isMoreUrgent = (one: FetchUrgency, other: FetchUrgency): boolean =>
   URGENCIES.indexOf(one) > URGENCIES.indexOf(other);
 
 /** First in, first out. */
-class AskQueue {
-  #asks: Ask[] = [];
+class RequestQueue {
+  #requests: RowRequest[] = [];
   #head = 0;
   /** Those that were put back, the oldest last. */
-  readonly #again: Ask[] = [];
+  readonly #requeued: RowRequest[] = [];
 
   get length(): number {
-    return this.#again.length + this.#asks.length - this.#head;
+    return this.#requeued.length + this.#requests.length - this.#head;
   }
 
-  get first(): Ask | undefined {
-    return this.#again.at(-1) ?? this.#asks[this.#head];
+  get first(): RowRequest | undefined {
+    return this.#requeued.at(-1) ?? this.#requests[this.#head];
   }
 
-  push(ask: Ask): void {
-    this.#asks.push(ask);
+  push(request: RowRequest): void {
+    this.#requests.push(request);
   }
 
   /** Before those that were never taken. Among them by age, or what two reads leave could push each other back for ever. */
-  putBack(asks: readonly Ask[]): void {
-    this.#again.push(...asks);
-    this.#again.sort((one, other) => other.number - one.number);
+  putBack(requests: readonly RowRequest[]): void {
+    this.#requeued.push(...requests);
+    this.#requeued.sort((one, other) => other.number - one.number);
   }
 
   shift(): void {
-    if (this.#again.pop() !== undefined) return;
+    if (this.#requeued.pop() !== undefined) return;
     this.#head += 1;
-    if (this.#head < this.#asks.length / 2) return;
-    this.#asks = this.#asks.slice(this.#head);
+    if (this.#head < this.#requests.length / 2) return;
+    this.#requests = this.#requests.slice(this.#head);
     this.#head = 0;
   }
 }
 
 /** A read of the engine that is not answered. */
-interface Question {
+interface EngineRead {
   /** Of `Rows.asked`. */
-  readonly generation: number;
+  readonly flushNumber: number;
 }
 
 /**
@@ -147,21 +147,21 @@ export class Fetches {
   readonly #cacheBytesMax: number;
   readonly #bytesOverMax: number;
   readonly #readBytes: number;
-  readonly #queues: Record<FetchUrgency, AskQueue> = {
-    now: new AskQueue(),
-    ahead: new AskQueue(),
-    background: new AskQueue(),
+  readonly #queues: Record<FetchUrgency, RequestQueue> = {
+    now: new RequestQueue(),
+    ahead: new RequestQueue(),
+    background: new RequestQueue(),
   };
   /** By home and name. */
-  readonly #asks: Map<Home, Map<string, Ask>> = new Map();
+  readonly #requests: Map<KeyIndex, Map<string, RowRequest>> = new Map();
   /** All their rows are in memory; told in the next pass, never inside the call. */
   #ready: Fetch[] = [];
   /** Oldest first. */
-  #questions: Question[] = [];
+  #reads: EngineRead[] = [];
   #fetches = 0;
-  #asked = 0;
+  #requestCount = 0;
   /** Pages that fetches keep, each as often as it is kept. */
-  pinnedPages = 0;
+  pinnedBlocks = 0;
   misses = 0;
 
   constructor(
@@ -180,133 +180,138 @@ export class Fetches {
     this.#readBytes = limits.readBytes;
   }
 
-  add(space: FetchSource, needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency): void {
+  add(keyspace: FetchSource, needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency): void {
     this.#fetches += 1;
-    const fetch = new Fetch(this, this.#fetches, space.lifecycle, done);
+    const fetch = new Fetch(this, this.#fetches, keyspace.lifecycle, done);
     for (const need of needs) {
-      const database = space.databases.forRead(need.slot);
+      const database = keyspace.databases.forRead(need.slot);
       // A database that was never written has no keys.
       if (database === undefined) continue;
       const slot = hashSlotOf(need.slot);
       const local = slot === need.slot ? need : { ...need, slot };
-      if (!this.#hold(fetch, homeOf(database, local), local)) this.#ask(fetch, database, local, urgency);
+      if (!this.#pinIfResident(fetch, keyIndexFor(database, local), local))
+        this.#request(fetch, database, local, urgency);
     }
     if (fetch.waiting === 0) this.#ready.push(fetch);
     this.#env.requestPass();
   }
 
   /** False: the row has to be read. */
-  #hold(fetch: Fetch, home: Home, { slot, key, headOnly }: Pick<RowNeed, "slot" | "key" | "headOnly">): boolean {
+  #pinIfResident(
+    fetch: Fetch,
+    keyIndex: KeyIndex,
+    { slot, key, headOnly }: Pick<RowNeed, "slot" | "key" | "headOnly">,
+  ): boolean {
     const rows = this.#rows;
     rows.key.readText(key);
-    const place = rows.find(home, slot);
-    if (place === ABSENT) return true;
-    if (place < 0 || (headOnly !== true && rows.row(place) === undefined)) return false;
-    fetch.pages.push(rows.pin(place));
-    this.pinnedPages += 1;
+    const address = rows.find(keyIndex, slot);
+    if (address === ABSENT) return true;
+    if (address < 0 || (headOnly !== true && rows.row(address) === undefined)) return false;
+    fetch.blocks.push(rows.pin(address));
+    this.pinnedBlocks += 1;
     return true;
   }
 
-  #ask(fetch: Fetch, database: MemoryDatabase, need: RowNeed, urgency: FetchUrgency): void {
+  #request(fetch: Fetch, database: MemoryDatabase, need: RowNeed, urgency: FetchUrgency): void {
     const { slot, key, headOnly } = need;
-    const home = homeOf(database, need);
-    let asks = this.#asks.get(home);
-    if (asks === undefined) {
-      asks = new Map();
-      this.#asks.set(home, asks);
+    const keyIndex = keyIndexFor(database, need);
+    let requests = this.#requests.get(keyIndex);
+    if (requests === undefined) {
+      requests = new Map();
+      this.#requests.set(keyIndex, requests);
     }
     const name = String.fromCharCode(slot) + key;
-    let ask = asks.get(name);
+    let request = requests.get(name);
     // What is under way may be answered by a head: who needs the value asks once more.
-    if (ask === undefined || (ask.begun && headOnly !== true && !ask.withValue)) {
-      this.#asked += 1;
-      ask = new Ask(this.#asked, database, home, slot, key, name, urgency);
-      asks.set(name, ask);
-      this.#queues[urgency].push(ask);
-    } else if (isMoreUrgent(urgency, ask.urgency)) {
+    if (request === undefined || (request.started && headOnly !== true && !request.withValue)) {
+      this.#requestCount += 1;
+      request = new RowRequest(this.#requestCount, database, keyIndex, slot, key, name, urgency);
+      requests.set(name, request);
+      this.#queues[urgency].push(request);
+    } else if (isMoreUrgent(urgency, request.urgency)) {
       // Also of one that has begun: it may have to be asked again.
-      ask.urgency = urgency;
-      if (!ask.begun) this.#queues[urgency].push(ask);
+      request.urgency = urgency;
+      if (!request.started) this.#queues[urgency].push(request);
     }
-    if (headOnly !== true) ask.withValue = true;
-    ask.fetches.push(fetch);
+    if (headOnly !== true) request.withValue = true;
+    request.fetches.push(fetch);
     fetch.waiting += 1;
   }
 
-  released(pages: readonly Page[]): void {
-    for (const page of pages) this.#rows.unpin(page);
-    this.pinnedPages -= pages.length;
+  released(blocks: readonly Block[]): void {
+    for (const block of blocks) this.#rows.unpin(block);
+    this.pinnedBlocks -= blocks.length;
     const { now, ahead, background } = this.#queues;
     const wait = now.length + ahead.length + background.length;
-    if (wait > 0 || this.#rows.pages.cacheBytes > this.#cacheBytesMax) this.#env.requestPass();
+    if (wait > 0 || this.#rows.arena.cacheBytes > this.#cacheBytesMax) this.#env.requestPass();
   }
 
   /** `evicting`: the cache is over its limit and may free something in the passes to come. */
-  pass(evicting: boolean): void {
-    const crowded = this.#rows.pages.cacheBytes > this.#cacheBytesMax + this.#bytesOverMax;
-    if (crowded) mark("store: fetches wait for memory");
-    const readsMax = crowded ? 1 : FETCH_BATCHES_INFLIGHT_MAX;
-    while (this.#questions.length < readsMax && !(crowded && evicting)) {
-      const asks = this.#next(crowded);
-      if (asks.length === 0) break;
-      this.#start(asks);
+  runIteration(evicting: boolean): void {
+    const overLimit = this.#rows.arena.cacheBytes > this.#cacheBytesMax + this.#bytesOverMax;
+    if (overLimit) mark("store: fetches wait for memory");
+    const readsMax = overLimit ? 1 : FETCH_BATCHES_INFLIGHT_MAX;
+    while (this.#reads.length < readsMax && !(overLimit && evicting)) {
+      const requests = this.#next(overLimit);
+      if (requests.length === 0) break;
+      this.#start(requests);
     }
     const ready = this.#ready;
     if (ready.length === 0) return;
     this.#ready = [];
-    for (const fetch of ready) tell(fetch);
+    for (const fetch of ready) notify(fetch);
   }
 
   /** The asks of the next read. `oneFetch`: all of the oldest fetch that is needed now. */
-  #next(oneFetch: boolean): Ask[] {
-    const asks: Ask[] = [];
-    while (asks.length < FETCH_KEYS_PER_BATCH_MAX) {
-      const queue = this.#queue(oneFetch, asks.length);
-      const ask = queue.first;
-      if (ask === undefined) break;
-      if (!ask.begun && oneFetch && asks.length > 0 && ask.fetches[0] !== asks[0]?.fetches[0]) break;
+  #next(oneFetch: boolean): RowRequest[] {
+    const requests: RowRequest[] = [];
+    while (requests.length < FETCH_KEYS_PER_BATCH_MAX) {
+      const queue = this.#queue(oneFetch, requests.length);
+      const request = queue.first;
+      if (request === undefined) break;
+      if (!request.started && oneFetch && requests.length > 0 && request.fetches[0] !== requests[0]?.fetches[0]) break;
       queue.shift();
-      if (ask.begun) continue;
-      ask.begun = true;
+      if (request.started) continue;
+      request.started = true;
       // Written meanwhile.
-      if (this.#isThere(ask)) this.#leave(ask, this.#ready);
-      else asks.push(ask);
+      if (this.#isResident(request)) this.#complete(request, this.#ready);
+      else requests.push(request);
     }
-    return asks;
+    return requests;
   }
 
   /** An entry holds back all behind it, a read only itself, and nobody waits for the background. */
-  #queue(oneFetch: boolean, asks: number): AskQueue {
+  #queue(oneFetch: boolean, requests: number): RequestQueue {
     const { now, ahead, background } = this.#queues;
     if (oneFetch) return now;
     if (ahead.length > 0) return ahead;
     // Not the last one: whoever comes next would wait for its end.
-    return now.length === 0 && (asks > 0 || this.#questions.length === 0) ? background : now;
+    return now.length === 0 && (requests > 0 || this.#reads.length === 0) ? background : now;
   }
 
-  #isThere({ home, slot, key, withValue }: Ask): boolean {
+  #isResident({ keyIndex, slot, key, withValue }: RowRequest): boolean {
     const rows = this.#rows;
     rows.key.readText(key);
-    const place = rows.find(home, slot);
-    return place === ABSENT || (place > 0 && (!withValue || rows.row(place) !== undefined));
+    const address = rows.find(keyIndex, slot);
+    return address === ABSENT || (address > 0 && (!withValue || rows.row(address) !== undefined));
   }
 
-  #start(asks: readonly Ask[]): void {
-    const question: Question = { generation: this.#rows.pages.asked() };
-    this.#questions.push(question);
-    const keys = primaryKeys(asks);
+  #start(requests: readonly RowRequest[]): void {
+    const read: EngineRead = { flushNumber: this.#rows.arena.beginEngineRead() };
+    this.#reads.push(read);
+    const keys = primaryKeys(requests);
     const take = (values: readonly (Uint8Array | null | undefined)[], damage?: string): void => {
       const complete: Fetch[] = [];
       this.misses += values.length;
-      if (values.length < asks.length) this.#askAgain(asks.slice(values.length));
+      if (values.length < requests.length) this.#requeue(requests.slice(values.length));
       for (let i = 0; i < values.length; i += 1) {
-        this.#keep(asks[i] as Ask, keys[i] as Uint8Array, values[i], damage);
-        this.#leave(asks[i] as Ask, complete);
+        this.#load(requests[i] as RowRequest, keys[i] as Uint8Array, values[i], damage);
+        this.#complete(requests[i] as RowRequest, complete);
       }
-      this.#questions = this.#questions.filter((other) => other !== question);
-      this.#rows.pages.answered(this.#questions[0]?.generation);
+      this.#reads = this.#reads.filter((other) => other !== read);
+      this.#rows.arena.endEngineRead(this.#reads[0]?.flushNumber);
       complete.sort((one, other) => one.number - other.number);
-      for (const fetch of complete) tell(fetch);
+      for (const fetch of complete) notify(fetch);
       // For the next read, and for the cache, which this one may have filled beyond its limit.
       this.#env.requestPass();
     };
@@ -314,57 +319,59 @@ export class Fetches {
   }
 
   /** The engine had enough bytes before it came to them: they are the next ones again. */
-  #askAgain(asks: readonly Ask[]): void {
+  #requeue(requests: readonly RowRequest[]): void {
     mark("store: a read of the engine ends early");
-    for (const ask of asks) ask.begun = false;
-    for (const urgency of URGENCIES) this.#queues[urgency].putBack(asks.filter((ask) => ask.urgency === urgency));
+    for (const request of requests) request.started = false;
+    for (const urgency of URGENCIES)
+      this.#queues[urgency].putBack(requests.filter((request) => request.urgency === urgency));
   }
 
   /** Its row, or that there is none, is in memory: all who waited for it keep it there. */
-  #leave(ask: Ask, complete: Fetch[]): void {
-    const asks = this.#asks.get(ask.home);
-    if (asks?.get(ask.name) === ask) asks.delete(ask.name);
-    if (asks?.size === 0) this.#asks.delete(ask.home);
-    for (const fetch of ask.fetches) {
-      if (!ask.home.dead) this.#hold(fetch, ask.home, { slot: ask.slot, key: ask.key, headOnly: true });
+  #complete(request: RowRequest, complete: Fetch[]): void {
+    const requests = this.#requests.get(request.keyIndex);
+    if (requests?.get(request.name) === request) requests.delete(request.name);
+    if (requests?.size === 0) this.#requests.delete(request.keyIndex);
+    for (const fetch of request.fetches) {
+      if (!request.keyIndex.dropped)
+        this.#pinIfResident(fetch, request.keyIndex, { slot: request.slot, key: request.key, headOnly: true });
       fetch.waiting -= 1;
       if (fetch.waiting === 0) complete.push(fetch);
     }
   }
 
-  #keep(ask: Ask, key: Uint8Array, value: Uint8Array | null | undefined, damage: string | undefined): void {
-    const { home, slot, database, withValue } = ask;
-    if (home.dead) return;
+  #load(request: RowRequest, key: Uint8Array, value: Uint8Array | null | undefined, damage: string | undefined): void {
+    const { keyIndex, slot, database, withValue } = request;
+    if (keyIndex.dropped) return;
     const row = value === undefined || value === null ? undefined : this.#codec.readRow(key, value);
     if (row === undefined && value !== undefined) {
-      const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(ask.key)} (space ${database.id})`;
+      const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(request.key)} (space ${database.id})`;
       // All fetches that wait for one row belong to the same keyspace.
-      const { lifecycle } = ask.fetches[0] as Fetch;
-      return lifecycle.reportCorruption(this.#env, damageError(what, value === null ? damage : undefined));
+      const { lifecycle } = request.fetches[0] as Fetch;
+      return lifecycle.reportCorruption(this.#env, corruptionError(what, value === null ? damage : undefined));
     }
-    this.#rows.key.readText(ask.key);
+    this.#rows.key.readText(request.key);
     // Whatever changed the row meanwhile is newer than what the engine answered.
-    if (!this.#rows.load(home, slot, row ?? null, withValue)) mark("store: row changed while it was fetched");
+    if (!this.#rows.load(keyIndex, slot, row ?? null, withValue)) mark("store: row changed while it was fetched");
   }
 }
 
-const homeOf = (database: MemoryDatabase, { isPage }: RowNeed): Home =>
-  isPage === true ? database.pages : database.home;
+const keyIndexFor = (database: MemoryDatabase, { isPage }: RowNeed): KeyIndex =>
+  isPage === true ? database.pageIndex : database.keyIndex;
 
 /** Who waits for rows of a damaged space hears nothing more, and so cannot let go of them. */
-function tell(fetch: Fetch): void {
+function notify(fetch: Fetch): void {
   if (fetch.lifecycle.state === "corrupt") fetch.release();
   else fetch.done(fetch);
 }
 
 /** The engine's keys of these rows, in one piece of memory: this is the path of every key that is not in memory. */
-function primaryKeys(asks: readonly Ask[]): Uint8Array[] {
+function primaryKeys(requests: readonly RowRequest[]): Uint8Array[] {
   let bytes = 0;
-  for (const { key } of asks) bytes += KEY_PREFIX_BYTES + key.length;
+  for (const { key } of requests) bytes += KEY_PREFIX_BYTES + key.length;
   const memory = new Uint8Array(bytes);
   let at = 0;
-  return asks.map(({ home, slot, key }) => {
-    fillStoredKey(memory, at, home, slot, key);
+  return requests.map(({ keyIndex, slot, key }) => {
+    fillStoredKey(memory, at, keyIndex, slot, key);
     const start = at;
     at += KEY_PREFIX_BYTES + key.length;
     return memory.subarray(start, at);

@@ -5,15 +5,15 @@ import { Rows } from "./rows/rows.ts";
 import { RowKind } from "./types.ts";
 
 test("a flush begins by the number of rows, later where they are written again, and sooner where they are large", () => {
-  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 4_096, directoryBytesMax: 2 ** 30 });
-  const home = rows.addHome(spaceId(1), true);
+  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 4_096, keyIndexBytesMax: 2 ** 30 });
+  const keyIndex = rows.addKeyIndex(spaceId(1), true);
   const keysUntilFlush = (times: number, bytes: number): number => {
     const row = { kind: RowKind.string, expiresAtMs: 0, version: 1, payload: new Uint8Array(bytes) };
     let keys = 0;
-    for (; !isFlushSize(rows.pages, FLUSH_BYTES); keys += 1) {
+    for (; !isFlushSize(rows.arena, FLUSH_BYTES); keys += 1) {
       rows.key.readText(`${keys}`);
-      for (let time = 0; time < times; time += 1) rows.put(home, keys % 100, row);
-      if (keys % 1_000 === 0) rows.tidy(2_000, 2 ** 30);
+      for (let time = 0; time < times; time += 1) rows.put(keyIndex, keys % 100, row);
+      if (keys % 1_000 === 0) rows.evict(2_000, 2 ** 30);
     }
     rows.freeze();
     rows.flushed();

@@ -1,4 +1,4 @@
-import type { RowPages } from "./rows/row-pages.ts";
+import type { RowArena } from "./rows/row-arena.ts";
 
 /** A start after a crash reads from the engine what each changed row was before, so their number decides how long it takes. */
 export const FLUSH_ROWS = 20_000;
@@ -9,7 +9,7 @@ const REWRITTEN_KEYS = 200_000;
 
 /** Whether so much has changed that a flush begins. */
 export function isFlushSize(
-  { activeBytes, activeRows, activeWrites }: Pick<RowPages, "activeBytes" | "activeRows" | "activeWrites">,
+  { activeBytes, activeRows, activeWrites }: Pick<RowArena, "activeBytes" | "activeRows" | "activeWrites">,
   flushBytes: number,
 ): boolean {
   if (activeBytes >= flushBytes || activeRows >= FLUSH_ROWS_REWRITTEN) return true;

@@ -1,19 +1,19 @@
 import { ByteWriter, type Slot, type SpaceId } from "../base/index.ts";
 import { type FrozenDatabase, freeze, needsFlush } from "./freeze.ts";
 import { RowClass, type RowCodec, SYSTEM_SLOT } from "./layout.ts";
-import type { MemorySpace } from "./memory-space.ts";
-import type { Page } from "./rows/pages.ts";
-import { At, DELETED, endAt, FIRST_WORD, keyAt, kindIn, Mark, sizeAt, slotIn } from "./rows/row-words.ts";
-import type { Frozen, LostEnding, Rows } from "./rows/rows.ts";
-import type { MemberEnd } from "./types.ts";
-import type { Portion, WriteJob } from "./writes.ts";
+import type { MemoryKeyspace } from "./memory-keyspace.ts";
+import type { Block } from "./rows/arena.ts";
+import { At, DELETED, expiryAt, FIRST_WORD, Flag, keyAt, kindIn, sizeAt, slotIn } from "./rows/row-layout.ts";
+import type { Frozen, Rows, StaleExpiry } from "./rows/rows.ts";
+import type { FieldExpiry } from "./types.ts";
+import type { BatchWriter, WriteJob } from "./write-queue.ts";
 
 /** Spaces that were cleared since the batch before begin a new generation with this one. */
 export interface Generations {
   /** The records: the new number's rows serve, those of the one before are to be cleared. */
-  put(portion: Portion, frozen: FrozenDatabase): void;
+  put(batch: BatchWriter, frozen: FrozenDatabase): void;
   /** The rows of this number are to be cleared: the record is durable. */
-  replaced(space: SpaceId): void;
+  replaced(keyspace: SpaceId): void;
 }
 
 /**
@@ -24,68 +24,68 @@ export interface Generations {
 export class FlushJob implements WriteJob {
   readonly #codec: RowCodec;
   readonly #memory: Rows;
-  readonly #spaces: () => Iterable<MemorySpace>;
+  readonly #keyspaces: () => Iterable<MemoryKeyspace>;
   readonly #generations: Generations;
   /** The freeze has happened: what is applied from now on belongs to another flush. */
-  begun = false;
+  started = false;
   /** Called when everything applied before `begin` is durable. */
   readonly waiters: (() => void)[] = [];
-  #frozen: Frozen = { pages: [], lostEndings: [] };
+  #frozen: Frozen = { blocks: [], staleExpiries: [] };
   #system: FrozenDatabase[] = [];
   /** Written so far. */
   rows = 0;
   /** How far `fill` has come: among the lost endings, the pages, and in its page. */
-  #nextEnding = 0;
-  #nextPage = 0;
+  #nextStaleExpiry = 0;
+  #nextBlock = 0;
   #nextWord = FIRST_WORD;
-  #nextSpace = 0;
+  #nextKeyspace = 0;
   #nextSystem = 0;
   /** Of the same space; undefined: not begun. */
-  #memberEnds: Iterator<readonly [string, MemberEnd]> | undefined;
+  #fieldExpiries: Iterator<readonly [string, FieldExpiry]> | undefined;
 
-  constructor(codec: RowCodec, memory: Rows, spaces: () => Iterable<MemorySpace>, generations: Generations) {
+  constructor(codec: RowCodec, memory: Rows, keyspaces: () => Iterable<MemoryKeyspace>, generations: Generations) {
     this.#codec = codec;
     this.#memory = memory;
-    this.#spaces = spaces;
+    this.#keyspaces = keyspaces;
     this.#generations = generations;
   }
 
   begin(): boolean {
-    this.begun = true;
-    for (const space of this.#spaces()) {
-      if (!needsFlush(space)) continue;
-      space.lifecycle.owner?.onFreeze();
-      this.#system.push(...freeze(space, "changed"));
+    this.started = true;
+    for (const keyspace of this.#keyspaces()) {
+      if (!needsFlush(keyspace)) continue;
+      keyspace.lifecycle.owner?.onFreeze();
+      this.#system.push(...freeze(keyspace, "changed"));
     }
     if (this.#system.length === 0) {
-      this.#tell();
+      this.#notifyWaiters();
       return false;
     }
     this.#frozen = this.#memory.freeze();
     return true;
   }
 
-  fill(portion: Portion): boolean {
-    return this.#fillRows(portion) && this.#fillSystem(portion);
+  fill(batch: BatchWriter): boolean {
+    return this.#fillRows(batch) && this.#fillSystem(batch);
   }
 
-  #fillRows(portion: Portion): boolean {
-    const { pages, lostEndings } = this.#frozen;
+  #fillRows(batch: BatchWriter): boolean {
+    const { blocks, staleExpiries } = this.#frozen;
     // Before the rows: one of them may give a key back the end that it had.
-    for (; this.#nextEnding < lostEndings.length; this.#nextEnding += 1) {
-      if (portion.full) return false;
-      const { home, slot, key, endsAtMs } = lostEndings[this.#nextEnding] as LostEnding;
-      this.#codec.buildEndingKey(home.spaceId, slot, key, endsAtMs);
-      portion.delete(this.#codec.key);
+    for (; this.#nextStaleExpiry < staleExpiries.length; this.#nextStaleExpiry += 1) {
+      if (batch.full) return false;
+      const { keyIndex, slot, key, expiresAtMs } = staleExpiries[this.#nextStaleExpiry] as StaleExpiry;
+      this.#codec.buildExpiryKey(keyIndex.keyspaceId, slot, key, expiresAtMs);
+      batch.delete(this.#codec.key);
     }
-    for (; this.#nextPage < pages.length; this.#nextPage += 1) {
-      const page = pages[this.#nextPage] as Page;
+    for (; this.#nextBlock < blocks.length; this.#nextBlock += 1) {
+      const block = blocks[this.#nextBlock] as Block;
       for (;;) {
-        const at = this.#memory.nextFrozen(page, this.#nextWord);
-        if (at >= page.top) break;
-        if (portion.full) return false;
-        this.#putRow(portion, page, at);
-        this.#nextWord = at + sizeAt(page.words, at);
+        const at = this.#memory.nextFrozen(block, this.#nextWord);
+        if (at >= block.top) break;
+        if (batch.full) return false;
+        this.#putRow(batch, block, at);
+        this.#nextWord = at + sizeAt(block.words, at);
       }
       this.#nextWord = FIRST_WORD;
     }
@@ -93,53 +93,58 @@ export class FlushJob implements WriteJob {
   }
 
   /** The index of endings says what the rows say: both are of the same batch. */
-  #putRow(portion: Portion, page: Page, at: number): void {
+  #putRow(batch: BatchWriter, block: Block, at: number): void {
     const codec = this.#codec;
-    const { words } = page;
-    const home = this.#memory.homeOf(page, at);
+    const { words } = block;
+    const keyIndex = this.#memory.keyIndexOf(block, at);
     this.rows += 1;
-    codec.buildStored(home, page, at);
-    if (kindIn(words[at + At.flags] as number) === DELETED) return portion.delete(codec.key);
-    portion.put(codec.key, codec.value);
-    const endsAtMs = endAt(words, at);
-    if (endsAtMs === 0 || ((words[at + At.flags] as number) & Mark.indexed) !== 0) return;
-    codec.buildEnding(home.spaceId, slotIn(words[at + At.flags] as number) as Slot, keyAt(page, at), endsAtMs);
-    portion.put(codec.key, codec.value);
+    codec.buildStored(keyIndex, block, at);
+    if (kindIn(words[at + At.flags] as number) === DELETED) return batch.delete(codec.key);
+    batch.put(codec.key, codec.value);
+    const expiresAtMs = expiryAt(words, at);
+    if (expiresAtMs === 0 || ((words[at + At.flags] as number) & Flag.indexed) !== 0) return;
+    codec.buildExpiry(
+      keyIndex.keyspaceId,
+      slotIn(words[at + At.flags] as number) as Slot,
+      keyAt(block, at),
+      expiresAtMs,
+    );
+    batch.put(codec.key, codec.value);
   }
 
-  #fillSystem(portion: Portion): boolean {
-    for (; this.#nextSpace < this.#system.length; this.#nextSpace += 1) {
-      const frozen = this.#system[this.#nextSpace] as FrozenDatabase;
+  #fillSystem(batch: BatchWriter): boolean {
+    for (; this.#nextKeyspace < this.#system.length; this.#nextKeyspace += 1) {
+      const frozen = this.#system[this.#nextKeyspace] as FrozenDatabase;
       for (; this.#nextSystem < frozen.systemRows.length; this.#nextSystem += 1) {
-        if (portion.full) return false;
+        if (batch.full) return false;
         const [name, bytes] = frozen.systemRows[this.#nextSystem] as (typeof frozen.systemRows)[number];
-        putSystemRow(this.#codec, portion, frozen.id, name, bytes);
+        putSystemRow(this.#codec, batch, frozen.id, name, bytes);
       }
-      if (!this.#fillMemberEnds(portion, frozen)) return false;
-      putAppliedRow(this.#codec, portion, frozen);
-      if (frozen.replaces !== undefined || frozen.isNew) this.#generations.put(portion, frozen);
+      if (!this.#fillFieldExpiries(batch, frozen)) return false;
+      putAppliedRow(this.#codec, batch, frozen);
+      if (frozen.replaces !== undefined || frozen.isNew) this.#generations.put(batch, frozen);
       this.#nextSystem = 0;
     }
     return true;
   }
 
-  #fillMemberEnds(portion: Portion, { id, memberEnds }: FrozenDatabase): boolean {
-    this.#memberEnds ??= memberEnds.entries();
-    while (!portion.full) {
-      const next = this.#memberEnds.next();
+  #fillFieldExpiries(batch: BatchWriter, { id, fieldExpiries }: FrozenDatabase): boolean {
+    this.#fieldExpiries ??= fieldExpiries.entries();
+    while (!batch.full) {
+      const next = this.#fieldExpiries.next();
       if (next.done === true) {
-        this.#memberEnds = undefined;
+        this.#fieldExpiries = undefined;
         return true;
       }
-      const [key, { slot, writtenMs, endsAtMs }] = next.value;
-      if (writtenMs === endsAtMs) continue;
+      const [key, { slot, writtenMs, expiresAtMs }] = next.value;
+      if (writtenMs === expiresAtMs) continue;
       if (writtenMs !== 0) {
-        this.#codec.buildEndingKey(id, slot, key, writtenMs, RowClass.memberEnding);
-        portion.delete(this.#codec.key);
+        this.#codec.buildExpiryKey(id, slot, key, writtenMs, RowClass.memberEnding);
+        batch.delete(this.#codec.key);
       }
-      if (endsAtMs !== 0) {
-        this.#codec.buildEnding(id, slot, key, endsAtMs, RowClass.memberEnding);
-        portion.put(this.#codec.key, this.#codec.value);
+      if (expiresAtMs !== 0) {
+        this.#codec.buildExpiry(id, slot, key, expiresAtMs, RowClass.memberEnding);
+        batch.put(this.#codec.key, this.#codec.value);
       }
     }
     return false;
@@ -147,49 +152,49 @@ export class FlushJob implements WriteJob {
 
   written(log: number): void {
     this.#memory.flushed();
-    for (const { space, database, id, replaces, applied } of this.#system) {
+    for (const { keyspace, database, id, replaces, applied } of this.#system) {
       if (replaces !== undefined) {
         database.durableId = id;
         this.#generations.replaced(replaces);
       }
-      if (applied === undefined || space.lifecycle.state === "dropped") continue;
-      space.flushState.written(applied, log);
-      space.lifecycle.owner?.onDurable(applied);
+      if (applied === undefined || keyspace.lifecycle.state === "dropped") continue;
+      keyspace.flushState.written(applied, log);
+      keyspace.lifecycle.owner?.onDurable(applied);
     }
-    this.#tell();
+    this.#notifyWaiters();
   }
 
-  #tell(): void {
+  #notifyWaiters(): void {
     for (const waiter of this.waiters) waiter();
   }
 }
 
 /** All of it: for spaces whose system rows are few. */
-export function putFrozenSystem(codec: RowCodec, portion: Portion, frozen: FrozenDatabase): void {
-  for (const [name, bytes] of frozen.systemRows) putSystemRow(codec, portion, frozen.id, name, bytes);
-  putAppliedRow(codec, portion, frozen);
+export function putFrozenSystem(codec: RowCodec, batch: BatchWriter, frozen: FrozenDatabase): void {
+  for (const [name, bytes] of frozen.systemRows) putSystemRow(codec, batch, frozen.id, name, bytes);
+  putAppliedRow(codec, batch, frozen);
 }
 
 function putSystemRow(
   codec: RowCodec,
-  portion: Portion,
-  space: SpaceId,
+  batch: BatchWriter,
+  keyspace: SpaceId,
   name: string,
   bytes: Uint8Array | undefined,
 ): void {
   if (bytes === undefined) {
-    codec.buildKey(space, SYSTEM_SLOT, RowClass.system, name);
-    portion.delete(codec.key);
+    codec.buildKey(keyspace, SYSTEM_SLOT, RowClass.system, name);
+    batch.delete(codec.key);
   } else {
-    codec.buildPlain(space, RowClass.system, name, bytes);
-    portion.put(codec.key, codec.value);
+    codec.buildPlain(keyspace, RowClass.system, name, bytes);
+    batch.put(codec.key, codec.value);
   }
 }
 
-function putAppliedRow(codec: RowCodec, portion: Portion, { id, applied }: FrozenDatabase): void {
+function putAppliedRow(codec: RowCodec, batch: BatchWriter, { id, applied }: FrozenDatabase): void {
   if (applied === undefined) return;
   const bytes = new ByteWriter(8);
   bytes.u64(applied);
   codec.buildPlain(id, RowClass.applied, "", bytes.view());
-  portion.put(codec.key, codec.value);
+  batch.put(codec.key, codec.value);
 }

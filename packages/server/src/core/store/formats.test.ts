@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { compareBytes, groupId, index, latin1, latin1Bytes, replicaId, slot, spaceId } from "../base/index.ts";
 import type { Space, Stage } from "./index.ts";
 import { RowClass, RowCodec, rowKey } from "./layout.ts";
-import type { Page } from "./rows/pages.ts";
-import { FIRST_WORD } from "./rows/row-words.ts";
+import type { Block } from "./rows/arena.ts";
+import { FIRST_WORD } from "./rows/row-layout.ts";
 import { Rows } from "./rows/rows.ts";
 import { chunksOf, fatalOf, flush, read } from "./testing/steps.ts";
 import { row, World } from "./testing/world.ts";
@@ -26,16 +26,16 @@ const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const unhex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "hex"));
 
 /** One store with a row of every kind; what the golden files hold. */
-function example(): { world: World; space: Space } {
+function example(): { world: World; keyspace: Space } {
   const world = new World();
   const store = world.open();
   const system = new Map([["conf", latin1Bytes("abc")]]);
-  const space = world.get<Space>((done) => store.createSpace(groupId(7), replicaId(70), system, done));
-  space.put(slot(0), latin1Bytes("a"), row("one", 9));
-  space.put(slot(16_383), latin1Bytes("\xff\x00"), row("", 2 ** 40, 1_900_000_000_000));
-  space.applied(index(12));
+  const keyspace = world.get<Space>((done) => store.createSpace(groupId(7), replicaId(70), system, done));
+  keyspace.put(slot(0), latin1Bytes("a"), row("one", 9));
+  keyspace.put(slot(16_383), latin1Bytes("\xff\x00"), row("", 2 ** 40, 1_900_000_000_000));
+  keyspace.applied(index(12));
   flush(world);
-  return { world, space };
+  return { world, keyspace };
 }
 
 test("the rows of a store are what they always were", () => {
@@ -52,11 +52,11 @@ test("a store written earlier is read", () => {
     }),
   );
   const world = new World(undefined, { rows });
-  const [space] = world.open().spaces as [Space];
-  expect([space.id, space.group, space.replica, space.appliedIndex]).toEqual([1, 7, 70, 12]);
-  expect(latin1(space.system("conf") as Uint8Array)).toBe("abc");
+  const [keyspace] = world.open().spaces as [Space];
+  expect([keyspace.id, keyspace.group, keyspace.replica, keyspace.appliedIndex]).toEqual([1, 7, 70, 12]);
+  expect(latin1(keyspace.system("conf") as Uint8Array)).toBe("abc");
   const pins = world.get<{ release(): void }>((done) =>
-    space.fetch(
+    keyspace.fetch(
       [
         { slot: slot(0), key: "a" },
         { slot: slot(16_383), key: "\xff\x00" },
@@ -64,8 +64,8 @@ test("a store written earlier is read", () => {
       done,
     ),
   );
-  expect(space.get(slot(0), latin1Bytes("a"))).toEqual(row("one", 9));
-  expect(space.get(slot(16_383), latin1Bytes("\xff\x00"))).toEqual(row("", 2 ** 40, 1_900_000_000_000));
+  expect(keyspace.get(slot(0), latin1Bytes("a"))).toEqual(row("one", 9));
+  expect(keyspace.get(slot(16_383), latin1Bytes("\xff\x00"))).toEqual(row("", 2 ** 40, 1_900_000_000_000));
   pins.release();
 });
 
@@ -85,8 +85,8 @@ test("another format is refused, also when nothing else of it is understood", ()
 });
 
 test("the chunks of a snapshot are what they always were", () => {
-  const { world, space } = example();
-  const [rows, totals] = chunksOf(world, space) as [Uint8Array, Uint8Array];
+  const { world, keyspace } = example();
+  const [rows, totals] = chunksOf(world, keyspace) as [Uint8Array, Uint8Array];
   const [goldenRows, plain, goldenTotals] = golden("snapshot.hex") as [string, string, string];
   // What deflate makes of a body depends on the version of zlib, and with it the checksums; all else does not.
   expect(hex(rows.subarray(8, 24))).toBe(goldenRows.slice(16, 48));
@@ -148,10 +148,10 @@ test("a row comes back as it was, and any flipped bit of its key or value is fou
   const keys = fc.uint8Array({ maxLength: 40 }).map((bytes) => latin1(bytes));
   fc.assert(
     fc.property(keys, rows, fc.nat(), fc.boolean(), (key, fields, at, inKey) => {
-      const memory = new Rows({ seeds: [1, 2], headValueBytesMax: 1_000, directoryBytesMax: 1_000, pageWords: 1_024 });
+      const memory = new Rows({ seeds: [1, 2], headValueBytesMax: 1_000, keyIndexBytesMax: 1_000, blockWords: 1_024 });
       memory.key.readText(key);
-      memory.put(memory.addHome(spaceId(3), true), 77, { kind: 1, ...fields });
-      codec.buildStored({ spaceId: spaceId(3), hasPages: false }, memory.freeze().pages[0] as Page, FIRST_WORD);
+      memory.put(memory.addKeyIndex(spaceId(3), true), 77, { kind: 1, ...fields });
+      codec.buildStored({ keyspaceId: spaceId(3), hasPages: false }, memory.freeze().blocks[0] as Block, FIRST_WORD);
       const [keyBytes, value] = [codec.key.slice(), codec.value.slice()];
       expect(codec.readRow(keyBytes, value)).toEqual({ kind: 1, ...fields });
       // The space's number is not covered: another node has another one.

@@ -11,7 +11,7 @@
  *   FLUSH_MARKERS_KEPT of them is found at open and refused.
  * - A space that is cleared goes on under another number: rows of its generations never meet, whatever is under way.
  * - A directory in memory knows all keys, those too whose rows are only in the engine: so nothing is read for keys that do
- *   not exist, nor for rows that are only replaced. After a start it is filled in the background (`directory-scan.ts`).
+ *   not exist, nor for rows that are only replaced. After a start it is filled in the background (`key-index-scan.ts`).
  * - Numbers of spaces are never reused. Rows are deleted by a command's entry or because their space's record says
  *   `clearing`, never because they look orphaned.
  * - The time to open does not depend on the number of rows.
@@ -21,7 +21,7 @@
  */
 export { MemoryEngine, type MemoryImage } from "./memory-engine.ts";
 export { newRow } from "./row.ts";
-export { WARMED_KEYS_MAX } from "./rows/warming.ts";
+export { WARMED_KEYS_MAX } from "./rows/cache-prefetcher.ts";
 export { openStore } from "./store.ts";
 export { type StoredPart, type StoredRow, StoredRows, type StoredSpace } from "./stored-rows.ts";
 export * from "./types.ts";

@@ -1,12 +1,12 @@
 import { KEY_PAGE_BYTES, latin1, mark } from "../base/index.ts";
 import type { Engine, Env, RangeResult } from "../env/index.ts";
-import { damageError } from "./damage.ts";
-import { KEY_PREFIX_BYTES, RowClass, type RowCodec, rowKey, SPACE_PREFIX_BYTES } from "./layout.ts";
+import { corruptionError } from "./corruption.ts";
+import { KEY_PREFIX_BYTES, KEYSPACE_PREFIX_BYTES, RowClass, type RowCodec, rowKey } from "./layout.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
-import { successor } from "./pages.ts";
-import { At, DELETED, endAt, keyAt, kindIn, slotIn } from "./rows/row-words.ts";
+import { successor } from "./range-reader.ts";
+import { At, DELETED, expiryAt, keyAt, kindIn, slotIn } from "./rows/row-layout.ts";
 import type { Rows } from "./rows/rows.ts";
 import type { FoundKey, KeyPage, KeyPlace, KeyRange } from "./types.ts";
 
@@ -17,10 +17,10 @@ interface Unflushed {
   /** Their names in order. */
   readonly names: readonly string[];
   /** There are more behind the last one. */
-  readonly cut: boolean;
+  readonly truncated: boolean;
 }
 
-interface Waiting {
+interface PageRequest {
   readonly lifecycle: Lifecycle;
   readonly database: MemoryDatabase;
   readonly range: KeyRange;
@@ -42,7 +42,7 @@ export class KeyPages {
   readonly #engine: Engine;
   readonly #codec: RowCodec;
   readonly #memory: Rows;
-  #waiting: Waiting[] = [];
+  #waiting: PageRequest[] = [];
   #reading = 0;
 
   constructor(env: Env, engine: Engine, codec: RowCodec, memory: Rows) {
@@ -52,7 +52,7 @@ export class KeyPages {
     this.#memory = memory;
   }
 
-  read(request: Waiting): void {
+  read(request: PageRequest): void {
     if (this.#reading < KEY_PAGES_AT_ONCE_MAX) return this.#start(request);
     mark("store: page of keys waits for its turn");
     this.#waiting.push(request);
@@ -60,80 +60,80 @@ export class KeyPages {
 
   #next(): void {
     while (this.#reading < KEY_PAGES_AT_ONCE_MAX) {
-      const waiting = this.#waiting.shift();
-      if (waiting === undefined) return;
+      const request = this.#waiting.shift();
+      if (request === undefined) return;
       // Its rows in memory are given up: what the engine alone has is no state of it.
-      if (waiting.lifecycle.state === "dropped") waiting.done(undefined);
-      else if (waiting.lifecycle.state !== "corrupt") this.#start(waiting);
+      if (request.lifecycle.state === "dropped") request.done(undefined);
+      else if (request.lifecycle.state !== "corrupt") this.#start(request);
     }
   }
 
-  #start(request: Waiting): void {
+  #start(request: PageRequest): void {
     const { lifecycle, database, range, done } = request;
-    const { behind, toSlot, keysMax, endings } = range;
+    const { behind: after, toSlot, keysMax, endings: withExpiries } = range;
     const { id } = database;
     const { corruptionCount } = lifecycle;
-    const start = rowKey(id, behind.slot, RowClass.primary, behind.key ?? "");
-    const from = behind.key === undefined ? start : successor(start);
+    const start = rowKey(id, after.slot, RowClass.primary, after.key ?? "");
+    const from = after.key === undefined ? start : successor(start);
     const end = rowKey(id, toSlot, (RowClass.primary + 1) as RowClass, "");
     const unflushed = this.#unflushed(database, range, nameOf(from), nameOf(end));
     // Where memory has more than fits, the page ends at the latest with the last one taken.
-    const last = unflushed.cut ? unflushed.names.at(-1) : undefined;
+    const last = unflushed.truncated ? unflushed.names.at(-1) : undefined;
     const to = last === undefined ? end : successor(keyOf(start, last));
     const snapshot = this.#engine.snapshot();
     this.#reading += 1;
-    const limits = { rowsMax: keysMax, bytesMax: KEY_PAGE_BYTES, values: endings };
+    const limits = { rowsMax: keysMax, bytesMax: KEY_PAGE_BYTES, values: withExpiries };
     snapshot.range({ from, to, ...limits }, (result) => {
       snapshot.close();
       this.#reading -= 1;
-      const sound = lifecycle.state !== "corrupt" && lifecycle.corruptionCount === corruptionCount;
-      const keys = sound ? this.#merge(request, result, unflushed, endings) : undefined;
+      const isValid = lifecycle.state !== "corrupt" && lifecycle.corruptionCount === corruptionCount;
+      const keys = isValid ? this.#mergeWithUnflushed(request, result, unflushed, withExpiries) : undefined;
       if (keys === undefined) {
         // Nothing was lost with what could not be read: there is another generation, which is whole.
         if (lifecycle.state === "live") this.#waiting.unshift(request);
         return this.#next();
       }
-      const complete = result.complete && !unflushed.cut;
+      const complete = result.complete && !unflushed.truncated;
       const upTo = result.complete ? last : nameOf((result.rows.at(-1) as RangeResult["rows"][number])[0]);
-      done({ keys, complete, upTo: upTo === undefined ? { slot: toSlot, key: undefined } : placeOf(upTo) });
+      done({ keys, complete, upTo: upTo === undefined ? { slot: toSlot, key: undefined } : cursorOf(upTo) });
       this.#next();
     });
   }
 
   /** A walk over the memtable, which is bounded; more than twice `keysMax` is never kept. */
-  #unflushed({ home }: MemoryDatabase, range: KeyRange, from: string, to: string): Unflushed {
+  #unflushed({ keyIndex }: MemoryDatabase, range: KeyRange, from: string, to: string): Unflushed {
     const { keysMax, toSlot } = range;
     const fromSlot = range.behind.slot;
     const rows = new Map<string, number | undefined>();
     let end = to;
     let endSlot: number = toSlot;
-    let cut = false;
+    let truncated = false;
     const shorten = (): void => {
       const names = [...rows.keys()].sort();
       for (const name of names.splice(keysMax)) rows.delete(name);
       end = names.at(-1) as string;
       endSlot = slotOf(end);
-      cut = true;
+      truncated = true;
     };
-    this.#memory.eachUnflushed((owner, page, at) => {
-      const flags = page.words[at + At.flags] as number;
+    this.#memory.eachUnflushed((owner, block, at) => {
+      const flags = block.words[at + At.flags] as number;
       const slot = slotIn(flags);
-      if (owner !== home || slot > endSlot || slot < fromSlot) return;
-      const name = slotName(slot) + keyAt(page, at);
-      if (name < from || (cut ? name > end : name >= end)) return;
-      rows.set(name, kindIn(flags) === DELETED ? undefined : endAt(page.words, at));
+      if (owner !== keyIndex || slot > endSlot || slot < fromSlot) return;
+      const name = slotName(slot) + keyAt(block, at);
+      if (name < from || (truncated ? name > end : name >= end)) return;
+      rows.set(name, kindIn(flags) === DELETED ? undefined : expiryAt(block.words, at));
       if (rows.size > keysMax * 2) shorten();
     });
     if (rows.size > keysMax) shorten();
-    return { rows, names: [...rows.keys()].sort(), cut };
+    return { rows, names: [...rows.keys()].sort(), truncated };
   }
 
   /** Undefined: damaged, and the owner has been told. */
-  #merge(
-    request: Waiting,
+  #mergeWithUnflushed(
+    request: PageRequest,
     { rows, complete, damage }: RangeResult,
     { rows: newer, names }: Unflushed,
-    endings: boolean,
+    withExpiries: boolean,
   ): FoundKey[] | undefined {
     const keys: FoundKey[] = [];
     let next = 0;
@@ -141,47 +141,50 @@ export class KeyPages {
       for (; next < names.length; next += 1) {
         const own = names[next] as string;
         if (name !== undefined && own > name) return;
-        const endsAtMs = newer.get(own);
-        if (endsAtMs !== undefined) keys.push(found(own, endsAtMs));
+        const expiresAtMs = newer.get(own);
+        if (expiresAtMs !== undefined) keys.push(found(own, expiresAtMs));
       }
     };
     for (const [key, value] of rows) {
       const name = nameOf(key);
       takeUpTo(name);
       if (newer.has(name)) continue;
-      const row = endings ? this.#codec.readRow(key, value) : undefined;
-      if (endings && row === undefined) return this.#damaged(request, `The row ${JSON.stringify(name)}`);
+      const row = withExpiries ? this.#codec.readRow(key, value) : undefined;
+      if (withExpiries && row === undefined) return this.#reportCorruption(request, `The row ${JSON.stringify(name)}`);
       keys.push(found(name, row?.expiresAtMs ?? 0));
     }
-    if (damage !== undefined) return this.#damaged(request, "A part of a slot's keys", damage);
+    if (damage !== undefined) return this.#reportCorruption(request, "A part of a slot's keys", damage);
     if (complete) takeUpTo(undefined);
     return keys;
   }
 
-  #damaged({ lifecycle, database }: Waiting, what: string, where?: string): undefined {
+  #reportCorruption({ lifecycle, database }: PageRequest, what: string, where?: string): undefined {
     const { group, id } = database;
-    lifecycle.reportCorruption(this.#env, damageError(`${what} of group ${group} (space ${id}) cannot be used`, where));
+    lifecycle.reportCorruption(
+      this.#env,
+      corruptionError(`${what} of group ${group} (space ${id}) cannot be used`, where),
+    );
     return undefined;
   }
 }
 
-const NAME_PREFIX_LENGTH = KEY_PREFIX_BYTES - SPACE_PREFIX_BYTES;
+const NAME_PREFIX_LENGTH = KEY_PREFIX_BYTES - KEYSPACE_PREFIX_BYTES;
 
 const slotName = (slot: number): string => String.fromCharCode(slot >>> 8, slot & 0xff, RowClass.primary);
 
-const nameOf = (key: Uint8Array): string => latin1(key.subarray(SPACE_PREFIX_BYTES));
+const nameOf = (key: Uint8Array): string => latin1(key.subarray(KEYSPACE_PREFIX_BYTES));
 
 /** The engine's key of a name in the space of `like`. */
 function keyOf(like: Uint8Array, name: string): Uint8Array {
-  const key = new Uint8Array(SPACE_PREFIX_BYTES + name.length);
-  key.set(like.subarray(0, SPACE_PREFIX_BYTES));
-  for (let i = 0; i < name.length; i += 1) key[SPACE_PREFIX_BYTES + i] = name.charCodeAt(i);
+  const key = new Uint8Array(KEYSPACE_PREFIX_BYTES + name.length);
+  key.set(like.subarray(0, KEYSPACE_PREFIX_BYTES));
+  for (let i = 0; i < name.length; i += 1) key[KEYSPACE_PREFIX_BYTES + i] = name.charCodeAt(i);
   return key;
 }
 
 const slotOf = (name: string): FoundKey["slot"] => ((name.charCodeAt(0) << 8) | name.charCodeAt(1)) as FoundKey["slot"];
 
-const placeOf = (name: string): KeyPlace => ({ slot: slotOf(name), key: name.slice(NAME_PREFIX_LENGTH) });
+const cursorOf = (name: string): KeyPlace => ({ slot: slotOf(name), key: name.slice(NAME_PREFIX_LENGTH) });
 
 const found = (name: string, expiresAtMs: number): FoundKey => ({
   slot: slotOf(name),

@@ -1,6 +1,6 @@
 import { assert, mark, type SherdError } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
-import { DAMAGE_ROW, decodeDamage, encodeDamage } from "./damage.ts";
+import { CORRUPTION_ROW, decodeCorruption, encodeCorruption } from "./corruption.ts";
 import type { Databases } from "./databases.ts";
 import type { FlushState } from "./flush-state.ts";
 import type { SystemRows } from "./system-rows.ts";
@@ -68,7 +68,7 @@ export class Lifecycle {
     this.state = "corrupt";
     this.#corruption = error;
     this.renew();
-    this.#systemRows.put(DAMAGE_ROW, encodeDamage(error));
+    this.#systemRows.put(CORRUPTION_ROW, encodeCorruption(error));
     this.owner?.onDamaged(error);
   }
 
@@ -85,7 +85,7 @@ export class Lifecycle {
    */
   openAsCorrupt(error: SherdError | undefined): void {
     this.state = "corrupt";
-    this.#corruption = error ?? decodeDamage(this.#systemRows.get(DAMAGE_ROW));
+    this.#corruption = error ?? decodeCorruption(this.#systemRows.get(CORRUPTION_ROW));
   }
 
   /** Frees the memory of a keyspace that was dropped or replaced. */

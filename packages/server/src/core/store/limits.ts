@@ -19,12 +19,12 @@ export const FLUSH_MARKERS_KEPT = 4_096;
  * The directory of all keys of a node: 13 to 24 bytes for each key that is not in memory, so about 100 million keys. Beyond it
  * the engine is asked for keys that nobody remembers.
  */
-export const DIRECTORY_BYTES_MAX: number = 2048 * MIB;
+export const KEY_INDEX_BYTES_MAX: number = 2048 * MIB;
 export const SNAPSHOT_CHUNK_BYTES: number = 1 * MIB;
 /** The largest chunk: it is full but for a byte when the largest row comes, that of a session with a large last reply. */
 export const SNAPSHOT_CHUNK_BYTES_MAX: number =
   SNAPSHOT_CHUNK_BYTES + SESSION_REPLY_BYTES_MAX + REPLY_BYTES_MAX + 64 * KIB;
 /** Rows read from the engine at once for a chunk: converting them happens on the main thread. */
-export const SNAPSHOT_ROWS_PER_PAGE = 500;
+export const SNAPSHOT_ROWS_PER_READ = 500;
 /** Length of a system row's name. */
 export const SYSTEM_NAME_BYTES_MAX = 255;

@@ -1,8 +1,8 @@
 import { type GroupId, latin1, type ReplicaId, type Slot, type SpaceId } from "../base/index.ts";
 import { newRow } from "./row.ts";
-import type { Home } from "./rows/home.ts";
+import type { KeyIndex } from "./rows/key-index.ts";
 import { ABSENT, type Rows } from "./rows/rows.ts";
-import { type Database, type MemberEnd, type Row, type RowHead, RowKind } from "./types.ts";
+import { type Database, type FieldExpiry, type Row, type RowHead, RowKind } from "./types.ts";
 
 /** What all databases of one keyspace share. */
 export interface DatabaseDependencies {
@@ -26,7 +26,7 @@ export interface FrozenGeneration {
   /** True if the engine has no record of this database yet. */
   readonly isNew: boolean;
   /** The changes to the index of field expiries, by key (latin1). */
-  readonly memberEnds: ReadonlyMap<string, MemberEnd>;
+  readonly fieldExpiries: ReadonlyMap<string, FieldExpiry>;
 }
 
 /**
@@ -42,10 +42,10 @@ export class MemoryDatabase implements Database {
   readonly replica: ReplicaId;
   readonly #rows: Rows;
   readonly #newId: () => SpaceId;
-  #home: Home;
-  #pages: Home;
+  #keyIndex: KeyIndex;
+  #pageIndex: KeyIndex;
   /** The field expiries that changed since the last freeze. */
-  #memberEnds: Map<string, MemberEnd> = new Map();
+  #fieldExpiries: Map<string, FieldExpiry> = new Map();
   #changed = false;
   #id: SpaceId;
   /** The id that the most recent flush used. That flush may still be in flight. */
@@ -61,8 +61,8 @@ export class MemoryDatabase implements Database {
     this.replica = replica;
     this.#rows = rows;
     this.#newId = newId;
-    this.#home = rows.addHome(id, stored === "none");
-    this.#pages = rows.addHome(id, stored === "none", true);
+    this.#keyIndex = rows.addKeyIndex(id, stored === "none");
+    this.#pageIndex = rows.addKeyIndex(id, stored === "none", true);
     this.#id = id;
     this.#frozenId = id;
     this.durableId = id;
@@ -75,13 +75,13 @@ export class MemoryDatabase implements Database {
   }
 
   /** The key index of the current generation. */
-  get home(): Home {
-    return this.#home;
+  get keyIndex(): KeyIndex {
+    return this.#keyIndex;
   }
 
   /** The index of the current generation's B+tree pages. */
-  get pages(): Home {
-    return this.#pages;
+  get pageIndex(): KeyIndex {
+    return this.#pageIndex;
   }
 
   /** True if rows changed, or a new generation began, since the last freeze. */
@@ -90,56 +90,56 @@ export class MemoryDatabase implements Database {
   }
 
   /** The field expiries that changed since the last freeze, by key (latin1). */
-  get changedEnds(): ReadonlyMap<string, MemberEnd> {
-    return this.#memberEnds;
+  get changedFieldExpiries(): ReadonlyMap<string, FieldExpiry> {
+    return this.#fieldExpiries;
   }
 
   // --- reading
 
-  get(slot: Slot, key: Uint8Array, isShown: boolean): Row | null | undefined {
-    const place = this.#find(slot, key);
-    if (place <= 0) return place === ABSENT ? null : undefined;
+  get(slot: Slot, key: Uint8Array, isShared: boolean): Row | null | undefined {
+    const address = this.#find(slot, key);
+    if (address <= 0) return address === ABSENT ? null : undefined;
     this.#rows.hits += 1;
-    if (isShown) this.#rows.show(place);
-    return this.#rows.row(place);
+    if (isShared) this.#rows.share(address);
+    return this.#rows.row(address);
   }
 
   head(slot: Slot, key: Uint8Array): RowHead | null | undefined {
-    const place = this.#find(slot, key);
-    if (place <= 0) return place === ABSENT ? null : undefined;
+    const address = this.#find(slot, key);
+    if (address <= 0) return address === ABSENT ? null : undefined;
     this.#rows.hits += 1;
-    return this.#rows.head(place);
+    return this.#rows.head(address);
   }
 
   /** Looks the key up and counts the access. */
   #find(slot: Slot, key: Uint8Array): number {
     const rows = this.#rows;
     rows.key.read(key);
-    const place = rows.find(this.#home, slot);
-    if (place > 0) rows.use(this.#home, place);
-    return place;
+    const address = rows.find(this.#keyIndex, slot);
+    if (address > 0) rows.countAccess(this.#keyIndex, address);
+    return address;
   }
 
-  endOf(slot: Slot, key: Uint8Array): number | undefined {
+  expiryOf(slot: Slot, key: Uint8Array): number | undefined {
     this.#rows.key.read(key);
-    return this.#rows.endOf(this.#home, slot);
+    return this.#rows.expiryOf(this.#keyIndex, slot);
   }
 
   kindOf(slot: Slot, key: Uint8Array): RowKind | undefined {
     this.#rows.key.read(key);
-    const place = this.#rows.find(this.#home, slot);
+    const address = this.#rows.find(this.#keyIndex, slot);
     // A tombstone has the kind 0.
-    return place > 0 ? ((this.#rows.kindOf(place) || undefined) as RowKind | undefined) : undefined;
+    return address > 0 ? ((this.#rows.kindOf(address) || undefined) as RowKind | undefined) : undefined;
   }
 
-  page(slot: Slot, name: Uint8Array, isShown: boolean): Uint8Array | null | undefined {
+  page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined {
     const rows = this.#rows;
     rows.key.read(name);
-    const place = rows.find(this.#pages, slot);
-    if (place <= 0) return place === ABSENT ? null : undefined;
-    rows.keep(this.#pages, place);
-    if (isShown) rows.show(place);
-    return rows.payload(place);
+    const address = rows.find(this.#pageIndex, slot);
+    if (address <= 0) return address === ABSENT ? null : undefined;
+    rows.markUsed(this.#pageIndex, address);
+    if (isShared) rows.share(address);
+    return rows.payload(address);
   }
 
   // --- writing
@@ -148,34 +148,34 @@ export class MemoryDatabase implements Database {
   put(slot: Slot, key: Uint8Array, row: Row | null): void {
     this.#changed = true;
     this.#rows.key.read(key);
-    this.#rows.put(this.#home, slot, row);
+    this.#rows.put(this.#keyIndex, slot, row);
   }
 
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void {
     this.#changed = true;
     this.#rows.key.read(name);
-    this.#rows.put(this.#pages, slot, page === null ? null : newRow(RowKind.page, 0, 0, page));
+    this.#rows.put(this.#pageIndex, slot, page === null ? null : newRow(RowKind.page, 0, 0, page));
   }
 
-  roomIn(
+  editInPlace(
     slot: Slot,
     name: Uint8Array,
     length: number,
     version: number | undefined,
-    place: number,
+    address: number,
   ): Uint8Array | undefined {
     const rows = this.#rows;
     this.#changed = true;
-    if (place > 0 && rows.mayChangeAt(place, length)) return rows.roomAt(place, length, version ?? 0);
+    if (address > 0 && rows.canEditAt(address, length)) return rows.editAt(address, length, version ?? 0);
     rows.key.read(name);
-    return rows.roomIn(version === undefined ? this.#pages : this.#home, slot, length, version ?? 0);
+    return rows.editInPlace(version === undefined ? this.#pageIndex : this.#keyIndex, slot, length, version ?? 0);
   }
 
-  memberEnds(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
+  setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
     const name = latin1(key);
-    const known = this.#memberEnds.get(name);
-    if (known === undefined) this.#memberEnds.set(name, { slot, writtenMs: beforeMs, endsAtMs: afterMs });
-    else known.endsAtMs = afterMs;
+    const known = this.#fieldExpiries.get(name);
+    if (known === undefined) this.#fieldExpiries.set(name, { slot, writtenMs: beforeMs, expiresAtMs: afterMs });
+    else known.expiresAtMs = afterMs;
   }
 
   // --- rows of an incoming snapshot, which go straight to the engine
@@ -183,26 +183,26 @@ export class MemoryDatabase implements Database {
   /** Adds a key to the key index without caching its row. */
   addSnapshotKey(slot: Slot, key: string, hasExpiry: boolean): void {
     this.#rows.key.readText(key);
-    this.#rows.addCold(this.#home, slot, hasExpiry);
+    this.#rows.addCold(this.#keyIndex, slot, hasExpiry);
   }
 
   /** Notes that the engine has pages that the page index lacks. Pages are never scanned, so a miss reads the engine. */
   addSnapshotPage(): void {
-    this.#pages.knownBelow = 0;
+    this.#pageIndex.knownBelow = 0;
   }
 
   // --- generations
 
   /** Captures the generation for a flush. The caller freezes the rows themselves in the same event. */
   freeze(): FrozenGeneration {
-    const memberEnds = this.#memberEnds;
-    if (memberEnds.size > 0) this.#memberEnds = new Map();
+    const fieldExpiries = this.#fieldExpiries;
+    if (fieldExpiries.size > 0) this.#fieldExpiries = new Map();
     const isNew = !this.isRecorded;
     const replaces = this.#frozenId === this.#id || isNew ? undefined : this.#frozenId;
     this.#changed = false;
     this.#frozenId = this.#id;
     this.isRecorded = true;
-    return { database: this, id: this.#id, replaces, isNew, memberEnds };
+    return { database: this, id: this.#id, replaces, isNew, fieldExpiries };
   }
 
   /** Starts a new, empty generation. */
@@ -211,14 +211,14 @@ export class MemoryDatabase implements Database {
     if (this.#id === this.#frozenId && this.isRecorded) this.#id = this.#newId();
     this.release();
     this.#changed = true;
-    this.#home = this.#rows.addHome(this.#id, true);
-    this.#pages = this.#rows.addHome(this.#id, true, true);
+    this.#keyIndex = this.#rows.addKeyIndex(this.#id, true);
+    this.#pageIndex = this.#rows.addKeyIndex(this.#id, true, true);
   }
 
   /** Frees the memory of the current generation. */
   release(): void {
-    this.#rows.dropHome(this.#home);
-    this.#rows.dropHome(this.#pages);
-    this.#memberEnds = new Map();
+    this.#rows.dropKeyIndex(this.#keyIndex);
+    this.#rows.dropKeyIndex(this.#pageIndex);
+    this.#fieldExpiries = new Map();
   }
 }

@@ -1,6 +1,6 @@
 import { assert, latin1, latin1Bytes } from "../base/index.ts";
 import type { Engine, EngineBatch, EngineSnapshot, EngineWatcher, RangeOptions, RangeResult } from "../env/index.ts";
-import { SPACE_PREFIX_BYTES } from "./layout.ts";
+import { KEYSPACE_PREFIX_BYTES } from "./layout.ts";
 import { MemoryTables } from "./memory-tables.ts";
 
 /** Keys are latin1 strings: their order as strings is the order of their bytes. */
@@ -31,7 +31,7 @@ export class MemoryEngine implements Engine {
   #watcher: EngineWatcher | undefined;
   /** Of the log in use. Those before it have moved into tables, as soon as it began. */
   #log = 1;
-  readonly #unsettled: Undo[] = [];
+  readonly #undoLog: Undo[] = [];
   /** Sorted, with keys that are deleted by now; `#added` are not in it yet. Put in order when a range asks. */
   #sorted: string[] = [];
   #added: string[] = [];
@@ -56,7 +56,7 @@ export class MemoryEngine implements Engine {
   crash(lost = 0): MemoryImage {
     this.#dead = true;
     const rows = new Map(this.#rows);
-    for (const undo of this.#unsettled.splice(Math.max(0, this.#unsettled.length - lost)).reverse()) {
+    for (const undo of this.#undoLog.splice(Math.max(0, this.#undoLog.length - lost)).reverse()) {
       for (const [key, value] of undo) {
         if (value === undefined) rows.delete(key);
         else rows.set(key, value);
@@ -81,7 +81,7 @@ export class MemoryEngine implements Engine {
   }
 
   #beginLog(): void {
-    this.#unsettled.length = 0;
+    this.#undoLog.length = 0;
     this.#log += 1;
     this.#watcher?.onSettled(this.#log - 1);
   }
@@ -108,9 +108,9 @@ export class MemoryEngine implements Engine {
     const names = this.#sorted.filter((name) => this.#rows.has(name) && !name.startsWith(STORE_ROWS));
     const first = names[random32() % Math.max(1, names.length)];
     if (first === undefined) return false;
-    const space = first.slice(0, SPACE_PREFIX_BYTES);
+    const keyspace = first.slice(0, KEYSPACE_PREFIX_BYTES);
     const from = names.indexOf(first);
-    const lost = names.slice(from, from + 1 + (random32() % rowsMax)).filter((name) => name.startsWith(space));
+    const lost = names.slice(from, from + 1 + (random32() % rowsMax)).filter((name) => name.startsWith(keyspace));
     this.damage(first, `${lost.at(-1)}\0`);
     return true;
   }
@@ -188,7 +188,7 @@ export class MemoryEngine implements Engine {
         () => {
           this.#writing = false;
           done(this.#log);
-          if (this.#unsettled.length >= this.#batchesPerLog) this.#beginLog();
+          if (this.#undoLog.length >= this.#batchesPerLog) this.#beginLog();
         },
       );
     });
@@ -242,7 +242,7 @@ export class MemoryEngine implements Engine {
   }
 
   #apply(changes: ReadonlyMap<string, Uint8Array | undefined>): void {
-    this.#unsettled.push(new Map([...changes.keys()].map((key) => [key, this.#rows.get(key)])));
+    this.#undoLog.push(new Map([...changes.keys()].map((key) => [key, this.#rows.get(key)])));
     for (const [key, value] of changes) {
       this.#tables.written(key, this.#rows.get(key));
       if (value === undefined) {
@@ -304,7 +304,7 @@ function readRange(sorted: readonly string[], rows: Rows, tables: MemoryTables, 
   const damage = tables.lostWithin(bounds.from, bounds.to);
   const found: [Uint8Array, Uint8Array][] = [];
   let bytes = 0;
-  for (let at = firstAtOrBehind(sorted, bounds.from); at < sorted.length; at += 1) {
+  for (let at = lowerBound(sorted, bounds.from); at < sorted.length; at += 1) {
     const name = sorted[at] as string;
     if (name >= bounds.to) break;
     const value = rows.get(name);
@@ -318,7 +318,7 @@ function readRange(sorted: readonly string[], rows: Rows, tables: MemoryTables, 
   return { rows: found, complete: true, damage };
 }
 
-function firstAtOrBehind(sorted: readonly string[], key: string): number {
+function lowerBound(sorted: readonly string[], key: string): number {
   let low = 0;
   let high = sorted.length;
   while (low < high) {

@@ -17,11 +17,11 @@ export class MemoryTables {
   readonly #before: Map<string, Uint8Array | undefined> = new Map();
   #unreadable: readonly Unreadable[] = [];
   /** Written since: of these, what is newest can be read. */
-  readonly #whole: Set<string> = new Set();
+  readonly #rewritten: Set<string> = new Set();
 
   written(name: string, before: Uint8Array | undefined): void {
     this.#before.set(name, before);
-    if (this.#unreadable.length > 0) this.#whole.add(name);
+    if (this.#unreadable.length > 0) this.#rewritten.add(name);
   }
 
   get damages(): readonly Damage[] {
@@ -31,12 +31,12 @@ export class MemoryTables {
   /** From now on the rows between these names cannot be read. */
   damage(from: string, to: string): void {
     this.#unreadable = [...this.#unreadable, { from, to }];
-    for (const name of this.#whole) if (name >= from && name < to) this.#whole.delete(name);
+    for (const name of this.#rewritten) if (name >= from && name < to) this.#rewritten.delete(name);
   }
 
   /** Where a row lies that cannot be read. */
   lost(name: string): string | undefined {
-    const lost = !this.#whole.has(name) && this.#unreadable.some(({ from, to }) => name >= from && name < to);
+    const lost = !this.#rewritten.has(name) && this.#unreadable.some(({ from, to }) => name >= from && name < to);
     return lost ? WHERE : undefined;
   }
 
@@ -49,7 +49,7 @@ export class MemoryTables {
   leaveOut(): readonly (readonly [name: string, value: Uint8Array | undefined])[] {
     const older = [...this.#before].filter(([name]) => this.lost(name) !== undefined);
     this.#unreadable = [];
-    this.#whole.clear();
+    this.#rewritten.clear();
     return older;
   }
 }

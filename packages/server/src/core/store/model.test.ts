@@ -21,7 +21,7 @@ const LAST_SLOT = slot(3);
 const PLENTY = 1 << 20;
 
 /** Some rows have an end, which their value tells. */
-const endOf = (value: string): number => [0, 1_000, 2_000][value.length % 3] as number;
+const expiryOf = (value: string): number => [0, 1_000, 2_000][value.length % 3] as number;
 
 type Step =
   | {
@@ -106,7 +106,7 @@ class Model {
   /** When the key's row ends, as `Space.endOf` says it. */
   end(key: string): number {
     const value = this.value(key);
-    return value === null ? NO_ROW : endOf(value);
+    return value === null ? NO_ROW : expiryOf(value);
   }
 
   /** Keys of database 0 that exist, in the order of slots and bytes. */
@@ -121,7 +121,7 @@ class Run {
   world: World;
   readonly sizes: StoreOptions;
   readonly models: Model[] = GROUPS.map(() => new Model());
-  spaces: Space[] = [];
+  keyspaces: Space[] = [];
   #pins: Pins[] = [];
   /** Fetches are answered in every order, also after a crash of the store that was asked (then: never). */
   #generation = 0;
@@ -143,13 +143,13 @@ class Run {
   }
 
   #adopt(): void {
-    this.spaces = GROUPS.map((id) => this.world.store?.spaces.find((space) => space.group === id) as Space);
-    for (const [i, space] of this.spaces.entries()) {
+    this.keyspaces = GROUPS.map((id) => this.world.store?.spaces.find((keyspace) => keyspace.group === id) as Space);
+    for (const [i, keyspace] of this.keyspaces.entries()) {
       const model = this.models[i] as Model;
-      space.setOwner({
+      keyspace.setOwner({
         hasRows: true,
         isOnlyCopy: false,
-        onFreeze: () => space.putSystem("state", latin1Bytes(JSON.stringify([...model.now]))),
+        onFreeze: () => keyspace.putSystem("state", latin1Bytes(JSON.stringify([...model.now]))),
         onDurable: (applied) => {
           expect(applied).toBeGreaterThanOrEqual(model.durable);
           model.durable = applied;
@@ -196,40 +196,40 @@ class Run {
   }
 
   #entry(group: number, clear: boolean, changes: readonly (readonly [string, string | null])[]): void {
-    const [space, model] = [this.spaces[group] as Space, this.models[group] as Model];
+    const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
     const state = new Map(clear ? [] : model.now);
     if (clear) {
       model.clears += 1;
-      space.clear();
-      for (const key of KEYS) expect(peek(space, key)).toBeNull();
+      keyspace.clear();
+      for (const key of KEYS) expect(peek(keyspace, key)).toBeNull();
     }
     for (const [key, value] of changes) {
       // Who changes a row has to know its end: an entry would wait for it.
-      if (space.endOf(slotOf(key), latin1Bytes(key)) === undefined) continue;
+      if (keyspace.endOf(slotOf(key), latin1Bytes(key)) === undefined) continue;
       state.set(key, value);
-      if (value === null) space.delete(slotOf(key), latin1Bytes(key));
-      else space.put(slotOf(key), latin1Bytes(key), row(value, model.applied + 1, endOf(value)));
+      if (value === null) keyspace.delete(slotOf(key), latin1Bytes(key));
+      else keyspace.put(slotOf(key), latin1Bytes(key), row(value, model.applied + 1, expiryOf(value)));
     }
     model.states.push(state);
-    space.applied(index(model.applied));
+    keyspace.applied(index(model.applied));
     this.check(group);
   }
 
   #fetch({ group, needs, urgency, hold }: Extract<Step, { readonly do: "fetch" }>): void {
     const generation = this.#generation;
-    const [space, model] = [this.spaces[group] as Space, this.models[group] as Model];
+    const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
     const { clears } = model;
-    space.fetch(
+    keyspace.fetch(
       needs.map(([key, headOnly]) => ({ slot: slotOf(key), key, headOnly })),
       (pins) => {
         expect(generation).toBe(this.#generation);
         // What was fetched before the rows were cleared need not be resident.
         for (const [key, headOnly] of clears === model.clears ? needs : []) {
-          const head = space.head(slotOf(key), latin1Bytes(key));
+          const head = keyspace.head(slotOf(key), latin1Bytes(key));
           // That there is no row may be forgotten meanwhile if the directory is full: who still needs to know asks again.
           if (head === undefined && model.value(key) === null && this.sizes.directoryBytesMax !== PLENTY) continue;
           expect(head).toBeDefined();
-          if (!headOnly) expect(peek(space, key)).toBe(model.value(key));
+          if (!headOnly) expect(peek(keyspace, key)).toBe(model.value(key));
         }
         this.check(group);
         if (hold) this.#pins.push(pins);
@@ -242,7 +242,7 @@ class Run {
   /** One page of keys, of one moment: the call, or its turn. */
   #keys(group: number, behind: string, keysMax: number): void {
     const generation = this.#generation;
-    const [space, model] = [this.spaces[group] as Space, this.models[group] as Model];
+    const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
     const place = { slot: slotOf(behind), key: behind === "" ? undefined : behind };
     const isBehind = (key: string, { slot, key: other }: KeyPlace): boolean =>
       slotOf(key) > slot || (slotOf(key) === slot && (other === undefined || key > other));
@@ -250,7 +250,7 @@ class Run {
     const atOnce = this.#pagesOpen < KEY_PAGES_AT_ONCE_MAX;
     this.#pagesOpen += 1;
     this.world.store?.keys(
-      databaseZero(space),
+      databaseZero(keyspace),
       { behind: place, toSlot: LAST_SLOT, keysMax, endings: false },
       (page) => {
         expect(generation).toBe(this.#generation);
@@ -272,14 +272,14 @@ class Run {
 
   /** Whatever is in memory is the newest state. */
   check(group: number): void {
-    const [space, model] = [this.spaces[group] as Space, this.models[group] as Model];
+    const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
     for (const key of KEYS) {
-      const found = peek(space, key);
+      const found = peek(keyspace, key);
       if (found !== undefined) expect(found).toBe(model.value(key));
-      const head = space.head(slotOf(key), latin1Bytes(key));
+      const head = keyspace.head(slotOf(key), latin1Bytes(key));
       if (head !== undefined) expect(head?.payload.length).toBe(model.value(key)?.length);
       if (head === undefined) expect(found).toBeUndefined();
-      const end = space.endOf(slotOf(key), latin1Bytes(key));
+      const end = keyspace.endOf(slotOf(key), latin1Bytes(key));
       if (end !== undefined) expect(end).toBe(model.end(key));
     }
   }
@@ -292,16 +292,16 @@ class Run {
     this.#open();
     for (const [i, id] of GROUPS.entries()) {
       const model = this.models[i] as Model;
-      const space = this.world.store?.spaces.find((candidate) => candidate.group === id) as Space;
-      const applied = space.appliedIndex;
+      const keyspace = this.world.store?.spaces.find((candidate) => candidate.group === id) as Space;
+      const applied = keyspace.appliedIndex;
       // Everything reported durable is there, what is there is one state between two entries, all of it.
       expect(applied).toBeGreaterThanOrEqual(lost === 0 ? model.durable : model.settled);
       expect(applied).toBeLessThanOrEqual(model.applied);
       model.states = model.states.slice(0, applied + 1);
       model.durable = applied;
       model.settled = applied;
-      expect(read(this.world, space, ...KEYS)).toEqual(KEYS.map((key) => model.value(key)));
-      if (applied > 0) expect(latin1(space.system("state") as Uint8Array)).toBe(JSON.stringify([...model.now]));
+      expect(read(this.world, keyspace, ...KEYS)).toEqual(KEYS.map((key) => model.value(key)));
+      if (applied > 0) expect(latin1(keyspace.system("state") as Uint8Array)).toBe(JSON.stringify([...model.now]));
     }
     this.#adopt();
   }
@@ -311,19 +311,19 @@ class Run {
     this.#pins = [];
     this.world.settle();
     this.world.done((done) => this.world.store?.flush(done));
-    for (const group of this.spaces.keys()) {
-      const [space, model] = [this.spaces[group] as Space, this.models[group] as Model];
-      const endings: Ending[] = [];
-      for (let from: number | Ending | undefined = 0; from !== undefined; from = endings.at(-1)) {
+    for (const group of this.keyspaces.keys()) {
+      const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
+      const expiries: Ending[] = [];
+      for (let from: number | Ending | undefined = 0; from !== undefined; from = expiries.at(-1)) {
         const next = this.world.get<readonly Ending[]>((done) =>
-          this.world.store?.ended(space, "keys", from ?? 0, 3_000, 2, done),
+          this.world.store?.ended(keyspace, "keys", from ?? 0, 3_000, 2, done),
         );
-        endings.push(...next);
+        expiries.push(...next);
         if (next.length < 2) break;
       }
-      expect(endings.map(({ key }) => key).sort()).toEqual(KEYS.filter((key) => model.end(key) > 0).sort());
-      for (const { key, endsAtMs } of endings) expect(endsAtMs).toBe(model.end(key));
-      expect(read(this.world, space, ...KEYS)).toEqual(KEYS.map((key) => model.value(key)));
+      expect(expiries.map(({ key }) => key).sort()).toEqual(KEYS.filter((key) => model.end(key) > 0).sort());
+      for (const { key, endsAtMs: expiresAtMs } of expiries) expect(expiresAtMs).toBe(model.end(key));
+      expect(read(this.world, keyspace, ...KEYS)).toEqual(KEYS.map((key) => model.value(key)));
     }
     this.crash();
   }

@@ -1,29 +1,37 @@
 import { ByteReader, type Index, index, latin1, SherdError, type SpaceId, spaceId } from "../base/index.ts";
 import type { Engine, Env, RangeResult } from "../env/index.ts";
-import { damageError } from "./damage.ts";
-import { KEY_PREFIX_BYTES, keyClass, RowClass, type RowCodec, STORE_SPACE, spaceStart, systemStart } from "./layout.ts";
+import { corruptionError } from "./corruption.ts";
+import { type KeyspaceRecord, readKeyspaceRecord, STORE_FORMAT } from "./keyspace-records.ts";
+import {
+  KEY_PREFIX_BYTES,
+  keyClass,
+  RowClass,
+  type RowCodec,
+  STORE_KEYSPACE,
+  spaceStart,
+  systemStart,
+} from "./layout.ts";
 import { FLUSH_MARKERS_KEPT } from "./limits.ts";
-import { Pages } from "./pages.ts";
-import { readSpaceRecord, type SpaceRecord, STORE_FORMAT } from "./space-table.ts";
-import { markerName } from "./writes.ts";
+import { RangeReader } from "./range-reader.ts";
+import { markerName } from "./write-queue.ts";
 
 /** What the engine says about itself when a store is opened on it. */
-export interface Found {
+export interface StoreState {
   /** False: an empty engine, in which not even the format is written. */
   readonly used: boolean;
-  readonly records: SpaceRecord[];
-  readonly nextSpace: SpaceId;
+  readonly records: KeyspaceRecord[];
+  readonly nextKeyspace: SpaceId;
   readonly lastMarker: number;
 }
 
-const PAGE = { rowsMax: 1_000, bytesMax: 1 << 20, values: true };
+const READ_LIMITS = { rowsMax: 1_000, bytesMax: 1 << 20, values: true };
 
 /** Reads the store's own rows and judges them. What cannot be trusted ends the node with what to do about it. */
-export function readTables(env: Env, engine: Engine, codec: RowCodec, done: (found: Found) => void): void {
-  const records: SpaceRecord[] = [];
+export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (found: StoreState) => void): void {
+  const records: KeyspaceRecord[] = [];
   const markers = new Map<string, number>();
   let format: number | undefined;
-  let nextSpace = spaceId(1);
+  let nextKeyspace = spaceId(1);
 
   const take = (key: Uint8Array, value: Uint8Array): void => {
     const bytes = plainOrFatal(env, codec, key, value, "the store's own rows");
@@ -36,11 +44,11 @@ export function readTables(env: Env, engine: Engine, codec: RowCodec, done: (fou
           env.fatal(new SherdError("SHERD_DATA_FORMAT", `The store has format ${format}, expected ${STORE_FORMAT}.`));
         }
         break;
-      case RowClass.nextSpace:
-        nextSpace = spaceId(new ByteReader(bytes).u32());
+      case RowClass.nextKeyspace:
+        nextKeyspace = spaceId(new ByteReader(bytes).u32());
         break;
-      case RowClass.space:
-        records.push(readSpaceRecord(name, bytes));
+      case RowClass.keyspace:
+        records.push(readKeyspaceRecord(name, bytes));
         break;
       case RowClass.marker:
         markers.set(latin1(name), new ByteReader(bytes).u64());
@@ -49,22 +57,22 @@ export function readTables(env: Env, engine: Engine, codec: RowCodec, done: (fou
         env.fatal(new SherdError("SHERD_STORE_DAMAGED", `A row of class ${keyClass(key)} among the store's own rows.`));
     }
   };
-  const judge = (unreadable: string | undefined): void => {
-    if (unreadable !== undefined) env.fatal(damageError("The store's own rows cannot be read", unreadable));
+  const validate = (unreadable: string | undefined): void => {
+    if (unreadable !== undefined) env.fatal(corruptionError("The store's own rows cannot be read", unreadable));
     if (format === undefined) return refuseForeign(env, engine, records.length + markers.size, done);
-    done({ used: true, records, nextSpace, lastMarker: checkMarkers(env, markers) });
+    done({ used: true, records, nextKeyspace, lastMarker: checkMarkers(env, markers) });
   };
-  eachRow(engine, spaceStart(STORE_SPACE), spaceStart(STORE_SPACE + 1), take, judge);
+  eachRow(engine, spaceStart(STORE_KEYSPACE), spaceStart(STORE_KEYSPACE + 1), take, validate);
 }
 
 /** Without a format row the engine must be empty. */
-function refuseForeign(env: Env, engine: Engine, ownRows: number, done: (found: Found) => void): void {
-  const everything = { ...PAGE, from: new Uint8Array(0), to: spaceStart(0xffff_ffff), rowsMax: 1 };
+function refuseForeign(env: Env, engine: Engine, ownRows: number, done: (found: StoreState) => void): void {
+  const everything = { ...READ_LIMITS, from: new Uint8Array(0), to: spaceStart(0xffff_ffff), rowsMax: 1 };
   engine.range(everything, ({ rows, damage }) => {
     if (rows.length > 0 || damage !== undefined || ownRows > 0) {
       env.fatal(new SherdError("SHERD_STORE_DAMAGED", "The store holds rows, but not the one that names its format."));
     }
-    done({ used: false, records: [], nextSpace: spaceId(1), lastMarker: 0 });
+    done({ used: false, records: [], nextKeyspace: spaceId(1), lastMarker: 0 });
   });
 }
 
@@ -80,7 +88,7 @@ function checkMarkers(env: Env, markers: ReadonlyMap<string, number>): number {
 }
 
 /** System rows of one space and its applied index, or why they cannot be used. */
-export interface SystemRows {
+export interface LoadedSystemRows {
   readonly rows: ReadonlyMap<string, Uint8Array>;
   readonly applied: Index;
   readonly damage: SherdError | undefined;
@@ -89,13 +97,13 @@ export interface SystemRows {
 export function readSystemRows(
   engine: Engine,
   codec: RowCodec,
-  { space, group }: SpaceRecord,
-  done: (found: SystemRows) => void,
+  { keyspace, group }: KeyspaceRecord,
+  done: (found: LoadedSystemRows) => void,
 ): void {
-  readSystem(engine, codec, space, ({ rows, applied, unusable }) => {
+  readSystem(engine, codec, keyspace, ({ rows, applied, unusable }) => {
     const reason = unusable ?? (applied === undefined ? "the applied index is missing" : undefined);
     if (reason === undefined) return done({ rows, applied: applied as Index, damage: undefined });
-    const detail = `The system rows of group ${group} (space ${space}) cannot be used: ${reason}.`;
+    const detail = `The system rows of group ${group} (space ${keyspace}) cannot be used: ${reason}.`;
     done({ rows: new Map(), applied: index(0), damage: new SherdError("SHERD_STORE_DAMAGED", detail) });
   });
 }
@@ -104,7 +112,7 @@ export function readSystemRows(
 export function readSystem(
   engine: Engine,
   codec: RowCodec,
-  space: SpaceId,
+  keyspace: SpaceId,
   done: (found: {
     readonly rows: Map<string, Uint8Array>;
     readonly applied: Index | undefined;
@@ -113,15 +121,19 @@ export function readSystem(
 ): void {
   const rows = new Map<string, Uint8Array>();
   let applied: Index | undefined;
-  let damaged: string | undefined;
+  let checksumFailure: string | undefined;
   const take = (key: Uint8Array, value: Uint8Array): void => {
     const bytes = codec.readPlain(key, value);
-    if (bytes === undefined) damaged = "a row has a wrong checksum";
+    if (bytes === undefined) checksumFailure = "a row has a wrong checksum";
     else if (keyClass(key) === RowClass.applied) applied = new ByteReader(bytes).u64() as Index;
     else rows.set(latin1(key.subarray(KEY_PREFIX_BYTES)), bytes);
   };
-  eachRow(engine, systemStart(space, RowClass.system), systemStart(space, RowClass.applied + 1), take, (unreadable) =>
-    done({ rows, applied, unusable: unreadable ?? damaged }),
+  eachRow(
+    engine,
+    systemStart(keyspace, RowClass.system),
+    systemStart(keyspace, RowClass.applied + 1),
+    take,
+    (unreadable) => done({ rows, applied, unusable: unreadable ?? checksumFailure }),
   );
 }
 
@@ -139,12 +151,12 @@ function eachRow(
   take: (key: Uint8Array, value: Uint8Array) => void,
   done: (unreadable: string | undefined) => void,
 ): void {
-  const pages = new Pages(engine, { ...PAGE, from, to });
-  const turn = ({ rows, complete, damage }: RangeResult): void => {
+  const reader = new RangeReader(engine, { ...READ_LIMITS, from, to });
+  const onRange = ({ rows, complete, damage }: RangeResult): void => {
     if (damage !== undefined) return done(damage);
     for (const [key, value] of rows) take(key, value);
     if (complete) done(undefined);
-    else pages.next(turn);
+    else reader.next(onRange);
   };
-  pages.next(turn);
+  reader.next(onRange);
 }

@@ -1,10 +1,10 @@
 import { assert, ByteWriter, type Index, type SpaceId } from "../base/index.ts";
 import type { EngineSnapshot, Env, RangeResult } from "../env/index.ts";
-import { damageError } from "./damage.ts";
-import { type RowCodec, SPACE_PREFIX_BYTES, spaceStart } from "./layout.ts";
-import { SNAPSHOT_ROWS_PER_PAGE } from "./limits.ts";
-import type { MemorySpace } from "./memory-space.ts";
-import { successor } from "./pages.ts";
+import { corruptionError } from "./corruption.ts";
+import { KEYSPACE_PREFIX_BYTES, type RowCodec, spaceStart } from "./layout.ts";
+import { SNAPSHOT_ROWS_PER_READ } from "./limits.ts";
+import type { MemoryKeyspace } from "./memory-keyspace.ts";
+import { successor } from "./range-reader.ts";
 import { addToDigest, encodeChunk, encodeTotals } from "./snapshot-format.ts";
 import type { SnapshotReader } from "./types.ts";
 
@@ -26,11 +26,11 @@ interface Section {
 }
 
 /** Reads a space from one engine snapshot, so that it stands still while the space goes on. */
-export class SpaceSnapshotReader implements SnapshotReader {
+export class KeyspaceSnapshotReader implements SnapshotReader {
   readonly applied: Index;
   readonly #env: Env;
   readonly #codec: RowCodec;
-  readonly #space: MemorySpace;
+  readonly #keyspace: MemoryKeyspace;
   readonly #snapshot: EngineSnapshot;
   readonly #chunkBytes: number;
   readonly #sections: readonly Section[];
@@ -48,7 +48,7 @@ export class SpaceSnapshotReader implements SnapshotReader {
   constructor(
     env: Env,
     codec: RowCodec,
-    space: MemorySpace,
+    keyspace: MemoryKeyspace,
     snapshot: EngineSnapshot,
     chunkBytes: number,
     later: (run: () => void) => void,
@@ -56,21 +56,21 @@ export class SpaceSnapshotReader implements SnapshotReader {
     this.#env = env;
     this.#later = later;
     this.#codec = codec;
-    this.#space = space;
+    this.#keyspace = keyspace;
     this.#snapshot = snapshot;
     this.#chunkBytes = chunkBytes;
-    this.applied = space.flushState.durableApplied;
-    this.#corruptionCount = space.lifecycle.corruptionCount;
-    this.#sections = space.databases.all
+    this.applied = keyspace.flushState.durableApplied;
+    this.#corruptionCount = keyspace.lifecycle.corruptionCount;
+    this.#sections = keyspace.databases.all
       .filter(({ isRecorded }) => isRecorded)
       .map(({ number, durableId }) => ({ database: number, id: durableId }))
       // Not as they were made: after a restart nobody knows that.
       .sort((left, right) => left.database - right.database);
-    this.#starts = [{ from: spaceStart(space.databases.zero.durableId), section: 0, rows: 0, digest: 0 }];
+    this.#starts = [{ from: spaceStart(keyspace.databases.zero.durableId), section: 0, rows: 0, digest: 0 }];
   }
 
   get isLost(): boolean {
-    return this.#space.lifecycle.corruptionCount !== this.#corruptionCount;
+    return this.#keyspace.lifecycle.corruptionCount !== this.#corruptionCount;
   }
 
   seek(chunk: number): void {
@@ -111,35 +111,35 @@ export class SpaceSnapshotReader implements SnapshotReader {
     done: (chunk: Uint8Array | undefined) => void,
   ): void {
     const to = spaceStart((this.#sections[start.section] as Section).id + 1);
-    const limits = { rowsMax: SNAPSHOT_ROWS_PER_PAGE, bytesMax: this.#chunkBytes - body.length, values: true };
-    this.#snapshot.range({ from, to, ...limits }, (page) => {
+    const limits = { rowsMax: SNAPSHOT_ROWS_PER_READ, bytesMax: this.#chunkBytes - body.length, values: true };
+    this.#snapshot.range({ from, to, ...limits }, (result) => {
       // The sender is given up for its silence: what was damaged meanwhile must not get to another replica.
       if (this.#closed || this.isLost) return;
-      if (!this.#take(page, body)) return;
-      const last = page.rows.at(-1);
+      if (!this.#take(result, body)) return;
+      const last = result.rows.at(-1);
       const next = last === undefined ? from : successor(last[0]);
-      const count = rows + page.rows.length;
-      if (!page.complete && body.length < this.#chunkBytes) return this.#gather(start, next, body, count, done);
-      this.#finish(start, next, body.view(), count, page.complete, done);
+      const count = rows + result.rows.length;
+      if (!result.complete && body.length < this.#chunkBytes) return this.#gather(start, next, body, count, done);
+      this.#finish(start, next, body.view(), count, result.complete, done);
     });
   }
 
   /** False: damaged, and the owner has been told. */
-  #take(page: RangeResult, body: ByteWriter): boolean {
-    for (const [key, value] of page.rows) {
-      if (!this.#codec.sound(key, value)) return this.#damaged(`The row ${JSON.stringify([...key])}`);
-      body.u16(key.length - SPACE_PREFIX_BYTES);
+  #take(result: RangeResult, body: ByteWriter): boolean {
+    for (const [key, value] of result.rows) {
+      if (!this.#codec.isValid(key, value)) return this.#reportCorruption(`The row ${JSON.stringify([...key])}`);
+      body.u16(key.length - KEYSPACE_PREFIX_BYTES);
       body.u32(value.length);
-      body.bytes(key.subarray(SPACE_PREFIX_BYTES));
+      body.bytes(key.subarray(KEYSPACE_PREFIX_BYTES));
       body.bytes(value);
     }
-    return page.damage === undefined || this.#damaged("A part of the range", page.damage);
+    return result.damage === undefined || this.#reportCorruption("A part of the range", result.damage);
   }
 
-  #damaged(what: string, where?: string): false {
-    const { group, id } = this.#space;
-    const error = damageError(`${what} cannot be read for a snapshot of group ${group} (space ${id})`, where);
-    this.#space.lifecycle.reportCorruption(this.#env, error);
+  #reportCorruption(what: string, where?: string): false {
+    const { group, id } = this.#keyspace;
+    const error = corruptionError(`${what} cannot be read for a snapshot of group ${group} (space ${id})`, where);
+    this.#keyspace.lifecycle.reportCorruption(this.#env, error);
     return false;
   }
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { crc32, index, latin1, latin1Bytes, SNAPSHOT_KEPT_MS } from "../base/index.ts";
 import type { Pins, SnapshotReader, Space, Stage } from "./index.ts";
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
-import { chunksOf, flush, makeSpace, Owner, peek, put, read, restOf, spaceOf } from "./testing/steps.ts";
+import { chunksOf, flush, keyspaceOf, makeKeyspace, Owner, peek, put, read, restOf } from "./testing/steps.ts";
 import { slotOf, World } from "./testing/world.ts";
 
 /** Random bytes do not compress, so chunks are as long as what they carry. */
@@ -19,13 +19,13 @@ const KEYS = 25;
 const VALUE_BYTES = 100_000;
 
 /** A space with about four chunks of rows, in a world of its own. */
-function sender(): { world: World; space: Space } {
+function sender(): { world: World; keyspace: Space } {
   const world = new World();
-  const space = makeSpace(world);
-  for (let i = 0; i < KEYS; i += 1) put(space, i + 1, { [`k${i}`]: noise(VALUE_BYTES, i) });
-  space.putSystem("conf", latin1Bytes("of the sender"));
-  space.applied(index(100));
-  return { world, space };
+  const keyspace = makeKeyspace(world);
+  for (let i = 0; i < KEYS; i += 1) put(keyspace, i + 1, { [`k${i}`]: noise(VALUE_BYTES, i) });
+  keyspace.putSystem("conf", latin1Bytes("of the sender"));
+  keyspace.applied(index(100));
+  return { world, keyspace };
 }
 
 const stageOf = (world: World, old: Space): Stage =>
@@ -35,7 +35,7 @@ const add = (world: World, stage: Stage, chunk: Uint8Array): boolean =>
 
 /** A receiver whose old generation holds `k0` and `old`. */
 function receiver(world = new World()): { world: World; old: Space } {
-  const old = makeSpace(world);
+  const old = makeKeyspace(world);
   put(old, 5, { k0: "old value", old: "only here" });
   flush(world);
   return { world, old };
@@ -43,10 +43,10 @@ function receiver(world = new World()): { world: World; old: Space } {
 
 describe("reading a snapshot", () => {
   test("chunks are bounded, and what the space does meanwhile does not show", () => {
-    const { world, space } = sender();
-    const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(space, done));
+    const { world, keyspace } = sender();
+    const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done));
     expect(reader.applied).toBe(100);
-    put(space, 101, { k0: "changed", added: "later" });
+    put(keyspace, 101, { k0: "changed", added: "later" });
     flush(world);
     const chunks = restOf(world, reader);
     expect(chunks.length).toBeGreaterThanOrEqual(3);
@@ -62,13 +62,13 @@ describe("reading a snapshot", () => {
 
   test("pages of values arrive with the keys", () => {
     const world = new World();
-    const space = makeSpace(world);
+    const keyspace = makeKeyspace(world);
     const page = latin1Bytes("page");
-    space.putPage(slotOf("k"), page, latin1Bytes("its bytes"));
-    put(space, 1, { k: "head" });
+    keyspace.putPage(slotOf("k"), page, latin1Bytes("its bytes"));
+    put(keyspace, 1, { k: "head" });
     const { world: other, old } = receiver();
     const stage = stageOf(other, old);
-    for (const chunk of chunksOf(world, space)) expect(add(other, stage, chunk)).toBe(true);
+    for (const chunk of chunksOf(world, keyspace)) expect(add(other, stage, chunk)).toBe(true);
     other.done((done) => stage.commit(done));
     expect(stage.space.page(slotOf("k"), page, false)).toBeUndefined();
     const need = { slot: slotOf("k"), key: "page", isPage: true };
@@ -78,10 +78,10 @@ describe("reading a snapshot", () => {
   });
 
   test("a reader goes back and makes the same bytes again", () => {
-    const { world, space } = sender();
-    const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(space, done));
+    const { world, keyspace } = sender();
+    const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done));
     const chunks = restOf(world, reader);
-    put(space, 101, { k1: "changed" });
+    put(keyspace, 101, { k1: "changed" });
     flush(world);
     reader.seek(1);
     const again = restOf(world, reader);
@@ -93,19 +93,19 @@ describe("reading a snapshot", () => {
 
   test("what was applied before it was opened is in it, flushed or not", () => {
     const world = new World();
-    const space = makeSpace(world);
-    put(space, 1, { a: "1" });
+    const keyspace = makeKeyspace(world);
+    put(keyspace, 1, { a: "1" });
     flush(world);
-    put(space, 2, { a: "2" });
-    const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(space, done));
+    put(keyspace, 2, { a: "2" });
+    const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done));
     expect(reader.applied).toBe(2);
   });
 
   test("a row larger than a chunk makes one larger chunk", () => {
     const world = new World();
-    const space = makeSpace(world);
-    put(space, 1, { a: "1", big: noise(3 * SNAPSHOT_CHUNK_BYTES, 1), c: "3" });
-    const chunks = chunksOf(world, space);
+    const keyspace = makeKeyspace(world);
+    put(keyspace, 1, { a: "1", big: noise(3 * SNAPSHOT_CHUNK_BYTES, 1), c: "3" });
+    const chunks = chunksOf(world, keyspace);
     for (const chunk of chunks) expect(chunk.length).toBeLessThan(SNAPSHOT_CHUNK_BYTES_MAX);
     const { world: other, old } = receiver();
     const stage = stageOf(other, old);
@@ -116,7 +116,7 @@ describe("reading a snapshot", () => {
 
   test("an empty space makes a snapshot, too", () => {
     const world = new World();
-    const chunks = chunksOf(world, makeSpace(world));
+    const chunks = chunksOf(world, makeKeyspace(world));
     const { world: other, old } = receiver();
     const stage = stageOf(other, old);
     for (const chunk of chunks) expect(add(other, stage, chunk)).toBe(true);
@@ -125,15 +125,15 @@ describe("reading a snapshot", () => {
   });
 
   test("a damaged row stops the replica that sends instead of spreading", () => {
-    const { world, space } = sender();
+    const { world, keyspace } = sender();
     flush(world);
     const rows = new Map(world.engine.crash().rows);
-    const victim = [...rows.keys()].find((key) => key.charCodeAt(3) === space.id && key.endsWith("k7")) as string;
+    const victim = [...rows.keys()].find((key) => key.charCodeAt(3) === keyspace.id && key.endsWith("k7")) as string;
     const value = (rows.get(victim) as Uint8Array).slice();
     value[50] = (value[50] as number) ^ 1;
     rows.set(victim, value);
     const after = new World(undefined, { rows });
-    const again = spaceOf(after);
+    const again = keyspaceOf(after);
     const owner = new Owner();
     again.setOwner(owner);
     const reader = after.get<SnapshotReader>((done) => after.store?.openSnapshot(again, done));
@@ -152,8 +152,8 @@ describe("reading a snapshot", () => {
 });
 
 describe("receiving a snapshot", () => {
-  const { world: source, space } = sender();
-  const chunks = chunksOf(source, space);
+  const { world: source, keyspace } = sender();
+  const chunks = chunksOf(source, keyspace);
 
   test("the old rows serve until the switch, the new ones from there on, with their system rows", () => {
     const { world, old } = receiver();
@@ -175,7 +175,7 @@ describe("receiving a snapshot", () => {
     flush(world);
 
     const after = world.crash();
-    const again = spaceOf(after);
+    const again = keyspaceOf(after);
     expect(again.appliedIndex).toBe(101);
     expect(latin1(again.system("conf") as Uint8Array)).toBe("of the receiver");
     expect(read(after, again, "k0", "k20", "old")).toEqual([
@@ -271,13 +271,13 @@ describe("receiving a snapshot", () => {
     world.elapse(1_000);
     expect([...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === stage.space.id)).toEqual([]);
     const after = world.crash();
-    expect(read(after, spaceOf(after), "k0", "k1")).toEqual(["old value", null]);
+    expect(read(after, keyspaceOf(after), "k0", "k1")).toEqual(["old value", null]);
   });
 
   test("totals that do not add up are refused though every chunk is sound", () => {
     const snapshotOf = (value: string): [Uint8Array, Uint8Array] => {
       const other = new World();
-      const foreign = makeSpace(other);
+      const foreign = makeKeyspace(other);
       put(foreign, 1, { a: value });
       return chunksOf(other, foreign) as [Uint8Array, Uint8Array];
     };
@@ -305,7 +305,7 @@ describe("receiving a snapshot", () => {
 
   test("a crash at any step leaves the old generation or the new one, whole, and clears the other", () => {
     const small = new World();
-    const source = makeSpace(small);
+    const source = makeKeyspace(small);
     const rows: Record<string, string> = {};
     for (let i = 0; i < 1_200; i += 1) rows[`k${i}`] = `new ${i}`;
     put(source, 100, rows);
@@ -363,8 +363,8 @@ describe("receiving a snapshot", () => {
       // What had arrived goes when another snapshot begins.
       after.get<Stage>((done) => after.store?.stage(survivor, "another", done)).drop();
       after.elapse(1_000);
-      const spaces = new Set([...after.engine.crash().rows.keys()].map((key) => key.charCodeAt(3)));
-      expect(spaces).toEqual(new Set([0, survivor.id]));
+      const keyspaces = new Set([...after.engine.crash().rows.keys()].map((key) => key.charCodeAt(3)));
+      expect(keyspaces).toEqual(new Set([0, survivor.id]));
     }
     expect(newSeen).toBeGreaterThan(0);
   });
@@ -374,7 +374,7 @@ describe("receiving a snapshot", () => {
     const stage = stageOf(world, old);
     for (const chunk of chunks.slice(0, 2)) expect(add(world, stage, chunk)).toBe(true);
     const after = world.crash();
-    const again = spaceOf(after);
+    const again = keyspaceOf(after);
     expect(read(after, again, "k0", "k1")).toEqual(["old value", null]);
     expect(after.store?.keptChunks(again, "another")).toBeUndefined();
     expect(after.store?.keptChunks(again, "snapshot")).toBe(2);
@@ -389,8 +389,8 @@ describe("receiving a snapshot", () => {
     expect([rest.space.system("conf"), rest.space.appliedIndex]).toEqual([latin1Bytes("of the sender"), 100]);
     after.elapse(1_000);
     const last = after.crash();
-    expect(read(last, spaceOf(last), ...keys, "old")).toEqual([...values, null]);
-    expect(spaceOf(last).systemNames("")).toEqual(["conf"]);
+    expect(read(last, keyspaceOf(last), ...keys, "old")).toEqual([...values, null]);
+    expect(keyspaceOf(last).systemNames("")).toEqual(["conf"]);
   });
 
   test("also without a crash, with what was being written when it broke off; it is kept for a while, and for itself alone", () => {
@@ -411,7 +411,7 @@ describe("receiving a snapshot", () => {
     world.store?.tick();
     expect(world.store?.keptChunks(old, "another")).toBeUndefined();
     world.elapse(1_000);
-    const spaces = new Set([...world.engine.crash().rows.keys()].map((key) => key.charCodeAt(3)));
-    expect(spaces).toEqual(new Set([0, old.id]));
+    const keyspaces = new Set([...world.engine.crash().rows.keys()].map((key) => key.charCodeAt(3)));
+    expect(keyspaces).toEqual(new Set([0, old.id]));
   });
 });

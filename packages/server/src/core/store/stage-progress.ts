@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter, latin1, latin1Bytes, type SpaceId } from "../base/index.ts";
 import { RowClass, type RowCodec, SYSTEM_SLOT } from "./layout.ts";
-import type { Portion } from "./writes.ts";
+import type { BatchWriter } from "./write-queue.ts";
 
 /** System row of a space into which a snapshot arrives; it goes when the rows serve. No replica has one of this name. */
 export const PROGRESS_ROW = "arriving";
@@ -16,14 +16,14 @@ export interface StageProgress {
 }
 
 /** In the batch that has the chunk's rows. */
-export function putProgress(codec: RowCodec, portion: Portion, space: SpaceId, progress: StageProgress): void {
+export function putProgress(codec: RowCodec, batch: BatchWriter, keyspace: SpaceId, progress: StageProgress): void {
   const out = new ByteWriter(64);
   out.u32(progress.chunks);
   out.u64(progress.rows);
   out.u32(progress.digest);
   out.block(latin1Bytes(progress.snapshot));
-  codec.buildPlain(space, RowClass.system, PROGRESS_ROW, out.view());
-  portion.put(codec.key, codec.value);
+  codec.buildPlain(keyspace, RowClass.system, PROGRESS_ROW, out.view());
+  batch.put(codec.key, codec.value);
 }
 
 export function readProgress(bytes: Uint8Array | undefined): StageProgress | undefined {
@@ -33,7 +33,7 @@ export function readProgress(bytes: Uint8Array | undefined): StageProgress | und
   return { snapshot: latin1(input.block()), chunks, rows, digest };
 }
 
-export function deleteProgress(codec: RowCodec, portion: Portion, space: SpaceId): void {
-  codec.buildKey(space, SYSTEM_SLOT, RowClass.system, PROGRESS_ROW);
-  portion.delete(codec.key);
+export function deleteProgress(codec: RowCodec, batch: BatchWriter, keyspace: SpaceId): void {
+  codec.buildKey(keyspace, SYSTEM_SLOT, RowClass.system, PROGRESS_ROW);
+  batch.delete(codec.key);
 }

@@ -2,27 +2,27 @@ import { assert, ByteReader, type Index, latin1, mark, type Slot, SNAPSHOT_WINDO
 import type { Env } from "../env/index.ts";
 import { putFrozenSystem } from "./flush.ts";
 import { type FrozenDatabase, freeze } from "./freeze.ts";
-import { fillSpace, KEY_PREFIX_BYTES, keyClass, RowClass, type RowCodec, SPACE_PREFIX_BYTES } from "./layout.ts";
+import { putDropped } from "./keyspace-records.ts";
+import { fillKeyspace, KEY_PREFIX_BYTES, KEYSPACE_PREFIX_BYTES, keyClass, RowClass, type RowCodec } from "./layout.ts";
 import { SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
-import type { MemorySpace } from "./memory-space.ts";
+import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { addToDigest, type Chunk, decodeChunk, decodeTotals } from "./snapshot-format.ts";
-import { putDropped } from "./space-table.ts";
 import { deleteProgress, putProgress, type StageProgress } from "./stage-progress.ts";
 import type { Stage } from "./types.ts";
-import type { Portion, WriteJob, Writes } from "./writes.ts";
+import type { BatchWriter, WriteJob, WriteQueue } from "./write-queue.ts";
 
-interface Waiting {
+interface QueuedChunk {
   readonly bytes: Uint8Array;
-  readonly done: (sound: boolean) => void;
+  readonly done: (valid: boolean) => void;
 }
 
 /** What the store does when a stage ends. */
 export interface StageHandler {
   /** Puts the record of a part of the stage's space that gets its first rows. */
-  begin(portion: Portion, database: MemoryDatabase): void;
+  begin(batch: BatchWriter, database: MemoryDatabase): void;
   /** Puts the records of the space as it was frozen. */
-  put(portion: Portion, frozen: FrozenDatabase): void;
+  put(batch: BatchWriter, frozen: FrozenDatabase): void;
   /** The stage's space is there now in the place of the old one. */
   onCommitted(frozen: readonly FrozenDatabase[]): void;
   /** The stage's space has a record that says it is to be cleared. */
@@ -32,14 +32,14 @@ export interface StageHandler {
 }
 
 /** Rows of a snapshot on their way into a new space. Each chunk is durable before it is acknowledged. */
-export class SpaceStage implements Stage {
-  readonly space: MemorySpace;
+export class KeyspaceStage implements Stage {
+  readonly space: MemoryKeyspace;
   readonly #env: Env;
   readonly #codec: RowCodec;
-  readonly #writes: Writes;
-  readonly #old: MemorySpace;
+  readonly #writes: WriteQueue;
+  readonly #old: MemoryKeyspace;
   readonly #handler: StageHandler;
-  readonly #waiting: Waiting[] = [];
+  readonly #waiting: QueuedChunk[] = [];
   #busy = false;
   #whenIdle: (() => void) | undefined;
   /** `open`: takes chunks. `whole`: the final chunk came and its totals agree. */
@@ -49,16 +49,16 @@ export class SpaceStage implements Stage {
   constructor(
     env: Env,
     codec: RowCodec,
-    writes: Writes,
-    space: MemorySpace,
-    old: MemorySpace,
+    writes: WriteQueue,
+    keyspace: MemoryKeyspace,
+    old: MemoryKeyspace,
     handler: StageHandler,
     progress: StageProgress,
   ) {
     this.#env = env;
     this.#codec = codec;
     this.#writes = writes;
-    this.space = space;
+    this.space = keyspace;
     this.#old = old;
     this.#handler = handler;
     this.#progress = progress;
@@ -73,7 +73,7 @@ export class SpaceStage implements Stage {
   }
 
   /** All that was said to be durable is there. */
-  get mayGoOn(): boolean {
+  get canResume(): boolean {
     return (this.#state === "open" || this.#state === "whole") && this.space.lifecycle.state === "staged";
   }
 
@@ -83,7 +83,7 @@ export class SpaceStage implements Stage {
     else this.#writes.addEvent(then);
   }
 
-  add(chunk: Uint8Array, done: (sound: boolean) => void): void {
+  add(chunk: Uint8Array, done: (valid: boolean) => void): void {
     assert(this.#state !== "ended", "a stage takes no chunk after its end");
     assert(this.#waiting.length < SNAPSHOT_WINDOW_CHUNKS, "a sender keeps to the window");
     this.#waiting.push({ bytes: chunk, done });
@@ -95,13 +95,13 @@ export class SpaceStage implements Stage {
     this.#state = "ended";
     let frozen: readonly FrozenDatabase[] = [];
     this.#writes.addSmall(
-      (portion) => {
-        if (this.#old.lifecycle.state !== "dropped") putDropped(this.#codec, portion, this.#old.databases);
-        deleteProgress(this.#codec, portion, this.space.id);
+      (batch) => {
+        if (this.#old.lifecycle.state !== "dropped") putDropped(this.#codec, batch, this.#old.databases);
+        deleteProgress(this.#codec, batch, this.space.id);
         frozen = freeze(this.space, "all");
         for (const part of frozen) {
-          this.#handler.put(portion, part);
-          putFrozenSystem(this.#codec, portion, part);
+          this.#handler.put(batch, part);
+          putFrozenSystem(this.#codec, batch, part);
         }
       },
       () => {
@@ -113,7 +113,7 @@ export class SpaceStage implements Stage {
   }
 
   keep(): void {
-    if (this.mayGoOn) this.#handler.onKept();
+    if (this.canResume) this.#handler.onKept();
     else this.drop();
   }
 
@@ -123,7 +123,7 @@ export class SpaceStage implements Stage {
     mark("store: stage dropped");
     this.space.lifecycle.drop();
     this.#writes.addSmall(
-      (portion) => putDropped(this.#codec, portion, this.space.databases),
+      (batch) => putDropped(this.#codec, batch, this.space.databases),
       () => this.#handler.onDropped(),
     );
   }
@@ -132,17 +132,17 @@ export class SpaceStage implements Stage {
     const waiting = this.#waiting[0];
     if (waiting === undefined) return;
     this.#busy = true;
-    const chunk = this.mayGoOn ? decodeChunk(this.#env, waiting.bytes) : undefined;
+    const chunk = this.canResume ? decodeChunk(this.#env, waiting.bytes) : undefined;
     // A chunk that came before (its acknowledgement was lost) is acknowledged again.
     if (chunk !== undefined && chunk.sequence < this.chunks) {
       mark("store: chunk given again");
       return this.#later(true);
     }
     if (chunk === undefined || chunk.sequence !== this.chunks || this.#state === "whole") return this.#later(false);
-    if (chunk.final) return this.#later(this.#judge(chunk));
+    if (chunk.final) return this.#later(this.#checkTotals(chunk));
     this.#env.inflate(chunk.body, SNAPSHOT_CHUNK_BYTES_MAX, (plain) => {
-      if (plain === undefined || plain.length !== chunk.plainBytes) return this.#end(false);
-      if (this.#state === "ended") return this.#end(false);
+      if (plain === undefined || plain.length !== chunk.plainBytes) return this.#finishChunk(false);
+      if (this.#state === "ended") return this.#finishChunk(false);
       const { snapshot, chunks, rows, digest } = this.#progress;
       const progress = {
         snapshot,
@@ -152,15 +152,15 @@ export class SpaceStage implements Stage {
       };
       const database = this.space.databases.getOrCreate(chunk.database);
       this.#writes.add(
-        new RowsJob(this.#codec, this.space, database, this.#handler, plain, chunk.rows, progress, (sound) => {
-          if (sound) this.#progress = progress;
-          this.#end(sound);
+        new RowsJob(this.#codec, this.space, database, this.#handler, plain, chunk.rows, progress, (valid) => {
+          if (valid) this.#progress = progress;
+          this.#finishChunk(valid);
         }),
       );
     });
   }
 
-  #judge(chunk: Chunk): boolean {
+  #checkTotals(chunk: Chunk): boolean {
     const totals = decodeTotals(chunk.body);
     if (totals.rows !== this.#progress.rows || totals.digest !== this.#progress.digest) return false;
     if (totals.applied !== this.space.appliedIndex) return false;
@@ -170,15 +170,15 @@ export class SpaceStage implements Stage {
     return true;
   }
 
-  #later(sound: boolean): void {
-    this.#writes.addEvent(() => this.#end(sound));
+  #later(valid: boolean): void {
+    this.#writes.addEvent(() => this.#finishChunk(valid));
   }
 
-  #end(sound: boolean): void {
-    if (!sound && this.#state !== "ended") this.#state = "failed";
+  #finishChunk(valid: boolean): void {
+    if (!valid && this.#state !== "ended") this.#state = "failed";
     this.#busy = false;
-    const waiting = this.#waiting.shift() as Waiting;
-    waiting.done(sound);
+    const waiting = this.#waiting.shift() as QueuedChunk;
+    waiting.done(valid);
     if (!this.#busy) this.#nextChunk();
     if (this.#busy) return;
     const then = this.#whenIdle;
@@ -190,29 +190,29 @@ export class SpaceStage implements Stage {
 /** Takes the rows of one chunk apart and puts them, a portion a pass. */
 class RowsJob implements WriteJob {
   readonly #codec: RowCodec;
-  readonly #space: MemorySpace;
+  readonly #keyspace: MemoryKeyspace;
   readonly #database: MemoryDatabase;
   readonly #handler: StageHandler;
   readonly #rows: ByteReader;
   readonly #expected: number;
   /** With this chunk. */
   readonly #progress: StageProgress;
-  readonly #done: (sound: boolean) => void;
+  readonly #done: (valid: boolean) => void;
   #count = 0;
-  #sound = true;
+  #valid = true;
 
   constructor(
     codec: RowCodec,
-    space: MemorySpace,
+    keyspace: MemoryKeyspace,
     database: MemoryDatabase,
     handler: StageHandler,
     plain: Uint8Array,
     expected: number,
     progress: StageProgress,
-    done: (sound: boolean) => void,
+    done: (valid: boolean) => void,
   ) {
     this.#codec = codec;
-    this.#space = space;
+    this.#keyspace = keyspace;
     this.#database = database;
     this.#handler = handler;
     this.#rows = new ByteReader(plain);
@@ -225,35 +225,35 @@ class RowsJob implements WriteJob {
     return true;
   }
 
-  fill(portion: Portion): boolean {
-    if (!this.#database.isRecorded) this.#handler.begin(portion, this.#database);
+  fill(batch: BatchWriter): boolean {
+    if (!this.#database.isRecorded) this.#handler.begin(batch, this.#database);
     while (this.#rows.remaining > 0) {
-      if (portion.full) return false;
+      if (batch.full) return false;
       // Not if those that came before were damaged meanwhile.
-      this.#sound = this.#space.lifecycle.state === "staged" && this.#take(portion);
-      if (!this.#sound) return true;
+      this.#valid = this.#keyspace.lifecycle.state === "staged" && this.#take(batch);
+      if (!this.#valid) return true;
       this.#count += 1;
     }
-    this.#sound = this.#count === this.#expected;
-    if (this.#sound) putProgress(this.#codec, portion, this.#space.id, this.#progress);
+    this.#valid = this.#count === this.#expected;
+    if (this.#valid) putProgress(this.#codec, batch, this.#keyspace.id, this.#progress);
     return true;
   }
 
   /** The checksum of the chunk held, so its fields are what the sender wrote; each row is checked all the same. */
-  #take(portion: Portion): boolean {
+  #take(batch: BatchWriter): boolean {
     const keyBytes = this.#rows.u16();
     const valueBytes = this.#rows.u32();
-    const key = new Uint8Array(SPACE_PREFIX_BYTES + keyBytes);
-    fillSpace(key, 0, this.#database.id);
-    key.set(this.#rows.take(keyBytes), SPACE_PREFIX_BYTES);
+    const key = new Uint8Array(KEYSPACE_PREFIX_BYTES + keyBytes);
+    fillKeyspace(key, 0, this.#database.id);
+    key.set(this.#rows.take(keyBytes), KEYSPACE_PREFIX_BYTES);
     const value = this.#rows.take(valueBytes);
-    if (!this.#codec.sound(key, value)) return false;
+    if (!this.#codec.isValid(key, value)) return false;
     if (keyClass(key) === RowClass.primary) {
-      const slot = (((key[SPACE_PREFIX_BYTES] as number) << 8) | (key[SPACE_PREFIX_BYTES + 1] as number)) as Slot;
-      this.#database.addSnapshotKey(slot, latin1(key.subarray(KEY_PREFIX_BYTES)), this.#codec.ends(value));
+      const slot = (((key[KEYSPACE_PREFIX_BYTES] as number) << 8) | (key[KEYSPACE_PREFIX_BYTES + 1] as number)) as Slot;
+      this.#database.addSnapshotKey(slot, latin1(key.subarray(KEY_PREFIX_BYTES)), this.#codec.hasExpiry(value));
     }
     if (keyClass(key) === RowClass.page) this.#database.addSnapshotPage();
-    portion.put(key, value);
+    batch.put(key, value);
     this.#keepSystem(key, value);
     return true;
   }
@@ -262,11 +262,11 @@ class RowsJob implements WriteJob {
     const rowClass = keyClass(key);
     if (rowClass !== RowClass.system && rowClass !== RowClass.applied) return;
     const bytes = this.#codec.readPlain(key, value) as Uint8Array;
-    if (rowClass === RowClass.system) this.#space.systemRows.load(latin1(key.subarray(KEY_PREFIX_BYTES)), bytes);
-    else this.#space.flushState.load(new ByteReader(bytes).u64() as Index);
+    if (rowClass === RowClass.system) this.#keyspace.systemRows.load(latin1(key.subarray(KEY_PREFIX_BYTES)), bytes);
+    else this.#keyspace.flushState.load(new ByteReader(bytes).u64() as Index);
   }
 
   written(): void {
-    this.#done(this.#sound);
+    this.#done(this.#valid);
   }
 }

@@ -1,44 +1,44 @@
 import { describe, expect, test } from "vitest";
 import { groupId, index, latin1, latin1Bytes } from "../base/index.ts";
 import type { Pins, Space, Store } from "./index.ts";
-import { flush, GROUP, makeSpace, NO_SYSTEM, peek, put, REPLICA, read, spaceOf } from "./testing/steps.ts";
+import { flush, GROUP, keyspaceOf, makeKeyspace, NO_SYSTEM, peek, put, REPLICA, read } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
 /** A space of which nobody knows what rows it has: one that has just begun is known to have none. */
-function restarted(cacheBytesMax?: number): { world: World; store: Store; space: Space } {
+function restarted(cacheBytesMax?: number): { world: World; store: Store; keyspace: Space } {
   const before = new World();
-  makeSpace(before);
+  makeKeyspace(before);
   const world = before.crash();
   const store = world.open(cacheBytesMax);
-  return { world, store, space: store.spaces[0] as Space };
+  return { world, store, keyspace: store.spaces[0] as Space };
 }
 
 describe("rows", () => {
   test("what is put is read at once, what is deleted is known to be absent, the rest must be fetched", () => {
-    const { world, space } = restarted();
-    put(space, 1, { a: "1", b: "1", c: null });
-    put(space, 2, { a: "2", b: null });
-    expect([peek(space, "a"), peek(space, "b"), peek(space, "c"), peek(space, "d")]).toEqual([
+    const { world, keyspace } = restarted();
+    put(keyspace, 1, { a: "1", b: "1", c: null });
+    put(keyspace, 2, { a: "2", b: null });
+    expect([peek(keyspace, "a"), peek(keyspace, "b"), peek(keyspace, "c"), peek(keyspace, "d")]).toEqual([
       "2",
       null,
       null,
       undefined,
     ]);
-    expect(read(world, space, "a", "d")).toEqual(["2", null]);
-    expect(peek(space, "d")).toBe(null);
+    expect(read(world, keyspace, "a", "d")).toEqual(["2", null]);
+    expect(peek(keyspace, "d")).toBe(null);
   });
 
   test("kind, version, expiry and every byte of key and payload come back from the engine", () => {
     const everyByte = latin1(Uint8Array.from({ length: 256 }, (_, i) => i));
     const world = new World();
-    const space = makeSpace(world);
+    const keyspace = makeKeyspace(world);
     const expiring = { ...row(everyByte, 2 ** 40, 1_900_000_000_000), payload: latin1Bytes(everyByte.repeat(3)) };
-    space.put(slotOf(everyByte), latin1Bytes(everyByte), expiring);
-    space.put(slotOf(""), latin1Bytes(""), row("", 5));
-    space.applied(index(1));
+    keyspace.put(slotOf(everyByte), latin1Bytes(everyByte), expiring);
+    keyspace.put(slotOf(""), latin1Bytes(""), row("", 5));
+    keyspace.applied(index(1));
     flush(world);
     const after = world.crash();
-    const again = spaceOf(after);
+    const again = keyspaceOf(after);
     expect(read(after, again, everyByte, "")).toHaveLength(2);
     expect(again.get(slotOf(everyByte), latin1Bytes(everyByte))).toEqual(expiring);
     expect(again.get(slotOf(""), latin1Bytes(""))).toEqual(row("", 5));
@@ -46,33 +46,33 @@ describe("rows", () => {
 
   test("a page may be changed where it is until a flush begins to carry it", () => {
     const world = new World();
-    const space = makeSpace(world);
+    const keyspace = makeKeyspace(world);
     const [slot, name, large] = [slotOf("a"), latin1Bytes("page"), latin1Bytes("large")];
-    space.putPage(slot, name, latin1Bytes("1234"));
-    space.putPage(slot, large, new Uint8Array(100_000));
-    const before = space.page(slot, name, false) as Uint8Array;
-    (space.roomIn(slot, name, 3) as Uint8Array)[0] = 0x78;
-    expect([latin1(before), latin1(space.page(slot, name, true) as Uint8Array)]).toEqual(["x234", "x23"]);
-    expect(space.roomIn(slot, large, 100_000), "its buffer may be another row's, too").toBe(undefined);
-    const shown = space.page(slot, name, false) as Uint8Array;
-    (space.roomIn(slot, name, 3) as Uint8Array)[0] = 0x79;
+    keyspace.putPage(slot, name, latin1Bytes("1234"));
+    keyspace.putPage(slot, large, new Uint8Array(100_000));
+    const before = keyspace.page(slot, name, false) as Uint8Array;
+    (keyspace.roomIn(slot, name, 3) as Uint8Array)[0] = 0x78;
+    expect([latin1(before), latin1(keyspace.page(slot, name, true) as Uint8Array)]).toEqual(["x234", "x23"]);
+    expect(keyspace.roomIn(slot, large, 100_000), "its buffer may be another row's, too").toBe(undefined);
+    const shown = keyspace.page(slot, name, false) as Uint8Array;
+    (keyspace.roomIn(slot, name, 3) as Uint8Array)[0] = 0x79;
     expect(latin1(shown), "a reply may point there").toBe("x23");
-    (space.roomIn(slot, name, 5) as Uint8Array).set(latin1Bytes("45"), 3);
-    expect(latin1(space.page(slot, name, false) as Uint8Array)).toBe("y2345");
-    space.applied(index(1));
+    (keyspace.roomIn(slot, name, 5) as Uint8Array).set(latin1Bytes("45"), 3);
+    expect(latin1(keyspace.page(slot, name, false) as Uint8Array)).toBe("y2345");
+    keyspace.applied(index(1));
     let isFlushed = false;
     world.store?.flush(() => {
       isFlushed = true;
     });
     world.step();
-    const carried = space.page(slot, name, false) as Uint8Array;
-    (space.roomIn(slot, name, 1) as Uint8Array)[0] = 0x7a;
-    space.applied(index(2));
+    const carried = keyspace.page(slot, name, false) as Uint8Array;
+    (keyspace.roomIn(slot, name, 1) as Uint8Array)[0] = 0x7a;
+    keyspace.applied(index(2));
     expect([latin1(carried), isFlushed]).toEqual(["y2345", false]);
     world.settle();
     expect(isFlushed).toBe(true);
     const after = world.crash();
-    const again = spaceOf(after);
+    const again = keyspaceOf(after);
     after.get<Pins>((done) => again.fetch([{ slot, key: "page", isPage: true }], done));
     const clean = again.page(slot, name, false) as Uint8Array;
     expect(latin1(clean)).toBe("y2345");
@@ -82,19 +82,19 @@ describe("rows", () => {
 
   test("who knows where a page was changes it also when it has moved since", () => {
     const world = new World();
-    const space = makeSpace(world);
+    const keyspace = makeKeyspace(world);
     const [slot, name] = [slotOf("a"), latin1Bytes("page")];
-    space.putPage(slot, name, latin1Bytes("1234"));
-    space.page(slot, name, false);
-    const { place } = space;
+    keyspace.putPage(slot, name, latin1Bytes("1234"));
+    keyspace.page(slot, name, false);
+    const { place } = keyspace;
     const change = (length: number, byte: number): string => {
-      (space.roomIn(slot, name, length, undefined, place) as Uint8Array)[0] = byte;
-      return latin1(space.page(slot, name, false) as Uint8Array);
+      (keyspace.roomIn(slot, name, length, undefined, place) as Uint8Array)[0] = byte;
+      return latin1(keyspace.page(slot, name, false) as Uint8Array);
     };
     expect(change(4, 0x78)).toBe("x234");
-    expect(space.place).toBe(place);
+    expect(keyspace.place).toBe(place);
     expect(change(40, 0x79)).toMatch(/^y234/);
-    expect(space.place).not.toBe(place);
+    expect(keyspace.place).not.toBe(place);
     expect(change(2, 0x7a)).toBe("z2");
   });
 
@@ -103,39 +103,39 @@ describe("rows", () => {
     (length) => {
       const world = new World();
       world.open(0);
-      const space = makeSpace(world);
+      const keyspace = makeKeyspace(world);
       const buffer = new Uint8Array(length + 2).fill(7);
-      space.put(slotOf("a"), latin1Bytes("a"), { ...row(""), payload: buffer.subarray(1, -1) });
-      space.applied(index(1));
+      keyspace.put(slotOf("a"), latin1Bytes("a"), { ...row(""), payload: buffer.subarray(1, -1) });
+      keyspace.applied(index(1));
       buffer.fill(0);
-      expect(space.get(slotOf("a"), latin1Bytes("a"))?.payload).toEqual(new Uint8Array(length).fill(7));
+      expect(keyspace.get(slotOf("a"), latin1Bytes("a"))?.payload).toEqual(new Uint8Array(length).fill(7));
       flush(world);
-      expect(read(world, space, "a")).toEqual(["\x07".repeat(length)]);
+      expect(read(world, keyspace, "a")).toEqual(["\x07".repeat(length)]);
     },
   );
 
   test("rows that share memory keep what they hold while the cache moves and drops the others", () => {
     const world = new World();
     world.open(100_000);
-    const space = makeSpace(world);
+    const keyspace = makeKeyspace(world);
     const values = new Map<string, string>();
     for (let at = 1; at <= 2_000; at += 1) {
       const key = `${(at * 7_919) % 1_000}`;
       values.set(key, `${key}:${"p".repeat(at % 300)}:${at}`);
-      put(space, at, { [key]: values.get(key) as string });
+      put(keyspace, at, { [key]: values.get(key) as string });
       if (at % 50 === 0) flush(world);
-      peek(space, "7");
+      peek(keyspace, "7");
     }
     flush(world);
-    for (const [key, value] of values) expect(read(world, space, key)).toEqual([value]);
+    for (const [key, value] of values) expect(read(world, keyspace, key)).toEqual([value]);
   });
 
   test("a fetch answers in a later event also when everything is resident", () => {
     const world = new World();
-    const space = makeSpace(world);
-    put(space, 1, { a: "1" });
+    const keyspace = makeKeyspace(world);
+    put(keyspace, 1, { a: "1" });
     let answered = false;
-    space.fetch([{ slot: slotOf("a"), key: "a" }], () => {
+    keyspace.fetch([{ slot: slotOf("a"), key: "a" }], () => {
       answered = true;
     });
     expect(answered).toBe(false);
@@ -144,7 +144,7 @@ describe("rows", () => {
   });
 
   test("fetches of one pass are one read of the engine, and a key is asked for once", () => {
-    const { world, space } = restarted();
+    const { world, keyspace } = restarted();
     const reads: number[] = [];
     const getMany = world.engine.getMany.bind(world.engine);
     world.engine.getMany = (keys, done) => {
@@ -153,7 +153,7 @@ describe("rows", () => {
     };
     const order: string[] = [];
     const want = (name: string, ...keys: string[]): void =>
-      space.fetch(
+      keyspace.fetch(
         keys.map((key) => ({ slot: slotOf(key), key })),
         () => order.push(name),
       );
@@ -173,53 +173,53 @@ describe("the cache", () => {
   test("stays within its limit, and what it dropped is fetched again", () => {
     const world = new World();
     const store = world.open(LIMIT);
-    const space = makeSpace(world);
-    for (let i = 0; i < 50; i += 1) put(space, i + 1, { [`${i}`]: `${value}${i}` });
+    const keyspace = makeKeyspace(world);
+    for (let i = 0; i < 50; i += 1) put(keyspace, i + 1, { [`${i}`]: `${value}${i}` });
     expect(store.stats.cacheBytes).toBe(0);
     flush(world);
     expect(store.stats.memtableBytes).toBe(0);
     expect(store.stats.cacheBytes).toBeLessThanOrEqual(LIMIT);
     expect(store.stats.cacheBytes).toBeGreaterThan(LIMIT / 2);
-    for (let i = 0; i < 50; i += 1) expect(read(world, space, `${i}`)).toEqual([`${value}${i}`]);
+    for (let i = 0; i < 50; i += 1) expect(read(world, keyspace, `${i}`)).toEqual([`${value}${i}`]);
     expect(store.stats.cacheBytes).toBeLessThanOrEqual(LIMIT + value.length + 600);
   });
 
   test("that a key does not exist is known without memory for it, also after a restart", () => {
-    const { world, store, space } = restarted(LIMIT);
+    const { world, store, keyspace } = restarted(LIMIT);
     world.elapse(50);
     const { cacheMisses } = store.stats;
-    for (let i = 0; i < 1000; i += 1) expect(peek(space, `missing${i}`)).toBeNull();
+    for (let i = 0; i < 1000; i += 1) expect(peek(keyspace, `missing${i}`)).toBeNull();
     expect(store.stats).toMatchObject({ cacheMisses, cacheBytes: 0 });
-    put(space, 9, { a: null, b: "new" });
+    put(keyspace, 9, { a: null, b: "new" });
     flush(world);
-    expect([peek(space, "a"), read(world, space, "b")]).toEqual([null, ["new"]]);
+    expect([peek(keyspace, "a"), read(world, keyspace, "b")]).toEqual([null, ["new"]]);
   });
 
   test("what is pinned stays, what is used stays longer than what is not", () => {
     const world = new World();
     world.open(LIMIT);
-    const space = makeSpace(world);
+    const keyspace = makeKeyspace(world);
     const text = (i: number): string => `${value}${i}`;
-    for (let i = 0; i < 40; i += 1) put(space, i + 1, { [`${i}`]: text(i) });
-    const pins = world.get<Pins>((done) => space.fetch([{ slot: slotOf("0"), key: "0" }], done));
+    for (let i = 0; i < 40; i += 1) put(keyspace, i + 1, { [`${i}`]: text(i) });
+    const pins = world.get<Pins>((done) => keyspace.fetch([{ slot: slotOf("0"), key: "0" }], done));
     flush(world);
     for (let i = 1; i < 40; i += 1) {
-      peek(space, "20");
-      read(world, space, `${i}`);
+      peek(keyspace, "20");
+      read(world, keyspace, `${i}`);
     }
-    expect([peek(space, "0"), peek(space, "20"), peek(space, "10")]).toEqual([text(0), text(20), undefined]);
+    expect([peek(keyspace, "0"), peek(keyspace, "20"), peek(keyspace, "10")]).toEqual([text(0), text(20), undefined]);
     pins.release();
-    for (let i = 1; i < 40; i += 1) read(world, space, `${i}`);
-    expect(peek(space, "0")).toBe(undefined);
+    for (let i = 1; i < 40; i += 1) read(world, keyspace, `${i}`);
+    expect(peek(keyspace, "0")).toBe(undefined);
   });
 
   test("bytes are accounted for exactly: after everything is deleted, flushed and evicted nothing is left", () => {
     const world = new World();
     const store = world.open(0);
-    const space = makeSpace(world);
+    const keyspace = makeKeyspace(world);
     for (let round = 1; round <= 6; round += 1) {
       for (let i = 0; i < 30; i += 1)
-        put(space, round * 100 + i, { [`${i}`]: round % 3 === 0 ? null : "y".repeat(i * round) });
+        put(keyspace, round * 100 + i, { [`${i}`]: round % 3 === 0 ? null : "y".repeat(i * round) });
       // The next round's changes meet rows that are frozen, flushed, or dropped.
       store.flush(() => undefined);
       for (let steps = 0; steps < round * 3; steps += 1) world.step();
@@ -234,14 +234,14 @@ describe("system rows", () => {
     const world = new World();
     const store = world.open();
     const system = new Map([["conf", latin1Bytes("c")]]);
-    const space = world.get<Space>((done) => store.createSpace(GROUP, REPLICA, system, done));
-    for (let i = 0; i < 2_500; i += 1) space.putSystem(`session.${i}`, latin1Bytes(`${i}`));
-    space.applied(index(1));
+    const keyspace = world.get<Space>((done) => store.createSpace(GROUP, REPLICA, system, done));
+    for (let i = 0; i < 2_500; i += 1) keyspace.putSystem(`session.${i}`, latin1Bytes(`${i}`));
+    keyspace.applied(index(1));
     flush(world);
-    space.deleteSystem("session.1");
-    space.applied(index(2));
+    keyspace.deleteSystem("session.1");
+    keyspace.applied(index(2));
     flush(world);
-    const again = spaceOf(world.crash());
+    const again = keyspaceOf(world.crash());
     expect(again.systemNames("session.")).toHaveLength(2_499);
     expect(again.systemNames("session.2").slice(0, 3)).toEqual(["session.2", "session.20", "session.200"]);
     expect(again.system("session.1")).toBe(undefined);
@@ -252,8 +252,8 @@ describe("system rows", () => {
 describe("spaces", () => {
   test("numbers are never used again, and a dropped space is cleared across restarts", () => {
     let world = new World();
-    const first = makeSpace(world);
-    const other = makeSpace(world, groupId(8));
+    const first = makeKeyspace(world);
+    const other = makeKeyspace(world, groupId(8));
     const changes: Record<string, string> = {};
     for (let i = 0; i < 3_000; i += 1) changes[`k${i}`] = "v";
     put(first, 1, changes);
@@ -270,7 +270,7 @@ describe("spaces", () => {
     world.elapse(1_000);
     const kept = world.store?.spaces[0] as Space;
     expect(read(world, kept, "k0")).toEqual(["kept"]);
-    const next = makeSpace(world);
+    const next = makeKeyspace(world);
     expect(next.id).toBeGreaterThan(Math.max(first.id, other.id));
     expect(read(world, next, "k0", "k1")).toEqual([null, null]);
     expect(rowsLeft()).toBe(0);
@@ -278,15 +278,15 @@ describe("spaces", () => {
 
   test("a space dropped while its rows are being flushed leaves nothing behind", () => {
     const world = new World();
-    const space = makeSpace(world);
+    const keyspace = makeKeyspace(world);
     const changes: Record<string, string> = {};
     for (let i = 0; i < 2_000; i += 1) changes[`k${i}`] = "v";
-    put(space, 1, changes);
+    put(keyspace, 1, changes);
     world.store?.flush(() => undefined);
     world.step();
-    world.done((done) => world.store?.dropSpace(space, done));
+    world.done((done) => world.store?.dropSpace(keyspace, done));
     world.elapse(2_000);
-    const left = [...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === space.id);
+    const left = [...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === keyspace.id);
     expect(left).toEqual([]);
     expect(world.store?.stats).toMatchObject({ memtableBytes: 0, cacheBytes: 0 });
   });

@@ -16,32 +16,32 @@ import {
   spaceId,
 } from "../base/index.ts";
 import type { Engine, Env } from "../env/index.ts";
-import { Clearing } from "./clearing.ts";
-import { DirectoryScan } from "./directory-scan.ts";
-import { Endings } from "./endings.ts";
+import { ExpiryIndex } from "./expiry-index.ts";
 import { Fetches } from "./fetches.ts";
 import { FlushJob, type Generations, putFrozenSystem } from "./flush.ts";
 import { isFlushSize } from "./flush-size.ts";
 import { type FrozenDatabase, freeze, needsFlush } from "./freeze.ts";
+import { KeyIndexScan } from "./key-index-scan.ts";
 import { KeyPages } from "./key-pages.ts";
-import { RowCodec } from "./layout.ts";
-import { DIRECTORY_BYTES_MAX, ENGINE_READ_BYTES, MEMTABLE_BYTES_MAX, SNAPSHOT_CHUNK_BYTES } from "./limits.ts";
-import type { MemoryDatabase, StoredState } from "./memory-database.ts";
-import { MemorySpace } from "./memory-space.ts";
-import { type Found, readSystemRows, readTables } from "./opening.ts";
-import { PausedCompactions } from "./paused-compactions.ts";
-import { endAt } from "./rows/row-words.ts";
-import { Rows } from "./rows/rows.ts";
-import { SpaceSnapshotReader } from "./snapshot-reader.ts";
+import { KeyspaceGc } from "./keyspace-gc.ts";
 import {
+  type KeyspaceRecord,
+  KeyspaceStatus,
   putDropped,
   putFormat,
-  putNextSpace,
-  putSpaceRecord,
+  putKeyspaceRecord,
+  putNextKeyspace,
   recordOf,
-  SpaceFate,
-  type SpaceRecord,
-} from "./space-table.ts";
+} from "./keyspace-records.ts";
+import { RowCodec } from "./layout.ts";
+import { ENGINE_READ_BYTES, KEY_INDEX_BYTES_MAX, MEMTABLE_BYTES_MAX, SNAPSHOT_CHUNK_BYTES } from "./limits.ts";
+import type { MemoryDatabase, StoredState } from "./memory-database.ts";
+import { MemoryKeyspace } from "./memory-keyspace.ts";
+import { readStoreRows, readSystemRows, type StoreState } from "./opening.ts";
+import { PausedCompactions } from "./paused-compactions.ts";
+import { expiryAt } from "./rows/row-layout.ts";
+import { Rows } from "./rows/rows.ts";
+import { KeyspaceSnapshotReader } from "./snapshot-reader.ts";
 import { Stages } from "./stages.ts";
 import {
   type Database,
@@ -57,10 +57,10 @@ import {
   type StoreOptions,
   type StoreStats,
 } from "./types.ts";
-import { type Portion, Writes } from "./writes.ts";
+import { type BatchWriter, WriteQueue } from "./write-queue.ts";
 
 /** Small rows that one pass may move or let go to make room, beside those that were written since; of large ones fewer. */
-export const EVICT_STEPS_PER_PASS = 2_000;
+export const EVICT_STEPS_PER_ITERATION = 2_000;
 
 /**
  * Opens the rows of a node. `ready` is called when the spaces found are complete with their system rows; the other rows
@@ -71,16 +71,16 @@ export const EVICT_STEPS_PER_PASS = 2_000;
  */
 export function openStore(env: Env, engine: Engine, options: StoreOptions, ready: (store: Store) => void): void {
   const codec = new RowCodec(env);
-  readTables(env, engine, codec, (found) => {
+  readStoreRows(env, engine, codec, (found) => {
     const store = new NodeStore(env, engine, codec, options, found);
     store.open(found, () => ready(store));
   });
 }
 
 /** Looked at, evenly spread, for an average of when keys end: about so many. */
-const ENDS_SAMPLED_MAX = 1_000;
+const EXPIRY_SAMPLES_MAX = 1_000;
 /** One is left for the end of the last space's range. */
-const SPACE_ID_MAX = 0xffff_fffe;
+const KEYSPACE_ID_MAX = 0xffff_fffe;
 
 class NodeStore implements Store {
   readonly #env: Env;
@@ -88,16 +88,16 @@ class NodeStore implements Store {
   readonly #codec: RowCodec;
   readonly #rows: Rows;
   readonly #fetches: Fetches;
-  readonly #writes: Writes;
-  readonly #clearing: Clearing;
-  readonly #endings: Endings;
-  readonly #directory: DirectoryScan;
-  #spaces: readonly MemorySpace[] = [];
+  readonly #writes: WriteQueue;
+  readonly #gc: KeyspaceGc;
+  readonly #expiryIndex: ExpiryIndex;
+  readonly #keyIndexScan: KeyIndexScan;
+  #keyspaces: readonly MemoryKeyspace[] = [];
   readonly #generations: Generations;
   readonly #compactions: PausedCompactions;
   readonly #stages: Stages;
   readonly #keyPages: KeyPages;
-  #nextSpace: SpaceId;
+  #nextKeyspace: SpaceId;
   /** Asked for and not begun: takes everything applied until then. */
   #flush: FlushJob | undefined;
   /** When a tick first saw a change that no flush has taken. */
@@ -112,7 +112,7 @@ class NodeStore implements Store {
   readonly #chunkBytes: number;
   readonly #counts = { flushes: 0, flushedRows: 0 };
 
-  constructor(env: Env, engine: Engine, codec: RowCodec, options: StoreOptions, found: Found) {
+  constructor(env: Env, engine: Engine, codec: RowCodec, options: StoreOptions, found: StoreState) {
     this.#env = env;
     this.#engine = engine;
     this.#codec = codec;
@@ -120,8 +120,8 @@ class NodeStore implements Store {
     this.#rows = new Rows({
       seeds: [env.random32(), env.random32()],
       headValueBytesMax: options.headValueBytesMax ?? HEAD_VALUE_BYTES_MAX,
-      directoryBytesMax: options.directoryBytesMax ?? DIRECTORY_BYTES_MAX,
-      ...(options.pageWords !== undefined && { pageWords: options.pageWords }),
+      keyIndexBytesMax: options.directoryBytesMax ?? KEY_INDEX_BYTES_MAX,
+      ...(options.pageWords !== undefined && { blockWords: options.pageWords }),
     });
     this.#memtableBytesMax = options.memtableBytesMax ?? MEMTABLE_BYTES_MAX;
     this.#flushBytes = options.flushBytes ?? FLUSH_BYTES;
@@ -132,32 +132,32 @@ class NodeStore implements Store {
       bytesOverMax: options.fetchedBytesMax ?? FETCHED_BYTES_MAX,
       readBytes: options.engineReadBytes ?? ENGINE_READ_BYTES,
     });
-    this.#writes = new Writes(env, engine, codec, found.lastMarker);
-    this.#clearing = new Clearing(env, engine, codec, this.#writes);
-    this.#endings = new Endings(env, engine, codec);
-    this.#directory = new DirectoryScan(env, engine, this.#rows, options.scanAfterMs ?? 0);
+    this.#writes = new WriteQueue(env, engine, codec, found.lastMarker);
+    this.#gc = new KeyspaceGc(env, engine, codec, this.#writes);
+    this.#expiryIndex = new ExpiryIndex(env, engine, codec);
+    this.#keyIndexScan = new KeyIndexScan(env, engine, this.#rows, options.scanAfterMs ?? 0);
     this.#keyPages = new KeyPages(env, engine, codec, this.#rows);
     this.#generations = {
-      put: (portion, frozen) => this.#putGeneration(portion, frozen),
-      replaced: (space) => this.#clearing.add(space),
+      put: (batch, frozen) => this.#putGeneration(batch, frozen),
+      replaced: (keyspace) => this.#gc.add(keyspace),
     };
-    this.#nextSpace = found.nextSpace;
+    this.#nextKeyspace = found.nextKeyspace;
     this.#stages = new Stages({
       env,
       engine,
       codec,
       writes: this.#writes,
-      newSpace: ({ group, replica }) => this.#newSpace(group, replica, "staged"),
-      foundSpace: ({ space, group, replica }) => this.#memorySpace(space, "some", group, replica),
-      putNewDatabase: (portion, database, fate) => this.#putNewDatabase(portion, database, fate),
-      putGeneration: (portion, frozen) => this.#putGeneration(portion, frozen),
+      newKeyspace: ({ group, replica }) => this.#newKeyspace(group, replica, "staged"),
+      foundKeyspace: ({ keyspace, group, replica }) => this.#memoryKeyspace(keyspace, "some", group, replica),
+      putNewDatabase: (batch, database, status) => this.#putNewDatabase(batch, database, status),
+      putGeneration: (batch, frozen) => this.#putGeneration(batch, frozen),
       replaced: (old, next, frozen) => this.#switch(old, next, frozen),
-      dropped: (space) => this.#clear(space),
+      dropped: (keyspace) => this.#collect(keyspace),
     });
     this.#compactions = new PausedCompactions(env, (done) => this.settle(() => this.#writes.addEvent(done)));
     engine.watch({
       onSettled: (log) => {
-        for (const { flushState, lifecycle } of this.#spaces) {
+        for (const { flushState, lifecycle } of this.#keyspaces) {
           const applied = flushState.movedToTables(log);
           if (applied !== undefined) lifecycle.owner?.onSettled(applied);
         }
@@ -171,25 +171,25 @@ class NodeStore implements Store {
   }
 
   get spaces(): readonly Space[] {
-    return this.#spaces;
+    return this.#keyspaces;
   }
 
   get full(): boolean {
-    return this.#rows.pages.unflushedBytes >= this.#memtableBytesMax;
+    return this.#rows.arena.unflushedBytes >= this.#memtableBytesMax;
   }
 
   get memtableBytes(): number {
-    return this.#rows.pages.unflushedBytes;
+    return this.#rows.arena.unflushedBytes;
   }
 
   get averageEndMs(): number | undefined {
     let count = 0;
     let sumMs = 0;
-    this.#rows.sample(ENDS_SAMPLED_MAX, (_home, page, at) => {
-      const endsAtMs = endAt(page.words, at);
-      if (endsAtMs === 0 || endsAtMs === NEVER_MS) return;
+    this.#rows.sample(EXPIRY_SAMPLES_MAX, (_keyIndex, block, at) => {
+      const expiresAtMs = expiryAt(block.words, at);
+      if (expiresAtMs === 0 || expiresAtMs === NEVER_MS) return;
       count += 1;
-      sumMs += endsAtMs;
+      sumMs += expiresAtMs;
     });
     return count === 0 ? undefined : sumMs / count;
   }
@@ -198,10 +198,10 @@ class NodeStore implements Store {
     return {
       ...this.#counts,
       memtableBytes: this.memtableBytes,
-      cacheBytes: this.#rows.pages.cacheBytes,
-      cacheBytesPeak: this.#rows.pages.cacheBytesPeak,
-      pinnedBytes: this.#fetches.pinnedPages * this.#rows.pages.words * 4,
-      filtersBytes: this.#rows.directoryBytes,
+      cacheBytes: this.#rows.arena.cacheBytes,
+      cacheBytesPeak: this.#rows.arena.cacheBytesPeak,
+      pinnedBytes: this.#fetches.pinnedBlocks * this.#rows.arena.words * 4,
+      filtersBytes: this.#rows.keyIndexBytes,
       cacheHits: this.#rows.hits,
       cacheMisses: this.#fetches.misses,
       engineWrites: this.#writes.durations,
@@ -209,26 +209,28 @@ class NodeStore implements Store {
     };
   }
 
-  open(found: Found, ready: () => void): void {
-    const spaces: MemorySpace[] = [];
-    const serving = found.records.filter(({ fate }) => fate === SpaceFate.live || fate === SpaceFate.damaged);
-    const firsts = serving.filter(({ database }) => database === 0);
-    for (const { space, fate } of found.records) if (fate === SpaceFate.clearing) this.#clearing.add(space);
+  open(found: StoreState, ready: () => void): void {
+    const keyspaces: MemoryKeyspace[] = [];
+    const serving = found.records.filter(
+      ({ status }) => status === KeyspaceStatus.live || status === KeyspaceStatus.corrupt,
+    );
+    const primaries = serving.filter(({ database }) => database === 0);
+    for (const { keyspace, status } of found.records) if (status === KeyspaceStatus.garbage) this.#gc.add(keyspace);
     const next = (at: number): void => {
-      const record = firsts[at];
+      const record = primaries[at];
       if (record === undefined) {
-        for (const other of serving) if (other.database > 0) this.#addDatabase(other, spaces);
-        this.#spaces = spaces;
-        const staging = found.records.filter(({ fate }) => fate === SpaceFate.staging);
-        return this.#stages.load(staging, spaces, (useless) => this.#settle(found, useless, ready));
+        for (const other of serving) if (other.database > 0) this.#addDatabase(other, keyspaces);
+        this.#keyspaces = keyspaces;
+        const staging = found.records.filter(({ status }) => status === KeyspaceStatus.staging);
+        return this.#stages.load(staging, keyspaces, (abandoned) => this.#recordOpening(found, abandoned, ready));
       }
-      const space = this.#memorySpace(record.space, "some", record.group, record.replica);
+      const keyspace = this.#memoryKeyspace(record.keyspace, "some", record.group, record.replica);
       readSystemRows(this.#engine, this.#codec, record, ({ rows, applied, damage }) => {
-        for (const [name, bytes] of rows) space.systemRows.load(name, bytes);
-        space.flushState.load(applied);
-        if (damage !== undefined || record.fate === SpaceFate.damaged) space.lifecycle.openAsCorrupt(damage);
-        spaces.push(space);
-        this.#directory.add(space, space.databases.zero);
+        for (const [name, bytes] of rows) keyspace.systemRows.load(name, bytes);
+        keyspace.flushState.load(applied);
+        if (damage !== undefined || record.status === KeyspaceStatus.corrupt) keyspace.lifecycle.openAsCorrupt(damage);
+        keyspaces.push(keyspace);
+        this.#keyIndexScan.add(keyspace, keyspace.databases.zero);
         next(at + 1);
       });
     };
@@ -236,122 +238,125 @@ class NodeStore implements Store {
   }
 
   /** `firsts`: the spaces of database 0. */
-  #addDatabase({ space, group, replica, database }: SpaceRecord, firsts: readonly MemorySpace[]): void {
-    const first = firsts.find((other) => other.group === group && other.replica === replica);
-    if (first !== undefined) return this.#directory.add(first, first.databases.add(database, space, "some"));
-    const detail = `Database ${database} of group ${group} (space ${space}) is there, but not database 0.`;
+  #addDatabase({ keyspace, group, replica, database }: KeyspaceRecord, primaries: readonly MemoryKeyspace[]): void {
+    const primary = primaries.find((other) => other.group === group && other.replica === replica);
+    if (primary !== undefined)
+      return this.#keyIndexScan.add(primary, primary.databases.add(database, keyspace, "some"));
+    const detail = `Database ${database} of group ${group} (space ${keyspace}) is there, but not database 0.`;
     this.#env.fatal(new SherdError("SHERD_STORE_DAMAGED", detail));
   }
 
   /** Writes down what opening decided: the format of a new store, and which half-arrived snapshots are cleared. */
-  #settle(found: Found, useless: readonly SpaceRecord[], ready: () => void): void {
-    if (found.used && useless.length === 0) return ready();
+  #recordOpening(found: StoreState, abandoned: readonly KeyspaceRecord[], ready: () => void): void {
+    if (found.used && abandoned.length === 0) return ready();
     this.#writes.addSmall(
-      (portion) => {
-        if (!found.used) putFormat(this.#codec, portion);
-        for (const record of useless) putSpaceRecord(this.#codec, portion, { ...record, fate: SpaceFate.clearing });
+      (batch) => {
+        if (!found.used) putFormat(this.#codec, batch);
+        for (const record of abandoned)
+          putKeyspaceRecord(this.#codec, batch, { ...record, status: KeyspaceStatus.garbage });
       },
       () => {
-        if (useless.length > 0) mark("store: half-arrived snapshot cleared");
-        for (const { space } of useless) this.#clearing.add(space);
+        if (abandoned.length > 0) mark("store: half-arrived snapshot cleared");
+        for (const { keyspace } of abandoned) this.#gc.add(keyspace);
         ready();
       },
     );
     // Nobody runs passes before `ready`.
-    this.#writes.pass();
+    this.#writes.runIteration();
   }
 
   createSpace(
     group: GroupId,
     replica: ReplicaId,
     system: ReadonlyMap<string, Uint8Array>,
-    done: (space: Space) => void,
+    done: (keyspace: Space) => void,
   ): void {
-    const space = this.#newSpace(group, replica, "live");
-    for (const [name, bytes] of system) space.putSystem(name, bytes);
+    const keyspace = this.#newKeyspace(group, replica, "live");
+    for (const [name, bytes] of system) keyspace.putSystem(name, bytes);
     this.#writes.addSmall(
-      (portion) => {
-        this.#putNewDatabase(portion, space.databases.zero, SpaceFate.live);
-        for (const frozen of freeze(space, "all")) putFrozenSystem(this.#codec, portion, frozen);
+      (batch) => {
+        this.#putNewDatabase(batch, keyspace.databases.zero, KeyspaceStatus.live);
+        for (const frozen of freeze(keyspace, "all")) putFrozenSystem(this.#codec, batch, frozen);
       },
       () => {
-        this.#spaces = [...this.#spaces, space];
-        done(space);
+        this.#keyspaces = [...this.#keyspaces, keyspace];
+        done(keyspace);
       },
     );
   }
 
-  dropSpace(space: Space, done: () => void): void {
-    const dropped = this.#own(space);
-    this.#spaces = this.#spaces.filter((other) => other !== dropped);
+  dropSpace(keyspace: Space, done: () => void): void {
+    const dropped = this.#checkLive(keyspace);
+    this.#keyspaces = this.#keyspaces.filter((other) => other !== dropped);
     this.#stages.dropKept(dropped);
     dropped.lifecycle.drop();
     this.#writes.addSmall(
-      (portion) => putDropped(this.#codec, portion, dropped.databases),
+      (batch) => putDropped(this.#codec, batch, dropped.databases),
       () => {
-        this.#clear(dropped);
+        this.#collect(dropped);
         done();
       },
       true,
     );
   }
 
-  #clear(dropped: MemorySpace): void {
-    for (const { isRecorded, durableId } of dropped.databases.all) if (isRecorded) this.#clearing.add(durableId);
+  #collect(dropped: MemoryKeyspace): void {
+    for (const { isRecorded, durableId } of dropped.databases.all) if (isRecorded) this.#gc.add(durableId);
   }
 
   ended(
-    space: Space,
+    keyspace: Space,
     what: Ends,
     from: number | Ending,
     untilMs: number,
     keysMax: number,
-    done: (endings: readonly Ending[]) => void,
+    done: (expiries: readonly Ending[]) => void,
   ): void {
-    this.#endings.find(this.#own(space), what, from, untilMs, keysMax, done);
+    this.#expiryIndex.find(this.#checkLive(keyspace), what, from, untilMs, keysMax, done);
   }
 
-  keys(wanted: Database, range: KeyRange, done: (page: KeyPage | undefined) => void): void {
-    const space = this.#spaces.find(({ databases }) => databases.get(wanted.number) === wanted);
-    const database = space?.databases.get(wanted.number);
-    assert(space !== undefined && database !== undefined, "the database belongs to a live keyspace of this store");
-    this.#keyPages.read({ lifecycle: space.lifecycle, database, range, done });
+  keys(requested: Database, range: KeyRange, done: (page: KeyPage | undefined) => void): void {
+    const keyspace = this.#keyspaces.find(({ databases }) => databases.get(requested.number) === requested);
+    const database = keyspace?.databases.get(requested.number);
+    assert(keyspace !== undefined && database !== undefined, "the database belongs to a live keyspace of this store");
+    this.#keyPages.read({ lifecycle: keyspace.lifecycle, database, range, done });
   }
 
-  openSnapshot(space: Space, done: (reader: SnapshotReader) => void): void {
-    const source = this.#own(space);
+  openSnapshot(keyspace: Space, done: (reader: SnapshotReader) => void): void {
+    const source = this.#checkLive(keyspace);
     this.flush(() => {
       if (source.lifecycle.state === "dropped") return;
       // In the same event as the completion: no other batch has begun, so the engine holds exactly what was flushed.
       const later = (run: () => void): void => this.#writes.addEvent(run);
       const snapshot = this.#engine.snapshot();
-      done(new SpaceSnapshotReader(this.#env, this.#codec, source, snapshot, this.#chunkBytes, later));
+      done(new KeyspaceSnapshotReader(this.#env, this.#codec, source, snapshot, this.#chunkBytes, later));
     });
   }
 
   stage(old: Space, snapshot: string, done: (stage: Stage) => void): void {
-    this.#stages.begin(this.#own(old), snapshot, done);
+    this.#stages.begin(this.#checkLive(old), snapshot, done);
   }
 
   keptChunks(old: Space, snapshot: string): number | undefined {
-    return this.#stages.kept(this.#own(old), snapshot);
+    return this.#stages.kept(this.#checkLive(old), snapshot);
   }
 
-  #switch(old: MemorySpace, next: MemorySpace, frozen: readonly FrozenDatabase[]): void {
+  #switch(old: MemoryKeyspace, next: MemoryKeyspace, frozen: readonly FrozenDatabase[]): void {
     mark("store: space replaced by a snapshot");
     if (next.lifecycle.state === "staged") next.lifecycle.state = "live";
     // Of what came before a start not all keys are known.
     for (const database of next.databases.all) {
-      if (database.home.knownBelow < SLOT_COUNT && !database.home.incomplete) this.#directory.add(next, database);
+      if (database.keyIndex.knownBelow < SLOT_COUNT && !database.keyIndex.incomplete)
+        this.#keyIndexScan.add(next, database);
     }
     for (const { database, id, replaces } of frozen) {
       database.durableId = id;
-      if (replaces !== undefined) this.#clearing.add(replaces);
+      if (replaces !== undefined) this.#gc.add(replaces);
     }
-    this.#spaces = [...this.#spaces.filter((other) => other !== old), next];
+    this.#keyspaces = [...this.#keyspaces.filter((other) => other !== old), next];
     if (old.lifecycle.state === "dropped") return;
     old.lifecycle.drop();
-    this.#clear(old);
+    this.#collect(old);
   }
 
   flush(done: () => void): void {
@@ -363,9 +368,9 @@ class NodeStore implements Store {
   }
 
   #requestFlush(): FlushJob {
-    if (this.#flush !== undefined && !this.#flush.begun) return this.#flush;
+    if (this.#flush !== undefined && !this.#flush.started) return this.#flush;
     this.#appliedMs = 0;
-    const flush = new FlushJob(this.#codec, this.#rows, () => this.#spaces, this.#generations);
+    const flush = new FlushJob(this.#codec, this.#rows, () => this.#keyspaces, this.#generations);
     flush.waiters.push(() => {
       this.#counts.flushes += flush.rows > 0 ? 1 : 0;
       this.#counts.flushedRows += flush.rows;
@@ -381,23 +386,23 @@ class NodeStore implements Store {
 
   pass(): void {
     if (this.#closed) return;
-    const evicting = this.#rows.tidy(EVICT_STEPS_PER_PASS, this.#cacheBytesMax);
+    const evicting = this.#rows.evict(EVICT_STEPS_PER_ITERATION, this.#cacheBytesMax);
     if (evicting) this.#env.requestPass();
-    this.#fetches.pass(evicting);
-    this.#directory.pass();
-    if (isFlushSize(this.#rows.pages, this.#flushBytes)) this.#requestFlush();
-    this.#writes.pass();
+    this.#fetches.runIteration(evicting);
+    this.#keyIndexScan.runIteration();
+    if (isFlushSize(this.#rows.arena, this.#flushBytes)) this.#requestFlush();
+    this.#writes.runIteration();
   }
 
   tick(): void {
     if (this.#closed) return;
-    this.#clearing.tick();
+    this.#gc.tick();
     this.#stages.tick();
-    this.#directory.tick(this.#spaces);
-    this.#rows.uses.tick(this.#env.monotonicMs());
+    this.#keyIndexScan.tick(this.#keyspaces);
+    this.#rows.frequencies.tick(this.#env.monotonicMs());
     if (this.#compactions.waiting)
-      this.#writes.addEvent(() => this.#compactions.leaveOut([...this.#spaces, ...this.#stages.spaces]));
-    if (!this.#spaces.some(needsFlush)) {
+      this.#writes.addEvent(() => this.#compactions.resolve([...this.#keyspaces, ...this.#stages.keyspaces]));
+    if (!this.#keyspaces.some(needsFlush)) {
       this.#changedSinceMs = undefined;
       return;
     }
@@ -405,25 +410,25 @@ class NodeStore implements Store {
     this.#changedSinceMs ??= now;
     const ageMs = now - this.#changedSinceMs;
     const isDue = ageMs >= this.#flushAgeMs || this.#appliedMs >= FLUSH_APPLIED_MS;
-    if (!isDue && !(ageMs >= FLUSH_ENDED_AGE_MS && (this.#hasEnded || this.#wasCleared))) return;
+    if (!isDue && !(ageMs >= FLUSH_ENDED_AGE_MS && (this.#hasExpiredKeys || this.#wasCleared))) return;
     this.#changedSinceMs = undefined;
     this.#requestFlush();
   }
 
   /** Keys that were put since the last flush, and are there until somebody removes them. */
-  get #hasEnded(): boolean {
+  get #hasExpiredKeys(): boolean {
     const wallMs = this.#env.wallMs();
-    return this.#spaces.some(({ flushState }) => flushState.earliestExpiryMs <= wallMs);
+    return this.#keyspaces.some(({ flushState }) => flushState.earliestExpiryMs <= wallMs);
   }
 
   /** The rows of a cleared space are deleted only after the flush that records its new number. */
   get #wasCleared(): boolean {
-    return this.#spaces.some(({ databases }) => databases.all.some(({ id, durableId }) => id !== durableId));
+    return this.#keyspaces.some(({ databases }) => databases.all.some(({ id, durableId }) => id !== durableId));
   }
 
   close(done: () => void): void {
-    this.#clearing.stop();
-    this.#directory.stop();
+    this.#gc.stop();
+    this.#keyIndexScan.stop();
     this.flush(() => {
       this.#closed = true;
       this.#engine.close(done);
@@ -431,40 +436,43 @@ class NodeStore implements Store {
   }
 
   /** A space with a number of its own: it is written down before anything else of the space is. */
-  #newSpace(group: GroupId, replica: ReplicaId, state: "live" | "staged"): MemorySpace {
-    const space = this.#memorySpace(this.#newId(), "none", group, replica);
-    space.lifecycle.state = state;
-    return space;
+  #newKeyspace(group: GroupId, replica: ReplicaId, state: "live" | "staged"): MemoryKeyspace {
+    const keyspace = this.#memoryKeyspace(this.#newId(), "none", group, replica);
+    keyspace.lifecycle.state = state;
+    return keyspace;
   }
 
   #newId(): SpaceId {
-    const id = this.#nextSpace;
-    assert(id < SPACE_ID_MAX, "space numbers do not run out");
-    this.#nextSpace = spaceId(id + 1);
+    const id = this.#nextKeyspace;
+    assert(id < KEYSPACE_ID_MAX, "space numbers do not run out");
+    this.#nextKeyspace = spaceId(id + 1);
     return id;
   }
 
-  #putNewDatabase(portion: Portion, database: MemoryDatabase, fate: SpaceFate): void {
-    putSpaceRecord(this.#codec, portion, { ...recordOf(database), fate });
-    putNextSpace(this.#codec, portion, this.#nextSpace);
+  #putNewDatabase(batch: BatchWriter, database: MemoryDatabase, status: KeyspaceStatus): void {
+    putKeyspaceRecord(this.#codec, batch, { ...recordOf(database), status });
+    putNextKeyspace(this.#codec, batch, this.#nextKeyspace);
   }
 
-  #putGeneration(portion: Portion, { database, id, replaces, fate }: FrozenDatabase): void {
+  #putGeneration(batch: BatchWriter, { database, id, replaces, status }: FrozenDatabase): void {
     const record = recordOf(database);
-    putSpaceRecord(this.#codec, portion, { ...record, space: id, fate });
+    putKeyspaceRecord(this.#codec, batch, { ...record, keyspace: id, status });
     if (replaces !== undefined) {
-      putSpaceRecord(this.#codec, portion, { ...record, space: replaces, fate: SpaceFate.clearing });
+      putKeyspaceRecord(this.#codec, batch, { ...record, keyspace: replaces, status: KeyspaceStatus.garbage });
     }
-    putNextSpace(this.#codec, portion, this.#nextSpace);
+    putNextKeyspace(this.#codec, batch, this.#nextKeyspace);
   }
 
-  #memorySpace(id: SpaceId, stored: StoredState, group: GroupId, replica: ReplicaId): MemorySpace {
+  #memoryKeyspace(id: SpaceId, stored: StoredState, group: GroupId, replica: ReplicaId): MemoryKeyspace {
     const newId = (): SpaceId => this.#newId();
-    return new MemorySpace({ group, replica, rows: this.#rows, newId }, this.#fetches, id, stored);
+    return new MemoryKeyspace({ group, replica, rows: this.#rows, newId }, this.#fetches, id, stored);
   }
 
-  #own(space: Space): MemorySpace {
-    assert(space instanceof MemorySpace && this.#spaces.includes(space), "the space is a live one of this store");
-    return space;
+  #checkLive(keyspace: Space): MemoryKeyspace {
+    assert(
+      keyspace instanceof MemoryKeyspace && this.#keyspaces.includes(keyspace),
+      "the space is a live one of this store",
+    );
+    return keyspace;
   }
 }

@@ -1,10 +1,10 @@
 import { type GroupId, SLOT_COUNT, type Slot, type SpaceId } from "../base/index.ts";
 import type { Engine, Env } from "../env/index.ts";
+import { KeyspaceStatus } from "./keyspace-records.ts";
 import { fillStoredKey, KEY_PREFIX_BYTES, RowClass, RowCodec, rowKey, SYSTEM_SLOT } from "./layout.ts";
 import { ENGINE_READ_BYTES } from "./limits.ts";
-import { readTables } from "./opening.ts";
-import { successor } from "./pages.ts";
-import { SpaceFate } from "./space-table.ts";
+import { readStoreRows } from "./opening.ts";
+import { successor } from "./range-reader.ts";
 import type { Row } from "./types.ts";
 
 /** The keys of one database of a replica. */
@@ -46,15 +46,19 @@ export class StoredRows {
   }
 
   /** Those that serve. */
-  spaces(done: (spaces: readonly StoredSpace[]) => void): void {
-    readTables(this.#env, this.#engine, this.#codec, ({ records }) =>
-      done(records.filter(({ fate }) => fate === SpaceFate.live)),
+  spaces(done: (keyspaces: readonly StoredSpace[]) => void): void {
+    readStoreRows(this.#env, this.#engine, this.#codec, ({ records }) =>
+      done(
+        records
+          .filter(({ status }) => status === KeyspaceStatus.live)
+          .map(({ keyspace, group, database }) => ({ space: keyspace, group, database })),
+      ),
     );
   }
 
   /** A system row of the replica whose database 0 is this space. It is undefined if it is missing or corrupt. */
-  system(space: SpaceId, name: string, done: (row: Uint8Array | undefined) => void): void {
-    const key = rowKey(space, SYSTEM_SLOT, RowClass.system, name);
+  system(keyspace: SpaceId, name: string, done: (row: Uint8Array | undefined) => void): void {
+    const key = rowKey(keyspace, SYSTEM_SLOT, RowClass.system, name);
     this.#engine.getMany(
       [key],
       ([value]) => done(value ? this.#codec.readPlain(key, value) : undefined),
@@ -63,10 +67,15 @@ export class StoredRows {
   }
 
   /** Keys, or pages, in the order of slots and names. */
-  part(space: SpaceId, what: "keys" | "pages", from: Uint8Array | undefined, done: (part: StoredPart) => void): void {
+  part(
+    keyspace: SpaceId,
+    what: "keys" | "pages",
+    from: Uint8Array | undefined,
+    done: (part: StoredPart) => void,
+  ): void {
     const isKeys = what === "keys";
-    const start = rowKey(space, isKeys ? (0 as Slot) : FIRST_PAGE_SLOT, RowClass.primary, "");
-    const to = rowKey(space, isKeys ? FIRST_PAGE_SLOT : SYSTEM_SLOT, 0 as RowClass, "");
+    const start = rowKey(keyspace, isKeys ? (0 as Slot) : FIRST_PAGE_SLOT, RowClass.primary, "");
+    const to = rowKey(keyspace, isKeys ? FIRST_PAGE_SLOT : SYSTEM_SLOT, 0 as RowClass, "");
     this.#engine.range({ from: from ?? start, to, ...PART, values: isKeys }, ({ rows, complete, damage }) => {
       const last = rows.at(-1);
       done({
@@ -83,14 +92,14 @@ export class StoredRows {
 
   /** The bytes of pages; undefined: there is none, or it cannot be used. */
   pages(
-    spaceId: SpaceId,
+    keyspaceId: SpaceId,
     slot: Slot,
     names: readonly string[],
     done: (pages: readonly (Uint8Array | undefined)[]) => void,
   ): void {
     const keys = names.map((name) => {
       const key = new Uint8Array(KEY_PREFIX_BYTES + name.length);
-      fillStoredKey(key, 0, { spaceId, hasPages: true }, slot, name);
+      fillStoredKey(key, 0, { keyspaceId, hasPages: true }, slot, name);
       return key;
     });
     const pages: (Uint8Array | undefined)[] = [];

@@ -146,7 +146,7 @@ export interface Space {
   /**
    * The row; null: there is none; undefined: not in memory, `fetch` it first. `isShown`: as in `page`, and true if it is not given.
    */
-  get(slot: Slot, key: Uint8Array, isShown?: boolean): Row | null | undefined;
+  get(slot: Slot, key: Uint8Array, isShared?: boolean): Row | null | undefined;
   /**
    * When the key's row ends, 0: never; NO_ROW: there is none; undefined: not known, `fetch` its head first. Who only replaces or
    * removes a row needs no more, and nothing is read for it.
@@ -171,13 +171,13 @@ export interface Space {
    * What a value's key has no room for: rows of names of their own, which no walk over keys meets. Null: there is none; undefined: not
    * in memory. `isShown`: its bytes stay as they are, because a reply may point to them; else they are valid until the page changes or the event ends.
    */
-  page(slot: Slot, name: Uint8Array, isShown: boolean): Uint8Array | null | undefined;
+  page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined;
   /**
    * The bytes of a page that is in memory, to be changed where they stand before the event ends, and room behind them: from now on it has
    * `length` bytes. With `version` it is the value of a key's row, no string, which gets that version. Undefined: put another one, because
    * others may have the bytes of one that is so large. `place`: where it was found in the same event; 0: not known.
    */
-  roomIn(slot: Slot, name: Uint8Array, length: number, version?: number, place?: number): Uint8Array | undefined;
+  roomIn(slot: Slot, name: Uint8Array, length: number, version?: number, address?: number): Uint8Array | undefined;
   /** Where in memory that stands which `get` or `page` gave last. */
   readonly place: number;
   /** What was there need not be in memory. Null: there is none from now on. */
@@ -244,7 +244,7 @@ export interface Stage {
    * Chunks in order, at most SNAPSHOT_WINDOW_CHUNKS waiting; one that came before is answered true again. Durable when
    * `done` says true. False: damaged, or not the next one; drop the stage.
    */
-  add(chunk: Uint8Array, done: (sound: boolean) => void): void;
+  add(chunk: Uint8Array, done: (valid: boolean) => void): void;
   /**
    * Only after the final chunk. One durable engine batch: the new space serves, the old one is to be cleared. The old
    * space is whole until `done`, which is called in the very event of the switch: use `space` from there on.
@@ -264,15 +264,15 @@ export interface Store {
     group: GroupId,
     replica: ReplicaId,
     system: ReadonlyMap<string, Uint8Array>,
-    done: (space: Space) => void,
+    done: (keyspace: Space) => void,
   ): void;
   /**
    * The space is gone at once (its owner hears nothing more) and cleared in the background; a record says so, durable
    * when `done`. A crash before that finds the space as last flushed.
    */
-  dropSpace(space: Space, done: () => void): void;
+  dropSpace(keyspace: Space, done: () => void): void;
   /** Flushes, then reads the space from one engine snapshot. Never answered if the space goes meanwhile. */
-  openSnapshot(space: Space, done: (reader: SnapshotReader) => void): void;
+  openSnapshot(keyspace: Space, done: (reader: SnapshotReader) => void): void;
   /**
    * Begins a staged generation for the same group and replica as `old`, or goes on with what was kept of the same snapshot;
    * what was kept of another one goes. `snapshot`: a name that no other has.
@@ -286,12 +286,12 @@ export interface Store {
    * when damage is found. What was changed since the flush may have another end by now; of members that is found, too.
    */
   ended(
-    space: Space,
+    keyspace: Space,
     what: Ends,
     from: number | Ending,
     untilMs: number,
     keysMax: number,
-    done: (endings: readonly Ending[]) => void,
+    done: (expiries: readonly Ending[]) => void,
   ): void;
   /**
    * Keys of some slots, of one moment: that of the call, or of the page's turn if KEY_PAGES_AT_ONCE_MAX are being read.
@@ -373,10 +373,10 @@ export interface StoreStats {
 }
 
 /** When the next member of a key's value ends; 0: none does. */
-export interface MemberEnd {
+export interface FieldExpiry {
   readonly slot: Slot;
   /** As the flush before has written it, ... */
   readonly writtenMs: number;
   /** ... and as it is. */
-  endsAtMs: number;
+  expiresAtMs: number;
 }

@@ -4,10 +4,10 @@
  */
 
 /** Of an entry without a row in memory: the row in the engine has an end. */
-export const ENDS = 1;
+export const HAS_EXPIRY = 1;
 /** The key was deleted, whatever a scan that began before may still say of it. */
 export const REMOVED = 2;
-export const MARKS: number = ENDS | REMOVED;
+export const COLD_FLAGS: number = HAS_EXPIRY | REMOVED;
 
 /** In the tag itself: the entry was used since `Tidying` last passed it. */
 export const USED = 2;

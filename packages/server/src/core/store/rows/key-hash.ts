@@ -21,7 +21,7 @@ export class KeyHash {
   #v1 = 0;
   #v2 = 0;
   #v3 = 0;
-  #rest = 0;
+  #fingerprint = 0;
 
   constructor(seed0: number, seed1: number) {
     this.#seed0 = seed0 | 0;
@@ -79,9 +79,9 @@ export class KeyHash {
   }
 
   /** 29 further bits of the hash, as a negative number: room for two marks in its low bits. */
-  get rest(): number {
-    if (this.#rest === 0) this.#rest = (this.#more() | 0x8000_0000) & ~3;
-    return this.#rest;
+  get fingerprint(): number {
+    if (this.#fingerprint === 0) this.#fingerprint = (this.#more() | 0x8000_0000) & ~3;
+    return this.#fingerprint;
   }
 
   #hash(length: number): void {
@@ -108,7 +108,7 @@ export class KeyHash {
       v0 ^= word;
     }
     this.length = length;
-    this.#rest = 0;
+    this.#fingerprint = 0;
     this.#v0 = v0;
     this.#v1 = v1;
     this.#v2 = v2 ^ 0xee;

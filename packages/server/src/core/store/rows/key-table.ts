@@ -168,7 +168,7 @@ export class KeyTable {
     if (head >= 0) heads[slot & 0xff] = table;
     else {
       const directory = this.#directories[~head] as Directory;
-      const { from, to } = placesOf(directory, tag);
+      const { from, to } = directoryRangeOf(directory, tag);
       directory.tables.fill(table, from, to);
     }
   }
@@ -194,7 +194,7 @@ export class KeyTable {
     }
     const [zero, one] = [this.#newTable(LOG_MAX), this.#newTable(LOG_MAX)];
     this.#move(old, zero, one, 31 - depth);
-    const { from, to } = placesOf(directory, tag);
+    const { from, to } = directoryRangeOf(directory, tag);
     const middle = (from + to) / 2;
     directory.tables.fill(zero, from, middle);
     directory.tables.fill(one, middle, to);
@@ -220,7 +220,7 @@ export class KeyTable {
 }
 
 /** Where the directory has the table of this tag: as often as its tags have bits that do not choose it. */
-function placesOf({ shift, depths }: Directory, tag: number): { readonly from: number; readonly to: number } {
+function directoryRangeOf({ shift, depths }: Directory, tag: number): { readonly from: number; readonly to: number } {
   const at = tag >>> shift;
   const count = 2 ** (32 - shift - (depths[at] as number));
   const from = at - (at % count);

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { SLOT_COUNT, slot, spaceId, utf8Bytes } from "../../base/index.ts";
 import type { Row, RowHead } from "../types.ts";
-import type { Home } from "./home.ts";
-import { At, DELETED, endAt, keyAt, kindIn, Mark, payloadOf, sizeAt, versionAt } from "./row-words.ts";
+import type { KeyIndex } from "./key-index.ts";
+import { At, DELETED, expiryAt, Flag, keyAt, kindIn, payloadOf, sizeAt, versionAt } from "./row-layout.ts";
 import { ABSENT, COLD, type Frozen, Rows, UNKNOWN } from "./rows.ts";
 
 /** Numbers that are the same for the same seed. */
@@ -17,7 +17,7 @@ function randomFrom(seed: number): (below: number) => number {
 }
 
 interface World {
-  readonly home: Home;
+  readonly keyIndex: KeyIndex;
   /** What is true, and what the engine has. */
   readonly truth: Map<string, Row>;
   readonly engine: Map<string, Row>;
@@ -28,14 +28,14 @@ interface Question {
   readonly world: World;
   readonly key: string;
   readonly row: Row | undefined;
-  readonly generation: number;
+  readonly flushNumber: number;
 }
 
 interface Settings {
   readonly keys: number;
-  readonly pageWords: number;
+  readonly blockWords: number;
   readonly cacheBytesMax: number;
-  readonly directoryBytesMax: number;
+  readonly keyIndexBytesMax: number;
   readonly slots: number;
   /** So few that keys of a slot share them; else as many as there are. */
   readonly tags?: number;
@@ -76,7 +76,7 @@ class Walk {
   #questions: Question[] = [];
   #flush: { readonly frozen: Frozen; readonly expected: Map<World, Map<string, Row | undefined>> } | undefined;
   #changed: Map<World, Set<string>> = new Map();
-  #scan: { readonly world: World; readonly keys: string[]; readonly ends: ReadonlySet<string> } | undefined;
+  #scan: { readonly world: World; readonly keys: string[]; readonly hasExpiry: ReadonlySet<string> } | undefined;
   #version = 0;
   readonly met: Record<string, number> = {};
 
@@ -86,15 +86,15 @@ class Walk {
     this.rows = new Rows({
       seeds: [this.#random(2 ** 31), this.#random(2 ** 31)],
       headValueBytesMax: 100,
-      directoryBytesMax: settings.directoryBytesMax,
-      pageWords: settings.pageWords,
+      keyIndexBytesMax: settings.keyIndexBytesMax,
+      blockWords: settings.blockWords,
     });
     if (settings.tags !== undefined) shareTags(this.rows, settings.tags);
     for (let n = 0; n < 3; n += 1) this.#add();
   }
 
   #add(): void {
-    this.#worlds.push({ home: this.rows.addHome(spaceId(1), true), truth: new Map(), engine: new Map() });
+    this.#worlds.push({ keyIndex: this.rows.addKeyIndex(spaceId(1), true), truth: new Map(), engine: new Map() });
   }
 
   #count(what: string): void {
@@ -110,9 +110,9 @@ class Walk {
     return `${"k".repeat(number % 13)}${number}`;
   }
 
-  #find(home: Home, key: string): number {
+  #find(keyIndex: KeyIndex, key: string): number {
     this.rows.key.readText(key);
-    return this.rows.find(home, this.#slotOf(key));
+    return this.rows.find(keyIndex, this.#slotOf(key));
   }
 
   step(): void {
@@ -126,28 +126,28 @@ class Walk {
     else if (what === 890 && this.#worlds.length > 1) this.#reopen(world);
     else if (what === 891) this.#clear(world);
     else if (what < 930) this.#scanSome();
-    else if (this.rows.tidy(1 + this.#random(200), this.#settings.cacheBytesMax)) this.#count("tidied");
+    else if (this.rows.evict(1 + this.#random(200), this.#settings.cacheBytesMax)) this.#count("tidied");
   }
 
   #change(world: World, key: string): void {
-    const { home, truth } = world;
+    const { keyIndex, truth } = world;
     const slotNumber = this.#slotOf(key);
     this.rows.key.readText(key);
-    const end = this.rows.endOf(home, slotNumber);
+    const end = this.rows.expiryOf(keyIndex, slotNumber);
     if (end === undefined) return this.#ask(world, key);
     const before = truth.get(key);
     if (end !== (before === undefined ? -1 : before.expiresAtMs)) expect(end).toBe(before?.expiresAtMs);
     this.#version += 1;
     if (this.#random(4) === 0) {
       truth.delete(key);
-      this.rows.put(home, slotNumber, null);
+      this.rows.put(keyIndex, slotNumber, null);
     } else {
       const length = this.#random(50) === 0 ? 8_000 + this.#random(9_000) : this.#random(200);
       const payload = new Uint8Array(length).fill(this.#version);
       const expiresAtMs = this.#random(3) === 0 ? 1_800_000_000_000 + this.#version : 0;
       const row: Row = { kind: 1, version: 2 ** 40 + this.#version, expiresAtMs, payload };
       truth.set(key, row);
-      this.rows.put(home, slotNumber, row);
+      this.rows.put(keyIndex, slotNumber, row);
     }
     this.#changedIn(world).add(key);
   }
@@ -162,14 +162,14 @@ class Walk {
   }
 
   #look(world: World, key: string): void {
-    const { home, truth } = world;
-    const place = this.#find(home, key);
+    const { keyIndex, truth } = world;
+    const address = this.#find(keyIndex, key);
     const expected = truth.get(key);
-    if (place === ABSENT) return check(undefined, expected);
-    if (place === COLD || place === UNKNOWN) return this.#ask(world, key);
-    if (this.#random(2) === 0) this.rows.use(home, place);
-    if (!sameHead(this.rows.head(place), expected ?? null)) expect(this.rows.head(place)).toEqual(expected);
-    const row = this.rows.row(place);
+    if (address === ABSENT) return check(undefined, expected);
+    if (address === COLD || address === UNKNOWN) return this.#ask(world, key);
+    if (this.#random(2) === 0) this.rows.countAccess(keyIndex, address);
+    if (!sameHead(this.rows.head(address), expected ?? null)) expect(this.rows.head(address)).toEqual(expected);
+    const row = this.rows.row(address);
     if (row === undefined) {
       this.#count("head only");
       return this.#ask(world, key);
@@ -179,7 +179,7 @@ class Walk {
 
   #ask(world: World, key: string): void {
     this.#count("asked");
-    this.#questions.push({ world, key, row: world.engine.get(key), generation: this.rows.pages.asked() });
+    this.#questions.push({ world, key, row: world.engine.get(key), flushNumber: this.rows.arena.beginEngineRead() });
   }
 
   #answer(): void {
@@ -192,14 +192,14 @@ class Walk {
     if (question === undefined) return;
     const { world, key, row } = question;
     const slotNumber = this.#slotOf(key);
-    if (!world.home.dead) {
+    if (!world.keyIndex.dropped) {
       this.rows.key.readText(key);
-      if (!this.rows.load(world.home, slotNumber, row ?? null, true)) this.#count("answer too late");
-      const place = this.#find(world.home, key);
-      check(place === ABSENT ? null : this.rows.row(place), world.truth.get(key) ?? null);
+      if (!this.rows.load(world.keyIndex, slotNumber, row ?? null, true)) this.#count("answer too late");
+      const address = this.#find(world.keyIndex, key);
+      check(address === ABSENT ? null : this.rows.row(address), world.truth.get(key) ?? null);
     }
-    this.rows.pages.answered(
-      this.#questions.length === 0 ? undefined : Math.min(...this.#questions.map((q) => q.generation)),
+    this.rows.arena.endEngineRead(
+      this.#questions.length === 0 ? undefined : Math.min(...this.#questions.map((q) => q.flushNumber)),
     );
   }
 
@@ -217,26 +217,26 @@ class Walk {
     if (this.#flush === undefined) return;
     const { frozen, expected } = this.#flush;
     this.#flush = undefined;
-    const seen = new Map<Home, Map<string, Row | undefined>>();
-    for (const page of frozen.pages) {
-      for (let at = this.rows.nextFrozen(page, 2); at < page.top; ) {
-        const home = this.rows.homeOf(page, at);
-        const kind = kindIn(page.words[at + At.flags] as number);
+    const seen = new Map<KeyIndex, Map<string, Row | undefined>>();
+    for (const block of frozen.blocks) {
+      for (let at = this.rows.nextFrozen(block, 2); at < block.top; ) {
+        const keyIndex = this.rows.keyIndexOf(block, at);
+        const kind = kindIn(block.words[at + At.flags] as number);
         const row = {
           kind,
-          version: versionAt(page.words, at),
-          expiresAtMs: endAt(page.words, at),
-          payload: payloadOf(page, at),
+          version: versionAt(block.words, at),
+          expiresAtMs: expiryAt(block.words, at),
+          payload: payloadOf(block, at),
         } as Row;
-        const rows = seen.get(home) ?? new Map<string, Row | undefined>();
-        seen.set(home, rows);
-        if (rows.has(keyAt(page, at))) throw new Error(`carried twice: ${keyAt(page, at)}`);
-        rows.set(keyAt(page, at), kind === DELETED ? undefined : row);
-        at = this.rows.nextFrozen(page, at + sizeAt(page.words, at));
+        const rows = seen.get(keyIndex) ?? new Map<string, Row | undefined>();
+        seen.set(keyIndex, rows);
+        if (rows.has(keyAt(block, at))) throw new Error(`carried twice: ${keyAt(block, at)}`);
+        rows.set(keyAt(block, at), kind === DELETED ? undefined : row);
+        at = this.rows.nextFrozen(block, at + sizeAt(block.words, at));
       }
     }
     for (const [world, changes] of expected) {
-      const rows = seen.get(world.home) ?? new Map<string, Row | undefined>();
+      const rows = seen.get(world.keyIndex) ?? new Map<string, Row | undefined>();
       for (const [key, row] of changes) {
         // A key that came and went between two flushes need not be carried.
         if (row === undefined && !rows.has(key)) expect(world.engine.has(key)).toBe(false);
@@ -253,37 +253,37 @@ class Walk {
   /** As after a start: only the engine knows what there is. */
   #reopen(old: World): void {
     if (this.#flush !== undefined || this.#changed.get(old) !== undefined || this.#scan !== undefined) return;
-    this.rows.dropHome(old.home);
-    const home = this.rows.addHome(spaceId(1), false);
-    home.scanning = true;
-    const world = { home, truth: new Map(old.engine), engine: old.engine };
+    this.rows.dropKeyIndex(old.keyIndex);
+    const keyIndex = this.rows.addKeyIndex(spaceId(1), false);
+    keyIndex.scanning = true;
+    const world = { keyIndex: keyIndex, truth: new Map(old.engine), engine: old.engine };
     this.#worlds = this.#worlds.map((other) => (other === old ? world : other));
     const order = (key: string): number => this.#slotOf(key);
     const keys = [...old.engine.keys()].sort((a, b) => order(a) - order(b) || (a < b ? -1 : 1));
-    const ends = new Set(keys.filter((key) => old.engine.get(key)?.expiresAtMs !== 0));
-    this.#scan = { world, keys, ends };
+    const hasExpiry = new Set(keys.filter((key) => old.engine.get(key)?.expiresAtMs !== 0));
+    this.#scan = { world, keys, hasExpiry };
     this.#count("reopened");
   }
 
   #scanSome(): void {
     if (this.#scan === undefined) return;
-    const { world, keys, ends } = this.#scan;
-    const { home } = world;
+    const { world, keys, hasExpiry } = this.#scan;
+    const { keyIndex } = world;
     for (const key of keys.splice(0, 20)) {
-      if (home.dead) continue;
+      if (keyIndex.dropped) continue;
       this.rows.key.readText(key);
-      this.rows.addCold(home, this.#slotOf(key), ends.has(key));
+      this.rows.addCold(keyIndex, this.#slotOf(key), hasExpiry.has(key));
     }
     const next = keys[0];
-    if (home.scanning) home.knownBelow = next === undefined ? SLOT_COUNT : this.#slotOf(next);
+    if (keyIndex.scanning) keyIndex.knownBelow = next === undefined ? SLOT_COUNT : this.#slotOf(next);
     if (next !== undefined) return;
-    home.scanning = false;
+    keyIndex.scanning = false;
     this.#scan = undefined;
     this.#count("scanned");
   }
 
   #clear(old: World): void {
-    this.rows.dropHome(old.home);
+    this.rows.dropKeyIndex(old.keyIndex);
     this.#changed.delete(old);
     this.#worlds = this.#worlds.filter((other) => other !== old);
     this.#add();
@@ -293,12 +293,12 @@ class Walk {
   /** Everything that is true can be found, if the engine is asked for what is not in memory. */
   settle(): void {
     while (this.#questions.length > 0) this.#answer();
-    for (const { home, truth, engine } of this.#worlds) {
+    for (const { keyIndex, truth, engine } of this.#worlds) {
       for (const [key, row] of truth) {
-        const place = this.#find(home, key);
-        const known = place > 0 ? this.rows.row(place) : undefined;
+        const address = this.#find(keyIndex, key);
+        const known = address > 0 ? this.rows.row(address) : undefined;
         check(known ?? engine.get(key), row);
-        if (place === ABSENT) throw new Error(`lost: ${key}`);
+        if (address === ABSENT) throw new Error(`lost: ${key}`);
       }
     }
   }
@@ -309,23 +309,23 @@ const PLENTY = 2 ** 30;
 test.each<[string, Settings]>([
   [
     "few keys that all are in memory",
-    { keys: 200, pageWords: 1_024, cacheBytesMax: PLENTY, directoryBytesMax: PLENTY, slots: 3 },
+    { keys: 200, blockWords: 1_024, cacheBytesMax: PLENTY, keyIndexBytesMax: PLENTY, slots: 3 },
   ],
   [
     "a cache that holds next to nothing",
-    { keys: 400, pageWords: 1_024, cacheBytesMax: 1, directoryBytesMax: PLENTY, slots: 2 },
+    { keys: 400, blockWords: 1_024, cacheBytesMax: 1, keyIndexBytesMax: PLENTY, slots: 2 },
   ],
   [
     "many keys in many slots",
-    { keys: 9_000, pageWords: 1_024, cacheBytesMax: 300_000, directoryBytesMax: PLENTY, slots: 900 },
+    { keys: 9_000, blockWords: 1_024, cacheBytesMax: 300_000, keyIndexBytesMax: PLENTY, slots: 900 },
   ],
   [
     "no room for the directory",
-    { keys: 500, pageWords: 1_024, cacheBytesMax: 100_000, directoryBytesMax: 0, slots: 7 },
+    { keys: 500, blockWords: 1_024, cacheBytesMax: 100_000, keyIndexBytesMax: 0, slots: 7 },
   ],
   [
     "keys that share their tags",
-    { keys: 400, pageWords: 1_024, cacheBytesMax: 1, directoryBytesMax: PLENTY, slots: 40, tags: 2 },
+    { keys: 400, blockWords: 1_024, cacheBytesMax: 1, keyIndexBytesMax: PLENTY, slots: 40, tags: 2 },
   ],
 ])("random changes, reads, flushes and evictions find what a Map has: %s", (_name, settings) => {
   for (let seed = 1; seed <= 4; seed += 1) {
@@ -338,58 +338,59 @@ test.each<[string, Settings]>([
 });
 
 test("what is changed while the engine is asked stays until it has answered, whatever else goes", () => {
-  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, directoryBytesMax: PLENTY, pageWords: 1_024 });
-  const home = rows.addHome(spaceId(1), false);
+  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY, blockWords: 1_024 });
+  const keyIndex = rows.addKeyIndex(spaceId(1), false);
   const row = (version: number): Row => ({ kind: 1, version, expiresAtMs: 0, payload: utf8Bytes(`v${version}`) });
   const at = slot(1);
   const find = (): number => {
     rows.key.readText("k");
-    return rows.find(home, at);
+    return rows.find(keyIndex, at);
   };
   const load = (version: number): boolean => {
     find();
-    return rows.load(home, at, row(version), true);
+    return rows.load(keyIndex, at, row(version), true);
   };
   const flushAndEvict = (): void => {
     rows.freeze();
     rows.flushed();
-    while (rows.tidy(1_000, 0));
+    while (rows.evict(1_000, 0));
   };
   expect(find()).toBe(UNKNOWN);
   expect(load(1)).toBe(true);
   flushAndEvict();
   expect(find()).toBe(COLD);
-  rows.pages.asked();
-  rows.put(home, at, row(2));
+  rows.arena.beginEngineRead();
+  rows.put(keyIndex, at, row(2));
   flushAndEvict();
   expect(load(1)).toBe(false);
   expect(rows.row(find())).toEqual(row(2));
-  rows.pages.answered(undefined);
+  rows.arena.endEngineRead(undefined);
   flushAndEvict();
   expect(find()).toBe(COLD);
 });
 
 test("an end is taken out of the index when the row that had it goes, and put there once", () => {
-  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, directoryBytesMax: PLENTY });
-  const home = rows.addHome(spaceId(1), true);
+  const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY });
+  const keyIndex = rows.addKeyIndex(spaceId(1), true);
   const at = slot(1);
   const put = (key: string, expiresAtMs: number | undefined): void => {
     const row: Row = { kind: 1, version: 1, expiresAtMs: expiresAtMs ?? 0, payload: utf8Bytes("v") };
     rows.key.readText(key);
-    rows.put(home, at, expiresAtMs === undefined ? null : row);
+    rows.put(keyIndex, at, expiresAtMs === undefined ? null : row);
   };
   /** What a flush does to the index. */
   const flush = (): string[] => {
-    const { pages, lostEndings } = rows.freeze();
-    const said = lostEndings.map(({ key, endsAtMs }) => `-${key}@${endsAtMs}`);
-    for (const page of pages) {
+    const { blocks, staleExpiries } = rows.freeze();
+    const said = staleExpiries.map(({ key, expiresAtMs }) => `-${key}@${expiresAtMs}`);
+    for (const block of blocks) {
       for (
-        let row = rows.nextFrozen(page, 2);
-        row < page.top;
-        row = rows.nextFrozen(page, row + sizeAt(page.words, row))
+        let row = rows.nextFrozen(block, 2);
+        row < block.top;
+        row = rows.nextFrozen(block, row + sizeAt(block.words, row))
       ) {
-        const indexed = ((page.words[row + At.flags] as number) & Mark.indexed) !== 0;
-        if (endAt(page.words, row) !== 0 && !indexed) said.push(`+${keyAt(page, row)}@${endAt(page.words, row)}`);
+        const indexed = ((block.words[row + At.flags] as number) & Flag.indexed) !== 0;
+        if (expiryAt(block.words, row) !== 0 && !indexed)
+          said.push(`+${keyAt(block, row)}@${expiryAt(block.words, row)}`);
       }
     }
     rows.flushed();

@@ -6,41 +6,41 @@ export const GROUP: GroupId = groupId(7);
 export const REPLICA: ReplicaId = replicaId(70);
 export const NO_SYSTEM: ReadonlyMap<string, Uint8Array> = new Map();
 
-export function makeSpace(world: World, group = GROUP): Space {
+export function makeKeyspace(world: World, group = GROUP): Space {
   const store = world.store ?? world.open();
   return world.get<Space>((done) => store.createSpace(group, REPLICA, NO_SYSTEM, done));
 }
 
-export function put(space: Space, at: number, changes: Record<string, string | null>): void {
+export function put(keyspace: Space, at: number, changes: Record<string, string | null>): void {
   for (const [key, value] of Object.entries(changes)) {
-    if (value === null) space.delete(slotOf(key), latin1Bytes(key));
-    else space.put(slotOf(key), latin1Bytes(key), row(value, at));
+    if (value === null) keyspace.delete(slotOf(key), latin1Bytes(key));
+    else keyspace.put(slotOf(key), latin1Bytes(key), row(value, at));
   }
-  space.applied(index(at));
+  keyspace.applied(index(at));
 }
 
-export const peek = (space: Space, key: string): string | null | undefined =>
-  textOf(space.get(slotOf(key), latin1Bytes(key)));
+export const peek = (keyspace: Space, key: string): string | null | undefined =>
+  textOf(keyspace.get(slotOf(key), latin1Bytes(key)));
 
 /** Makes the rows resident and reads them. */
-export function read(world: World, space: Space, ...keys: string[]): (string | null | undefined)[] {
+export function read(world: World, keyspace: Space, ...keys: string[]): (string | null | undefined)[] {
   const pins = world.get<Pins>((done) =>
-    space.fetch(
+    keyspace.fetch(
       keys.map((key) => ({ slot: slotOf(key), key })),
       done,
     ),
   );
-  const values = keys.map((key) => peek(space, key));
+  const values = keys.map((key) => peek(keyspace, key));
   pins.release();
   return values;
 }
 
 export const flush = (world: World): void => world.done((done) => world.store?.flush(done));
 
-export function spaceOf(world: World, group = GROUP): Space {
-  const space = world.open().spaces.find((candidate) => candidate.group === group);
-  if (space === undefined) throw new Error(`no space of group ${group}`);
-  return space;
+export function keyspaceOf(world: World, group = GROUP): Space {
+  const keyspace = world.open().spaces.find((candidate) => candidate.group === group);
+  if (keyspace === undefined) throw new Error(`no space of group ${group}`);
+  return keyspace;
 }
 
 export function fatalOf(body: () => void): SherdError {
@@ -75,8 +75,8 @@ export class Owner implements SpaceOwner {
 }
 
 /** All chunks of a snapshot of the space as it is now. */
-export function chunksOf(world: World, space: Space): Uint8Array[] {
-  const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(space, done));
+export function chunksOf(world: World, keyspace: Space): Uint8Array[] {
+  const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done));
   const chunks = restOf(world, reader);
   reader.close();
   return chunks;
@@ -91,4 +91,4 @@ export function restOf(world: World, reader: SnapshotReader): Uint8Array[] {
   }
 }
 
-export const databaseZero = (space: Space): Database => space.database(0) as Database;
+export const databaseZero = (keyspace: Space): Database => keyspace.database(0) as Database;

@@ -2,48 +2,49 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { index, latin1Bytes } from "../base/index.ts";
 import type { Ending, Space, Stage } from "./index.ts";
-import { endingName, RowClass, readEnding, rowKey, SYSTEM_SLOT } from "./layout.ts";
-import { chunksOf, flush, GROUP, makeSpace, Owner, read, spaceOf } from "./testing/steps.ts";
+import { expiryName, RowClass, readExpiry, rowKey, SYSTEM_SLOT } from "./layout.ts";
+import { chunksOf, flush, GROUP, keyspaceOf, makeKeyspace, Owner, read } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
 const ended = (
   world: World,
-  space: Space,
+  keyspace: Space,
   untilMs: number,
   from: number | Ending = 0,
   keysMax = 100,
 ): readonly Ending[] =>
-  world.get<readonly Ending[]>((done) => world.store?.ended(space, "keys", from, untilMs, keysMax, done));
+  world.get<readonly Ending[]>((done) => world.store?.ended(keyspace, "keys", from, untilMs, keysMax, done));
 
-const shown = (endings: readonly Ending[]): string[] => endings.map(({ key, endsAtMs }) => `${key}@${endsAtMs}`);
+const shown = (expiries: readonly Ending[]): string[] =>
+  expiries.map(({ key, endsAtMs: expiresAtMs }) => `${key}@${expiresAtMs}`);
 
-function put(space: Space, at: number, ends: Record<string, number | null>): void {
-  for (const [key, endsAtMs] of Object.entries(ends)) {
-    if (endsAtMs === null) space.delete(slotOf(key), latin1Bytes(key));
-    else space.put(slotOf(key), latin1Bytes(key), row("v", at, endsAtMs));
+function put(keyspace: Space, at: number, ends: Record<string, number | null>): void {
+  for (const [key, expiresAtMs] of Object.entries(ends)) {
+    if (expiresAtMs === null) keyspace.delete(slotOf(key), latin1Bytes(key));
+    else keyspace.put(slotOf(key), latin1Bytes(key), row("v", at, expiresAtMs));
   }
-  space.applied(index(at));
+  keyspace.applied(index(at));
 }
 
 test("keys that have ended are found in the order of time, page by page, and no others", () => {
   const world = new World();
-  const space = makeSpace(world);
-  put(space, 1, { c: 300, a: 100, b: 2 ** 33, never: 0 });
+  const keyspace = makeKeyspace(world);
+  put(keyspace, 1, { c: 300, a: 100, b: 2 ** 33, never: 0 });
   flush(world);
-  expect(shown(ended(world, space, 99))).toEqual([]);
-  expect(shown(ended(world, space, 300))).toEqual(["a@100", "c@300"]);
-  const [first] = ended(world, space, 2 ** 40, 0, 1);
-  expect(shown(ended(world, space, 2 ** 40, first))).toEqual(["c@300", `b@${2 ** 33}`]);
-  expect(shown(ended(world, space, 2 ** 40, 300))).toEqual(["c@300", `b@${2 ** 33}`]);
+  expect(shown(ended(world, keyspace, 99))).toEqual([]);
+  expect(shown(ended(world, keyspace, 300))).toEqual(["a@100", "c@300"]);
+  const [first] = ended(world, keyspace, 2 ** 40, 0, 1);
+  expect(shown(ended(world, keyspace, 2 ** 40, first))).toEqual(["c@300", `b@${2 ** 33}`]);
+  expect(shown(ended(world, keyspace, 2 ** 40, 300))).toEqual(["c@300", `b@${2 ** 33}`]);
 });
 
 test("a key whose end moves, goes, or that is deleted leaves nothing behind, also after a restart", () => {
   const world = new World();
-  const space = makeSpace(world);
-  put(space, 1, { moved: 100, stays: 100, deleted: 100 });
+  const keyspace = makeKeyspace(world);
+  put(keyspace, 1, { moved: 100, stays: 100, deleted: 100 });
   flush(world);
   const again = world.crash();
-  const found = spaceOf(again);
+  const found = keyspaceOf(again);
   read(again, found, "moved", "stays", "deleted");
   put(found, 2, { moved: 200, stays: 0, deleted: null });
   // Again before the flush: what the engine holds counts, not what was in memory between.
@@ -54,14 +55,14 @@ test("a key whose end moves, goes, or that is deleted leaves nothing behind, als
 
 test("keys whose members end are found by the next of these, also before the flush", () => {
   const world = new World();
-  const space = makeSpace(world);
+  const keyspace = makeKeyspace(world);
   const change = (at: number, key: string, beforeMs: number, afterMs: number): void => {
-    space.put(slotOf(key), latin1Bytes(key), row("v", at, 0));
-    space.memberEnds(slotOf(key), latin1Bytes(key), beforeMs, afterMs);
-    space.applied(index(at));
+    keyspace.put(slotOf(key), latin1Bytes(key), row("v", at, 0));
+    keyspace.memberEnds(slotOf(key), latin1Bytes(key), beforeMs, afterMs);
+    keyspace.applied(index(at));
   };
   const found = (from: number | Ending = 0, keysMax = 9): readonly Ending[] =>
-    world.get<readonly Ending[]>((done) => world.store?.ended(space, "members", from, 500, keysMax, done));
+    world.get<readonly Ending[]>((done) => world.store?.ended(keyspace, "members", from, 500, keysMax, done));
   change(1, "a", 0, 100);
   change(2, "b", 0, 300);
   change(3, "late", 0, 900);
@@ -76,46 +77,48 @@ test("keys whose members end are found by the next of these, also before the flu
   change(6, "b", 300, 0);
   flush(world);
   expect(shown(found())).toEqual(["c@200", "a@400"]);
-  expect(shown(ended(world, space, 500))).toEqual([]);
+  expect(shown(ended(world, keyspace, 500))).toEqual([]);
 });
 
 test("of many keys whose members have ended since the flush each is found once, page by page, in the order of time", () => {
   const world = new World();
-  const space = makeSpace(world);
+  const keyspace = makeKeyspace(world);
   // In an order that is neither theirs nor its reverse, and several at a time.
   const ends = new Map(Array.from({ length: 1_000 }, (_, n) => [`k${n}`, 1 + (((n * 617) % 1_000) >> 2)]));
-  for (const [key, endsAtMs] of ends) space.memberEnds(slotOf(key), latin1Bytes(key), 0, endsAtMs);
-  space.applied(index(1));
+  for (const [key, expiresAtMs] of ends) keyspace.memberEnds(slotOf(key), latin1Bytes(key), 0, expiresAtMs);
+  keyspace.applied(index(1));
   const found: Ending[] = [];
   for (let page: readonly Ending[] = [], from: number | Ending = 0; found.length === 0 || page.length === 30; ) {
-    page = world.get<readonly Ending[]>((done) => world.store?.ended(space, "members", from, 500, 30, done));
+    page = world.get<readonly Ending[]>((done) => world.store?.ended(keyspace, "members", from, 500, 30, done));
     found.push(...page);
     from = found.at(-1) as Ending;
   }
-  expect(new Map(found.map(({ key, endsAtMs }) => [key, endsAtMs]))).toEqual(ends);
-  expect(found.map(({ endsAtMs }) => endsAtMs)).toEqual([...ends.values()].sort((left, right) => left - right));
+  expect(new Map(found.map(({ key, endsAtMs: expiresAtMs }) => [key, expiresAtMs]))).toEqual(ends);
+  expect(found.map(({ endsAtMs: expiresAtMs }) => expiresAtMs)).toEqual(
+    [...ends.values()].sort((left, right) => left - right),
+  );
 });
 
 test("the average end is estimated from the keys that have one", () => {
   const world = new World();
-  const space = makeSpace(world);
+  const keyspace = makeKeyspace(world);
   expect(world.store?.averageEndMs).toBeUndefined();
   const ends = Array.from({ length: 5_000 }, (_, n) => [`k${n}`, n % 2 === 0 ? 0 : 1_000 + n]);
-  put(space, 1, Object.fromEntries(ends) as Record<string, number>);
+  put(keyspace, 1, Object.fromEntries(ends) as Record<string, number>);
   expect(world.store?.averageEndMs).toBeGreaterThan(3_300);
   expect(world.store?.averageEndMs).toBeLessThan(3_700);
-  put(space, 2, Object.fromEntries(ends.map(([key]) => [key, null])) as Record<string, null>);
+  put(keyspace, 2, Object.fromEntries(ends.map(([key]) => [key, null])) as Record<string, null>);
   expect(world.store?.averageEndMs).toBeUndefined();
 });
 
 test("a snapshot carries the endings along", () => {
   const world = new World();
-  const space = makeSpace(world);
-  put(space, 1, { a: 100 });
+  const keyspace = makeKeyspace(world);
+  put(keyspace, 1, { a: 100 });
   flush(world);
-  const chunks = chunksOf(world, space);
+  const chunks = chunksOf(world, keyspace);
   const other = new World();
-  const old = makeSpace(other);
+  const old = makeKeyspace(other);
   const stage = other.get<Stage>((done) => other.store?.stage(old, "snapshot", done));
   for (const chunk of chunks) expect(other.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
   other.done((done) => stage.commit(done));
@@ -124,16 +127,16 @@ test("a snapshot carries the endings along", () => {
 
 test("an index row that is damaged stops its replica", () => {
   const world = new World();
-  const space = makeSpace(world);
-  put(space, 1, { a: 100 });
+  const keyspace = makeKeyspace(world);
+  put(keyspace, 1, { a: 100 });
   flush(world);
   const image = world.engine.crash();
-  const name = endingName(100, slotOf("a"), "a");
-  const key = String.fromCharCode(...rowKey(space.id, SYSTEM_SLOT, RowClass.ending, name));
+  const name = expiryName(100, slotOf("a"), "a");
+  const key = String.fromCharCode(...rowKey(keyspace.id, SYSTEM_SLOT, RowClass.expiry, name));
   const value = image.rows.get(key) as Uint8Array;
   value[0] = (value[0] as number) ^ 1;
   const after = new World(undefined, image);
-  const damaged = spaceOf(after, GROUP);
+  const damaged = keyspaceOf(after, GROUP);
   const owner = new Owner();
   damaged.setOwner(owner);
   after.store?.ended(damaged, "keys", 0, 100, 10, () => expect.unreachable());
@@ -159,24 +162,24 @@ test("after each flush the index says exactly what the rows say", () => {
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       let world = new World();
       world.open(0);
-      let space = makeSpace(world);
+      let keyspace = makeKeyspace(world);
       let at = 0;
       const ends = new Map<string, number | null>();
       for (const what of steps) {
         if (what.do === "change") {
-          read(world, space, what.key);
+          read(world, keyspace, what.key);
           at += 1;
-          put(space, at, { [what.key]: what.ends });
+          put(keyspace, at, { [what.key]: what.ends });
           ends.set(what.key, what.ends);
         } else if (what.do === "event") {
           world.store?.pass();
         } else {
           flush(world);
-          const expected = [...ends].flatMap(([key, endsAtMs]) => (endsAtMs ? [`${key}@${endsAtMs}`] : []));
-          expect(shown(ended(world, space, 100_000)).sort()).toEqual(expected.sort());
+          const expected = [...ends].flatMap(([key, expiresAtMs]) => (expiresAtMs ? [`${key}@${expiresAtMs}`] : []));
+          expect(shown(ended(world, keyspace, 100_000)).sort()).toEqual(expected.sort());
           if (what.do !== "restart") continue;
           world = world.crash();
-          space = spaceOf(world);
+          keyspace = keyspaceOf(world);
         }
       }
     }),
@@ -189,10 +192,15 @@ test("an index row says what it was made of", () => {
       fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
       fc.integer({ min: 0, max: 16_383 }),
       fc.uint8Array({ maxLength: 30 }),
-      (endsAtMs, at, bytes) => {
+      (expiresAtMs, at, bytes) => {
         const key = String.fromCharCode(...bytes);
-        const made = rowKey(makeSpace(new World()).id, SYSTEM_SLOT, RowClass.ending, endingName(endsAtMs, at, key));
-        expect(readEnding(made)).toEqual({ endsAtMs, slot: at, key });
+        const made = rowKey(
+          makeKeyspace(new World()).id,
+          SYSTEM_SLOT,
+          RowClass.expiry,
+          expiryName(expiresAtMs, at, key),
+        );
+        expect(readExpiry(made)).toEqual({ expiresAtMs, slot: at, key });
       },
     ),
   );

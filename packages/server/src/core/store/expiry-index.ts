@@ -1,18 +1,18 @@
 import { databaseOf, hashSlotOf, inDatabase } from "../base/index.ts";
 import type { Engine, Env } from "../env/index.ts";
-import { damageError } from "./damage.ts";
-import { endingName, RowClass, type RowCodec, readEnding, rowKey, SYSTEM_SLOT } from "./layout.ts";
+import { corruptionError } from "./corruption.ts";
+import { expiryName, RowClass, type RowCodec, readExpiry, rowKey, SYSTEM_SLOT } from "./layout.ts";
 import type { Lifecycle } from "./lifecycle.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
-import type { MemorySpace } from "./memory-space.ts";
-import { successor } from "./pages.ts";
+import type { MemoryKeyspace } from "./memory-keyspace.ts";
+import { successor } from "./range-reader.ts";
 import type { Ending, Ends } from "./types.ts";
 
 /** Enough for a page of the longest keys. */
 const PAGE_BYTES_MAX = 1 << 20;
 
 /** Finds keys that have ended, or whose members have, by the index rows that each flush keeps (`Store.ended`). */
-export class Endings {
+export class ExpiryIndex {
   readonly #env: Env;
   readonly #engine: Engine;
   readonly #codec: RowCodec;
@@ -25,20 +25,20 @@ export class Endings {
 
   /** Of all databases, in one order. */
   find(
-    space: MemorySpace,
+    keyspace: MemoryKeyspace,
     what: Ends,
     from: number | Ending,
     untilMs: number,
     keysMax: number,
-    done: (endings: readonly Ending[]) => void,
+    done: (expiries: readonly Ending[]) => void,
   ): void {
-    const { all, zero } = space.databases;
-    if (all.length === 1) return this.#findIn(space, zero, what, from, untilMs, keysMax, done);
+    const { all, zero } = keyspace.databases;
+    if (all.length === 1) return this.#findIn(keyspace, zero, what, from, untilMs, keysMax, done);
     const found: Ending[] = [];
     let open = all.length;
     for (const database of all) {
-      this.#findIn(space, database, what, from, untilMs, keysMax, (endings) => {
-        found.push(...endings);
+      this.#findIn(keyspace, database, what, from, untilMs, keysMax, (expiries) => {
+        found.push(...expiries);
         open -= 1;
         if (open === 0) done(found.sort(inOrder).slice(0, keysMax));
       });
@@ -46,47 +46,51 @@ export class Endings {
   }
 
   #findIn(
-    { lifecycle }: MemorySpace,
+    { lifecycle }: MemoryKeyspace,
     database: MemoryDatabase,
     what: Ends,
     from: number | Ending,
     untilMs: number,
     keysMax: number,
-    done: (endings: readonly Ending[]) => void,
+    done: (expiries: readonly Ending[]) => void,
   ): void {
-    const rowClass = what === "keys" ? RowClass.ending : RowClass.memberEnding;
+    const rowClass = what === "keys" ? RowClass.expiry : RowClass.memberEnding;
     const rowOf = (name: string): Uint8Array => rowKey(database.id, SYSTEM_SLOT, rowClass, name);
     const begin =
       typeof from === "number"
-        ? rowOf(endingName(from, 0, ""))
-        : behind(from, database.number, (endsAtMs, slot, key) => rowOf(endingName(endsAtMs, slot, key)));
-    const to = rowOf(endingName(untilMs + 1, 0, ""));
+        ? rowOf(expiryName(from, 0, ""))
+        : keyAfter(from, database.number, (expiresAtMs, slot, key) => rowOf(expiryName(expiresAtMs, slot, key)));
+    const to = rowOf(expiryName(untilMs + 1, 0, ""));
     const limits = { rowsMax: keysMax, bytesMax: PAGE_BYTES_MAX, values: true };
     const { corruptionCount } = lifecycle;
     this.#engine.range({ from: begin, to, ...limits }, ({ rows, damage }) => {
       if (lifecycle.state !== "live") return;
       // Of a generation that was given up since, and has nothing that could end.
       if (lifecycle.corruptionCount !== corruptionCount) return done([]);
-      const endings: Ending[] = [];
+      const expiries: Ending[] = [];
       for (const [key, value] of rows) {
-        const ending = this.#codec.sound(key, value) ? readEnding(key) : undefined;
-        if (ending === undefined) return this.#damaged(lifecycle, database, done);
-        endings.push({ ...ending, slot: inDatabase(database.number, ending.slot) });
+        const expiry = this.#codec.isValid(key, value) ? readExpiry(key) : undefined;
+        if (expiry === undefined) return this.#reportCorruption(lifecycle, database, done);
+        expiries.push({
+          endsAtMs: expiry.expiresAtMs,
+          key: expiry.key,
+          slot: inDatabase(database.number, expiry.slot),
+        });
       }
-      if (damage !== undefined) return this.#damaged(lifecycle, database, done, damage);
-      done(what === "keys" ? endings : withChanges(database, endings, from, untilMs, keysMax));
+      if (damage !== undefined) return this.#reportCorruption(lifecycle, database, done, damage);
+      done(what === "keys" ? expiries : withChanges(database, expiries, from, untilMs, keysMax));
     });
   }
 
   /** `where`: known if the engine itself cannot read the bytes. */
-  #damaged(
+  #reportCorruption(
     lifecycle: Lifecycle,
     { group, id }: MemoryDatabase,
-    done: (endings: readonly Ending[]) => void,
+    done: (expiries: readonly Ending[]) => void,
     where?: string,
   ): void {
     const what = `The index of keys that end, of group ${group} (space ${id}), cannot be read`;
-    lifecycle.reportCorruption(this.#env, damageError(what, where));
+    lifecycle.reportCorruption(this.#env, corruptionError(what, where));
     if (lifecycle.state === "live") done([]);
   }
 }
@@ -97,22 +101,22 @@ export class Endings {
  * A hundred thousand may have changed, so they are not all put in order.
  */
 function withChanges(
-  { changedEnds, number }: MemoryDatabase,
+  { changedFieldExpiries, number }: MemoryDatabase,
   found: readonly Ending[],
   from: number | Ending,
   untilMs: number,
   keysMax: number,
 ): readonly Ending[] {
-  if (changedEnds.size === 0) return found;
+  if (changedFieldExpiries.size === 0) return found;
   let first = [...found];
   /** What ends behind it is not among the first. */
   let last: Ending | undefined;
-  for (const [key, { slot, endsAtMs }] of changedEnds) {
-    if (endsAtMs === 0 || endsAtMs > (last?.endsAtMs ?? untilMs)) continue;
-    const ending = { slot: inDatabase(number, slot), key, endsAtMs };
-    if (typeof from === "number" ? endsAtMs < from : inOrder(from, ending) >= 0) continue;
-    if (last !== undefined && inOrder(last, ending) < 0) continue;
-    first.push(ending);
+  for (const [key, { slot, expiresAtMs }] of changedFieldExpiries) {
+    if (expiresAtMs === 0 || expiresAtMs > (last?.endsAtMs ?? untilMs)) continue;
+    const expiry = { slot: inDatabase(number, slot), key, endsAtMs: expiresAtMs };
+    if (typeof from === "number" ? expiresAtMs < from : inOrder(from, expiry) >= 0) continue;
+    if (last !== undefined && inOrder(last, expiry) < 0) continue;
+    first.push(expiry);
     if (first.length < 2 * keysMax) continue;
     first = first.sort(inOrder).slice(0, keysMax);
     last = first.at(-1);
@@ -121,14 +125,14 @@ function withChanges(
 }
 
 /** What ends at the same moment is in the order of databases. */
-function behind(
-  { endsAtMs, slot, key }: Ending,
+function keyAfter(
+  { endsAtMs: expiresAtMs, slot, key }: Ending,
   database: number,
-  rowOf: (endsAtMs: number, slot: number, key: string) => Uint8Array,
+  rowOf: (expiresAtMs: number, slot: number, key: string) => Uint8Array,
 ): Uint8Array {
   const last = databaseOf(slot);
-  if (database === last) return successor(rowOf(endsAtMs, hashSlotOf(slot), key));
-  return rowOf(database < last ? endsAtMs + 1 : endsAtMs, 0, "");
+  if (database === last) return successor(rowOf(expiresAtMs, hashSlotOf(slot), key));
+  return rowOf(database < last ? expiresAtMs + 1 : expiresAtMs, 0, "");
 }
 
 const inOrder = (left: Ending, right: Ending): number =>

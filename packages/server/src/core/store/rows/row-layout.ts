@@ -5,7 +5,7 @@ export interface BlockMemory {
   readonly words: Int32Array;
   readonly bytes: Uint8Array;
   readonly buffer: ArrayBufferLike;
-  readonly own: readonly (Uint8Array | undefined)[];
+  readonly external: readonly (Uint8Array | undefined)[];
 }
 
 /**
@@ -26,31 +26,31 @@ export const At = {
   flags: 1,
   length: 2,
   keyLength: 3,
-  end: 4,
+  expiry: 4,
   version: 5,
   versionHigh: 6,
-  home: 7,
+  keyIndex: 7,
 } as const;
 
 /** What became of a row since it was written. Not content: only `rows/` looks at them. */
-export const Mark: Readonly<Record<"dead" | "left" | "own" | "headOnly" | "indexed" | "shown", number>> = {
+export const Flag: Readonly<Record<"dead" | "superseded" | "external" | "headOnly" | "indexed" | "shared", number>> = {
   /** Another took its place before a flush began to carry it: none does. */
   dead: 1 << 22,
   /** Another took its place later. */
-  left: 1 << 23,
+  superseded: 1 << 23,
   /** The payload has a buffer of its own. */
-  own: 1 << 24,
+  external: 1 << 24,
   /** The payload is in the engine alone; its length is known. */
   headOnly: 1 << 25,
   /** The engine's index of endings has this row's end, or will with the running flush. */
   indexed: 1 << 26,
   /** A reply may point to its payload, which stays as it is. */
-  shown: 1 << 27,
+  shared: 1 << 27,
 };
 const VERSION_BITS = 21;
-const ROOM_WORDS_MAX = 2 ** 11 - 1;
-export const ROOM_BYTES_MAX: number = ROOM_WORDS_MAX * 4;
-export const GONE: number = Mark.dead | Mark.left;
+const CAPACITY_WORDS_MAX = 2 ** 11 - 1;
+export const CAPACITY_BYTES_MAX: number = CAPACITY_WORDS_MAX * 4;
+export const GONE: number = Flag.dead | Flag.superseded;
 
 /** Of a deleted key, until the engine knows of it. */
 export const DELETED = 0;
@@ -70,19 +70,19 @@ export function keyAt({ words, bytes }: BlockMemory, at: number): string {
 }
 
 /** A view. Once the row is `shown` its bytes never change; else they are others when the event ends, or the row changes. */
-export function payloadOf({ words, buffer, own }: BlockMemory, at: number): Uint8Array {
+export function payloadOf({ words, buffer, external }: BlockMemory, at: number): Uint8Array {
   const from = payloadAt(words, at);
-  if (((words[at + At.flags] as number) & Mark.own) !== 0) return own[words[from] as number] as Uint8Array;
+  if (((words[at + At.flags] as number) & Flag.external) !== 0) return external[words[from] as number] as Uint8Array;
   return new Uint8Array(buffer, from * 4, words[at + At.length] as number);
 }
 
 /** What stands with the upper bits of a version where the payload has another room than it takes. */
-export const roomOf = (words: number): number => words << VERSION_BITS;
+export const capacityBits = (words: number): number => words << VERSION_BITS;
 
 /** The payload has so many bytes from now on, for which there is room. */
 export function setLength(words: Int32Array, at: number, length: number): void {
   const high = words[at + At.versionHigh] as number;
-  if (high >>> VERSION_BITS === 0) words[at + At.versionHigh] = high | roomOf(roomAt(words, at));
+  if (high >>> VERSION_BITS === 0) words[at + At.versionHigh] = high | capacityBits(capacityAt(words, at));
   words[at + At.length] = length;
 }
 
@@ -93,21 +93,21 @@ export function setVersion(words: Int32Array, at: number, version: number): void
 }
 
 /** Words that the payload takes, or may take. */
-export const roomAt = (words: Int32Array, at: number): number =>
+export const capacityAt = (words: Int32Array, at: number): number =>
   (words[at + At.versionHigh] as number) >>> VERSION_BITS || ((words[at + At.length] as number) + 3) >> 2;
 
 /** An even number of words. */
 export function sizeAt(words: Int32Array, at: number): number {
   const flags = words[at + At.flags] as number;
-  let payload = roomAt(words, at);
-  if ((flags & Mark.own) !== 0) payload = 1;
-  else if ((flags & Mark.headOnly) !== 0) payload = 0;
+  let payload = capacityAt(words, at);
+  if ((flags & Flag.external) !== 0) payload = 1;
+  else if ((flags & Flag.headOnly) !== 0) payload = 0;
   return (payloadAt(words, at) - at + payload + 1) & ~1;
 }
 
 /** Milliseconds; 0: never. */
-export const endAt = (words: Int32Array, at: number): number =>
-  ((words[at + At.end] as number) >>> 0) + ((words[at + At.keyLength] as number) >>> 11) * 2 ** 32;
+export const expiryAt = (words: Int32Array, at: number): number =>
+  ((words[at + At.expiry] as number) >>> 0) + ((words[at + At.keyLength] as number) >>> 11) * 2 ** 32;
 
 export const versionAt = (words: Int32Array, at: number): number =>
   ((words[at + At.version] as number) >>> 0) +

@@ -8,7 +8,7 @@ const FIELDS = 2;
  * Where each retained entry of one group lies: 8 bytes an entry (offset in its segment, bytes), and the segments run by
  * run. Later entries of a group lie in the same or a later segment, because whatever replaces an entry is written later.
  */
-export class EntryPlaces {
+export class EntryIndex {
   #chunks: Uint32Array[] = [];
   /** Index of the entry in the first field of the first chunk. */
   #base = 0;

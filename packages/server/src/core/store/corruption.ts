@@ -4,17 +4,17 @@ import { type ErrorCode, errorCatalogue, SherdError, utf8, utf8Bytes } from "../
  * Rows that cannot be used. `where`: the file and place that the engine cannot read. Without it the engine read them, and
  * their own checksum is wrong.
  */
-export function damageError(what: string, where: string | undefined): SherdError {
+export function corruptionError(what: string, where: string | undefined): SherdError {
   if (where === undefined) return new SherdError("SHERD_ROW_DAMAGED", `${what}.`);
   return new SherdError("SHERD_STORE_DAMAGED", `${what}: ${where}.`);
 }
 
 /** The system row that says why the rows of a space were given up: the code of the error and what it says. */
-export const DAMAGE_ROW = "damage";
+export const CORRUPTION_ROW = "damage";
 
-export const encodeDamage = ({ code, detail }: SherdError): Uint8Array => utf8Bytes(`${code}\n${detail}`);
+export const encodeCorruption = ({ code, detail }: SherdError): Uint8Array => utf8Bytes(`${code}\n${detail}`);
 
-export function decodeDamage(row: Uint8Array | undefined): SherdError {
+export function decodeCorruption(row: Uint8Array | undefined): SherdError {
   if (row === undefined) return new SherdError("SHERD_STORE_DAMAGED", "The reason was not written down.");
   const [code, ...detail] = utf8(row).split("\n");
   const known = code !== undefined && code in errorCatalogue ? (code as ErrorCode) : "SHERD_STORE_DAMAGED";

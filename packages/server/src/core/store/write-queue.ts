@@ -1,31 +1,31 @@
 import { assert, ByteWriter, DurationHistogram } from "../base/index.ts";
 import type { Engine, EngineBatch, Env } from "../env/index.ts";
-import { RowClass, type RowCodec, STORE_SPACE } from "./layout.ts";
+import { RowClass, type RowCodec, STORE_KEYSPACE } from "./layout.ts";
 import { FLUSH_MARKERS_KEPT } from "./limits.ts";
 
 const MIB = 1024 * 1024;
 /** Rows put into an engine batch in one pass: converting them happens on the main thread. */
-export const FLUSH_ROWS_PER_PASS = 500;
+export const FLUSH_ROWS_PER_ITERATION = 500;
 /** ... and so many bytes of them: large values are copied there, too. */
-const FLUSH_BYTES_PER_PASS: number = 1 * MIB;
+const FLUSH_BYTES_PER_ITERATION: number = 1 * MIB;
 
 /** One durable batch to be written, filled in portions. */
 export interface WriteJob {
   /** No other job is under way. False: there is nothing to write after all, and the job is over. */
   begin(): boolean;
   /** Puts rows until the portion is full. True when all of them are in. */
-  fill(portion: Portion): boolean;
+  fill(writer: BatchWriter): boolean;
   /** The batch is durable; `log` of the engine holds it (see `EngineWatcher`). */
   written(log: number): void;
   /** The node's own log could not write it again: it lies in a table before `written` is called, and before any other batch. */
-  readonly settles?: boolean;
+  readonly needsTable?: boolean;
 }
 
 /** What one pass may still put into the batch: putting converts and copies on the main thread. */
-export class Portion {
+export class BatchWriter {
   readonly #batch: EngineBatch;
-  #rows: number = FLUSH_ROWS_PER_PASS;
-  #bytes: number = FLUSH_BYTES_PER_PASS;
+  #rows: number = FLUSH_ROWS_PER_ITERATION;
+  #bytes: number = FLUSH_BYTES_PER_ITERATION;
 
   constructor(batch: EngineBatch) {
     this.#batch = batch;
@@ -33,7 +33,7 @@ export class Portion {
 
   /** Put so far. */
   get putBytes(): number {
-    return FLUSH_BYTES_PER_PASS - this.#bytes;
+    return FLUSH_BYTES_PER_ITERATION - this.#bytes;
   }
 
   get full(): boolean {
@@ -53,7 +53,7 @@ export class Portion {
   }
 }
 
-interface Running {
+interface ActiveWrite {
   readonly job: WriteJob;
   readonly batch: EngineBatch;
   readonly sinceMs: number;
@@ -67,12 +67,12 @@ interface Running {
  *
  * Each batch carries a marker with its number, written over the one of FLUSH_MARKERS_KEPT batches ago.
  */
-export class Writes {
+export class WriteQueue {
   readonly #env: Env;
   readonly #engine: Engine;
   readonly #codec: RowCodec;
   readonly #queue: WriteJob[] = [];
-  #running: Running | undefined;
+  #running: ActiveWrite | undefined;
   /** How long each batch took. */
   readonly durations: DurationHistogram = new DurationHistogram();
   /** Keys and values of all batches. */
@@ -92,12 +92,12 @@ export class Writes {
   }
 
   /** A batch of a few rows. */
-  addSmall(fill: (portion: Portion) => void, written: () => void, settles = false): void {
+  addSmall(fill: (writer: BatchWriter) => void, written: () => void, needsTable = false): void {
     this.add({
-      settles,
+      needsTable,
       begin: () => true,
-      fill: (portion) => {
-        fill(portion);
+      fill: (writer) => {
+        fill(writer);
         return true;
       },
       written,
@@ -117,7 +117,7 @@ export class Writes {
   }
 
   /** At most one portion. */
-  pass(): void {
+  runIteration(): void {
     while (this.#running === undefined) {
       const job = this.#queue.shift();
       if (job === undefined) return;
@@ -126,19 +126,19 @@ export class Writes {
     }
     const running = this.#running;
     if (running.filled) return;
-    const portion = new Portion(running.batch);
-    const complete = running.job.fill(portion);
-    this.writtenBytes += portion.putBytes;
+    const writer = new BatchWriter(running.batch);
+    const complete = running.job.fill(writer);
+    this.writtenBytes += writer.putBytes;
     if (!complete) return this.#env.requestPass();
     running.filled = true;
     this.#putMarker(running.batch);
     running.batch.write((log) => {
-      if (running.job.settles === true) this.#engine.settle(() => this.#end(running, log));
-      else this.#end(running, log);
+      if (running.job.needsTable === true) this.#engine.settle(() => this.#finish(running, log));
+      else this.#finish(running, log);
     });
   }
 
-  #end(running: Running, log: number): void {
+  #finish(running: ActiveWrite, log: number): void {
     assert(this.#running === running, "batches are written one at a time");
     this.#running = undefined;
     this.durations.recordMs(this.#env.monotonicMs() - running.sinceMs);
@@ -151,13 +151,13 @@ export class Writes {
     this.#lastMarker += 1;
     const number = new ByteWriter(8);
     number.u64(this.#lastMarker);
-    this.#codec.buildPlain(STORE_SPACE, RowClass.marker, markerName(this.#lastMarker), number.view());
+    this.#codec.buildPlain(STORE_KEYSPACE, RowClass.marker, markerName(this.#lastMarker), number.view());
     batch.put(this.#codec.key, this.#codec.value);
   }
 }
 
 /** Two bytes: the marker's place in the ring. */
 export function markerName(number: number): string {
-  const place = number % FLUSH_MARKERS_KEPT;
-  return String.fromCharCode(place >>> 8, place & 0xff);
+  const position = number % FLUSH_MARKERS_KEPT;
+  return String.fromCharCode(position >>> 8, position & 0xff);
 }

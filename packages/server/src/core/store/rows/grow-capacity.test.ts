@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { roomToGrow } from "./room-to-grow.ts";
+import { growCapacity } from "./grow-capacity.ts";
 
 function movesUntil(isPage: boolean, bytes: number, step: number): number {
   let moves = 0;
   for (let length = step, room = length; length + step <= bytes; length += step) {
     if (length + step <= room) continue;
-    room = roomToGrow(isPage, length, length + step);
+    room = growCapacity(isPage, length, length + step);
     moves += 1;
   }
   return moves;
@@ -18,7 +18,7 @@ test("a page that is appended to moves seldom until it is full", () => {
 
 test("there is always room for what is written, and for no more than a page becomes", () => {
   for (let length = 2; length < 6_000; length += 1) {
-    expect(roomToGrow(true, 1, length)).toBeGreaterThanOrEqual(length);
-    expect(roomToGrow(true, 1, length)).toBeLessThanOrEqual(length <= 1_024 ? 1_024 : Math.max(4_096, length * 1.25));
+    expect(growCapacity(true, 1, length)).toBeGreaterThanOrEqual(length);
+    expect(growCapacity(true, 1, length)).toBeLessThanOrEqual(length <= 1_024 ? 1_024 : Math.max(4_096, length * 1.25));
   }
 });

@@ -34,7 +34,7 @@ import {
  * Implements `Keyspace` by routing each call to one of four parts: the databases, the system rows, the flush state and
  * the lifecycle. The rest of the store uses these parts directly.
  */
-export class MemorySpace implements Space {
+export class MemoryKeyspace implements Space {
   readonly group: GroupId;
   readonly replica: ReplicaId;
   readonly databases: Databases;
@@ -63,9 +63,9 @@ export class MemorySpace implements Space {
 
   // --- reading
 
-  get(slot: Slot, key: Uint8Array, isShown = true): Row | null | undefined {
+  get(slot: Slot, key: Uint8Array, isShared = true): Row | null | undefined {
     const database = this.databases.forRead(slot);
-    return database === undefined ? null : database.get(hashSlotOf(slot), key, isShown);
+    return database === undefined ? null : database.get(hashSlotOf(slot), key, isShared);
   }
 
   head(slot: Slot, key: Uint8Array): RowHead | null | undefined {
@@ -75,36 +75,36 @@ export class MemorySpace implements Space {
 
   endOf(slot: Slot, key: Uint8Array): number | undefined {
     const database = this.databases.forRead(slot);
-    return database === undefined ? NO_ROW : database.endOf(hashSlotOf(slot), key);
+    return database === undefined ? NO_ROW : database.expiryOf(hashSlotOf(slot), key);
   }
 
   kindOf(slot: Slot, key: Uint8Array): RowKind | undefined {
     return this.databases.forRead(slot)?.kindOf(hashSlotOf(slot), key);
   }
 
-  page(slot: Slot, name: Uint8Array, isShown: boolean): Uint8Array | null | undefined {
+  page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined {
     const database = this.databases.forRead(slot);
-    return database === undefined ? null : database.page(hashSlotOf(slot), name, isShown);
+    return database === undefined ? null : database.page(hashSlotOf(slot), name, isShared);
   }
 
   get place(): number {
-    return this.#rows.place;
+    return this.#rows.address;
   }
 
   usesOf(key: Uint8Array): number {
     this.#rows.key.read(key);
-    return this.#rows.uses.of(this.#rows.key.tag);
+    return this.#rows.frequencies.estimate(this.#rows.key.tag);
   }
 
   expect(slot: Slot, bytes: Uint8Array, from: number, to: number): void {
     const database = this.databases.get(databaseOf(slot));
     if (database === undefined || to - from > KEY_BYTES_MAX) return;
     this.#rows.key.read(bytes, from, to);
-    this.#rows.warming.add(database.home, hashSlotOf(slot), this.#rows.key.tag);
+    this.#rows.prefetcher.add(database.keyIndex, hashSlotOf(slot), this.#rows.key.tag);
   }
 
   warm(): void {
-    this.#rows.warming.run();
+    this.#rows.prefetcher.run();
   }
 
   fetch(needs: readonly RowNeed[], done: (pins: Pins) => void, urgency: FetchUrgency = "now"): void {
@@ -130,15 +130,15 @@ export class MemorySpace implements Space {
     this.databases.forWrite(slot).putPage(hashSlotOf(slot), name, page);
   }
 
-  roomIn(slot: Slot, name: Uint8Array, length: number, version?: number, place = 0): Uint8Array | undefined {
+  roomIn(slot: Slot, name: Uint8Array, length: number, version?: number, address = 0): Uint8Array | undefined {
     const database = this.databases.forRead(slot);
     if (database === undefined) return undefined;
     this.#beginWrite();
-    return database.roomIn(hashSlotOf(slot), name, length, version, place);
+    return database.editInPlace(hashSlotOf(slot), name, length, version, address);
   }
 
   memberEnds(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
-    this.databases.forWrite(slot).memberEnds(hashSlotOf(slot), key, beforeMs, afterMs);
+    this.databases.forWrite(slot).setFieldExpiry(hashSlotOf(slot), key, beforeMs, afterMs);
   }
 
   clear(number?: number): void {

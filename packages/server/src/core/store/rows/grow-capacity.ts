@@ -7,9 +7,9 @@ const SMALL_PAGE_BYTES = 1_024;
 const LARGE_PAGE_BYTES = 4_096;
 
 /** The room that a payload gets which has to move, because it grows from one length to another. */
-export function roomToGrow(isPage: boolean, before: number, length: number): number {
-  const room = length + Math.floor(length * SPARE_PART);
-  if (!isPage || length > LARGE_PAGE_BYTES) return room;
+export function growCapacity(isPage: boolean, before: number, length: number): number {
+  const capacity = length + Math.floor(length * SPARE_PART);
+  if (!isPage || length > LARGE_PAGE_BYTES) return capacity;
   const full = length > SMALL_PAGE_BYTES ? LARGE_PAGE_BYTES : SMALL_PAGE_BYTES;
-  return Math.min(full, Math.max(room, length + SPARE_CHANGES * (length - before)));
+  return Math.min(full, Math.max(capacity, length + SPARE_CHANGES * (length - before)));
 }

@@ -1,6 +1,6 @@
 import type { Engine, EngineSnapshot, RangeResult } from "../env/index.ts";
 
-export interface PageOptions {
+export interface RangeReaderOptions {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
   readonly rowsMax: number;
@@ -9,22 +9,22 @@ export interface PageOptions {
 }
 
 /** Reads a range page by page, one at a time, each continuing behind the last key of the one before. */
-export class Pages {
+export class RangeReader {
   readonly #source: Pick<Engine | EngineSnapshot, "range">;
-  readonly #options: PageOptions;
+  readonly #options: RangeReaderOptions;
   #from: Uint8Array;
 
-  constructor(source: Pick<Engine | EngineSnapshot, "range">, options: PageOptions) {
+  constructor(source: Pick<Engine | EngineSnapshot, "range">, options: RangeReaderOptions) {
     this.#source = source;
     this.#options = options;
     this.#from = options.from;
   }
 
-  next(done: (page: RangeResult) => void): void {
-    this.#source.range({ ...this.#options, from: this.#from }, (page) => {
-      const last = page.rows.at(-1);
+  next(done: (result: RangeResult) => void): void {
+    this.#source.range({ ...this.#options, from: this.#from }, (result) => {
+      const last = result.rows.at(-1);
       if (last !== undefined) this.#from = successor(last[0]);
-      done(page);
+      done(result);
     });
   }
 }

@@ -8,7 +8,7 @@ const HALF_LIFE_MS = 60_000;
  * of two tables, by different bits of its hash, and the smaller one tells, because others have a part in both (count-min
  * sketch, Cormode and Muthukrishnan 2005). So it takes 256 KiB, however many keys there are.
  */
-export class Uses {
+export class FrequencySketch {
   readonly #first: Uint32Array = new Uint32Array(COUNTERS);
   readonly #second: Uint32Array = new Uint32Array(COUNTERS);
   #halvedMs = 0;
@@ -21,7 +21,7 @@ export class Uses {
     this.#second[second] = (this.#second[second] as number) + 1;
   }
 
-  of(tag: number): number {
+  estimate(tag: number): number {
     return Math.min(this.#first[(tag >>> 2) & (COUNTERS - 1)] as number, this.#second[tag >>> 17] as number);
   }
 

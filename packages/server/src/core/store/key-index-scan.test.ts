@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { groupId } from "../base/index.ts";
 import type { Pins, Space, Stage } from "./index.ts";
-import { chunksOf, flush, makeSpace, peek, put, read } from "./testing/steps.ts";
+import { chunksOf, flush, makeKeyspace, peek, put, read } from "./testing/steps.ts";
 import { slotOf, World } from "./testing/world.ts";
 
 const keysOf = (prefix: string, count: number): Record<string, string> =>
@@ -10,36 +10,36 @@ const keysOf = (prefix: string, count: number): Record<string, string> =>
 test("a key that was let go while the directory was full is found, also if the directory has room again before the scan ends", () => {
   const before = new World();
   // Keys that begin with d lie in slot 0, those with b in slot 2.
-  put(makeSpace(before), 1, { ...keysOf("d", 1_500), ...keysOf("b", 2_500) });
-  makeSpace(before, groupId(8));
+  put(makeKeyspace(before), 1, { ...keysOf("d", 1_500), ...keysOf("b", 2_500) });
+  makeKeyspace(before, groupId(8));
   flush(before);
   const world = before.crash();
   const store = world.open(1, world.engine, { directoryBytesMax: 600_000 });
-  const [space, other] = store.spaces as [Space, Space];
+  const [keyspace, other] = store.spaces as [Space, Space];
   let pins: Pins | undefined;
-  space.fetch([{ slot: slotOf("d7"), key: "d7" }], (arrived) => {
+  keyspace.fetch([{ slot: slotOf("d7"), key: "d7" }], (arrived) => {
     pins = arrived;
   });
-  const isPassed = (): boolean => peek(space, "d") === null;
+  const isPassed = (): boolean => peek(keyspace, "d") === null;
   while (!isPassed() && world.step());
-  expect([isPassed(), peek(space, "d7"), peek(space, "b")]).toEqual([true, "v", undefined]);
+  expect([isPassed(), peek(keyspace, "d7"), peek(keyspace, "b")]).toEqual([true, "v", undefined]);
   // For one moment the key of the other space takes more than there is.
   put(other, 1, { c: "v" });
   pins?.release();
   store.pass();
   store.dropSpace(other, () => undefined);
   world.settle();
-  expect([peek(space, "d7"), peek(space, "d")]).toEqual([undefined, undefined]);
-  expect(read(world, space, "d7", "d", "b7", "b")).toEqual(["v", null, "v", null]);
+  expect([peek(keyspace, "d7"), peek(keyspace, "d")]).toEqual([undefined, undefined]);
+  expect(read(world, keyspace, "d7", "d", "b7", "b")).toEqual(["v", null, "v", null]);
 });
 
 test("a snapshot brings no more keys into the directory than it has room for, and all of them are found", () => {
   const source = new World();
-  const from = makeSpace(source);
+  const from = makeKeyspace(source);
   put(from, 1, keysOf("d", 40_000));
   const world = new World();
   const store = world.open(undefined, undefined, { directoryBytesMax: 300_000 });
-  const stage = world.get<Stage>((done) => store.stage(makeSpace(world), "snapshot", done));
+  const stage = world.get<Stage>((done) => store.stage(makeKeyspace(world), "snapshot", done));
   for (const chunk of chunksOf(source, from)) expect(world.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
   world.done((done) => stage.commit(done));
   expect(store.stats.filtersBytes).toBeLessThan(600_000);
@@ -49,26 +49,26 @@ test("a snapshot brings no more keys into the directory than it has room for, an
 test("keys that were left out for want of room are read again when there is some", () => {
   const world = new World();
   const store = world.open(1, world.engine, { directoryBytesMax: 600_000 });
-  const [space, other] = [makeSpace(world), makeSpace(world, groupId(8))];
+  const [keyspace, other] = [makeKeyspace(world), makeKeyspace(world, groupId(8))];
   put(other, 1, keysOf("a", 60_000));
-  put(space, 1, { d: "v" });
+  put(keyspace, 1, { d: "v" });
   flush(world);
   world.elapse(1_000);
-  expect([peek(space, "d"), peek(space, "d1")]).toEqual([undefined, undefined]);
+  expect([peek(keyspace, "d"), peek(keyspace, "d1")]).toEqual([undefined, undefined]);
   world.done((done) => store.dropSpace(other, done));
   world.elapse(1_000);
-  expect([peek(space, "d"), peek(space, "d1")]).toEqual([undefined, null]);
-  expect(read(world, space, "d")).toEqual(["v"]);
+  expect([peek(keyspace, "d"), peek(keyspace, "d1")]).toEqual([undefined, null]);
+  expect(read(world, keyspace, "d")).toEqual(["v"]);
 });
 
 test("the engine's keys are not read before their time", () => {
   const before = new World();
-  put(makeSpace(before), 1, keysOf("d", 100));
+  put(makeKeyspace(before), 1, keysOf("d", 100));
   flush(before);
   const world = before.crash();
-  const [space] = world.open(1, world.engine, { scanAfterMs: 5_000 }).spaces as [Space];
+  const [keyspace] = world.open(1, world.engine, { scanAfterMs: 5_000 }).spaces as [Space];
   world.elapse(4_000);
-  expect(peek(space, "d")).toBe(undefined);
+  expect(peek(keyspace, "d")).toBe(undefined);
   world.elapse(2_000);
-  expect(peek(space, "d")).toBe(null);
+  expect(peek(keyspace, "d")).toBe(null);
 });

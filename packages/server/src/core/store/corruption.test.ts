@@ -3,7 +3,7 @@ import { groupId, index, latin1, latin1Bytes } from "../base/index.ts";
 import type { Space } from "./index.ts";
 import { RowClass, rowKey } from "./layout.ts";
 import { FLUSH_MARKERS_KEPT } from "./limits.ts";
-import { fatalOf, flush, makeSpace, Owner, put, read, spaceOf } from "./testing/steps.ts";
+import { fatalOf, flush, keyspaceOf, makeKeyspace, Owner, put, read } from "./testing/steps.ts";
 import { slotOf, World } from "./testing/world.ts";
 
 describe("damage", () => {
@@ -29,14 +29,14 @@ describe("damage", () => {
 
   test("a damaged row takes its replica out of service, names group, slot and key; the node's other data is served", () => {
     const world = new World();
-    const space = makeSpace(world);
-    const other = makeSpace(world, groupId(8));
-    put(space, 1, { victim: "some value", fine: "1" });
+    const keyspace = makeKeyspace(world);
+    const other = makeKeyspace(world, groupId(8));
+    put(keyspace, 1, { victim: "some value", fine: "1" });
     put(other, 1, { victim: "other" });
     flush(world);
-    const after = damage(world, (key) => key.charCodeAt(3) === space.id && key.endsWith("victim"), flipped);
+    const after = damage(world, (key) => key.charCodeAt(3) === keyspace.id && key.endsWith("victim"), flipped);
     const owner = new Owner();
-    const again = spaceOf(after);
+    const again = keyspaceOf(after);
     again.setOwner(owner);
     let answered = false;
     again.fetch([{ slot: slotOf("victim"), key: "victim" }], () => {
@@ -52,8 +52,8 @@ describe("damage", () => {
 
   test("a row under another row's key is damage", () => {
     const world = new World();
-    const space = makeSpace(world);
-    put(space, 1, { aaa: "1", bbb: "2" });
+    const keyspace = makeKeyspace(world);
+    put(keyspace, 1, { aaa: "1", bbb: "2" });
     flush(world);
     const rows = new Map(world.engine.crash().rows);
     const [a, b] = ["aaa", "bbb"].map((end) => [...rows.keys()].find((key) => key.endsWith(end)) as string) as [
@@ -63,7 +63,7 @@ describe("damage", () => {
     rows.set(a, rows.get(b) as Uint8Array);
     const after = new World(undefined, { rows });
     const owner = new Owner();
-    const again = spaceOf(after);
+    const again = keyspaceOf(after);
     again.setOwner(owner);
     again.fetch([{ slot: slotOf("aaa"), key: "aaa" }], () => undefined);
     after.settle();
@@ -92,11 +92,11 @@ describe("damage", () => {
     ],
   ])("%s refuses to open and says what to do", (_, harm, code) => {
     const world = new World();
-    const space = makeSpace(world);
-    space.putSystem("conf", latin1Bytes("configuration"));
-    put(space, 1, { a: "1" });
+    const keyspace = makeKeyspace(world);
+    keyspace.putSystem("conf", latin1Bytes("configuration"));
+    put(keyspace, 1, { a: "1" });
     flush(world);
-    put(space, 2, { a: "2" });
+    put(keyspace, 2, { a: "2" });
     flush(world);
     const error = fatalOf(() => harm(world).open());
     expect(error.code).toBe(code);
@@ -108,13 +108,13 @@ describe("damage", () => {
     ["a lost applied index", 0x41, () => undefined, "the applied index is missing"],
   ])("%s costs its replica alone", (_, rowClass, harm, reason) => {
     const world = new World();
-    const space = makeSpace(world);
-    const other = makeSpace(world, groupId(8));
-    space.putSystem("conf", latin1Bytes("configuration"));
-    put(space, 1, { a: "1" });
+    const keyspace = makeKeyspace(world);
+    const other = makeKeyspace(world, groupId(8));
+    keyspace.putSystem("conf", latin1Bytes("configuration"));
+    put(keyspace, 1, { a: "1" });
     put(other, 1, { b: "2" });
     flush(world);
-    const after = damage(world, (key) => key.charCodeAt(3) === space.id && key.charCodeAt(6) === rowClass, harm);
+    const after = damage(world, (key) => key.charCodeAt(3) === keyspace.id && key.charCodeAt(6) === rowClass, harm);
     after.open();
     const [lost, sound] = [7, 8].map((group) => after.store?.spaces.find((each) => each.group === group) as Space);
     expect(lost?.damage).toMatchObject({ code: "SHERD_STORE_DAMAGED", detail: expect.stringContaining(reason) });
@@ -130,12 +130,12 @@ describe("damage", () => {
 
   test("a compaction that cannot read rows goes on when they are given up, also for a crash; others are not concerned", () => {
     const world = new World();
-    const space = makeSpace(world);
-    const other = makeSpace(world, groupId(8));
-    put(space, 1, { a: "old" });
+    const keyspace = makeKeyspace(world);
+    const other = makeKeyspace(world, groupId(8));
+    put(keyspace, 1, { a: "old" });
     put(other, 1, { b: "2" });
     flush(world);
-    put(space, 2, { a: "new" });
+    put(keyspace, 2, { a: "new" });
     flush(world);
     const again = world.crash();
     again.open();
@@ -164,38 +164,38 @@ describe("damage", () => {
 
   test("what is left of a damaged space is written anew when it is damaged, too", () => {
     const world = new World();
-    const space = makeSpace(world);
-    space.setOwner(new Owner());
-    put(space, 1, { a: "1" });
+    const keyspace = makeKeyspace(world);
+    keyspace.setOwner(new Owner());
+    put(keyspace, 1, { a: "1" });
     flush(world);
     for (const at of [2, 3]) {
-      loseRowsOf(world, space);
+      loseRowsOf(world, keyspace);
       world.store?.tick();
       world.settle();
-      space.applied(index(at));
-      space.putSystem("state", latin1Bytes(`${at}`));
+      keyspace.applied(index(at));
+      keyspace.putSystem("state", latin1Bytes(`${at}`));
       flush(world);
     }
-    loseRowsOf(world, space);
+    loseRowsOf(world, keyspace);
     world.store?.tick();
     world.settle();
     const after = world.crash();
     after.open();
-    expect(spaceOf(after).appliedIndex).toBe(3);
-    expect(latin1(spaceOf(after).system("state") as Uint8Array)).toBe("3");
-    expect(spaceOf(after).damage).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
+    expect(keyspaceOf(after).appliedIndex).toBe(3);
+    expect(latin1(keyspaceOf(after).system("state") as Uint8Array)).toBe("3");
+    expect(keyspaceOf(after).damage).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
   });
 
   test("rows that a compaction has left out stay given up though the engine loses its log", () => {
     const world = new World(undefined, undefined, 100);
-    const space = makeSpace(world);
-    put(space, 1, { a: "old" });
+    const keyspace = makeKeyspace(world);
+    put(keyspace, 1, { a: "old" });
     flush(world);
-    put(space, 2, { a: "new" });
+    put(keyspace, 2, { a: "new" });
     flush(world);
     const after = new World(undefined, world.engine.crash(), 100);
     after.open();
-    const hit = spaceOf(after);
+    const hit = keyspaceOf(after);
     hit.setOwner(new Owner());
     loseRowsOf(after, hit);
     after.store?.tick();
@@ -206,32 +206,32 @@ describe("damage", () => {
 
   test("a space without keys is in memory as a whole, and is written anew", () => {
     const world = new World();
-    const space = makeSpace(world);
+    const keyspace = makeKeyspace(world);
     const owner = new Owner();
     owner.hasRows = false;
-    space.setOwner(owner);
-    space.putSystem("map", latin1Bytes("all there is"));
-    put(space, 1, {});
+    keyspace.setOwner(owner);
+    keyspace.putSystem("map", latin1Bytes("all there is"));
+    put(keyspace, 1, {});
     flush(world);
-    loseRowsOf(world, space);
+    loseRowsOf(world, keyspace);
     world.store?.tick();
     world.settle();
     expect(owner.damaged).toEqual([]);
-    const after = spaceOf(world.crash());
+    const after = keyspaceOf(world.crash());
     expect(after.damage).toBeUndefined();
     expect(latin1(after.system("map") as Uint8Array)).toBe("all there is");
   });
 
   test("the only copy is never given up: compactions pause, a damaged row stops it, and the next start serves the others", () => {
     const world = new World();
-    const space = makeSpace(world);
-    put(space, 1, { bad: "1", good: "2" });
+    const keyspace = makeKeyspace(world);
+    put(keyspace, 1, { bad: "1", good: "2" });
     flush(world);
     const again = world.crash();
-    const name = latin1(rowKey(space.id, slotOf("bad"), RowClass.primary, "bad"));
+    const name = latin1(rowKey(keyspace.id, slotOf("bad"), RowClass.primary, "bad"));
     again.engine.damage(name, `${name}\0`);
     again.settle();
-    const only = spaceOf(again);
+    const only = keyspaceOf(again);
     const owner = new Owner();
     owner.isOnlyCopy = true;
     only.setOwner(owner);
@@ -246,12 +246,12 @@ describe("damage", () => {
     expect(owner.damaged).toHaveLength(1);
     expect(only.damage).toBeUndefined();
     const next = again.crash();
-    expect(read(next, spaceOf(next), "good")).toEqual(["2"]);
+    expect(read(next, keyspaceOf(next), "good")).toEqual(["2"]);
   });
 
   test("damage of the store's own rows ends the node", () => {
     const world = new World();
-    makeSpace(world);
+    makeKeyspace(world);
     world.engine.damage("\0\0\0\0", "\0\0\0\x01");
     expect(
       fatalOf(() => {
@@ -265,13 +265,13 @@ describe("damage", () => {
 
   test("batches beyond FLUSH_MARKERS_KEPT wrap around and still are all accounted for", () => {
     const world = new World();
-    const space = makeSpace(world);
+    const keyspace = makeKeyspace(world);
     for (let at = 1; at <= FLUSH_MARKERS_KEPT + 10; at += 1) {
-      put(space, at, { a: `${at}` });
+      put(keyspace, at, { a: `${at}` });
       flush(world);
     }
     const after = world.crash();
-    expect(spaceOf(after).appliedIndex).toBe(FLUSH_MARKERS_KEPT + 10);
+    expect(keyspaceOf(after).appliedIndex).toBe(FLUSH_MARKERS_KEPT + 10);
     const { rows } = after.engine.crash();
     const markers = [...rows.keys()].filter((key) => key.charCodeAt(6) === 0x53);
     expect(markers).toHaveLength(FLUSH_MARKERS_KEPT);

@@ -1,7 +1,7 @@
-import type { Home } from "./home.ts";
-import type { Pages } from "./pages.ts";
+import type { Arena } from "./arena.ts";
+import type { FrequencySketch } from "./frequency-sketch.ts";
+import type { KeyIndex } from "./key-index.ts";
 import type { TableMemory } from "./table-memory.ts";
-import type { Uses } from "./uses.ts";
 
 /** So many keys are warmed together at most: their rows stay in the processor's cache until their commands have run. */
 export const WARMED_KEYS_MAX = 128;
@@ -11,11 +11,11 @@ export const WARMED_KEYS_MAX = 128;
  * takes. Reads that do not depend on each other wait at the same time, but only in a loop that does next to nothing else. So each step is taken for all keys before
  * the next. Nothing changes, and nothing that is found here is used.
  */
-export class Warming {
+export class CachePrefetcher {
   readonly #tables: TableMemory;
-  readonly #pages: Pages;
-  readonly #uses: Uses;
-  readonly #homes: Home[] = [];
+  readonly #arena: Arena;
+  readonly #frequencies: FrequencySketch;
+  readonly #keyIndexes: KeyIndex[] = [];
   readonly #slots: Int32Array = new Int32Array(WARMED_KEYS_MAX);
   readonly #tags: Int32Array = new Int32Array(WARMED_KEYS_MAX);
   /** What the next step reads. */
@@ -24,17 +24,17 @@ export class Warming {
   readonly #seen: Int32Array = new Int32Array(1);
   #count = 0;
 
-  constructor(tables: TableMemory, pages: Pages, uses: Uses) {
+  constructor(tables: TableMemory, arena: Arena, frequencies: FrequencySketch) {
     this.#tables = tables;
-    this.#pages = pages;
-    this.#uses = uses;
+    this.#arena = arena;
+    this.#frequencies = frequencies;
   }
 
   /** Beyond WARMED_KEYS_MAX keys are left out. */
-  add(home: Home, slot: number, tag: number): void {
+  add(keyIndex: KeyIndex, slot: number, tag: number): void {
     const at = this.#count;
     if (at === WARMED_KEYS_MAX) return;
-    this.#homes[at] = home;
+    this.#keyIndexes[at] = keyIndex;
     this.#slots[at] = slot;
     this.#tags[at] = tag;
     this.#count = at + 1;
@@ -42,8 +42,8 @@ export class Warming {
 
   run(): void {
     let seen = this.#tables.touch(this.#found, this.#findTables());
-    seen ^= this.#pages.touch(this.#found, this.#findRows());
-    this.#seen[0] = seen ^ this.#uses.touch(this.#tags, this.#count);
+    seen ^= this.#arena.touch(this.#found, this.#findRows());
+    this.#seen[0] = seen ^ this.#frequencies.touch(this.#tags, this.#count);
     this.#count = 0;
   }
 
@@ -52,7 +52,7 @@ export class Warming {
     const tags = this.#tags;
     const keys = this.#count;
     for (let i = 0; i < keys; i += 1) {
-      found[i] = (this.#homes[i] as Home).table.tableOf(this.#slots[i] as number, tags[i] as number);
+      found[i] = (this.#keyIndexes[i] as KeyIndex).table.tableOf(this.#slots[i] as number, tags[i] as number);
     }
     let count = 0;
     for (let i = 0; i < keys; i += 1) {
@@ -67,11 +67,11 @@ export class Warming {
   #findRows(): number {
     let count = 0;
     for (let i = 0; i < this.#count; i += 1) {
-      const { table } = this.#homes[i] as Home;
+      const { table } = this.#keyIndexes[i] as KeyIndex;
       const entry = table.seek(this.#slots[i] as number, this.#tags[i] as number);
-      const place = entry < 0 ? 0 : (table.words[entry + 1] as number);
-      if (place <= 0) continue;
-      this.#found[count] = place;
+      const address = entry < 0 ? 0 : (table.words[entry + 1] as number);
+      if (address <= 0) continue;
+      this.#found[count] = address;
       count += 1;
     }
     return count;
