@@ -1,22 +1,23 @@
 import { assert } from "../base/index.ts";
 
-/** Entries per chunk: 4 KiB, so that thousands of idle groups stay cheap and a busy one never copies megabytes. */
+/** A chunk takes 4 KiB, so thousands of idle groups are cheap and a busy group never copies a large array. */
 const CHUNK_ENTRIES = 512;
 const FIELDS = 2;
 
 /**
- * Where each retained entry of one group lies: 8 bytes an entry (offset in its segment, bytes), and the segments run by
- * run. Later entries of a group lie in the same or a later segment, because whatever replaces an entry is written later.
+ * Maps the retained entries of one group to their location on disk. Each entry takes 8 bytes, for its offset and size,
+ * and the segment numbers are run-length encoded. Segment numbers never decrease with the index, because an entry that
+ * replaces another is written later.
  */
 export class EntryIndex {
   #chunks: Uint32Array[] = [];
-  /** Index of the entry in the first field of the first chunk. */
+  /** The log index of the first element of the first chunk. */
   #base = 0;
   #first = 0;
   #end = 0;
   #runs: { first: number; readonly sequence: number }[] = [];
 
-  /** Forgets all; the next entry will be `index`. */
+  /** Forgets all entries. The next entry will have this index. */
   clear(index: number): void {
     this.#chunks = [];
     this.#runs = [];
@@ -44,7 +45,7 @@ export class EntryIndex {
     this.#end += 1;
   }
 
-  /** Keeps the entries up to `index`. */
+  /** Forgets the entries after `index`. */
   truncateAfter(index: number): void {
     if (index + 1 >= this.#end) return;
     this.#end = Math.max(index + 1, this.#first);
@@ -53,7 +54,7 @@ export class EntryIndex {
     while ((this.#runs.at(-1)?.first ?? -1) >= this.#end) this.#runs.pop();
   }
 
-  /** Forgets the entries up to `index`. */
+  /** Forgets the entries up to and including `index`. */
   dropThrough(index: number): void {
     if (index < this.#first) return;
     this.#first = Math.min(index + 1, this.#end);
@@ -84,7 +85,7 @@ export class EntryIndex {
     return 0;
   }
 
-  /** The first entry that lies in this segment or a later one; the end when there is none. */
+  /** Returns the index of the first entry in this or a later segment, or the next index if there is no such entry. */
   firstIn(sequence: number): number {
     for (const run of this.#runs) if (run.sequence >= sequence) return run.first;
     return this.#end;

@@ -12,12 +12,12 @@ import {
 import type { Entry, EntryKind, HardState } from "../raft/index.ts";
 
 /**
- * The bytes of the log. docs/formats/log.md describes them and golden files hold them still: a change of anything here
- * needs a new LOG_FORMAT_VERSION and a reader for the old one.
+ * The version of the WAL's encoding, which docs/formats/log.md describes and golden files check. Any change to the
+ * encoding needs a new version and a reader for the old one.
  */
 export const LOG_FORMAT_VERSION = 1;
 
-/** The segment header has a page of its own, so that writing it never rewrites a page that holds frames. */
+/** The segment header has its own 4 KiB page, so that writing it never rewrites a page that holds frames. */
 export const SEGMENT_HEADER_BYTES = 4096;
 const SEGMENT_FIELDS_BYTES = 64;
 const SEGMENT_CRC_AT = 60;
@@ -25,7 +25,7 @@ const SEGMENT_CRC_AT = 60;
 const SEGMENT_MAGIC: Uint8Array = new Uint8Array([0x73, 0x68, 0x65, 0x72, 0x64, 0x6c, 0x6f, 0x67]);
 
 export const FRAME_HEADER_BYTES = 32;
-/** Frames begin at multiples of this, which makes the search for a whole frame behind a bad one cheap. */
+/** Frames start at multiples of this, which makes it cheap to search for a valid frame after a corrupt one. */
 export const FRAME_ALIGN = 8;
 const FRAME_LENGTH_AT = 4;
 const FRAME_EPOCH_AT = 8;
@@ -37,28 +37,28 @@ export const RECORD_HEADER_BYTES = 49;
 export const REMOVE_RECORD_BYTES = 5;
 export const ENTRY_HEADER_BYTES = 25;
 
-/** Numbers are on disk: never change or reuse one. */
+/** These numbers are stored on disk: never change or reuse one. */
 export const FrameKind = {
   records: 0,
-  /** No records: shows that everything before it was written, so that a rotted last frame is told from a torn one. */
+  /** An empty frame that proves that all earlier frames were written, so that bit rot is not taken for a torn write. */
   seal: 1,
-  /** No records: the log goes on in the next segment, which exists. */
+  /** An empty frame that says that the WAL continues in the next segment, which already exists. */
   end: 2,
 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 
-/** Numbers are on disk: never change or reuse one. */
+/** These numbers are stored on disk: never change or reuse one. */
 export const RecordKind = {
-  /** Entries behind `previous`; whatever the group had behind it is replaced. */
+  /** Replaces the group's entries after `previous` with the record's entries. */
   append: 1,
-  /** The group as a whole: whatever earlier records said of it is void. Resets and carried groups. */
+  /** Replaces the group's whole state. Resets and rewrites use this kind. */
   image: 2,
-  /** The group is gone. */
+  /** Removes the group. */
   remove: 3,
 } as const;
 export type RecordKind = (typeof RecordKind)[keyof typeof RecordKind];
 
-/** `Env` satisfies it. */
+/** The part of `Env` that the codec needs. */
 export interface Checksum {
   checksum(bytes: Uint8Array, seed?: number): number;
 }
@@ -69,13 +69,16 @@ export const entryBytes = (entry: Entry): number => ENTRY_HEADER_BYTES + entry.d
 // --- segment header
 
 export interface SegmentHeader {
-  /** Counts the uses of segments, 1.. without gaps: the order of the log. */
+  /** The segment's position in the WAL. Sequence numbers start at 1 and have no gaps. */
   readonly sequence: number;
-  /** 64 random bits drawn for this use of the file, never 0. Nothing that lacks them is a frame of this segment. */
+  /**
+   * The epoch: 64 random bits, never 0, chosen for this use of the file. Every frame of the segment repeats it, which
+   * distinguishes the frame from leftovers of an earlier use.
+   */
   readonly epochLow: number;
   readonly epochHigh: number;
   readonly bytes: number;
-  /** Segments before this one were not needed any more when the header was written. */
+  /** The first segment that was still needed when the header was written. */
   readonly firstLive: number;
 }
 
@@ -93,7 +96,10 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   return bytes;
 }
 
-/** "blank": made but never used. "damaged": neither that nor a header. A number: the version of another format. */
+/**
+ * Returns the header, "blank" for a file that was never used, "damaged" for a corrupt header, or the version number if
+ * the file has another format.
+ */
 export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | "blank" | "damaged" | number {
   const fields = bytes.subarray(0, SEGMENT_FIELDS_BYTES);
   if (fields.every((byte) => byte === 0)) return "blank";
@@ -113,7 +119,10 @@ export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | "blank" 
 
 // --- frames
 
-/** Fills in the header that `writer` left room for at its beginning, pads, and returns the frame's bytes, in parts. */
+/**
+ * Fills in the frame header, for which `writer` has reserved its first bytes, and pads the frame. Returns the buffers
+ * to write.
+ */
 export function finishFrame(
   writer: LendingWriter,
   segment: { readonly epochLow: number; readonly epochHigh: number },
@@ -139,7 +148,7 @@ export function finishFrame(
   return writer.parts();
 }
 
-/** Finds and reads the frames of one segment that is in memory as a whole. */
+/** Finds and reads the frames of a segment that is entirely in memory. */
 export class FrameReader {
   readonly bytes: Uint8Array;
   readonly #view: DataView;
@@ -153,7 +162,7 @@ export class FrameReader {
     this.#env = env;
   }
 
-  /** A frame of this use of the segment was begun here, whole or not. */
+  /** Returns true if a frame header with this segment's epoch is at `at`. The frame may be incomplete. */
   hasHeader(at: number): boolean {
     if (at + FRAME_HEADER_BYTES > this.bytes.length) return false;
     return (
@@ -162,7 +171,7 @@ export class FrameReader {
     );
   }
 
-  /** A whole frame with a right checksum is here. */
+  /** Returns true if a complete frame with a correct checksum is at `at`. */
   isValid(at: number): boolean {
     if (!this.hasHeader(at)) return false;
     const end = at + FRAME_HEADER_BYTES + this.bodyLength(at);
@@ -170,7 +179,7 @@ export class FrameReader {
     return this.#view.getUint32(at, true) === this.#env.checksum(this.bytes.subarray(at + FRAME_LENGTH_AT, end));
   }
 
-  /** Where the first sound frame at or behind `from` begins. */
+  /** Returns the offset of the first valid frame at or after `from`. */
   find(from: number): number | undefined {
     for (let at = alignFrame(from); at + FRAME_HEADER_BYTES <= this.bytes.length; at += FRAME_ALIGN) {
       if (this.isValid(at)) return at;
@@ -182,7 +191,7 @@ export class FrameReader {
     return this.#view.getUint32(at + FRAME_LENGTH_AT, true);
   }
 
-  /** Where the next frame begins. */
+  /** Returns the offset of the frame after the one at `at`. */
   next(at: number): number {
     return at + alignFrame(FRAME_HEADER_BYTES + this.bodyLength(at));
   }
@@ -209,13 +218,13 @@ export class FrameReader {
 
 // --- records
 
-/** Where a group's entries begin: behind this position. */
+/** A position in a group's Raft log. */
 export interface Position {
   readonly index: number;
   readonly term: number;
 }
 
-/** What append and image records begin with; `count` entries follow. */
+/** Writes the header of an append or image record. The caller must then write `count` entries. */
 export function writeRecordHeader(
   writer: ByteWriter,
   kind: RecordKind,
@@ -239,7 +248,7 @@ export function writeRemove(writer: ByteWriter, group: GroupId): void {
   writer.u32(group);
 }
 
-/** Entries have a checksum of their own beside the frame's: later they are read back alone. */
+/** Writes an entry. It has its own checksum, because it is later read without the rest of its frame. */
 export function writeEntry(writer: ByteWriter, entry: Entry, env: Checksum): void {
   writer.u32(env.checksum(entry.data));
   writer.u32(entry.data.length);
@@ -249,7 +258,7 @@ export function writeEntry(writer: ByteWriter, entry: Entry, env: Checksum): voi
   writer.bytes(entry.data);
 }
 
-/** The entry that lies at `at`, or undefined when these bytes are not that entry, whole and sound. */
+/** Decodes the entry at `at`. Returns undefined if the bytes are corrupt or are not the expected entry. */
 export function readEntry(
   bytes: Uint8Array,
   at: number,
@@ -264,7 +273,7 @@ export function readEntry(
     const kind = reader.u8() as EntryKind;
     const data = reader.take(length);
     if (env.checksum(data) !== checksum) return undefined;
-    // A copy, or one small entry would keep the whole read alive.
+    // Copy the data, or one small entry would keep the whole read buffer alive.
     return {
       index: index(expected.index),
       term: term(expected.term),
@@ -278,8 +287,8 @@ export function readEntry(
 }
 
 /**
- * Steps through the records of one frame and their entries, without an object for each: recovery reads millions.
- * Throws `ShortInput` when a record passes the end of its frame.
+ * A cursor over the records of one frame and their entries. It allocates nothing per entry, because recovery reads
+ * millions. It throws `ShortInput` if a record extends beyond its frame.
  */
 export class RecordReader {
   readonly #reader: ByteReader;
@@ -290,13 +299,13 @@ export class RecordReader {
   commit = 0;
   previousIndex = 0;
   previousTerm = 0;
-  /** Entries of this record that `nextEntry` has not yet read. */
+  /** The number of entries of this record that `nextEntry` has not read yet. */
   entriesLeft = 0;
   entryIndex = 0;
   entryTerm = 0;
-  /** Where the entry's header begins in the segment. */
+  /** The offset of the entry's header in the segment. */
   entryAt = 0;
-  /** Of header and data. */
+  /** The size of the entry's header and data. */
   entryBytes = 0;
 
   constructor(bytes: Uint8Array, at: number) {
@@ -307,7 +316,10 @@ export class RecordReader {
     return this.#reader.at;
   }
 
-  /** To be called when all entries of the record before were read. False at the end of the frame. */
+  /**
+   * Advances to the next record, or returns false at the end of the frame. All entries of the previous record must have
+   * been read.
+   */
   next(): boolean {
     const reader = this.#reader;
     if (reader.remaining === 0) return false;
@@ -333,7 +345,7 @@ export class RecordReader {
     this.entryIndex = reader.u64();
     this.entryTerm = reader.u64();
     reader.u8();
-    // Not `take`: a view for each of millions of entries would be made for nothing.
+    // Skip the data without `take`, which would allocate a view for each entry.
     if (length > reader.remaining) throw new ShortInput(`an entry of ${length} bytes, ${reader.remaining} left`);
     reader.at += length;
     this.entryBytes = ENTRY_HEADER_BYTES + length;

@@ -3,18 +3,18 @@ import { alignFrame, FRAME_ALIGN, FRAME_HEADER_BYTES, FrameKind, SEGMENT_HEADER_
 
 const MIB = 1024 * 1024;
 
-/** A frame's buffer that grew beyond this is given back to the collector after its write. */
+/** A frame buffer that has grown beyond this size is not reused. */
 const LOG_FRAME_BUFFER_BYTES_KEPT = 4 * MIB;
 
-/** Where the next frame goes. */
+/** The location of a frame in the WAL. */
 export interface FrameLocation {
   readonly sequence: number;
   readonly position: number;
-  /** Frames are numbered 1.. over all segments. */
+  /** Frames are numbered from 1, across all segments. */
   readonly number: number;
 }
 
-/** One write: what the passes since the frame before have gathered. Its place is fixed from the beginning. */
+/** The records of one write. A frame's location is fixed before its first record is added. */
 export class Frame {
   readonly writer: LendingWriter;
   readonly done: (() => void)[] = [];
@@ -22,7 +22,7 @@ export class Frame {
   position = 0;
   number = 0;
   kind: FrameKind = FrameKind.records;
-  /** Segments before this one are not needed once the frame is durable. */
+  /** Once the frame is durable, the segments before this one are no longer needed. */
   firstLive = 0;
 
   constructor(lentBytesMin: number | undefined) {
@@ -44,7 +44,7 @@ export class Frame {
     return this.writer.length === FRAME_HEADER_BYTES;
   }
 
-  /** Offset in the segment where the next byte goes. */
+  /** The offset in the segment of the next byte to be added. */
   get offset(): number {
     return this.position + this.writer.length;
   }
@@ -54,13 +54,13 @@ export class Frame {
   }
 }
 
-/** What the system caches a file in. */
+/** The page size of the operating system's page cache. */
 const PAGE_BYTES = 4_096;
 export const PAGE_OF_ZEROS: Uint8Array = new Uint8Array(PAGE_BYTES);
 
 /**
- * So many zeros are written behind a frame that begins a page, and fill it. Given a part of a page that it has not cached, as those of a file that is used again,
- * the system would first read the rest from the disk.
+ * Returns the number of zeros that pad a write to the end of a page that the frame is the first to touch. For a partial
+ * write to an uncached page, as in a recycled file, the kernel would first read the page from the disk.
  */
 export function zerosAfter({ position, end }: Pick<Frame, "position" | "end">, segmentBytes: number): number {
   const pageEnd = Math.ceil(end / PAGE_BYTES) * PAGE_BYTES;
@@ -68,13 +68,13 @@ export function zerosAfter({ position, end }: Pick<Frame, "position" | "end">, s
 }
 
 /**
- * Lays records out in frames and frames in segments, and hands the frames out one by one in the order of the log.
+ * Packs records into frames and frames into segments, and hands out the frames in order.
  *
- * A frame's place is known when its first record goes in, so the index of entries never needs to be corrected; the
- * price is that a frame ends where its segment ends. Each segment keeps room for an `end` frame.
+ * A frame's location is known when its first record is added, so the entry index never needs a correction. In exchange,
+ * a frame cannot span segments. Each segment reserves space for an `end` frame.
  */
 export class FrameQueue {
-  /** Of a segment; one found at start may have another size than those made now. */
+  /** Returns a segment's size. A recovered segment may have another size than new ones. */
   readonly #bytesOf: (sequence: number) => number;
   readonly #segmentBytes: number;
   readonly #frameBytesMax: number;
@@ -82,7 +82,10 @@ export class FrameQueue {
   readonly #closed: Frame[] = [];
   readonly #spare: Frame[] = [];
   #open: Frame;
-  /** Stamped into a frame when it is closed: by then it (or a frame before it) holds all that the value rests on. */
+  /**
+   * The first segment that is still needed. A frame takes this value when it is closed, because by then that frame or
+   * an earlier one holds every record that made the older segments unnecessary.
+   */
   firstLive: number;
 
   constructor(options: {
@@ -105,12 +108,12 @@ export class FrameQueue {
     this.#open.begin(options.location);
   }
 
-  /** The segment that is being filled; it may not exist yet. */
+  /** The segment that is being filled. Its file may not be prepared yet. */
   get sequence(): number {
     return this.#open.sequence;
   }
 
-  /** Bytes used in the segment that is being filled. */
+  /** The number of bytes used in the segment that is being filled. */
   get position(): number {
     return this.#open.isEmpty ? this.#open.position : this.#open.end;
   }
@@ -119,14 +122,14 @@ export class FrameQueue {
     return this.#closed.length === 0 && this.#open.isEmpty;
   }
 
-  /** The largest record that fits into a frame of its own. */
+  /** The size of the largest record that fits in an empty frame. */
   get recordBytesMax(): number {
     return (
       Math.min(this.#frameBytesMax, this.#segmentBytes - SEGMENT_HEADER_BYTES - FRAME_HEADER_BYTES) - FRAME_HEADER_BYTES
     );
   }
 
-  /** The frame to add to, with room for `bytes` more. */
+  /** Returns an open frame that has space for `bytes` more. */
   reserve(bytes: number): Frame {
     if (bytes > this.recordBytesMax) {
       throw new SherdError("SHERD_LOG_ENTRY_TOO_LARGE", `A record of ${bytes} bytes, limit ${this.recordBytesMax}.`);
@@ -138,19 +141,19 @@ export class FrameQueue {
     return this.#open;
   }
 
-  /** Bytes that still fit into the open frame. */
+  /** The number of bytes that still fit in the open frame. */
   get left(): number {
     const frame = this.#open;
     const untilEnd = this.#bytesOf(frame.sequence) - FRAME_HEADER_BYTES - frame.position;
     return Math.min(this.#frameBytesMax, untilEnd) - frame.writer.length;
   }
 
-  /** `done` is called when all that was gathered so far is durable. */
+  /** Calls `done` when everything that was added so far is durable. */
   whenDurable(done: () => void): void {
     this.#open.done.push(done);
   }
 
-  /** An empty frame behind all that was gathered; `done` when it is durable. */
+  /** Queues a seal frame after all records so far. `done` is called when the seal is durable. */
   seal(done?: () => void): void {
     if (!this.#open.isEmpty) this.#close();
     if (this.left < 0) this.#nextSegment();
@@ -159,13 +162,13 @@ export class FrameQueue {
     this.#close();
   }
 
-  /** The next frame to write: the open one when there is no other. */
+  /** Returns the next frame to write. It closes the open frame if no closed frame is waiting. */
   take(): Frame | undefined {
     if (this.#closed.length === 0 && !this.#open.isEmpty) this.#close();
     return this.#closed.shift();
   }
 
-  /** Gives the buffers of a written frame back. One that a burst made large is let go. */
+  /** Keeps a written frame's buffer for reuse, unless a burst has made it large. */
   recycle(frame: Frame): void {
     frame.writer.reset();
     if (this.#spare.length < 2 && frame.writer.raw.length <= LOG_FRAME_BUFFER_BYTES_KEPT) this.#spare.push(frame);

@@ -6,23 +6,26 @@ import type { RecoveredGroup } from "./types.ts";
 
 const NO_HARD_STATE: HardState = { term: term(0), vote: replicaId(0), commit: index(0) };
 
-/** What the log knows of one group. Recovery builds it from records, appending keeps it current: by the same steps. */
+/** The WAL's in-memory state of one group. Recovery and appending update it through the same methods. */
 export class GroupState {
   readonly id: GroupId;
   hardState: HardState = NO_HARD_STATE;
-  /** The position before the first entry that is still there. */
+  /** The position before the first retained entry. */
   truncatedIndex: number;
   truncatedTerm: number;
   last: number;
   readonly locations: EntryIndex = new EntryIndex();
   #termRuns: { first: number; readonly term: number }[] = [];
-  /** The segment of the newest record. It tells hard state and position, so it is needed even without any entry. */
+  /**
+   * The segment of the group's newest record. That record has the hard state and the log position, so its segment is
+   * needed even if the group has no entries.
+   */
   newestSequence = 0;
-  /** The store has durably flushed up to here; nothing above is ever dropped. */
+  /** The index up to which the store has flushed. No later entry is ever dropped. */
   durable = 0;
-  /** Others want entries from here on. */
+  /** The first index that followers still need. */
   wanted = 0;
-  /** A snapshot that is being sent will need them from here on; infinite: none is. */
+  /** The first index that a snapshot in transfer will need, or infinity if there is no such snapshot. */
   pinned: number = Number.POSITIVE_INFINITY;
 
   constructor(id: GroupId, start: Position) {
@@ -33,7 +36,7 @@ export class GroupState {
     this.locations.clear(start.index + 1);
   }
 
-  /** Discards all entries: the log of the group begins behind `start`. */
+  /** Discards all entries. The group's log continues after `start`. */
   restart(start: Position): void {
     this.truncatedIndex = start.index;
     this.truncatedTerm = start.term;
@@ -42,7 +45,7 @@ export class GroupState {
     this.locations.clear(start.index + 1);
   }
 
-  /** The place of the next entry. */
+  /** Records the location of the next entry. */
   push(entryIndex: number, entryTerm: number, sequence: number, offset: number, bytes: number): void {
     assert(entryIndex === this.last + 1, "entries of a group follow each other without gaps");
     this.locations.push(sequence, offset, bytes);
@@ -79,20 +82,20 @@ export class GroupState {
     return undefined;
   }
 
-  /** A position that the log holds. */
+  /** Returns the index and term at `at`, which must be in the log. */
   position(at: number): Position {
     const positionTerm = this.termAt(at);
     assert(positionTerm !== undefined, "the term of a position that the log holds is known");
     return { index: at, term: positionTerm };
   }
 
-  /** The first segment that still matters for this group once the entries up to `drop` do not. */
+  /** Returns the first segment that the group needs after dropping its entries up to `drop`. */
   firstNeeded(drop: number): number {
     const first = Math.max(drop, this.truncatedIndex) + 1;
     return first <= this.last ? this.locations.sequence(first) : this.newestSequence;
   }
 
-  /** Bytes of the entries above `after`, with their headers; stops counting beyond `bytesMax`. */
+  /** Returns the size of the entries after index `after`, with their headers. Counting stops beyond `bytesMax`. */
   bytesAbove(after: number, bytesMax: number): number {
     let bytes = 0;
     for (let at = Math.max(after, this.truncatedIndex) + 1; at <= this.last && bytes <= bytesMax; at += 1) {

@@ -1,22 +1,20 @@
 /**
- * log: the node's write-ahead log, one for all of its groups. docs/formats/log.md describes its bytes.
+ * The node's write-ahead log (WAL), which all Raft groups on the node share. docs/formats/log.md describes its bytes.
  *
- * What the passes gather while a write runs becomes one frame: one checksum, one write, one wait for the disk. Frames
- * fill segments, which are zero-filled ahead of time and used again and again; recovery reads them back.
+ * The WAL uses group commit: everything that is appended while a write is in flight becomes the next frame, with one
+ * checksum and one synchronous write. Frames fill segment files, which are zero-filled in advance and then recycled.
  *
  * Invariants
- * - `done` means durable, and is called in the order of the calls.
- * - One write is under way at a time and is one frame, so only the final frame can be torn. Recovery cuts that one frame
- *   and refuses anything else that does not add up.
- * - A record says enough to start from: its group's hard state, and what comes before its entries. So segments can go
- *   from the front without anything being rewritten, except for groups that have written nothing since: those are
- *   carried.
- * - A frame says which segments are not needed once it is durable. A segment's file is used again only after that.
- * - A quiet log shrinks to two segments, unless a replica still wants older entries.
- * - Nothing above `release`'s `durable` is ever dropped.
+ * - `done` means durable, and callbacks run in the order of the calls.
+ * - Only one write is in flight, and a write is one frame, so only the final frame can be torn. Recovery truncates that
+ *   frame and treats every other inconsistency as corruption.
+ * - Each record has its group's hard state and the position before its entries, so replay can start at any record. Old
+ *   segments can therefore be released as they are. Only a group without newer records is rewritten first.
+ * - Each frame names the first segment that is still needed. A file is recycled only after such a frame is durable.
+ * - A WAL with almost no writes shrinks to two segments, unless a follower still needs older entries.
+ * - No entry above the `durable` index passed to `release` is ever dropped.
  *
- * It does not: interpret entries, know roles or commit anything, keep entries in memory once they are written, or retry
- * a failed write.
+ * The WAL does not interpret entries, know Raft roles, commit anything, cache written entries, or retry a failed write.
  */
 export { openLog } from "./log.ts";
 export * from "./types.ts";

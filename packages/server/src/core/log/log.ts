@@ -36,42 +36,44 @@ import { Segments } from "./segments.ts";
 import type { Log, LogHandler, LogOptions, LogStats, RecoveredGroup } from "./types.ts";
 
 const KIB = 1024;
-/** The largest entry: one command of the largest value. */
+/** The largest entry holds one command with the largest value. */
 const ENTRY_BYTES_MAX: number = COMMAND_BYTES_MAX + 4 * KIB;
 
 const MIB = 1024 * 1024;
 
 export const LOG_SEGMENT_BYTES: number = 64 * MIB;
-/** One frame: everything one pass persists. */
+/** The maximum size of a frame, and so of one write. */
 const LOG_FRAME_BYTES_MAX = 32 * MIB;
-/** Entries are kept for slow replicas up to this much in all groups of a node. */
+/** Entries are kept for slow followers until the WAL, for all groups together, reaches this size. */
 export const LOG_RETAINED_BYTES_MAX: number = 256 * MIB;
 /**
- * Beyond that, entries are kept up to this much for replicas that are sent a snapshot: without the entries behind it, it was in vain. A
- * transfer that takes longer than the disk can afford begins again.
+ * The additional size allowed for followers that are receiving a snapshot, which is useless without the entries after
+ * it. A transfer that needs more than this starts over.
  */
 const LOG_PINNED_BYTES_MAX = 1024 * MIB;
 /**
- * Entries kept, beyond LOG_RETAINED_BYTES_MAX, for a replica whose rows are damaged: the log alone has what it acknowledges.
- * Beyond that it stops, because the disk is there for the node's other replicas, too.
+ * The additional size allowed for a replica whose rows are corrupt, because only the WAL has the entries that such a
+ * replica acknowledges. Beyond this the replica stops, so that the node's other replicas keep their disk space.
  */
 const LOG_KEPT_BYTES_MAX = 1024 * MIB;
-/** Idle time after which a seal frame marks the end of what was written. */
+/** After this long without a write, a seal frame marks the end of the WAL. */
 const LOG_SEAL_IDLE_MS = 1_000;
-/** The log is quiet, and gives back the disk space that it does not need, when it has taken longer than this ... */
+/** The WAL is quiet, and frees unneeded disk space, if it takes longer than this to fill LOG_QUIET_SEGMENT_SHARE. */
 const LOG_QUIET_MS = 30_000;
-/** ... to fill this share of a segment. A busier log would soon have to make the deleted files again. */
+/**
+ * The share of a segment that a quiet WAL may write. A busier WAL would soon have to create the deleted files again.
+ */
 const LOG_QUIET_SEGMENT_SHARE = 1 / 64;
 /**
- * Live entries of a group that a carry record may copy: all that can be uncommitted, because a flush cannot shrink that.
- * A group with more is flushed first. Less than a frame.
+ * The most entry bytes that one rewrite of a group may copy. This covers all entries that can be uncommitted, because a
+ * flush cannot release those. A group with more is flushed first. The limit is smaller than a frame.
  */
 const LOG_REWRITE_BYTES_MAX = GROUP_UNCOMMITTED_BYTES_MAX + ENTRY_BYTES_MAX;
 
 /**
- * Recovers the log in the directory and opens it. `ready` comes when the log has proved that it can write.
+ * Recovers and opens the WAL. `ready` is called after a first write has succeeded.
  *
- * @throws SherdError SHERD_LOG_DAMAGED, SHERD_DATA_FORMAT, SHERD_DISK_READ_FAILED: nothing was changed that matters
+ * @throws SherdError SHERD_LOG_DAMAGED, SHERD_DATA_FORMAT or SHERD_DISK_READ_FAILED. No needed data has been changed.
  */
 export function openLog(
   env: Env,
@@ -83,7 +85,7 @@ export function openLog(
   const log: WriteAheadLog = new WriteAheadLog(env, disk, options, handler, () => ready(log));
 }
 
-/** What one tick counts at most. After a pause of the whole process its disk is not to blame for the time. */
+/** The most time that one tick counts, so that a pause of the whole process is not blamed on the disk. */
 const TICK_MS_COUNTED_MAX = 2 * TICK_MS;
 
 class WriteAheadLog implements Log {
@@ -96,7 +98,7 @@ class WriteAheadLog implements Log {
   readonly #frames: FrameQueue;
   readonly #reader: EntryReader;
   readonly #retention: Retention;
-  /** The frame whose write runs, or waits for its segment to be made. */
+  /** The frame that is being written, or that waits for its segment to be prepared. */
   #writing: Frame | undefined;
   #writeStarted = false;
   #sealed = false;
@@ -107,14 +109,14 @@ class WriteAheadLog implements Log {
   #idleMs = 0;
   readonly #quietMs: number;
   readonly #quietBytes: number;
-  /** Unless `writtenBytes` passes `#quietUpToBytes` first, the log is quiet from then on. */
+  /** The WAL is quiet from this time on, unless `writtenBytes` exceeds `#quietUpToBytes` first. */
   #quietAtMs: number;
   #quietUpToBytes: number;
   #onClosed: (() => void) | undefined;
   #closed = false;
   #stats = { writes: 0, writtenBytes: 0, entries: 0, segments: 0 };
   readonly #syncs: DurationHistogram = new DurationHistogram();
-  /** When the running write was given to the disk. */
+  /** The time at which the write in flight was submitted to the disk. */
   #syncingSinceMs = 0;
 
   constructor(env: Env, disk: Disk, options: LogOptions, handler: LogHandler, ready: () => void) {
@@ -164,15 +166,15 @@ class WriteAheadLog implements Log {
     this.#quietBytes = segmentBytes * LOG_QUIET_SEGMENT_SHARE;
     this.#quietAtMs = this.#lastTickMs + this.#quietMs;
     this.#quietUpToBytes = this.#quietBytes;
-    // The first write: a disk that refuses writes is noticed before the node speaks to anyone, and what recovery took
-    // for the final frame no longer is.
+    // Write a seal first. This detects an unwritable disk before the node contacts its peers, and protects the last
+    // recovered frame from being mistaken for a torn write later.
     this.#frames.seal(ready);
     this.#sealed = true;
     this.#segments.prepare(this.#frames.sequence + 1);
     this.#startWrite();
   }
 
-  // --- what is there
+  // --- reading
 
   first(group: GroupId): Index {
     return index((this.#groups.get(group)?.truncatedIndex ?? 0) + 1);
@@ -216,7 +218,7 @@ class WriteAheadLog implements Log {
     return { ...this.#stats, carries: this.#retention.rewrites, syncs: this.#syncs };
   }
 
-  // --- what is added
+  // --- appending
 
   append(group: GroupId, hardState: HardState | undefined, entries: readonly Entry[], done: () => void): void {
     const state = this.#group(group);
@@ -271,7 +273,9 @@ class WriteAheadLog implements Log {
     return state;
   }
 
-  /** One record with as many entries from `from` on as fit into one frame; returns where to go on. */
+  /**
+   * Writes one record with as many of `entries[from...]` as fit in one frame. Returns the position of the next entry.
+   */
   #appendSome(state: GroupState, entries: readonly Entry[], from: number): number {
     const first = entries[from];
     let bytes = RECORD_HEADER_BYTES + (first === undefined ? 0 : entryBytes(first));
@@ -330,7 +334,7 @@ class WriteAheadLog implements Log {
     this.#startWrite();
   }
 
-  /** One write at a time: what is gathered while it runs goes out together when it has ended. */
+  /** Starts the next write unless one is in flight. Records that are appended meanwhile share the following write. */
   #startWrite(): void {
     if (this.#writing === undefined) {
       const frame = this.#frames.take();
@@ -344,7 +348,7 @@ class WriteAheadLog implements Log {
     if (this.#writeStarted) return;
     const frame = this.#writing;
     const segment = this.#segments.get(frame.sequence);
-    // An `end` frame says that the next segment exists, so it waits for it.
+    // An `end` frame promises that the next segment exists, so it must wait for that segment.
     const missing = segment === undefined || (frame.kind === FrameKind.end && !this.#segments.get(frame.sequence + 1));
     this.#segments.prepare(missing ? frame.sequence + 1 : this.#frames.sequence + 1);
     if (missing) return;
@@ -364,7 +368,7 @@ class WriteAheadLog implements Log {
     this.#idleMs = 0;
     this.#segments.release(frame.firstLive);
     this.#reader.advance(frame.sequence, frame.end);
-    // The disk goes on at once; the answers to this write come after.
+    // Start the next write before the callbacks run, to keep the disk busy.
     this.#startWrite();
     for (const done of frame.done) done();
     this.#frames.recycle(frame);
@@ -378,7 +382,7 @@ class WriteAheadLog implements Log {
     this.#closeWhenIdle();
   }
 
-  // --- time
+  // --- retention and timers
 
   holdsTooMuch(group: GroupId): boolean {
     const state = this.#groups.get(group);
@@ -404,7 +408,7 @@ class WriteAheadLog implements Log {
     this.flush();
   }
 
-  /** Shrinks the log to the segment in use and the one prepared after it, a step each tick. */
+  /** Shrinks a quiet WAL, one step per tick, to the current segment and the one prepared after it. */
   #shrinkIfQuiet(nowMs: number): void {
     const { writtenBytes } = this.#stats;
     if (writtenBytes > this.#quietUpToBytes) {
@@ -413,7 +417,7 @@ class WriteAheadLog implements Log {
     }
     if (nowMs < this.#quietAtMs || this.busy || this.#onClosed !== undefined) return;
     this.#retention.freeOldSegments(nowMs);
-    // Segments are released by a frame that says so, and no other frame may come.
+    // Only a durable frame can release segments, and a quiet WAL may write no other frame.
     if (this.#segments.firstLive < this.#frames.firstLive) this.#seal();
     else if (!this.#reader.busy && !this.#segments.busy) this.#segments.removeUnusedFile();
   }

@@ -8,14 +8,14 @@ import type { Segment, Segments } from "./segments.ts";
 const KIB = 1024;
 const MIB = 1024 * 1024;
 
-/** Bytes of other groups that one read of a group's entries passes over, rather than reading twice. */
+/** A disk read spans a gap of up to this size between a group's entries, instead of being split in two. */
 const LOG_READ_GAP_BYTES = 16 * KIB;
-/** Disk reads of one `read`: more would keep the pool's threads from the log's own writes. */
+/** The number of disk reads for one `read` call. More would keep the thread pool from the WAL's writes. */
 const LOG_READ_SPANS_MAX = 16;
-/** One disk read of entries; a larger entry is read alone. */
+/** The maximum size of one disk read. A larger entry is read on its own. */
 const LOG_READ_SPAN_BYTES = 1 * MIB;
 
-/** Entries of a group that lie close together: one disk read. */
+/** Entries of one group that are close enough together for one disk read. */
 interface Span {
   readonly sequence: number;
   readonly offset: number;
@@ -45,14 +45,14 @@ export class EntryReader {
   readonly #disk: Disk;
   readonly #segments: Segments;
   readonly #isCurrent: (state: GroupState) => boolean;
-  /** Everything before this place is durable and can be read. */
+  /** Everything before this segment and offset is durable and can be read. */
   #durableSequence = 0;
   #durableOffset = 0;
   #waiting: PendingRead[] = [];
   #empty: ((entries: Entry[]) => void)[] = [];
   #readsInFlight = 0;
 
-  /** `isCurrent`: the state still stands for its group, which may have been removed and added again. */
+  /** `isCurrent` returns false for the state of a group that was removed, even if the group was added again. */
   constructor(env: Env, disk: Disk, segments: Segments, isCurrent: (state: GroupState) => boolean) {
     this.#env = env;
     this.#disk = disk;
@@ -60,12 +60,12 @@ export class EntryReader {
     this.#isCurrent = isCurrent;
   }
 
-  /** A file is being read, perhaps of a segment that has been released since. */
+  /** True while a disk read is in flight, possibly on a segment that has since been released. */
   get busy(): boolean {
     return this.#readsInFlight > 0;
   }
 
-  /** All that is written up to here can be read; starts the reads that waited for it. */
+  /** Records that the WAL is durable up to this location, and starts the reads that waited for it. */
   advance(sequence: number, offset: number): void {
     this.#durableSequence = sequence;
     this.#durableOffset = offset;
@@ -75,7 +75,7 @@ export class EntryReader {
     for (const read of waiting) this.read(read.state, read.from, read.to, read.bytesMax, read.done);
   }
 
-  /** Answers the reads that found nothing: not inside the call that asked. */
+  /** Completes the reads that found nothing. They wait for the tick, because `done` must not run inside `read`. */
   tick(): void {
     const empty = this.#empty;
     if (empty.length === 0) return;
@@ -83,7 +83,7 @@ export class EntryReader {
     for (const done of empty) done([]);
   }
 
-  /** Entries [from, to), fewer when limits say so, none when they are not (or not any more) in the log. */
+  /** Reads the entries [from, to). The limits can shorten the result, which is empty if the WAL lacks the entries. */
   read(
     state: GroupState | undefined,
     from: number,
@@ -101,13 +101,13 @@ export class EntryReader {
     this.#waiting.push({ state, from, to, bytesMax, done });
   }
 
-  /** All entries from `from` on, without limits; the caller knows that they are readable and few enough. */
+  /** Reads all entries from `from` on, without limits. The caller ensures that they are durable and few enough. */
   readAll(state: GroupState, from: number, done: (entries: Entry[]) => void): void {
     const spans = this.#plan(state, from, state.last + 1, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY);
     this.#next({ state, spans, entries: [], done });
   }
 
-  /** Synchronously, without limits: start-up only. */
+  /** Reads entries synchronously and without limits. Use this only at startup. */
   readNow(state: GroupState, from: number, to: number): Entry[] {
     const entries: Entry[] = [];
     for (const span of this.#plan(state, from, to, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)) {
@@ -119,7 +119,7 @@ export class EntryReader {
     return entries;
   }
 
-  /** True when the entry at `at` is durable, so that it can be read without waiting. */
+  /** Returns true if the entry at index `at` is durable, so that it can be read without waiting. */
   isReadable(state: GroupState, at: number): boolean {
     const sequence = state.locations.sequence(at);
     return (
@@ -159,7 +159,7 @@ export class EntryReader {
     return spans;
   }
 
-  /** One span after the other: a large read must not fill the pool's queue in front of the log's write. */
+  /** Reads the spans one at a time, so that a large read does not queue ahead of the WAL's write in the thread pool. */
   #next(read: ActiveRead): void {
     const span = read.spans.shift();
     if (span === undefined) {
@@ -170,7 +170,7 @@ export class EntryReader {
     this.#readsInFlight += 1;
     segment.file.read(span.offset, span.bytes, (bytes) => {
       this.#readsInFlight -= 1;
-      // What was dropped, replaced or removed meanwhile may lie in a segment that already has another use.
+      // If the entries were dropped, replaced or removed during the read, their file may already be recycled.
       if (!this.#unmoved(read.state, span)) {
         mark("log: read of entries that moved");
         read.done([]);

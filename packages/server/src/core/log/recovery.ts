@@ -15,7 +15,10 @@ import type { FrameLocation } from "./frames.ts";
 import { GroupState } from "./group.ts";
 import { type FreeFile, segmentFileNumber } from "./segments.ts";
 
-/** Unused segment files kept at a start; more are deleted then. While the node serves, only a quiet log deletes any. */
+/**
+ * The number of unused segment files that a start keeps; it deletes the rest. A running node deletes files only while
+ * its WAL is quiet.
+ */
 const LOG_FREE_SEGMENTS_MAX = 4;
 
 type FoundSegment = SegmentHeader & { readonly path: string };
@@ -26,18 +29,18 @@ export interface Recovery {
   readonly free: readonly FreeFile[];
   readonly nextFile: number;
   readonly firstLive: number;
-  /** Where the next frame goes. */
+  /** The location of the next frame. */
   readonly location: FrameLocation;
-  /** There was no log in the directory. */
+  /** True if the directory had no WAL. */
   readonly created: boolean;
 }
 
 /**
- * Reads the log as an earlier process left it. Only one write is ever under way and a write is one frame, so at most the
- * final frame can be torn; it was not acknowledged and is cut. Everything else that does not add up is damage, and
- * damage is refused: guessing would lose acknowledged writes.
+ * Reads the WAL that an earlier process left. Only one write is ever in flight and a write is one frame, so only the
+ * final frame can be torn. That frame was never acknowledged and is truncated. Every other inconsistency is corruption
+ * and stops the start, because guessing could lose acknowledged writes.
  *
- * @throws SherdError SHERD_LOG_DAMAGED, SHERD_DATA_FORMAT, SHERD_DISK_READ_FAILED
+ * @throws SherdError SHERD_LOG_DAMAGED, SHERD_DATA_FORMAT or SHERD_DISK_READ_FAILED.
  */
 export function recover(env: Env, disk: Disk, directory: string, segmentBytes: number): Recovery {
   disk.makeDirectory(directory);
@@ -52,10 +55,10 @@ export function recover(env: Env, disk: Disk, directory: string, segmentBytes: n
   const live: FoundSegment[] = [];
   for (const segment of files.segments.slice(retired.length)) {
     if (segment.sequence === recovered.firstLive + live.length) live.push(segment);
-    // Prepared and never written to, and the one before it is gone: its number will be given again.
+    // This segment was prepared but never written, and its predecessor is missing. Its number will be reused.
     else disk.removeFile(segment.path);
   }
-  // A killed process may have left in the page cache what a power failure would still take back.
+  // A killed process may have left data in the page cache that a power failure could still lose.
   for (const segment of live) disk.sync(segment.path);
   const free = keepFree(disk, [...files.unused, ...retired], segmentBytes);
   disk.sync(directory);
@@ -74,7 +77,7 @@ function emptyLog(files: SegmentFiles): Pick<Recovery, "groups" | "firstLive" | 
   };
 }
 
-/** Deletes what cannot be used again; a start is the time for that. */
+/** Returns the files that can be recycled, and deletes the others. Deleting is slow, so it is best done at startup. */
 function keepFree(disk: Disk, files: readonly FreeFile[], segmentBytes: number): FreeFile[] {
   const kept: FreeFile[] = [];
   for (const file of files) {
@@ -88,12 +91,12 @@ function keepFree(disk: Disk, files: readonly FreeFile[], segmentBytes: number):
   return kept;
 }
 
-/** The files of the directory, by their headers. */
+/** Classifies the files of the WAL directory by their headers. */
 class SegmentFiles {
-  /** In the order of the log, none twice. */
+  /** The segments, ordered by their sequence numbers, which are unique. */
   readonly segments: FoundSegment[] = [];
   readonly unused: FreeFile[] = [];
-  /** A file whose header cannot be read. Harmless if no segment is missing: then its creation was interrupted. */
+  /** A file with an unreadable header. If no segment is missing, the file's creation was merely interrupted. */
   corruptPath: string | undefined;
   nextFile = 1;
 
@@ -150,7 +153,7 @@ class Replay {
   readonly #segments: ReadonlyMap<number, FoundSegment>;
   readonly #newest: number;
   readonly #groups = new Map<GroupId, GroupState>();
-  /** One buffer for all segments: a fresh one each would cost page faults and a collection. */
+  /** One buffer serves all segments. A new buffer for each would cost page faults and garbage collections. */
   readonly #buffer: Uint8Array;
   /** The segment that the buffer holds. */
   #held: FoundSegment | undefined;
@@ -184,8 +187,8 @@ class Replay {
   }
 
   /**
-   * Which segments are live is told by the newest frame, so it is found first. A header tells what durable frames had
-   * told when it was written: if no frame tells as much, those frames are lost, although they were acknowledged.
+   * Finds the first live segment, which the newest frame names. A segment header repeats what durable frames had named
+   * when it was written. If a header names a later segment than any frame does, acknowledged frames are lost.
    */
   #findFirstLive(): number {
     let firstLive = 1;
@@ -247,7 +250,7 @@ class Replay {
     }
   }
 
-  /** The same steps as at run time, see `NodeLog`. */
+  /** Applies a record by the same steps as `WriteAheadLog` does at run time. Returns false if it is inconsistent. */
   #apply(record: RecordReader, sequence: number): boolean {
     const id = groupId(record.group);
     if (record.kind === RecordKind.remove) {
@@ -261,8 +264,8 @@ class Replay {
       state = new GroupState(id, previous);
       this.#groups.set(id, state);
     } else if (record.kind === RecordKind.image || previous.index < state.truncatedIndex) {
-      // An append may reach back before what is left of the group when the segments before are gone: it replaced
-      // entries of theirs, and what it put there is complete.
+      // An append can start before the group's first retained entry if older segments were released. It then replaced
+      // entries in those segments, and contains everything from its start on.
       state.restart(previous);
     } else if (previous.index > state.last) {
       return false;
@@ -279,7 +282,7 @@ class Replay {
     return true;
   }
 
-  /** The log ends at `at`. That is a torn write or the clean end only if nothing of the log lies behind. */
+  /** Checks that no valid frame follows `at`. Only then is `at` a clean end or a torn write, and not corruption. */
   #checkTail(segment: FoundSegment, frames: FrameReader, at: number): void {
     const later = frames.find(at);
     if (later !== undefined) {
@@ -292,7 +295,7 @@ class Replay {
         offset: at,
       });
     }
-    // Reading reuses the buffer that `frames` looks at: nothing may look at it from here on.
+    // The reads below overwrite the buffer of `frames`, which must not be used from here on.
     for (const next of this.#segments.values()) {
       if (next.sequence > segment.sequence && this.#startsWithFrame(next)) {
         throw corruptionError(
@@ -310,7 +313,7 @@ class Replay {
     return new FrameReader(this.#buffer.subarray(0, segment.bytes), segment, this.#env);
   }
 
-  /** Whether a segment has a sound frame at its beginning. One that was only prepared is not read for that. */
+  /** Returns true if the segment starts with a valid frame. A segment that was only prepared is not read in full. */
   #startsWithFrame(segment: FoundSegment): boolean {
     const first = SEGMENT_HEADER_BYTES + FRAME_HEADER_BYTES;
     this.#held = undefined;
@@ -335,7 +338,10 @@ class Replay {
   }
 }
 
-/** A frame that was torn off may have held the entries that the hard state before it already calls committed. */
+/**
+ * Limits the commit index to the last entry. A torn frame may have held entries that an earlier frame's hard state
+ * already counts as committed.
+ */
 function clampCommit(state: GroupState): void {
   if (state.hardState.commit <= state.last) return;
   mark("recovery: commit beyond the log's end");

@@ -7,35 +7,37 @@ import type { EntryReader } from "./reader.ts";
 import type { Segments } from "./segments.ts";
 import type { LogHandler } from "./types.ts";
 
-/** The owner of a group that holds back old segments is asked again after so long, ... */
+/** The interval at which a flush is requested again for a group that holds old segments. */
 const LOG_PRESSURE_REPEAT_MS = 1_000;
-/** ... or after so long, if the log is within its limit: each flush costs the engine a table. */
+/** The same interval for a WAL within its limit. It is longer because each such flush creates an SSTable. */
 const LOG_QUIET_PRESSURE_REPEAT_MS = 30_000;
 
-/** Writes an image record: the group's entries are `entries` and nothing before them. */
+/** Writes an image record, which replaces the group's log with `entries`. */
 export type WriteImage = (state: GroupState, keepAfter: number, entries: readonly Entry[]) => void;
 
-/** The owner of these groups was asked to flush them. */
+/** A flush that was requested for a group: its durable index at that time, and when the request may be repeated. */
 interface FlushRequest {
   durable: number;
   untilMs: number;
 }
 
-/** How far a group's entries can be dropped: nobody wants them, ... */
+/** The last index that can be dropped if the entries that followers and snapshots need are kept. */
 const droppableUnlessWanted = (state: GroupState): number => Math.min(droppableUnlessPinned(state), state.wanted - 1);
-/** ... or others do, but no snapshot needs them to follow it, ... */
+/** The last index that can be dropped if only the entries that snapshots need are kept. */
 const droppableUnlessPinned = (state: GroupState): number => Math.min(state.durable, state.pinned - 1);
-/** ... or it would; but the store has them. */
+/** The last index that can be dropped at all, because the store has flushed it. */
 const droppableIfFlushed = (state: GroupState): number => state.durable;
 
 /**
- * Decides which segments are still needed. Entries are dropped by whole segments, oldest first: an entry that nobody
- * needs costs nothing until its segment goes, and may still help a slow replica.
+ * Decides which segments are still needed. Entries are dropped in whole segments, oldest first. An unneeded entry costs
+ * nothing until its segment is released, and may still help a slow follower.
  *
- * What a group needs of old segments depends on how much there is. As long as the log is within its limit: entries that
- * other replicas want. Beyond that only those that follow a snapshot on its way, which have a limit of their own, and
- * beyond that, too, only what the store has not durably flushed. An idle group that has little left is carried: written
- * again as a whole, so that it no longer needs the old segment.
+ * What is kept depends on the WAL's size:
+ * - Up to the retention limit, all entries that followers need.
+ * - Up to the higher limit for pins, the entries that follow a snapshot in transfer.
+ * - Beyond that, only the entries that the store has not flushed.
+ *
+ * An idle group with few entries is rewritten at the head of the WAL, so that it no longer holds an old segment.
  */
 export class Retention {
   readonly #groups: ReadonlyMap<GroupId, GroupState>;
@@ -52,7 +54,9 @@ export class Retention {
   #rewriting = false;
   #nextQuietFlushMs = 0;
   rewrites = 0;
-  /** A snapshot in vain costs less than a disk without room: that would end the node with all of its groups. */
+  /**
+   * While this is true, pins are ignored. A wasted snapshot costs less than a full disk, which stops the whole node.
+   */
   diskNearlyFull = false;
 
   constructor(options: {
@@ -85,19 +89,19 @@ export class Retention {
     return bytes;
   }
 
-  /** Of the log, beyond which pins hold nothing. */
+  /** The WAL size beyond which pins are ignored. */
   get #pinnedLimit(): number {
     return this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#pinnedBytesMax);
   }
 
-  /** What the store has not flushed is held in any case; a replica whose rows are damaged will never flush it. */
+  /** See `Log.exceedsRetention`. Unflushed entries are never dropped, and a corrupt replica never flushes them. */
   exceedsRetention(state: GroupState): boolean {
     const limit = this.#retainedBytesMax + (this.diskNearlyFull ? 0 : this.#keptBytesMax);
     return this.retainedBytes > limit && state.firstNeeded(state.durable) <= this.#frames.firstLive;
   }
 
   tick(nowMs: number): void {
-    // Nothing to gain while one segment is all there is.
+    // There is nothing to release while only one segment is in use.
     if (this.#frames.firstLive === this.#frames.sequence) return;
     this.#dropBefore(this.#firstNeeded(droppableUnlessWanted));
     if (this.retainedBytes <= this.#retainedBytesMax) {
@@ -111,8 +115,8 @@ export class Retention {
   }
 
   /**
-   * For a quiet log, which would otherwise keep its old segments until it has grown to its limit. Groups that hold the oldest
-   * one back are flushed and then carried. No entry that a replica or a snapshot wants is given up.
+   * Frees the oldest segment of a quiet WAL, which would otherwise keep it until the WAL reached its limit. The groups
+   * that hold the segment are flushed and then rewritten. No entry that a follower or a snapshot needs is dropped.
    */
   freeOldSegments(nowMs: number): void {
     const oldest = this.#frames.firstLive;
@@ -121,7 +125,7 @@ export class Retention {
     const holders = [...this.#groups.values()].filter(
       (state) => state.firstNeeded(droppableUnlessWanted(state)) <= oldest,
     );
-    // A flush would be in vain as long as others want flushed entries of that segment.
+    // A flush would not help while followers still need flushed entries in that segment.
     if (holders.some((state) => droppable(state) < Math.min(state.durable, state.last))) return;
     const unflushed = holders.filter((state) => state.last > state.durable);
     if (unflushed.length > 0 && nowMs >= this.#nextQuietFlushMs) {
@@ -131,14 +135,14 @@ export class Retention {
     for (const state of holders) if (droppable(state) >= state.last) this.#write(state, state.last, []);
   }
 
-  /** The first segment that any group needs when each gives up its entries up to `drop`. */
+  /** Returns the first segment that is still needed if each group drops its entries up to `drop(state)`. */
   #firstNeeded(drop: (state: GroupState) => number): number {
     let first = this.#frames.sequence;
     for (const state of this.#groups.values()) first = Math.min(first, state.firstNeeded(drop(state)));
     return first;
   }
 
-  /** Drops segments until the log is that small, if each group gives up its entries up to `drop`. */
+  /** Releases segments until the WAL fits in `bytesMax`, but drops no entries beyond `drop(state)`. */
   #shrinkTo(bytesMax: number, drop: (state: GroupState) => number): void {
     this.#dropBefore(Math.min(this.#firstWithin(bytesMax), this.#firstNeeded(drop)));
   }
@@ -165,7 +169,7 @@ export class Retention {
     }
   }
 
-  /** Works on the groups that hold back the oldest segment. */
+  /** Rewrites each group that holds the oldest segment, or requests a flush for it. */
   #freeOldestSegment(nowMs: number): void {
     const oldest = this.#frames.firstLive;
     const ask: GroupId[] = [];
@@ -177,7 +181,10 @@ export class Retention {
     if (ask.length > 0) this.#handler.onPressure(ask);
   }
 
-  /** The owner was asked, and what is left is what a flush does not take: it is not applied, or not even committed. */
+  /**
+   * Returns true if a requested flush has completed or timed out. The remaining entries are then not applied or not
+   * committed, so another flush would not release them.
+   */
   #flushWasTried(state: GroupState, nowMs: number): boolean {
     const request = this.#flushRequests.get(state.id);
     return request !== undefined && (state.durable > request.durable || nowMs >= request.untilMs);
@@ -191,7 +198,7 @@ export class Retention {
     return true;
   }
 
-  /** False: the group is too large to be carried. */
+  /** Rewrites the group's needed entries at the head of the WAL. Returns false if they are too large. */
   #rewrite(state: GroupState): boolean {
     const limit = Math.min(this.#rewriteBytesMax, this.#frames.recordBytesMax - RECORD_HEADER_BYTES);
     const pinsHold = this.retainedBytes <= this.#pinnedLimit;
@@ -208,8 +215,8 @@ export class Retention {
       this.#rewriting = true;
       this.#reader.readAll(state, keepAfter + 1, (entries) => {
         this.#rewriting = false;
-        // An image must hold all there is: a record that came meanwhile would be erased by one that does not know it.
-        // Whatever replaces entries moves the last one, which the reader notices. The next tick tries again.
+        // An image replaces the group's whole log, so it would erase a record that was appended during the read. Such a
+        // record changes the last index, or moves the last entry, which the reader detects. The next tick retries.
         const current = this.#groups.get(state.id) === state && state.truncatedIndex <= keepAfter;
         if (current && entries.length === state.last - keepAfter) this.#write(state, keepAfter, entries);
         else mark("log: carry overtaken by a write");

@@ -2,13 +2,13 @@ import { assert, mark } from "../base/index.ts";
 import type { Disk, DiskFile, Env } from "../env/index.ts";
 import { encodeSegmentHeader, type SegmentHeader } from "./format.ts";
 
-/** One use of one file. */
+/** One use of a segment file. A recycled file becomes a new segment. */
 export interface Segment extends SegmentHeader {
   readonly path: string;
   readonly file: DiskFile;
 }
 
-/** A file that holds nothing that is needed. */
+/** A segment file that can be recycled. */
 export interface FreeFile {
   readonly path: string;
   readonly bytes: number;
@@ -25,8 +25,8 @@ export function segmentFileNumber(name: string): number | undefined {
 }
 
 /**
- * The segments in use and the files that wait for a use. Files are made and zero-filled ahead of time and never renamed:
- * a file's header says which segment it is.
+ * Manages the live segments and the free files. Files are created and zero-filled in advance, and are never renamed: a
+ * file's header says which segment it holds.
  */
 export class Segments {
   readonly #env: Env;
@@ -35,7 +35,7 @@ export class Segments {
   readonly #bytes: number;
   readonly #live = new Map<number, Segment>();
   readonly #free: FreeFile[];
-  /** Released files of another size than today's segments. */
+  /** Released files that cannot be recycled because the configured segment size has changed. */
   readonly #unusable: FreeFile[] = [];
   readonly #files = new Map<string, DiskFile>();
   readonly #onPrepared: () => void;
@@ -43,7 +43,7 @@ export class Segments {
   #nextSequence: number;
   #firstLive: number;
   #preparing = false;
-  /** Ends the making of a file early. */
+  /** Cancels the file creation in flight. */
   #cancelCreation: (() => void) | undefined;
   #stopped = false;
 
@@ -77,17 +77,17 @@ export class Segments {
     return this.#live.get(sequence);
   }
 
-  /** Bytes of the segment; of one that does not exist yet, what it will have. */
+  /** Returns the size of a segment, or the size that it will have once it is prepared. */
   bytesOf(sequence: number): number {
     return this.#live.get(sequence)?.bytes ?? this.#bytes;
   }
 
-  /** A file is being made or given its header. */
+  /** True while a file is being created or its header is being written. */
   get busy(): boolean {
     return this.#preparing;
   }
 
-  /** In the background: makes the segments up to `sequence` exist, one after the other. */
+  /** Prepares the next segment in the background, unless all segments up to `sequence` exist. */
   prepare(sequence: number): void {
     if (this.#preparing || this.#stopped || this.#nextSequence > sequence) return;
     this.#preparing = true;
@@ -109,15 +109,15 @@ export class Segments {
   }
 
   /**
-   * No more segments are wanted: the log closes. A file that is being made would hold that up for as long as a slow disk takes
-   * for all of it; the next start deletes what there is.
+   * Stops preparing segments because the WAL is closing. Zero-filling a file on a slow disk would delay the shutdown,
+   * so it is cancelled. The next start deletes the partial file.
    */
   stopPreparing(): void {
     this.#stopped = true;
     this.#cancelCreation?.();
   }
 
-  /** A durable frame says that segments before this one are not needed any more: their files may be used again. */
+  /** Frees the segments before `firstLive` for recycling. A durable frame must have declared them unneeded. */
   release(firstLive: number): void {
     for (; this.#firstLive < firstLive; this.#firstLive += 1) {
       const segment = this.#live.get(this.#firstLive);
@@ -132,7 +132,7 @@ export class Segments {
     return this.#firstLive;
   }
 
-  /** Deletes one file that no segment uses, if there is one. It blocks the node for some 20 ms. No read may be in flight. */
+  /** Deletes one unused file, if there is one. This blocks the node for about 20 ms. No read may be in flight. */
   removeUnusedFile(): void {
     const unused = this.#unusable.pop() ?? this.#free.pop();
     if (unused === undefined) return;
@@ -146,7 +146,9 @@ export class Segments {
     for (const file of this.#files.values()) file.close();
   }
 
-  /** The header is durable before the segment is given to anyone: a frame is never ahead of its header. */
+  /**
+   * Writes the segment header. The segment is used only once the header is durable, so no frame precedes its header.
+   */
   #begin(sequence: number, path: string): void {
     const header: SegmentHeader = {
       sequence,

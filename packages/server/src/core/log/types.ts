@@ -1,108 +1,115 @@
 import type { DurationHistogram, GroupId, Index, Term } from "../base/index.ts";
 import type { Entry, HardState } from "../raft/index.ts";
 
-/** What recovery found of one group. */
+/** The state of one group as recovery found it. */
 export interface RecoveredGroup {
   readonly group: GroupId;
   readonly hardState: HardState;
-  /** The position before the first entry that is still there. */
+  /** The position before the first retained entry. */
   readonly truncated: { readonly index: Index; readonly term: Term };
   readonly termRuns: readonly { readonly first: Index; readonly term: Term }[];
-  /** Equal to `truncated.index` when there is no entry. */
+  /** The last index. It equals `truncated.index` if the group has no entries. */
   readonly last: Index;
 }
 
 export interface LogHandler {
-  /** The log dropped everything of this group up to here: the Raft core must be told. */
+  /** Called when the WAL has dropped the group's entries up to `index`. The handler must tell the Raft core. */
   onTruncated(group: GroupId, index: Index): void;
-  /** A write has been running for LOG_WRITE_SLOW_MS: hand leaderships over. Once for each such write. */
+  /** Called once for each write that has run for LOG_WRITE_SLOW_MS. The handler should transfer leadership away. */
   onSlowWrite(runningMs: number): void;
   /**
-   * These groups hold back segments that should be recycled (too much retained). The owner flushes the store, then
-   * calls `release` again; if entries of an idle group still pin, the log writes a carry record by itself.
+   * Called when these groups keep old segments from being recycled. The handler must flush the store and then call
+   * `release` again. If an idle group still holds a segment after that, the WAL rewrites the group's entries.
    */
   onPressure(groups: readonly GroupId[]): void;
 }
 
 export interface LogOptions {
-  /** Directory of the segments, within the disk's root. */
+  /** The directory of the segment files, relative to the disk's root. */
   readonly directory?: string;
   readonly segmentBytes?: number;
   readonly frameBytesMax?: number;
-  /** From this size on an entry's data is not copied into its frame. */
+  /** Entry data of at least this size is written from its own buffer, without a copy into the frame. */
   readonly lentBytesMin?: number;
   readonly retainedBytesMax?: number;
   readonly pinnedBytesMax?: number;
   readonly keptBytesMax?: number;
   readonly carryBytesMax?: number;
-  /** After so long with next to no writes, the log gives back the disk space that it does not need. */
+  /** After this long with almost no writes, the WAL frees the disk space that it does not need. */
   readonly quietMs?: number;
 }
 
-/** Counted since the start. */
+/** Statistics since the start of the process. */
 export interface LogStats {
   readonly writes: number;
   readonly writtenBytes: number;
   readonly entries: number;
-  /** Uses of segments begun. */
+  /** The number of segments that were prepared, in new or recycled files. */
   readonly segments: number;
-  /** Idle groups copied so that old segments could be released. */
+  /** The number of times that a group was rewritten in order to release old segments. */
   readonly carries: number;
-  /** How long each write took until it was durable. */
+  /** The duration of each write until it was durable. */
   readonly syncs: DurationHistogram;
 }
 
 /** The write-ahead log of a node, for all of its groups. */
 export interface Log {
-  /** There was no log in the directory before: a node that has anything in its store must refuse to go on. */
+  /** True if the directory had no WAL. A node whose store has data must then refuse to start. */
   readonly created: boolean;
-  /** As found at start; not updated. */
+  /** The groups as they were at startup. The map is not updated. */
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
   first(group: GroupId): Index;
   last(group: GroupId): Index;
-  /** Undefined when the log no longer knows it. */
+  /** Returns the term at `index`, or undefined if the WAL does not have that position. */
   term(group: GroupId, index: Index): Term | undefined;
-  /** Entries [from, to), synchronously: start-up only. */
+  /** Reads the entries [from, to) synchronously. Use this only at startup. */
   readNow(group: GroupId, from: Index, to: Index): Entry[];
   /**
-   * Gathers into the current frame. Entries replace what the group had from the first one's index on.
-   * `done` runs when the frame is durable, in the order of the calls.
+   * Adds entries to the current frame. They replace the group's entries from the first one's index on. `done` is called
+   * when the frame is durable, in the order of the calls.
    */
   append(group: GroupId, hardState: HardState | undefined, entries: readonly Entry[], done: () => void): void;
-  /** The group's entries are discarded; its log now begins behind (index, term). After a snapshot, or by recovery. */
+  /** Discards the group's entries, so that its log continues after (index, term). Snapshots and recovery use this. */
   reset(group: GroupId, index: Index, term: Term, hardState: HardState, done: () => void): void;
-  /** The group is gone from this node. */
+  /** Removes the group from the WAL. */
   remove(group: GroupId, done: () => void): void;
-  /** End of a pass: starts the write of what was gathered, unless one is running (then the next takes all). */
+  /**
+   * Starts to write the current frame. Call this at the end of each event-loop iteration. If a write is in flight, the
+   * frame is written as soon as that write completes.
+   */
   flush(): void;
-  /** Entries [from, to) up to about `bytesMax` (at least one). Empty when they were dropped or replaced meanwhile. */
+  /**
+   * Reads the entries [from, to), up to about `bytesMax` but at least one. The result is empty if the entries were
+   * dropped or replaced meanwhile.
+   */
   read(group: GroupId, from: Index, to: Index, bytesMax: number, done: (entries: Entry[]) => void): void;
   /**
-   * `durable`: the store has durably flushed this applied index; nothing above it may ever be dropped.
-   * `wanted`: live replicas still want entries from here on; kept as far as the limit allows.
+   * Tells the WAL which entries it may drop. `durable` is the applied index that the store has flushed; no later entry
+   * is ever dropped. `wanted` is the first index that live followers still need; those entries are kept within
+   * LOG_RETAINED_BYTES_MAX.
    */
   release(group: GroupId, durable: Index, wanted: Index): void;
   /**
-   * A snapshot is on its way to a replica that will need the entries from here on: they are kept beyond the limit of
-   * what is `wanted`, as far as a limit of their own allows. Undefined: there is no such replica any more.
+   * Keeps the entries from `from` on for a follower that is receiving a snapshot and will need them afterwards. Pinned
+   * entries have their own, higher limit. Pass undefined to remove the pin.
    */
   pin(group: GroupId, from: Index | undefined): void;
   /**
-   * The log has grown beyond what it may keep for a replica without rows (LOG_KEPT_BYTES_MAX more than else), and this group
-   * is among those that hold back its beginning.
+   * Returns true if the WAL exceeds its normal limit by more than LOG_KEPT_BYTES_MAX and this group holds its oldest
+   * segment. A replica whose rows were discarded never flushes, so it must stop appending then.
    */
   holdsTooMuch(group: GroupId): boolean;
-  /** The disk is nearly full, or not any more: while it is, pins hold nothing, so that files are used again, not made. */
+  /** While the disk is nearly full, pins are ignored, so that the WAL recycles files instead of creating new ones. */
   roomIsScarce(nearlyFull: boolean): void;
-  /** Every TICK_MS: seals when idle, watches slow writes, prepares segments. */
+  /** Must be called every TICK_MS. It releases segments, watches for slow writes, and seals an idle WAL. */
   tick(): void;
-  /** True while a write runs or something waits for one. */
+  /** True while a write is in flight or queued. */
   readonly busy: boolean;
-  /** How long the write that runs has been running; 0: none does. */
+  /** How long the write in flight has been running, or 0 if there is none. */
   readonly writingMs: number;
-  /** Bytes of all segments that hold live records. */
+  /** The size of all segments that are still needed. */
   readonly retainedBytes: number;
   readonly stats: LogStats;
-  /** Writes what was gathered, seals, closes. */
+  /** Writes the pending frames and a seal, then closes the files. */
   close(done: () => void): void;
 }

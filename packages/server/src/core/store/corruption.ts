@@ -1,15 +1,15 @@
 import { type ErrorCode, errorCatalogue, SherdError, utf8, utf8Bytes } from "../base/index.ts";
 
 /**
- * Rows that cannot be used. `where`: the file and place that the engine cannot read. Without it the engine read them, and
- * their own checksum is wrong.
+ * Builds the error for corrupt rows. `where` is the file and offset that the engine cannot read. It is undefined if the
+ * engine returned a row whose own checksum is wrong.
  */
 export function corruptionError(what: string, where: string | undefined): SherdError {
   if (where === undefined) return new SherdError("SHERD_ROW_DAMAGED", `${what}.`);
   return new SherdError("SHERD_STORE_DAMAGED", `${what}: ${where}.`);
 }
 
-/** The system row that says why the rows of a space were given up: the code of the error and what it says. */
+/** The system row that records why a keyspace's rows were discarded: the error code and the error's detail. */
 export const CORRUPTION_ROW = "damage";
 
 export const encodeCorruption = ({ code, detail }: SherdError): Uint8Array => utf8Bytes(`${code}\n${detail}`);
@@ -21,7 +21,7 @@ export function decodeCorruption(row: Uint8Array | undefined): SherdError {
   return new SherdError(known, detail.join("\n"));
 }
 
-/** In the engine's order. */
+/** Compares two keys bytewise, as the engine does. */
 export function isBefore(left: Uint8Array, right: Uint8Array): boolean {
   for (let at = 0; at < left.length && at < right.length; at += 1) {
     const [one, other] = [left[at] as number, right[at] as number];

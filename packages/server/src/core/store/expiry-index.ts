@@ -8,10 +8,10 @@ import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { successor } from "./range-reader.ts";
 import type { Ending, Ends } from "./types.ts";
 
-/** Enough for a page of the longest keys. */
+/** The byte limit of one engine read. It is enough for a full result of the longest keys. */
 const PAGE_BYTES_MAX = 1 << 20;
 
-/** Finds keys that have ended, or whose members have, by the index rows that each flush keeps (`Store.ended`). */
+/** Implements `Store.findExpired` by range reads of the expiry index rows, which each flush maintains. */
 export class ExpiryIndex {
   readonly #env: Env;
   readonly #engine: Engine;
@@ -23,7 +23,7 @@ export class ExpiryIndex {
     this.#codec = codec;
   }
 
-  /** Of all databases, in one order. */
+  /** Searches all databases of the keyspace, and merges the results. */
   find(
     keyspace: MemoryKeyspace,
     what: Ends,
@@ -65,7 +65,7 @@ export class ExpiryIndex {
     const { corruptionCount } = lifecycle;
     this.#engine.range({ from: begin, to, ...limits }, ({ rows, damage }) => {
       if (lifecycle.state !== "live") return;
-      // Of a generation that was given up since, and has nothing that could end.
+      // The generation that was read has been replaced because of corruption. The new one has no keys.
       if (lifecycle.corruptionCount !== corruptionCount) return done([]);
       const expiries: Ending[] = [];
       for (const [key, value] of rows) {
@@ -82,7 +82,7 @@ export class ExpiryIndex {
     });
   }
 
-  /** `where`: known if the engine itself cannot read the bytes. */
+  /** Reports corruption. `where` is given if the engine itself cannot read the bytes. */
   #reportCorruption(
     lifecycle: Lifecycle,
     { group, id }: MemoryDatabase,
@@ -96,9 +96,11 @@ export class ExpiryIndex {
 }
 
 /**
- * The same with what no flush has taken yet, at most `keysMax`: a hash whose last field has ended is there for everybody until it is
- * removed. What was found counts, though it may have another end by now: fewer than were asked for would mean that there are no more.
- * A hundred thousand may have changed, so they are not all put in order.
+ * Merges unflushed field expiries into the engine's results, and returns the first `keysMax`. They cannot wait for a
+ * flush, because a hash whose last field has expired stays visible until it is removed.
+ *
+ * Outdated results of the engine are kept, because a short result would tell the caller that there are no more. There
+ * can be a hundred thousand changes, so this selects the first `keysMax` without sorting them all.
  */
 function withChanges(
   { changedFieldExpiries, number }: MemoryDatabase,
@@ -109,7 +111,7 @@ function withChanges(
 ): readonly Ending[] {
   if (changedFieldExpiries.size === 0) return found;
   let first = [...found];
-  /** What ends behind it is not among the first. */
+  /** The last of the first `keysMax` so far. Anything later can be skipped. */
   let last: Ending | undefined;
   for (const [key, { slot, expiresAtMs }] of changedFieldExpiries) {
     if (expiresAtMs === 0 || expiresAtMs > (last?.endsAtMs ?? untilMs)) continue;
@@ -124,7 +126,7 @@ function withChanges(
   return first.sort(inOrder).slice(0, keysMax);
 }
 
-/** What ends at the same moment is in the order of databases. */
+/** Returns the index key at which to resume after an earlier result. Equal expiries are ordered by database. */
 function keyAfter(
   { endsAtMs: expiresAtMs, slot, key }: Ending,
   database: number,

@@ -10,9 +10,12 @@ import type { KeyIndex } from "./rows/key-index.ts";
 import { ABSENT, type Rows } from "./rows/rows.ts";
 import type { FetchUrgency, Pins, RowNeed } from "./types.ts";
 
-/** Keys of one read of the engine; more wait for the next. Each read costs two messages between threads, and a pass. */
+/**
+ * The maximum number of keys in one engine read. Each read costs two messages between threads and one event-loop
+ * iteration.
+ */
 export const FETCH_KEYS_PER_BATCH_MAX = 128;
-/** Reads of the engine under way at once for fetches. */
+/** The maximum number of engine reads in flight for fetches. */
 const FETCH_BATCHES_INFLIGHT_MAX = 2;
 
 /** The parts of a keyspace that a fetch needs. */
@@ -21,15 +24,15 @@ interface FetchSource {
   readonly lifecycle: Lifecycle;
 }
 
-/** One call of `Space.fetch`, and the pages that it keeps in memory. */
+/** One call of `Keyspace.fetch`, with the arena blocks that it has pinned. */
 class Fetch implements Pins {
   readonly #fetches: Fetches;
-  /** In the order of the calls. */
+  /** A sequence number, in the order of the calls. */
   readonly number: number;
   readonly lifecycle: Lifecycle;
   readonly done: (pins: Pins) => void;
   readonly blocks: Block[] = [];
-  /** Places in asks that have not been answered. */
+  /** The number of this fetch's row requests that are not complete. */
   waiting = 0;
   #released = false;
 
@@ -47,22 +50,22 @@ class Fetch implements Pins {
   }
 }
 
-/** A row that the engine is asked for, or will be. */
+/** A queued or running read of one row. Fetches that need the same row share a request. */
 class RowRequest {
-  /** In the order in which they were made. */
+  /** A sequence number, in the order of creation. */
   readonly number: number;
   readonly database: MemoryDatabase;
   readonly keyIndex: KeyIndex;
   readonly slot: Slot;
   readonly key: string;
   readonly name: string;
-  /** Who waits for it. */
+  /** The fetches that wait for the row. */
   readonly fetches: Fetch[] = [];
-  /** Somebody needs its value, however large. */
+  /** True if a fetch needs the value, and not only the head. */
   withValue = false;
-  /** The most urgent of those who wait for it; it stands in that queue, and perhaps in less urgent ones, too. */
+  /** The highest urgency among the fetches. The request is in that queue, and may still be in less urgent ones. */
   urgency: FetchUrgency;
-  /** The engine is being asked, or need not be. */
+  /** True once the request was sent to the engine, or turned out to be unnecessary. */
   started = false;
 
   constructor(
@@ -88,11 +91,11 @@ const URGENCIES: readonly FetchUrgency[] = ["background", "ahead", "now"];
 const isMoreUrgent = (one: FetchUrgency, other: FetchUrgency): boolean =>
   URGENCIES.indexOf(one) > URGENCIES.indexOf(other);
 
-/** First in, first out. */
+/** A FIFO queue of row requests. */
 class RequestQueue {
   #requests: RowRequest[] = [];
   #head = 0;
-  /** Those that were put back, the oldest last. */
+  /** The requests that were put back, with the oldest last. */
   readonly #requeued: RowRequest[] = [];
 
   get length(): number {
@@ -107,7 +110,10 @@ class RequestQueue {
     this.#requests.push(request);
   }
 
-  /** Before those that were never taken. Among them by age, or what two reads leave could push each other back for ever. */
+  /**
+   * Puts requests back at the front, ordered by age. Without that order, the leftovers of two concurrent reads could
+   * starve each other.
+   */
   putBack(requests: readonly RowRequest[]): void {
     this.#requeued.push(...requests);
     this.#requeued.sort((one, other) => other.number - one.number);
@@ -122,22 +128,22 @@ class RequestQueue {
   }
 }
 
-/** A read of the engine that is not answered. */
+/** An engine read in flight. */
 interface EngineRead {
-  /** Of `Rows.asked`. */
+  /** The result of `RowArena.beginEngineRead`. */
   readonly flushNumber: number;
 }
 
 /**
- * Reads missing rows from the engine, those of one pass together.
+ * Reads missing rows from the engine, and batches the requests of one event-loop iteration.
  *
- * What that takes in memory has bounds, whatever is asked for:
- * - Values of which only the head is needed are let go as they come.
- * - Who needs many values asks for their heads first, and knows then how much it asks for.
- * - A read of the engine ends with the value by which it has so many bytes.
- * - All together: when the rows in memory are so far beyond the cache's limit and the cache can free no more, only the
- *   oldest fetch of those that are needed now goes on. It ends, runs, and is released. What was asked for ahead waits: the
- *   entry for which it is may never be committed, and when its turn comes it asks again. So does the background.
+ * Memory use is bounded, whatever is requested:
+ * - A large value is discarded on arrival if only its head is needed.
+ * - A caller that needs many values fetches their heads first, and so knows their total size.
+ * - An engine read stops after the value with which it reaches `readBytes`.
+ * - When the cache exceeds its limit by `bytesOverMax` and eviction can free nothing more, only the oldest fetch with
+ *   urgency `now` proceeds, until its command has run and released the pins. Background fetches and prefetches wait. A
+ *   prefetch's entry may never commit, and if it does, it fetches its rows again with `now`.
  */
 export class Fetches {
   readonly #env: Env;
@@ -152,15 +158,15 @@ export class Fetches {
     ahead: new RequestQueue(),
     background: new RequestQueue(),
   };
-  /** By home and name. */
+  /** The open requests, by key index and then by slot and key. */
   readonly #requests: Map<KeyIndex, Map<string, RowRequest>> = new Map();
-  /** All their rows are in memory; told in the next pass, never inside the call. */
+  /** The fetches whose rows are all in memory. They complete in the next iteration, never inside `add`. */
   #ready: Fetch[] = [];
-  /** Oldest first. */
+  /** The engine reads in flight, oldest first. */
   #reads: EngineRead[] = [];
   #fetches = 0;
   #requestCount = 0;
-  /** Pages that fetches keep, each as often as it is kept. */
+  /** The number of pins that fetches hold on arena blocks. */
   pinnedBlocks = 0;
   misses = 0;
 
@@ -196,7 +202,7 @@ export class Fetches {
     this.#env.requestPass();
   }
 
-  /** False: the row has to be read. */
+  /** Pins the row if it is in memory. Returns false if the row has to be read from the engine. */
   #pinIfResident(
     fetch: Fetch,
     keyIndex: KeyIndex,
@@ -222,14 +228,14 @@ export class Fetches {
     }
     const name = String.fromCharCode(slot) + key;
     let request = requests.get(name);
-    // What is under way may be answered by a head: who needs the value asks once more.
+    // A request in flight for a head may discard the value, so a fetch that needs the value makes a new request.
     if (request === undefined || (request.started && headOnly !== true && !request.withValue)) {
       this.#requestCount += 1;
       request = new RowRequest(this.#requestCount, database, keyIndex, slot, key, name, urgency);
       requests.set(name, request);
       this.#queues[urgency].push(request);
     } else if (isMoreUrgent(urgency, request.urgency)) {
-      // Also of one that has begun: it may have to be asked again.
+      // Raise the urgency of a started request too, because it may be put back into the queue.
       request.urgency = urgency;
       if (!request.started) this.#queues[urgency].push(request);
     }
@@ -246,7 +252,7 @@ export class Fetches {
     if (wait > 0 || this.#rows.arena.cacheBytes > this.#cacheBytesMax) this.#env.requestPass();
   }
 
-  /** `evicting`: the cache is over its limit and may free something in the passes to come. */
+  /** Starts engine reads and completes fetches. `evicting` says that eviction may still free memory. */
   runIteration(evicting: boolean): void {
     const overLimit = this.#rows.arena.cacheBytes > this.#cacheBytesMax + this.#bytesOverMax;
     if (overLimit) mark("store: fetches wait for memory");
@@ -262,7 +268,7 @@ export class Fetches {
     for (const fetch of ready) notify(fetch);
   }
 
-  /** The asks of the next read. `oneFetch`: all of the oldest fetch that is needed now. */
+  /** Takes the requests for the next engine read. With `oneFetch`, it takes only those of the oldest urgent fetch. */
   #next(oneFetch: boolean): RowRequest[] {
     const requests: RowRequest[] = [];
     while (requests.length < FETCH_KEYS_PER_BATCH_MAX) {
@@ -273,19 +279,22 @@ export class Fetches {
       queue.shift();
       if (request.started) continue;
       request.started = true;
-      // Written meanwhile.
+      // The row may have been written since it was requested.
       if (this.#isResident(request)) this.#complete(request, this.#ready);
       else requests.push(request);
     }
     return requests;
   }
 
-  /** An entry holds back all behind it, a read only itself, and nobody waits for the background. */
+  /**
+   * Chooses the queue to take from. Prefetches normally go first, because a stalled entry delays all later entries,
+   * while a stalled read delays only itself.
+   */
   #queue(oneFetch: boolean, requests: number): RequestQueue {
     const { now, ahead, background } = this.#queues;
     if (oneFetch) return now;
     if (ahead.length > 0) return ahead;
-    // Not the last one: whoever comes next would wait for its end.
+    // Background requests never start a second concurrent read, because the next urgent fetch would have to wait.
     return now.length === 0 && (requests > 0 || this.#reads.length === 0) ? background : now;
   }
 
@@ -312,13 +321,13 @@ export class Fetches {
       this.#rows.arena.endEngineRead(this.#reads[0]?.flushNumber);
       complete.sort((one, other) => one.number - other.number);
       for (const fetch of complete) notify(fetch);
-      // For the next read, and for the cache, which this one may have filled beyond its limit.
+      // The next read can start, and this read may have filled the cache beyond its limit.
       this.#env.requestPass();
     };
     this.#engine.getMany(keys, take, this.#readBytes);
   }
 
-  /** The engine had enough bytes before it came to them: they are the next ones again. */
+  /** Puts back the requests that an engine read skipped because it had reached its byte limit. */
   #requeue(requests: readonly RowRequest[]): void {
     mark("store: a read of the engine ends early");
     for (const request of requests) request.started = false;
@@ -326,7 +335,7 @@ export class Fetches {
       this.#queues[urgency].putBack(requests.filter((request) => request.urgency === urgency));
   }
 
-  /** Its row, or that there is none, is in memory: all who waited for it keep it there. */
+  /** Finishes a request whose row, or absence, is now in memory, and pins the row for every waiting fetch. */
   #complete(request: RowRequest, complete: Fetch[]): void {
     const requests = this.#requests.get(request.keyIndex);
     if (requests?.get(request.name) === request) requests.delete(request.name);
@@ -350,7 +359,7 @@ export class Fetches {
       return lifecycle.reportCorruption(this.#env, corruptionError(what, value === null ? damage : undefined));
     }
     this.#rows.key.readText(request.key);
-    // Whatever changed the row meanwhile is newer than what the engine answered.
+    // If the row changed during the read, the row in memory is newer than the engine's.
     if (!this.#rows.load(keyIndex, slot, row ?? null, withValue)) mark("store: row changed while it was fetched");
   }
 }
@@ -358,13 +367,13 @@ export class Fetches {
 const keyIndexFor = (database: MemoryDatabase, { isPage }: RowNeed): KeyIndex =>
   isPage === true ? database.pageIndex : database.keyIndex;
 
-/** Who waits for rows of a damaged space hears nothing more, and so cannot let go of them. */
+/** Completes a fetch. The caller of a fetch on a corrupt keyspace is never called back, so release its pins here. */
 function notify(fetch: Fetch): void {
   if (fetch.lifecycle.state === "corrupt") fetch.release();
   else fetch.done(fetch);
 }
 
-/** The engine's keys of these rows, in one piece of memory: this is the path of every key that is not in memory. */
+/** Builds the engine keys of the requests in one buffer, because every cache miss takes this path. */
 function primaryKeys(requests: readonly RowRequest[]): Uint8Array[] {
   let bytes = 0;
   for (const { key } of requests) bytes += KEY_PREFIX_BYTES + key.length;

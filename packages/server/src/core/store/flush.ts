@@ -8,39 +8,41 @@ import type { Frozen, Rows, StaleExpiry } from "./rows/rows.ts";
 import type { FieldExpiry } from "./types.ts";
 import type { BatchWriter, WriteJob } from "./write-queue.ts";
 
-/** Spaces that were cleared since the batch before begin a new generation with this one. */
+/** Maintains the keyspace records when a flush writes a new generation of a database. */
 export interface Generations {
-  /** The records: the new number's rows serve, those of the one before are to be cleared. */
+  /** Writes the record of the new id, and marks the previous id as garbage. */
   put(batch: BatchWriter, frozen: FrozenDatabase): void;
-  /** The rows of this number are to be cleared: the record is durable. */
+  /** Called when the record that marks this id as garbage is durable. */
   replaced(keyspace: SpaceId): void;
 }
 
 /**
- * Takes what changed in all live spaces to the engine, as one batch: rows, system rows and applied indexes of the same
- * moment. The moment is `begin`: a pass is never inside an entry. What was frozen is written completely, also when its
- * space goes meanwhile: until the record that clears it is durable, a restart finds the space alive.
+ * Writes the changes of all keyspaces to the engine as one atomic batch. `begin` freezes the rows, system rows and
+ * applied indexes at one point between commands.
+ *
+ * Everything that was frozen is written, even if its keyspace is dropped meanwhile: until the drop is durable, a
+ * restart still finds that keyspace.
  */
 export class FlushJob implements WriteJob {
   readonly #codec: RowCodec;
   readonly #memory: Rows;
   readonly #keyspaces: () => Iterable<MemoryKeyspace>;
   readonly #generations: Generations;
-  /** The freeze has happened: what is applied from now on belongs to another flush. */
+  /** True after the freeze. Later changes belong to the next flush. */
   started = false;
-  /** Called when everything applied before `begin` is durable. */
+  /** These are called when everything that was applied before `begin` is durable. */
   readonly waiters: (() => void)[] = [];
   #frozen: Frozen = { blocks: [], staleExpiries: [] };
   #system: FrozenDatabase[] = [];
-  /** Written so far. */
+  /** The number of rows written so far. */
   rows = 0;
-  /** How far `fill` has come: among the lost endings, the pages, and in its page. */
+  /** The position at which `fill` resumes in the next event-loop iteration. */
   #nextStaleExpiry = 0;
   #nextBlock = 0;
   #nextWord = FIRST_WORD;
   #nextKeyspace = 0;
   #nextSystem = 0;
-  /** Of the same space; undefined: not begun. */
+  /** Iterates over the field expiries of the current database, once `fill` has reached them. */
   #fieldExpiries: Iterator<readonly [string, FieldExpiry]> | undefined;
 
   constructor(codec: RowCodec, memory: Rows, keyspaces: () => Iterable<MemoryKeyspace>, generations: Generations) {
@@ -71,7 +73,7 @@ export class FlushJob implements WriteJob {
 
   #fillRows(batch: BatchWriter): boolean {
     const { blocks, staleExpiries } = this.#frozen;
-    // Before the rows: one of them may give a key back the end that it had.
+    // Delete stale index rows first, because a row below may give its key the same expiry again.
     for (; this.#nextStaleExpiry < staleExpiries.length; this.#nextStaleExpiry += 1) {
       if (batch.full) return false;
       const { keyIndex, slot, key, expiresAtMs } = staleExpiries[this.#nextStaleExpiry] as StaleExpiry;
@@ -92,7 +94,7 @@ export class FlushJob implements WriteJob {
     return true;
   }
 
-  /** The index of endings says what the rows say: both are of the same batch. */
+  /** Writes a row and its expiry index row. Both are in one batch, so the index always matches the rows. */
   #putRow(batch: BatchWriter, block: Block, at: number): void {
     const codec = this.#codec;
     const { words } = block;
@@ -169,7 +171,7 @@ export class FlushJob implements WriteJob {
   }
 }
 
-/** All of it: for spaces whose system rows are few. */
+/** Writes all system rows and the applied index at once. Use this only where the system rows are few. */
 export function putFrozenSystem(codec: RowCodec, batch: BatchWriter, frozen: FrozenDatabase): void {
   for (const [name, bytes] of frozen.systemRows) putSystemRow(codec, batch, frozen.id, name, bytes);
   putAppliedRow(codec, batch, frozen);

@@ -1,23 +1,25 @@
 /**
- * store: the rows of all replicas of a node, between the state machines (which see them in memory only) and the engine
- * (which keeps them).
+ * store: holds the rows of all replicas on a node. State machines read and write rows in memory; the store caches them
+ * from the storage engine (LevelDB) and flushes changes back to it. `types.ts` has the interface.
  *
  * Invariants
- * - Commands run on resident rows. `get` answers from memory or says that it cannot; `fetch` makes rows resident.
- * - A fetch never replaces what is newer: what is changed while the engine is asked stays in memory until it has answered.
- * - The engine holds each space as it was between two commands: rows, system rows and applied index go in one batch. From
- *   format level 2 on, that state can lie inside a log entry; the state machine stores its position there in a system row.
- * - One batch at a time, in the order in which they were asked for. Each carries a number; a hole among the last
- *   FLUSH_MARKERS_KEPT of them is found at open and refused.
- * - A space that is cleared goes on under another number: rows of its generations never meet, whatever is under way.
- * - A directory in memory knows all keys, those too whose rows are only in the engine: so nothing is read for keys that do
- *   not exist, nor for rows that are only replaced. After a start it is filled in the background (`key-index-scan.ts`).
- * - Numbers of spaces are never reused. Rows are deleted by a command's entry or because their space's record says
- *   `clearing`, never because they look orphaned.
- * - The time to open does not depend on the number of rows.
+ * - Commands run only on rows in memory. `get` never reads the engine; `fetch` does.
+ * - A fetch never overwrites a newer row. Rows that change during an engine read stay in memory until it completes.
+ * - The engine holds each keyspace as it was between two commands: its rows, system rows and applied index are written
+ *   in one batch. At format level 1 that is always between two log entries. From level 2 on it can be inside an entry,
+ *   and a system row of the state machine has the exact position.
+ * - Write batches run one at a time, in the order in which they were queued. Each has a sequence number, and the store
+ *   refuses to open if one of the last FLUSH_MARKERS_KEPT numbers is missing.
+ * - A cleared database continues under a new id, so operations in flight never mix rows of two generations.
+ * - The key index knows every key, including those whose rows are only in the engine. Looking up a missing key or
+ *   overwriting a key without a TTL therefore reads nothing. The exceptions are the time after a start, while the index
+ *   is loaded in the background (`key-index-scan.ts`), and an index that has reached its size limit.
+ * - Keyspace ids are never reused. Rows are deleted by a command or because their keyspace record marks them as
+ *   garbage, never because they look orphaned.
+ * - The time to open the store does not depend on the number of keys.
  *
- * It does not: know what a command is, judge expiry, or keep a log. What was applied and not flushed is lost in a
- * crash, and the log applies it again.
+ * The store does not know commands, does not decide whether a key has expired, and has no write-ahead log (WAL). A
+ * crash loses the changes that were not flushed, and the replica applies them again from the node's WAL.
  */
 export { MemoryEngine, type MemoryImage } from "./memory-engine.ts";
 export { newRow } from "./row.ts";

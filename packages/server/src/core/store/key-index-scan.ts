@@ -7,7 +7,7 @@ import { successor } from "./range-reader.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import type { Rows } from "./rows/rows.ts";
 
-/** Keys of one read: taking them in costs about a millisecond. */
+/** The number of keys in one engine read. Adding them to the key index takes about a millisecond. */
 const SCAN_KEYS_PER_READ = 1_000;
 const SCAN_BYTES_PER_READ = 1024 * 1024;
 
@@ -16,15 +16,16 @@ interface Scan {
   readonly snapshot: EngineSnapshot;
 }
 
-/** How often it looks for spaces with keys that were left out. */
+/** The number of ticks between checks for incomplete key indexes. */
 const RESCAN_CHECK_TICKS = 20;
 
 /**
- * Reads the keys of spaces that were there when the store was opened, in the background, one space after the other, so that
- * the directory has them all: then the engine is not asked for keys that do not exist.
+ * Loads the key indexes from the engine in the background, one database at a time. Once an index is complete, a lookup
+ * of a missing key no longer reads the engine.
  *
- * Keys that have an end come first, from their index, because the directory has to say which ones do. What was changed since
- * the engine's snapshot has an entry already, and what was deleted keeps one until the scan is over (`Home.scanning`).
+ * The scan reads the expiry index first, because each entry of the key index must say whether its key has a TTL. It
+ * reads from an engine snapshot. A key that was written since then already has a newer entry, and a deleted key keeps a
+ * tombstone during the scan (`KeyIndex.scanning`).
  */
 export class KeyIndexScan {
   readonly #engine: Engine;
@@ -48,7 +49,7 @@ export class KeyIndexScan {
     this.#waiting.push({ keyspace, database });
   }
 
-  /** Goes on with spaces whose keys have not been read, or were left out for want of room that there is again. */
+  /** Resumes queued scans, and queues the indexes that lost keys to the size limit once half of it is free again. */
   tick(keyspaces: readonly MemoryKeyspace[]): void {
     if (this.#scan !== undefined) return;
     this.#ticks += 1;
@@ -68,7 +69,7 @@ export class KeyIndexScan {
     this.#next = undefined;
   }
 
-  /** One read at a time, the next one in a later pass. */
+  /** Starts at most one engine read per event-loop iteration. */
   runIteration(): void {
     if (this.#stopped) return;
     if (this.#scan === undefined) this.#begin();
@@ -82,7 +83,7 @@ export class KeyIndexScan {
     if (next === undefined || this.#env.monotonicMs() < this.#beginsMs) return;
     this.#waiting.shift();
     const { keyIndex } = next.database;
-    // It was replaced meanwhile, by one that began empty.
+    // Skip a keyspace that no longer serves, and a database that was cleared meanwhile.
     if (next.keyspace.lifecycle.state !== "live" || keyIndex.knownBelow === SLOT_COUNT) return this.#env.requestPass();
     keyIndex.scanning = true;
     keyIndex.incomplete = false;
@@ -120,7 +121,7 @@ export class KeyIndexScan {
         this.#rows.key.read(key.subarray(KEY_PREFIX_BYTES));
         this.#rows.addCold(keyIndex, slot, false);
       }
-      // There was no room for all of them.
+      // The key index has reached its size limit.
       if (!keyIndex.scanning) return this.#finish(scan, 0);
       const last = rows.at(-1);
       if (complete || last === undefined) return this.#finish(scan, SLOT_COUNT);
@@ -133,7 +134,7 @@ export class KeyIndexScan {
     const limits = { rowsMax: SCAN_KEYS_PER_READ, bytesMax: SCAN_BYTES_PER_READ, values: false };
     scan.snapshot.range({ from, to, ...limits }, (result) => {
       if (this.#scan !== scan) return;
-      // Whoever needs the rows finds the damage, and says so.
+      // Corruption only stops the scan. The first fetch of an affected row reports it.
       if (!scan.keyIndex.scanning || result.damage !== undefined) this.#finish(scan, 0);
       else take(result);
       this.#env.requestPass();

@@ -10,13 +10,13 @@ import { At, DELETED, expiryAt, keyAt, kindIn, slotIn } from "./rows/row-layout.
 import type { Rows } from "./rows/rows.ts";
 import type { FoundKey, KeyPage, KeyPlace, KeyRange } from "./types.ts";
 
-/** Rows that the engine does not have yet, the first ones of a range. */
+/** The first unflushed rows of a range. */
 interface Unflushed {
-  /** When they end, 0: never; undefined: deleted. */
+  /** The expiry of each row by name: 0 for no TTL, undefined for a deleted key. */
   readonly rows: ReadonlyMap<string, number | undefined>;
-  /** Their names in order. */
+  /** The names, sorted. */
   readonly names: readonly string[];
-  /** There are more behind the last one. */
+  /** True if the range has further unflushed rows. */
   readonly truncated: boolean;
 }
 
@@ -28,14 +28,13 @@ interface PageRequest {
 }
 
 /**
- * Reads the keys of a range (`Store.keys`): what the engine holds at the moment of its turn, under what memory knows
- * better at that moment. The engine's snapshot makes it one state, whatever is applied, flushed or evicted while it is
- * being read.
+ * Implements `Store.keys` by merging an engine snapshot with the unflushed rows. Both are captured in the same event,
+ * so the page is consistent whatever is applied, flushed or evicted during the read.
  *
- * A page costs a walk over the memtable in one go, and its rows in memory: those that are asked for while others are
- * being read wait, or a few hundred SCANs that arrive together would stop the node.
+ * Each page costs an uninterrupted scan of the memtable and holds its rows in memory. Concurrent reads are therefore
+ * limited; otherwise a few hundred simultaneous SCANs would stall the node.
  *
- * A row's name is its key in the engine without the space's number, as latin1: so names are in the engine's order.
+ * A row's name is its engine key without the keyspace id, as a latin1 string, so names sort in the engine's order.
  */
 export class KeyPages {
   readonly #env: Env;
@@ -62,7 +61,7 @@ export class KeyPages {
     while (this.#reading < KEY_PAGES_AT_ONCE_MAX) {
       const request = this.#waiting.shift();
       if (request === undefined) return;
-      // Its rows in memory are given up: what the engine alone has is no state of it.
+      // A dropped keyspace has lost its unflushed rows, and the engine's rows alone are not a valid state.
       if (request.lifecycle.state === "dropped") request.done(undefined);
       else if (request.lifecycle.state !== "corrupt") this.#start(request);
     }
@@ -77,7 +76,7 @@ export class KeyPages {
     const from = after.key === undefined ? start : successor(start);
     const end = rowKey(id, toSlot, (RowClass.primary + 1) as RowClass, "");
     const unflushed = this.#unflushed(database, range, nameOf(from), nameOf(end));
-    // Where memory has more than fits, the page ends at the latest with the last one taken.
+    // If the unflushed rows were truncated, the page must not extend beyond the last of them.
     const last = unflushed.truncated ? unflushed.names.at(-1) : undefined;
     const to = last === undefined ? end : successor(keyOf(start, last));
     const snapshot = this.#engine.snapshot();
@@ -89,7 +88,7 @@ export class KeyPages {
       const isValid = lifecycle.state !== "corrupt" && lifecycle.corruptionCount === corruptionCount;
       const keys = isValid ? this.#mergeWithUnflushed(request, result, unflushed, withExpiries) : undefined;
       if (keys === undefined) {
-        // Nothing was lost with what could not be read: there is another generation, which is whole.
+        // If the keyspace is still live, it was rewritten from memory without loss. Retry on the new generation.
         if (lifecycle.state === "live") this.#waiting.unshift(request);
         return this.#next();
       }
@@ -100,7 +99,7 @@ export class KeyPages {
     });
   }
 
-  /** A walk over the memtable, which is bounded; more than twice `keysMax` is never kept. */
+  /** Scans the memtable, whose size is bounded, and never holds more than twice `keysMax` rows. */
   #unflushed({ keyIndex }: MemoryDatabase, range: KeyRange, from: string, to: string): Unflushed {
     const { keysMax, toSlot } = range;
     const fromSlot = range.behind.slot;
@@ -128,7 +127,7 @@ export class KeyPages {
     return { rows, names: [...rows.keys()].sort(), truncated };
   }
 
-  /** Undefined: damaged, and the owner has been told. */
+  /** Returns the merged keys, or undefined after reporting corruption. */
   #mergeWithUnflushed(
     request: PageRequest,
     { rows, complete, damage }: RangeResult,
@@ -174,7 +173,7 @@ const slotName = (slot: number): string => String.fromCharCode(slot >>> 8, slot 
 
 const nameOf = (key: Uint8Array): string => latin1(key.subarray(KEYSPACE_PREFIX_BYTES));
 
-/** The engine's key of a name in the space of `like`. */
+/** Returns the engine key for `name` in the keyspace of the key `like`. */
 function keyOf(like: Uint8Array, name: string): Uint8Array {
   const key = new Uint8Array(KEYSPACE_PREFIX_BYTES + name.length);
   key.set(like.subarray(0, KEYSPACE_PREFIX_BYTES));

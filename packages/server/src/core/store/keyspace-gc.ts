@@ -5,21 +5,21 @@ import { type RowCodec, spaceStart } from "./layout.ts";
 import { RangeReader } from "./range-reader.ts";
 import type { BatchWriter, WriteJob, WriteQueue } from "./write-queue.ts";
 
-/** Rows of an abandoned space that are read at once: converting them happens on the main thread. */
+/** The number of keys in one engine read. The main thread decodes them in one event. */
 const GC_ROWS_PER_READ = 500;
-/** ... deleted in one batch, at most one a tick: 160,000 a second on a machine that has nothing else to do, ... */
+/** The largest batch. With one batch per tick, an idle host deletes 160,000 rows per second. */
 export const GC_ROWS_PER_BATCH_MAX: number = 16 * GC_ROWS_PER_READ;
-/** ... and 10,000 a second on one that has. */
+/** The smallest batch. A busy host deletes 10,000 rows per second. */
 export const GC_ROWS_PER_BATCH_MIN: number = GC_ROWS_PER_READ;
-/** A batch that took longer, from its first page until it was durable, is followed by one of half its size, ... */
+/** If a batch takes longer than this, from its first read until it is durable, the next one is half as large. */
 export const GC_BATCH_LONG_MS = 40;
-/** ... and one that took less by one of twice its size. */
+/** If a batch takes less than this, the next one is twice as large. */
 export const GC_BATCH_SHORT_MS = 15;
 
 /**
- * Deletes the rows of spaces whose record says so, a batch a tick, as large as the machine's other work allows. The
- * record goes with the last batch, so a restart begins again with what is left. Nothing else is ever deleted, whatever it
- * looks like.
+ * Deletes the rows of keyspace ids whose record marks them as garbage, and no other rows. It writes one batch per tick
+ * and adapts the batch size to the host's load. The last batch deletes the record, so a restart continues with the
+ * remaining rows.
  */
 export class KeyspaceGc {
   readonly #env: Env;
@@ -56,7 +56,7 @@ export class KeyspaceGc {
     const keyspace = this.#keyspaces[0];
     if (this.#busy || this.#stopped || keyspace === undefined) return;
     this.#busy = true;
-    // One cursor for the whole space: beginning anew each time would step over all the deletions made before.
+    // Keep one cursor for the whole range. Starting over each time would scan all earlier tombstones.
     this.#reader ??= new RangeReader(this.#engine, {
       from: spaceStart(keyspace),
       to: spaceStart(keyspace + 1),
@@ -67,14 +67,14 @@ export class KeyspaceGc {
     this.#gather(keyspace, this.#reader, [], this.#env.monotonicMs());
   }
 
-  /** Reads pages until they fill a batch or the space ends. */
+  /** Reads keys until they fill a batch or the range ends. */
   #gather(keyspace: SpaceId, reader: RangeReader, keys: Uint8Array[], sinceMs: number): void {
     reader.next(({ rows, complete }) => {
       for (const [key] of rows) keys.push(key);
       if (!complete && !this.#stopped && keys.length < this.#batchRows.size) {
         return this.#gather(keyspace, reader, keys, sinceMs);
       }
-      // Rows that cannot be read cannot be found: what is damaged stays, in a number that nobody uses again.
+      // Unreadable rows cannot be listed. They stay behind under an id that is never used again.
       const job = new GcJob(this.#codec, keys, complete ? keyspace : undefined, () =>
         this.#batchWritten(complete, sinceMs),
       );
@@ -94,7 +94,7 @@ export class KeyspaceGc {
 class GcJob implements WriteJob {
   readonly #codec: RowCodec;
   readonly #keys: readonly Uint8Array[];
-  /** These are its last rows. */
+  /** The id whose record to delete, if these are its last rows. */
   readonly #finishes: SpaceId | undefined;
   readonly #done: () => void;
   #next = 0;

@@ -4,15 +4,15 @@ import { RowClass, type RowCodec, STORE_KEYSPACE, SYSTEM_SLOT } from "./layout.t
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { BatchWriter } from "./write-queue.ts";
 
-/** What is to become of a space's rows. On disk: never change or reuse a number. */
+/** The status in a keyspace record. These numbers are stored on disk: never change or reuse one. */
 export const KeyspaceStatus = {
-  /** They serve. */
+  /** The rows are in use. */
   live: 1,
-  /** They arrive; a restart clears them. */
+  /** The rows belong to an incoming snapshot. A restart deletes them unless the transfer can be resumed. */
   staging: 2,
-  /** They are being deleted. */
+  /** The rows are being deleted. */
   garbage: 3,
-  /** Its owner's rows were damaged and given up. It holds what a replica needs that only votes. */
+  /** The replica's rows were corrupt and were discarded. The system rows remain, so that the replica can vote. */
   corrupt: 4,
 } as const;
 export type KeyspaceStatus = (typeof KeyspaceStatus)[keyof typeof KeyspaceStatus];
@@ -22,14 +22,14 @@ export interface KeyspaceRecord {
   readonly status: KeyspaceStatus;
   readonly group: GroupId;
   readonly replica: ReplicaId;
-  /** Whose keys it has. */
+  /** The number of the database whose keys are stored under this id. */
   readonly database: number;
 }
 
-/** The number of the only format that this version reads and writes. */
+/** The only store format that this release reads and writes. */
 export const STORE_FORMAT = 1;
 
-/** Of the space as the engine has it. */
+/** Returns the record of a database under the id that is durable in the engine. */
 export const recordOf = ({ durableId, group, replica, number }: MemoryDatabase): Omit<KeyspaceRecord, "status"> => ({
   keyspace: durableId,
   group,
@@ -47,7 +47,7 @@ export function putKeyspaceRecord(codec: RowCodec, batch: BatchWriter, record: K
   batch.put(codec.key, codec.value);
 }
 
-/** All that hangs on the space is to be cleared. Of what no batch has carried there is nothing. */
+/** Marks all databases of a keyspace as garbage. A database without a record has no rows in the engine. */
 export function putDropped(codec: RowCodec, batch: BatchWriter, dropped: Databases): void {
   for (const database of dropped.all) {
     if (database.isRecorded) putKeyspaceRecord(codec, batch, { ...recordOf(database), status: KeyspaceStatus.garbage });
@@ -70,7 +70,7 @@ export function readKeyspaceRecord(name: Uint8Array, bytes: Uint8Array): Keyspac
   };
 }
 
-/** Written with each new space, so that no number ever comes twice, not even after its space is cleared. */
+/** Writes the next free id. Every batch that records a new id does this, so that no id is ever reused. */
 export function putNextKeyspace(codec: RowCodec, batch: BatchWriter, next: SpaceId): void {
   putNumber(codec, batch, RowClass.nextKeyspace, next);
 }

@@ -17,25 +17,25 @@ import {
 import type { Row, RowKind } from "./types.ts";
 
 /**
- * What a row of the engine is: the byte behind the slot in its key. On disk: never change or reuse a number.
- * See docs/formats/store.md.
+ * The class of an engine row: the byte after the slot in its key. These numbers are stored on disk: never change or
+ * reuse one. See docs/formats/store.md.
  */
 export const RowClass = {
   /** The primary row of a user's key. */
   primary: 0x01,
-  /** A page of a value. Those of a slot lie behind all keys, at slot + PAGE_SLOTS. */
+  /** A B+tree page of a collection. Pages sort after all keys, at slot + PAGE_SLOTS. */
   page: 0x02,
-  /** Written by the space's owner: applied index, sessions, counts. */
+  /** A system row, which the keyspace's owner writes: applied position, sessions, key counts. */
   system: 0x40,
-  /** The applied index of the space, as the store keeps it. */
+  /** The applied index of the keyspace, which the store writes. */
   applied: 0x41,
-  /** Says when a key ends: lies in the order of time, so that those that have ended are found without a scan. */
+  /** A row of the expiry index. These rows sort by time, so expired keys are found without a scan. */
   expiry: 0x42,
-  /** The same of the next member of a key's value that ends. */
+  /** Like `expiry`, for the earliest field expiry of a hash. */
   memberEnding: 0x43,
-  // --- of the store itself, in space 0
+  // --- the store's own rows, in keyspace 0
   format: 0x50,
-  /** The id that the next space gets. */
+  /** The next free keyspace id. */
   nextKeyspace: 0x51,
   keyspace: 0x52,
   marker: 0x53,
@@ -43,30 +43,30 @@ export const RowClass = {
 export type RowClass = (typeof RowClass)[keyof typeof RowClass];
 export type ExpiryClass = typeof RowClass.expiry | typeof RowClass.memberEnding;
 
-/** The space of the store's own rows. */
+/** The keyspace id of the store's own rows. */
 export const STORE_KEYSPACE: SpaceId = 0 as SpaceId;
-/** Stands in the place of a slot, behind all of them, in rows that belong to no slot. */
+/** The slot field of rows that belong to no slot. It sorts after all real slots. */
 export const SYSTEM_SLOT: Slot = 0xffff as Slot;
-/** Walks over the keys of several slots do not come by their pages. */
+/** The offset added to the slot of a page, so that a key scan over several slots meets no pages. */
 const PAGE_SLOTS = SLOT_COUNT;
-/** space u32, slot u16, class u8. */
+/** The keyspace id (u32), the slot (u16) and the class (u8). */
 export const KEY_PREFIX_BYTES = 7;
-/** The space's number leads the key and is not covered by the row's checksum: another node has another number. */
+/** The keyspace id starts the key. The row's checksum excludes it, because other nodes use other ids. */
 export const KEYSPACE_PREFIX_BYTES = 4;
 
 const CRC_BYTES = 4;
 const FLAG_EXPIRES = 0x01;
-/** kind u8, flags u8, version u64. */
+/** The kind (u8), the flags (u8) and the version (u64). */
 const ROW_HEADER_BYTES = 10;
 
-/** Big-endian, so that the engine's order is by space, slot, class and then the key's bytes. */
+/** Builds an engine key. The prefix is big-endian, so rows sort by keyspace, slot, class and then key. */
 export function rowKey(keyspace: SpaceId, slot: Slot, rowClass: RowClass, key: string): Uint8Array {
   const bytes = new Uint8Array(KEY_PREFIX_BYTES + key.length);
   fillKey(bytes, 0, keyspace, slot, rowClass, key);
   return bytes;
 }
 
-/** Writes KEY_PREFIX_BYTES and the key's bytes. */
+/** Writes the prefix and the key into `bytes` at offset `at`. */
 export function fillKey(
   bytes: Uint8Array,
   at: number,
@@ -79,7 +79,7 @@ export function fillKey(
   for (let i = 0, to = at + KEY_PREFIX_BYTES; i < key.length; i += 1, to += 1) bytes[to] = key.charCodeAt(i);
 }
 
-/** Writes KEY_PREFIX_BYTES and the name, which is that of a page, or a key. */
+/** Like `fillKey`, for a row of the given index: a B+tree page or a primary row. */
 export function fillStoredKey(
   bytes: Uint8Array,
   at: number,
@@ -105,24 +105,25 @@ export function fillKeyspace(bytes: Uint8Array, at: number, keyspace: SpaceId): 
   bytes[at + 3] = keyspace;
 }
 
-/** The first key that could belong to a space; that of the next number ends its range. */
+/** Returns the lower bound of a keyspace's key range. The upper bound is the start of the next id. */
 export function spaceStart(keyspace: number): Uint8Array {
   const bytes = new Uint8Array(KEYSPACE_PREFIX_BYTES);
   fillKeyspace(bytes, 0, keyspace as SpaceId);
   return bytes;
 }
 
-/** Where rows of one class begin among those that belong to no slot; the next class ends their range. */
+/** Returns the lower bound of a class of rows without a slot. The upper bound is the start of the next class. */
 export const systemStart = (keyspace: SpaceId, rowClass: number): Uint8Array =>
   rowKey(keyspace, SYSTEM_SLOT, rowClass as RowClass, "");
 
 export const keyClass = (key: Uint8Array): number => key[6] ?? -1;
 
 /**
- * Builds rows in one buffer that it uses again, and checks them on their way back. One per store.
+ * Encodes engine rows into one reused buffer, and verifies and decodes them. A store has one codec.
  *
- * The checksum is the last field and covers the key behind the space's number and all of the value before it. So key
- * and value lie in one piece while it is computed, and it stays right when a snapshot carries the row to another node.
+ * The checksum is the value's last field. It covers the key without the keyspace id, and the rest of the value. The
+ * covered bytes are therefore contiguous in the buffer, and the checksum stays valid when a snapshot copies the row to
+ * another node.
  */
 export class RowCodec {
   readonly #env: Env;
@@ -133,12 +134,12 @@ export class RowCodec {
     this.#env = env;
   }
 
-  /** The key of the row built last. Valid until the next one is built. */
+  /** The key of the last row built. It is valid until the next row is built. */
   get key(): Uint8Array {
     return this.#writer.view(0, this.#keyLength);
   }
 
-  /** The value of the row built last. Valid until the next one is built. */
+  /** The value of the last row built. It is valid until the next row is built. */
   get value(): Uint8Array {
     return this.#writer.view(this.#keyLength);
   }
@@ -150,7 +151,7 @@ export class RowCodec {
     fillKey(this.#writer.raw, 0, keyspace, slot, rowClass, key);
   }
 
-  /** A row as it lies in a page. Of a deleted one only the key is built. */
+  /** Encodes the row at word `at` of an arena block. For a tombstone it builds only the key. */
   buildStored({ keyspaceId, hasPages }: Pick<KeyIndex, "keyspaceId" | "hasPages">, block: Block, at: number): void {
     const { words, bytes } = block;
     const flags = words[at + At.flags] as number;
@@ -175,14 +176,14 @@ export class RowCodec {
     this.#seal();
   }
 
-  /** A row that belongs to no slot: its value is bytes and a checksum. */
+  /** Encodes a row without a slot. Its value is `bytes` followed by the checksum. */
   buildPlain(keyspace: SpaceId, rowClass: RowClass, name: string, bytes: Uint8Array): void {
     this.buildKey(keyspace, SYSTEM_SLOT, rowClass, name);
     this.#writer.bytes(bytes);
     this.#seal();
   }
 
-  /** The index row of a key that ends, or that has a member that does. */
+  /** Encodes a row of the key expiry index or the field expiry index. */
   buildExpiry(
     keyspace: SpaceId,
     slot: Slot,
@@ -208,7 +209,7 @@ export class RowCodec {
     this.#writer.u32(this.#env.checksum(covered));
   }
 
-  /** True if the value is the one that was written under this key. */
+  /** Returns true if the checksum matches the key and the value. */
   isValid(key: Uint8Array, value: Uint8Array): boolean {
     const end = value.length - CRC_BYTES;
     if (end < 0 || key.length < KEY_PREFIX_BYTES) return false;
@@ -217,12 +218,12 @@ export class RowCodec {
     return this.#env.checksum(value.subarray(0, end), seed) === stored;
   }
 
-  /** Whether a sound row has an end. */
+  /** Returns true if a valid primary row has an expiry. */
   hasExpiry(value: Uint8Array): boolean {
     return ((value[1] as number) & FLAG_EXPIRES) !== 0;
   }
 
-  /** Undefined when the row is damaged. The payload is a view of the value. */
+  /** Decodes a primary row or a page, or returns undefined if it is corrupt. The payload is a view of `value`. */
   readRow(key: Uint8Array, value: Uint8Array): Row | undefined {
     if (value.length < ROW_HEADER_BYTES + CRC_BYTES || !this.isValid(key, value)) return undefined;
     const expires = this.hasExpiry(value);
@@ -233,17 +234,17 @@ export class RowCodec {
     return newRow(value[0] as RowKind, expiresAtMs, u64At(value, 2), value.subarray(start, start + length));
   }
 
-  /** The bytes of a row that belongs to no slot; undefined when it is damaged. */
+  /** Returns the bytes of a row without a slot, or undefined if the row is corrupt. */
   readPlain(key: Uint8Array, value: Uint8Array): Uint8Array | undefined {
     return this.isValid(key, value) ? value.slice(0, value.length - CRC_BYTES) : undefined;
   }
 }
 
 const NO_BYTES = new Uint8Array(0);
-/** u64 and u16, big-endian. */
+/** The expiry (u64) and the slot (u16), both big-endian. */
 const EXPIRY_HEADER_BYTES = 10;
 
-/** Where the index row of a key that ends at this moment lies among the others: by time, then slot, then key. */
+/** Builds the name of an expiry index row. Names sort by time, then slot, then key. */
 export function expiryName(expiresAtMs: number, slot: number, key: string): string {
   let name = "";
   const high = Math.floor(expiresAtMs / 2 ** 32);
@@ -254,7 +255,7 @@ export function expiryName(expiresAtMs: number, slot: number, key: string): stri
   return name + String.fromCharCode(slot >>> 8, slot & 0xff) + key;
 }
 
-/** What an index row's key says; undefined when it is none. */
+/** Decodes the key of an expiry index row. Returns undefined for any other key. */
 export function readExpiry(rowKey: Uint8Array): { expiresAtMs: number; slot: Slot; key: string } | undefined {
   if (rowKey.length < KEY_PREFIX_BYTES + EXPIRY_HEADER_BYTES) return undefined;
   const rowClass = keyClass(rowKey);

@@ -3,25 +3,24 @@ import type { Engine, EngineBatch, EngineSnapshot, EngineWatcher, RangeOptions, 
 import { KEYSPACE_PREFIX_BYTES } from "./layout.ts";
 import { MemoryTables } from "./memory-tables.ts";
 
-/** Keys are latin1 strings: their order as strings is the order of their bytes. */
+/** Keys are latin1 strings, so string order equals byte order. */
 type Rows = Map<string, Uint8Array>;
 
-/** How the names of the store's own rows begin. */
+/** The key prefix of the store's own rows. */
 const STORE_ROWS = "\0\0\0\0";
 
-/** What survives a crash. */
+/** The state that survives a crash. */
 export interface MemoryImage {
   readonly rows: ReadonlyMap<string, Uint8Array>;
   readonly tables?: MemoryTables;
 }
 
-/** What a batch changed, as it was before. */
+/** The previous values of the rows that a batch changed. */
 type Undo = ReadonlyMap<string, Uint8Array | undefined>;
 
 /**
- * An engine without a disk, for the simulator and for tests. `schedule` decides when anything happens: each request
- * takes effect in one call of it and answers in a later one, so between the two other things may come to pass, as on a
- * real disk.
+ * An in-memory engine for the simulator and for tests. `schedule` controls all timing. A request takes effect in one
+ * scheduled step and completes in a later one, so other events can come in between, as with a real disk.
  */
 export class MemoryEngine implements Engine {
   readonly #schedule: (run: () => void) => void;
@@ -29,10 +28,10 @@ export class MemoryEngine implements Engine {
   readonly #batchesPerLog: number;
   readonly #tables: MemoryTables;
   #watcher: EngineWatcher | undefined;
-  /** Of the log in use. Those before it have moved into tables, as soon as it began. */
+  /** The number of the current WAL file. Earlier files count as flushed to SSTables. */
   #log = 1;
   readonly #undoLog: Undo[] = [];
-  /** Sorted, with keys that are deleted by now; `#added` are not in it yet. Put in order when a range asks. */
+  /** The sorted keys, which may include deleted ones. The next range read merges `#added` into them. */
   #sorted: string[] = [];
   #added: string[] = [];
   #writing = false;
@@ -50,8 +49,8 @@ export class MemoryEngine implements Engine {
   }
 
   /**
-   * The power goes: what was written durably remains, and nothing asked before is ever answered. Of the batches that only
-   * the log in use holds, the last `lost` go with it, as when that log is damaged.
+   * Simulates a power failure: durable writes remain, and no request in flight completes. The last `lost` batches of
+   * the current WAL file are lost too, as if that file were corrupt.
    */
   crash(lost = 0): MemoryImage {
     this.#dead = true;
@@ -86,7 +85,7 @@ export class MemoryEngine implements Engine {
     this.#watcher?.onSettled(this.#log - 1);
   }
 
-  /** Damage, for the simulator: one bit of one value is another from now on. `random32` chooses. False: no row has bytes. */
+  /** Flips one bit of a random value. Returns false if there is no value to corrupt. */
   flipBit(random32: () => number): boolean {
     const rows = [...this.#rows].filter(([, value]) => value.length > 0);
     const row = rows[random32() % Math.max(1, rows.length)];
@@ -100,8 +99,8 @@ export class MemoryEngine implements Engine {
   }
 
   /**
-   * Damage, for the simulator: a row and up to `rowsMax` behind it, of the same space, cannot be read any more. A compaction meets
-   * them soon. `random32` chooses. False: there are no rows of spaces.
+   * Makes up to `rowsMax` consecutive rows of one random keyspace unreadable. A compaction meets them soon. Returns
+   * false if no keyspace has rows.
    */
   loseRows(random32: () => number, rowsMax: number): boolean {
     this.#sort();
@@ -115,13 +114,13 @@ export class MemoryEngine implements Engine {
     return true;
   }
 
-  /** The same of all rows between two names. */
+  /** Makes all rows in the range [from, to) unreadable. */
   damage(from: string, to: string): void {
     this.#tables.damage(from, to);
     this.#compact();
   }
 
-  /** It rests where rows cannot be read, until the watcher says that nobody needs them. */
+  /** Starts a compaction, which pauses on the unreadable ranges until the watcher resumes it. */
   #compact(): void {
     const { damages } = this.#tables;
     const watcher = this.#watcher;
@@ -134,7 +133,7 @@ export class MemoryEngine implements Engine {
 
   #leaveOut(known: number): void {
     this.#compacting = false;
-    // More was damaged meanwhile, of which nobody has been told.
+    // More ranges have become unreadable, and the watcher does not know about them yet.
     if (this.#tables.damages.length > known) return this.#compact();
     for (const [name, value] of this.#tables.leaveOut()) {
       if (value === undefined) this.#rows.delete(name);
@@ -256,7 +255,7 @@ export class MemoryEngine implements Engine {
 
   #sort(): void {
     if (this.#added.length === 0) return;
-    // A key deleted and put again stands in both lists.
+    // A key that was deleted and written again is in both lists.
     this.#sorted = [...new Set([...this.#sorted.filter((key) => this.#rows.has(key)), ...this.#added])].sort();
     this.#added = [];
   }

@@ -9,14 +9,14 @@ interface Unreadable {
 const WHERE = "000001.ldb at 0";
 
 /**
- * What `MemoryEngine` has of LevelDB's tables: under the newest version of a row lies the one before, and when bytes cannot
- * be read and a compaction leaves them out, that one comes to light.
+ * Models corrupt SSTables for `MemoryEngine`. When a compaction skips an unreadable range, the previous version of each
+ * row in that range reappears, as it can in LevelDB.
  */
 export class MemoryTables {
-  /** What each row was before it was written last; undefined: it was not there. */
+  /** The previous value of each row, or undefined if the row did not exist. */
   readonly #before: Map<string, Uint8Array | undefined> = new Map();
   #unreadable: readonly Unreadable[] = [];
-  /** Written since: of these, what is newest can be read. */
+  /** The rows that were written after the corruption. Their newest version is readable. */
   readonly #rewritten: Set<string> = new Set();
 
   written(name: string, before: Uint8Array | undefined): void {
@@ -28,24 +28,24 @@ export class MemoryTables {
     return this.#unreadable.map(({ from, to }) => ({ from: latin1Bytes(from), to: latin1Bytes(to), where: WHERE }));
   }
 
-  /** From now on the rows between these names cannot be read. */
+  /** Makes the rows in the range [from, to) unreadable. */
   damage(from: string, to: string): void {
     this.#unreadable = [...this.#unreadable, { from, to }];
     for (const name of this.#rewritten) if (name >= from && name < to) this.#rewritten.delete(name);
   }
 
-  /** Where a row lies that cannot be read. */
+  /** Returns the file and offset if the row is unreadable. */
   lost(name: string): string | undefined {
     const lost = !this.#rewritten.has(name) && this.#unreadable.some(({ from, to }) => name >= from && name < to);
     return lost ? WHERE : undefined;
   }
 
-  /** The same for a range in which some may. */
+  /** Returns the file and offset if the range overlaps an unreadable range. */
   lostWithin(first: string, end: string): string | undefined {
     return this.#unreadable.some(({ from, to }) => from < end && first < to) ? WHERE : undefined;
   }
 
-  /** A compaction leaves out what it cannot read. Returns the rows that are others now. */
+  /** Simulates a compaction that skips the unreadable ranges. Returns the old versions that reappear. */
   leaveOut(): readonly (readonly [name: string, value: Uint8Array | undefined])[] {
     const older = [...this.#before].filter(([name]) => this.lost(name) !== undefined);
     this.#unreadable = [];

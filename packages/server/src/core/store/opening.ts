@@ -15,9 +15,9 @@ import { FLUSH_MARKERS_KEPT } from "./limits.ts";
 import { RangeReader } from "./range-reader.ts";
 import { markerName } from "./write-queue.ts";
 
-/** What the engine says about itself when a store is opened on it. */
+/** The content of the store's own rows when the store opens. */
 export interface StoreState {
-  /** False: an empty engine, in which not even the format is written. */
+  /** False if the engine is empty and does not even have the format row. */
   readonly used: boolean;
   readonly records: KeyspaceRecord[];
   readonly nextKeyspace: SpaceId;
@@ -26,7 +26,7 @@ export interface StoreState {
 
 const READ_LIMITS = { rowsMax: 1_000, bytesMax: 1 << 20, values: true };
 
-/** Reads the store's own rows and judges them. What cannot be trusted ends the node with what to do about it. */
+/** Reads and validates the store's own rows. Stops the node if they are corrupt or have another format. */
 export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (found: StoreState) => void): void {
   const records: KeyspaceRecord[] = [];
   const markers = new Map<string, number>();
@@ -38,7 +38,7 @@ export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (
     const name = key.subarray(KEY_PREFIX_BYTES);
     switch (keyClass(key)) {
       case RowClass.format:
-        // The first row in order, and judged at once: rows of another format may look like damage.
+        // The format row sorts first. Check it at once, because rows of another format may look corrupt.
         format = new ByteReader(bytes).u32();
         if (format !== STORE_FORMAT) {
           env.fatal(new SherdError("SHERD_DATA_FORMAT", `The store has format ${format}, expected ${STORE_FORMAT}.`));
@@ -65,7 +65,7 @@ export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (
   eachRow(engine, spaceStart(STORE_KEYSPACE), spaceStart(STORE_KEYSPACE + 1), take, validate);
 }
 
-/** Without a format row the engine must be empty. */
+/** Checks that an engine without a format row is empty. */
 function refuseForeign(env: Env, engine: Engine, ownRows: number, done: (found: StoreState) => void): void {
   const everything = { ...READ_LIMITS, from: new Uint8Array(0), to: spaceStart(0xffff_ffff), rowsMax: 1 };
   engine.range(everything, ({ rows, damage }) => {
@@ -76,7 +76,7 @@ function refuseForeign(env: Env, engine: Engine, ownRows: number, done: (found: 
   });
 }
 
-/** The markers of the last FLUSH_MARKERS_KEPT batches, one behind the other. Returns the last one's number. */
+/** Checks that the markers of the last FLUSH_MARKERS_KEPT batches have no gap. Returns the last batch number. */
 function checkMarkers(env: Env, markers: ReadonlyMap<string, number>): number {
   let last = 0;
   for (const number of markers.values()) last = Math.max(last, number);
@@ -87,7 +87,7 @@ function checkMarkers(env: Env, markers: ReadonlyMap<string, number>): number {
   return last;
 }
 
-/** System rows of one space and its applied index, or why they cannot be used. */
+/** The system rows and the applied index of one keyspace, or the reason why they cannot be used. */
 export interface LoadedSystemRows {
   readonly rows: ReadonlyMap<string, Uint8Array>;
   readonly applied: Index;
@@ -108,7 +108,10 @@ export function readSystemRows(
   });
 }
 
-/** `applied` undefined: there is none. `unusable`: why the rows are not all there. */
+/**
+ * Reads the system rows of a keyspace. `applied` is undefined if the applied index is missing. `unusable` describes the
+ * corruption, if there is any.
+ */
 export function readSystem(
   engine: Engine,
   codec: RowCodec,
@@ -143,7 +146,7 @@ function plainOrFatal(env: Env, codec: RowCodec, key: Uint8Array, value: Uint8Ar
   env.fatal(new SherdError("SHERD_STORE_DAMAGED", `A row among ${where} has a wrong checksum.`));
 }
 
-/** `done` hears which file the engine cannot read, and where; undefined: it gave all rows. */
+/** Calls `take` for each row of a range. `done` gets the file and offset if the engine cannot read the range. */
 function eachRow(
   engine: Engine,
   from: Uint8Array,

@@ -4,17 +4,20 @@ import { corruptionError, isBefore } from "./corruption.ts";
 import { STORE_KEYSPACE, spaceStart } from "./layout.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 
-/** A compaction that met bytes it cannot read. `resume` leaves them out. */
+/** A compaction that has met corrupt SSTable data. `resume` lets it continue and skip the unreadable ranges. */
 export interface PausedCompaction {
   readonly damages: readonly Damage[];
   readonly resume: () => void;
 }
 
-/** Its replica is still being opened, or no other has its rows: then tables are not compacted until it is gone. */
+/**
+ * True if the rows must not be discarded, because the replica is still being opened or is the only copy. The compaction
+ * then stays paused.
+ */
 const keepsRows = ({ lifecycle: { state, corruption, owner } }: MemoryKeyspace): boolean =>
   owner === undefined ? state === "live" : owner.isOnlyCopy && corruption === undefined;
 
-/** What it cannot read of the rows under this number. */
+/** Returns the unreadable range that overlaps the rows under this id, if there is one. */
 const corruptionIn = ({ damages }: PausedCompaction, keyspace: SpaceId): Damage | undefined =>
   damages.find(({ from, to }) => isBefore(from, spaceStart(keyspace + 1)) && isBefore(spaceStart(keyspace), to));
 
@@ -24,10 +27,13 @@ const isAffected = (compaction: PausedCompaction, { databases }: MemoryKeyspace)
       corruptionIn(compaction, id) !== undefined || corruptionIn(compaction, durableId) !== undefined,
   );
 
-/** Compactions that wait until nobody reads what they cannot. */
+/**
+ * Compactions that are paused on corrupt SSTable data. Each resumes, skipping the unreadable ranges, once no replica
+ * depends on those ranges. Skipping a range can resurrect older versions of its rows.
+ */
 export class PausedCompactions {
   readonly #env: Env;
-  /** Calls back between two batches, when all that was said of the spaces before lies in tables. */
+  /** Calls back between two batches, once all earlier changes are in SSTables. */
   readonly #flushToTables: (done: () => void) => void;
   #paused: PausedCompaction[] = [];
 
@@ -45,8 +51,8 @@ export class PausedCompactions {
   }
 
   /**
-   * Runs between two batches, so that what the spaces say of themselves is what the engine has. A compaction goes on when the
-   * rows that it leaves out are nobody's any more, also after a crash.
+   * Discards the affected keyspaces where possible, and resumes a compaction once that is durable. Call this between
+   * two batches, so that each `durableId` matches the engine.
    */
   resolve(keyspaces: readonly MemoryKeyspace[]): void {
     const paused = this.#paused;
@@ -69,12 +75,12 @@ export class PausedCompactions {
         const error = corruptionError(`Rows of group ${group} (space ${id}) cannot be read`, damage.where);
         if (lifecycle.state === "live") lifecycle.reportCorruption(this.#env, error);
         else if (lifecycle.state === "staged") lifecycle.discardRows(error);
-        // Its rows are gone already; older versions of its system rows must not come back either.
+        // The rows are already discarded. Move the system rows to a new id, so that old versions cannot return.
         else lifecycle.renew();
       }
     }
-    // A space that is dropped meanwhile is not in the flush, but the record that says so is durable behind it.
-    // In a table, because the node's own log could not write it again.
+    // Wait for SSTables, because the node's WAL could not replay the discard. A keyspace that is dropped meanwhile is
+    // not in the flush, but the batch that drops it is written before the callback runs.
     this.#flushToTables(compaction.resume);
   }
 }

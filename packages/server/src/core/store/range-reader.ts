@@ -8,7 +8,7 @@ export interface RangeReaderOptions {
   readonly values: boolean;
 }
 
-/** Reads a range page by page, one at a time, each continuing behind the last key of the one before. */
+/** Reads a key range of the engine in bounded steps. Each `next` continues after the last key of the previous one. */
 export class RangeReader {
   readonly #source: Pick<Engine | EngineSnapshot, "range">;
   readonly #options: RangeReaderOptions;
@@ -29,7 +29,7 @@ export class RangeReader {
   }
 }
 
-/** The smallest key behind this one. */
+/** Returns the smallest key that is greater than `key`. */
 export function successor(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);

@@ -2,7 +2,10 @@ import type { RowHead, RowKind } from "./types.ts";
 
 type Payload = RowHead["payload"];
 
-/** A class, because literals get another shape with the first end or version beyond 31 bits, and compiled code goes on making the old one. */
+/**
+ * Rows are class instances to keep one V8 shape. An object literal changes its shape with the first expiry or version
+ * beyond 31 bits, and optimized code then keeps creating the deprecated shape.
+ */
 class MadeRow<Bytes extends Payload> implements RowHead {
   readonly kind: RowKind;
   readonly expiresAtMs: number;
@@ -17,7 +20,7 @@ class MadeRow<Bytes extends Payload> implements RowHead {
   }
 }
 
-/** A `Row`; or a `RowHead`, if only the length of its payload is given. */
+/** Creates a `Row`, or a `RowHead` if `payload` has only a length. */
 export const newRow = <Bytes extends Payload>(
   kind: RowKind,
   expiresAtMs: number,

@@ -5,9 +5,11 @@ import type { Env } from "../env/index.ts";
 const MAGIC = 0x4e53_4853;
 const VERSION = 1;
 const FLAG_FINAL = 0x01;
-/** magic u32, crc u32, version u8, flags u8, database u16, sequence u32, rows u32, plain bytes u32. */
+/**
+ * The header has magic u32, crc u32, version u8, flags u8, database u16, sequence u32, rows u32 and plain bytes u32.
+ */
 const HEADER_BYTES = 24;
-/** The checksum covers what lies behind it. */
+/** The checksum covers everything after it. */
 const CRC_AT = 4;
 const COVERED_AT = 8;
 
@@ -15,12 +17,12 @@ const COVERED_AT = 8;
 export interface Chunk {
   readonly sequence: number;
   readonly final: boolean;
-  /** In which its keys are. */
+  /** The database to which the chunk's rows belong. */
   readonly database: number;
-  /** Rows in `body`; in the final chunk, which has none, 0. */
+  /** The number of rows in `body`. It is 0 in the final chunk. */
   readonly rows: number;
   readonly plainBytes: number;
-  /** Compressed. A view of the chunk. */
+  /** The compressed rows, or the totals in the final chunk. This is a view of the chunk's bytes. */
   readonly body: Uint8Array;
 }
 
@@ -39,7 +41,7 @@ export function encodeChunk(env: Env, chunk: Chunk): Uint8Array {
   return out.view();
 }
 
-/** Undefined when it is damaged or of another version. */
+/** Returns undefined if the chunk is corrupt or has another version. */
 export function decodeChunk(env: Env, bytes: Uint8Array): Chunk | undefined {
   if (bytes.length < HEADER_BYTES) return undefined;
   const fields = new ByteReader(bytes);
@@ -54,7 +56,7 @@ export function decodeChunk(env: Env, bytes: Uint8Array): Chunk | undefined {
   return { sequence, final, database, rows, plainBytes, body: fields.take(fields.remaining) };
 }
 
-/** What the final chunk says, so that a snapshot that lost chunks or rows is never taken for a whole one. */
+/** The body of the final chunk. The receiver uses it to detect lost chunks and rows. */
 export interface Totals {
   readonly rows: number;
   readonly applied: Index;
@@ -63,8 +65,8 @@ export interface Totals {
 }
 
 /**
- * A checksum over the checksums of all chunks before the final one, in order. Not over the rows: each of them ends in
- * its own CRC, and a CRC over something with its CRC behind it is the same whatever it holds.
+ * Extends the digest, which is a CRC over the checksums of all chunks before the final one. A CRC over the rows would
+ * be useless: each row ends with its own CRC, and the CRC of data followed by its CRC is a constant.
  */
 export const addToDigest = (env: Env, digest: number, chunk: Uint8Array): number =>
   env.checksum(chunk.subarray(CRC_AT, COVERED_AT), digest);

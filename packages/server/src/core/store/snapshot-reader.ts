@@ -10,22 +10,22 @@ import type { SnapshotReader } from "./types.ts";
 
 const FINAL = { final: true, database: 0, rows: 0, plainBytes: 0 } as const;
 
-/** Where a chunk begins: enough to make it and all that follow again, byte for byte. */
+/** The state at the start of a chunk. It is enough to reproduce that chunk and all later ones byte for byte. */
 interface ChunkStart {
   readonly from: Uint8Array;
-  /** Of `sections`. */
+  /** An index into `#sections`. */
   readonly section: number;
   readonly rows: number;
   readonly digest: number;
 }
 
-/** What the engine has of one database. A chunk has keys of one alone. */
+/** The rows of one database in the engine. A chunk never spans two sections. */
 interface Section {
   readonly database: number;
   readonly id: SpaceId;
 }
 
-/** Reads a space from one engine snapshot, so that it stands still while the space goes on. */
+/** Reads a keyspace from an engine snapshot, so that writes can continue during the transfer. */
 export class KeyspaceSnapshotReader implements SnapshotReader {
   readonly applied: Index;
   readonly #env: Env;
@@ -35,11 +35,11 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
   readonly #chunkBytes: number;
   readonly #sections: readonly Section[];
   readonly #corruptionCount: number;
-  /** Runs in a later event: completions are never delivered inside the call. */
+  /** Defers a callback to a later event, because a completion is never delivered inside the call. */
   readonly #later: (run: () => void) => void;
-  /** Of all chunks made so far and of the next one. */
+  /** The start of every chunk produced so far, and of the next one. */
   readonly #starts: ChunkStart[];
-  /** Number of the final chunk, when it is known. */
+  /** The number of the final chunk, once it is known. */
   #final: number | undefined;
   #next = 0;
   #busy = false;
@@ -64,7 +64,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     this.#sections = keyspace.databases.all
       .filter(({ isRecorded }) => isRecorded)
       .map(({ number, durableId }) => ({ database: number, id: durableId }))
-      // Not as they were made: after a restart nobody knows that.
+      // Sort by number, because the order of creation does not survive a restart.
       .sort((left, right) => left.database - right.database);
     this.#starts = [{ from: spaceStart(keyspace.databases.zero.durableId), section: 0, rows: 0, digest: 0 }];
   }
@@ -102,7 +102,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     this.#snapshot.close();
   }
 
-  /** Page by page: converting rows happens on the main thread. */
+  /** Fills a chunk with several bounded reads, because the main thread converts the rows. */
   #gather(
     start: ChunkStart,
     from: Uint8Array,
@@ -113,7 +113,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     const to = spaceStart((this.#sections[start.section] as Section).id + 1);
     const limits = { rowsMax: SNAPSHOT_ROWS_PER_READ, bytesMax: this.#chunkBytes - body.length, values: true };
     this.#snapshot.range({ from, to, ...limits }, (result) => {
-      // The sender is given up for its silence: what was damaged meanwhile must not get to another replica.
+      // Data from a corrupt keyspace must not reach another replica. The silent transfer times out.
       if (this.#closed || this.isLost) return;
       if (!this.#take(result, body)) return;
       const last = result.rows.at(-1);
@@ -124,7 +124,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     });
   }
 
-  /** False: damaged, and the owner has been told. */
+  /** Appends the rows to the chunk. Returns false after reporting corruption. */
   #take(result: RangeResult, body: ByteWriter): boolean {
     for (const [key, value] of result.rows) {
       if (!this.#codec.isValid(key, value)) return this.#reportCorruption(`The row ${JSON.stringify([...key])}`);

@@ -2,20 +2,22 @@ import { ByteReader, ByteWriter, latin1, latin1Bytes, type SpaceId } from "../ba
 import { RowClass, type RowCodec, SYSTEM_SLOT } from "./layout.ts";
 import type { BatchWriter } from "./write-queue.ts";
 
-/** System row of a space into which a snapshot arrives; it goes when the rows serve. No replica has one of this name. */
+/**
+ * The system row that holds the progress of a staged keyspace. The commit deletes it. Replicas must not use this name.
+ */
 export const PROGRESS_ROW = "arriving";
 
-/** How far a snapshot has arrived. */
+/** The durable progress of an incoming snapshot. */
 export interface StageProgress {
-  /** Whose chunks they are: chunks of two snapshots never meet. */
+  /** Identifies the snapshot, so that chunks of two snapshots never mix. */
   readonly snapshot: string;
   readonly chunks: number;
   readonly rows: number;
-  /** As in its totals. */
+  /** The running digest, to compare with the one in the final chunk. */
   readonly digest: number;
 }
 
-/** In the batch that has the chunk's rows. */
+/** Writes the progress. Call this for the batch that contains the chunk's rows. */
 export function putProgress(codec: RowCodec, batch: BatchWriter, keyspace: SpaceId, progress: StageProgress): void {
   const out = new ByteWriter(64);
   out.u32(progress.chunks);

@@ -17,21 +17,21 @@ interface QueuedChunk {
   readonly done: (valid: boolean) => void;
 }
 
-/** What the store does when a stage ends. */
+/** The store's callbacks for one stage. */
 export interface StageHandler {
-  /** Puts the record of a part of the stage's space that gets its first rows. */
+  /** Writes the record of a database that receives its first rows. */
   begin(batch: BatchWriter, database: MemoryDatabase): void;
-  /** Puts the records of the space as it was frozen. */
+  /** Writes the record that makes a frozen database live. */
   put(batch: BatchWriter, frozen: FrozenDatabase): void;
-  /** The stage's space is there now in the place of the old one. */
+  /** Called when the staged keyspace has durably replaced the old one. */
   onCommitted(frozen: readonly FrozenDatabase[]): void;
-  /** The stage's space has a record that says it is to be cleared. */
+  /** Called when the staged keyspace is durably marked as garbage. */
   onDropped(): void;
-  /** The rest of the snapshot may come later. */
+  /** Called when the transfer was interrupted and may be resumed. */
   onKept(): void;
 }
 
-/** Rows of a snapshot on their way into a new space. Each chunk is durable before it is acknowledged. */
+/** Writes the chunks of a snapshot into a new keyspace. Each chunk is durable before it is acknowledged. */
 export class KeyspaceStage implements Stage {
   readonly space: MemoryKeyspace;
   readonly #env: Env;
@@ -42,7 +42,7 @@ export class KeyspaceStage implements Stage {
   readonly #waiting: QueuedChunk[] = [];
   #busy = false;
   #whenIdle: (() => void) | undefined;
-  /** `open`: takes chunks. `whole`: the final chunk came and its totals agree. */
+  /** The state is `open` while chunks are accepted, and `whole` once the final chunk's totals have been verified. */
   #state: "open" | "whole" | "failed" | "ended" = "open";
   #progress: StageProgress;
 
@@ -72,12 +72,12 @@ export class KeyspaceStage implements Stage {
     return this.#progress.chunks;
   }
 
-  /** All that was said to be durable is there. */
+  /** True if all acknowledged chunks are still intact. */
   get canResume(): boolean {
     return (this.#state === "open" || this.#state === "whole") && this.space.lifecycle.state === "staged";
   }
 
-  /** When all that was added is durable, or refused. Never inside the call. */
+  /** Calls `then` in a later event, when every added chunk is durable or rejected. */
   whenIdle(then: () => void): void {
     if (this.#busy) this.#whenIdle = then;
     else this.#writes.addEvent(then);
@@ -133,7 +133,7 @@ export class KeyspaceStage implements Stage {
     if (waiting === undefined) return;
     this.#busy = true;
     const chunk = this.canResume ? decodeChunk(this.#env, waiting.bytes) : undefined;
-    // A chunk that came before (its acknowledgement was lost) is acknowledged again.
+    // A duplicate chunk, whose acknowledgement was lost, is acknowledged again.
     if (chunk !== undefined && chunk.sequence < this.chunks) {
       mark("store: chunk given again");
       return this.#later(true);
@@ -165,7 +165,7 @@ export class KeyspaceStage implements Stage {
     if (totals.rows !== this.#progress.rows || totals.digest !== this.#progress.digest) return false;
     if (totals.applied !== this.space.appliedIndex) return false;
     this.#state = "whole";
-    // Not written down: after a start the final chunk comes again.
+    // This progress is not stored, so the sender repeats the final chunk after a restart.
     this.#progress = { ...this.#progress, chunks: this.chunks + 1 };
     return true;
   }
@@ -187,7 +187,7 @@ export class KeyspaceStage implements Stage {
   }
 }
 
-/** Takes the rows of one chunk apart and puts them, a portion a pass. */
+/** Decodes the rows of one chunk and writes them as one batch, over several event-loop iterations. */
 class RowsJob implements WriteJob {
   readonly #codec: RowCodec;
   readonly #keyspace: MemoryKeyspace;
@@ -195,7 +195,7 @@ class RowsJob implements WriteJob {
   readonly #handler: StageHandler;
   readonly #rows: ByteReader;
   readonly #expected: number;
-  /** With this chunk. */
+  /** The progress including this chunk. */
   readonly #progress: StageProgress;
   readonly #done: (valid: boolean) => void;
   #count = 0;
@@ -229,7 +229,7 @@ class RowsJob implements WriteJob {
     if (!this.#database.isRecorded) this.#handler.begin(batch, this.#database);
     while (this.#rows.remaining > 0) {
       if (batch.full) return false;
-      // Not if those that came before were damaged meanwhile.
+      // Stop if earlier chunks have turned out to be corrupt.
       this.#valid = this.#keyspace.lifecycle.state === "staged" && this.#take(batch);
       if (!this.#valid) return true;
       this.#count += 1;
@@ -239,7 +239,10 @@ class RowsJob implements WriteJob {
     return true;
   }
 
-  /** The checksum of the chunk held, so its fields are what the sender wrote; each row is checked all the same. */
+  /**
+   * Writes the next row. The chunk's checksum was valid, so the lengths can be trusted. The row's own checksum is still
+   * verified.
+   */
   #take(batch: BatchWriter): boolean {
     const keyBytes = this.#rows.u16();
     const valueBytes = this.#rows.u32();

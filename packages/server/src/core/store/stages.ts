@@ -10,39 +10,39 @@ import { KeyspaceStage, type StageHandler } from "./stage.ts";
 import { PROGRESS_ROW, readProgress, type StageProgress } from "./stage-progress.ts";
 import type { BatchWriter, WriteQueue } from "./write-queue.ts";
 
-/** The store whose replicas get snapshots. */
+/** What `Stages` needs from the store. */
 export interface StagesDependencies {
   readonly env: Env;
   readonly engine: Engine;
   readonly codec: RowCodec;
   readonly writes: WriteQueue;
-  /** For rows that are to take the place of this one's. */
+  /** Creates a staged keyspace that will replace `old`. */
   newKeyspace(old: MemoryKeyspace): MemoryKeyspace;
   foundKeyspace(record: KeyspaceRecord): MemoryKeyspace;
   putNewDatabase(batch: BatchWriter, database: MemoryDatabase, status: KeyspaceStatus): void;
   putGeneration(batch: BatchWriter, frozen: FrozenDatabase): void;
-  /** The new rows serve. */
+  /** Called when `next` has durably replaced `old`. */
   replaced(old: MemoryKeyspace, next: MemoryKeyspace, frozen: readonly FrozenDatabase[]): void;
-  /** The record says that the rows are to be cleared. */
+  /** Called when the keyspace is durably marked as garbage. */
   dropped(keyspace: MemoryKeyspace): void;
 }
 
 /**
- * Snapshots on their way in, at most one for each replica. One that broke off is kept for a while, also over a start, unless
- * another begins: the rest may come later.
+ * Manages incoming snapshots, at most one per replica. An interrupted transfer is kept for SNAPSHOT_KEPT_MS, even
+ * across a restart, so that it can be resumed. A transfer of another snapshot discards it.
  */
 export class Stages {
   readonly #dependencies: StagesDependencies;
-  /** With the rows of those that are kept. */
+  /** All staged keyspaces, including those of interrupted transfers. */
   readonly keyspaces: Set<MemoryKeyspace> = new Set();
-  /** By the space that they are to replace. */
+  /** The interrupted transfers, by the keyspace that they will replace. */
   readonly #kept: Map<MemoryKeyspace, { readonly stage: KeyspaceStage; readonly untilMs: number }> = new Map();
 
   constructor(dependencies: StagesDependencies) {
     this.#dependencies = dependencies;
   }
 
-  /** Goes on with what is kept of the same snapshot. */
+  /** Starts a transfer, or resumes an interrupted transfer of the same snapshot. */
   begin(old: MemoryKeyspace, snapshot: string, done: (stage: KeyspaceStage) => void): void {
     const kept = this.#kept.get(old)?.stage;
     this.#kept.delete(old);
@@ -57,7 +57,7 @@ export class Stages {
     });
   }
 
-  /** Chunks that are durable; undefined: nothing is kept of this snapshot. */
+  /** Returns the number of durable chunks, or undefined if nothing of this snapshot was kept. */
   kept(old: MemoryKeyspace, snapshot: string): number | undefined {
     const kept = this.#kept.get(old)?.stage;
     return kept?.snapshot === snapshot && kept.canResume ? kept.chunks : undefined;
@@ -109,7 +109,7 @@ export class Stages {
     return stage;
   }
 
-  /** What was arriving before this start. `done` hears of what is of no use. */
+  /** Loads the transfers that a restart interrupted. `done` gets the records of those that cannot be resumed. */
   load(
     records: readonly KeyspaceRecord[],
     keyspaces: readonly MemoryKeyspace[],
@@ -122,7 +122,7 @@ export class Stages {
       const parts = records.filter((record) => isOf(record)(old));
       const firsts = parts.filter(({ database }) => database === 0);
       const [first] = firsts;
-      // Of two nobody knows whose the other databases are.
+      // With two stages for one replica, the records do not say to which stage the other databases belong.
       if (first === undefined || firsts.length > 1) {
         abandoned.push(...parts);
         return next(at + 1);

@@ -59,15 +59,18 @@ import {
 } from "./types.ts";
 import { type BatchWriter, WriteQueue } from "./write-queue.ts";
 
-/** Small rows that one pass may move or let go to make room, beside those that were written since; of large ones fewer. */
+/**
+ * How many small rows one event-loop iteration may move or evict, in addition to an allowance for newly written rows.
+ * Large rows count as several.
+ */
 export const EVICT_STEPS_PER_ITERATION = 2_000;
 
 /**
- * Opens the rows of a node. `ready` is called when the spaces found are complete with their system rows; the other rows
- * stay in the engine until they are fetched, so the time does not grow with their number.
+ * Opens the store. `ready` is called once the system rows of all keyspaces are loaded. Other rows stay in the engine
+ * until they are fetched, so the time to open does not depend on their number.
  *
- * Ends the node (`Env.fatal`) with SHERD_DATA_FORMAT on another format and with SHERD_STORE_DAMAGED when batches or
- * rows that were durable are missing or damaged.
+ * Stops the node (`Env.fatal`) with SHERD_DATA_FORMAT if the store has another format, and with SHERD_STORE_DAMAGED if
+ * durable batches or the store's own rows are missing or corrupt.
  */
 export function openStore(env: Env, engine: Engine, options: StoreOptions, ready: (store: Store) => void): void {
   const codec = new RowCodec(env);
@@ -77,9 +80,9 @@ export function openStore(env: Env, engine: Engine, options: StoreOptions, ready
   });
 }
 
-/** Looked at, evenly spread, for an average of when keys end: about so many. */
+/** The approximate number of rows that `averageExpiryMs` samples. */
 const EXPIRY_SAMPLES_MAX = 1_000;
-/** One is left for the end of the last space's range. */
+/** The highest u32 is reserved as the upper bound of the last keyspace's key range. */
 const KEYSPACE_ID_MAX = 0xffff_fffe;
 
 class NodeStore implements Store {
@@ -98,11 +101,11 @@ class NodeStore implements Store {
   readonly #stages: Stages;
   readonly #keyPages: KeyPages;
   #nextKeyspace: SpaceId;
-  /** Asked for and not begun: takes everything applied until then. */
+  /** The latest flush. Until it has started, it also serves further flush requests. */
   #flush: FlushJob | undefined;
-  /** When a tick first saw a change that no flush has taken. */
+  /** The time at which a tick first saw an unflushed change. */
   #changedSinceMs: number | undefined;
-  /** How long applying took since a flush was asked for last. */
+  /** The time spent applying entries since the last flush was requested. */
   #appliedMs = 0;
   #closed = false;
   readonly #cacheBytesMax: number;
@@ -237,7 +240,7 @@ class NodeStore implements Store {
     next(0);
   }
 
-  /** `firsts`: the spaces of database 0. */
+  /** Attaches a database other than 0 to its keyspace, which must be among `primaries`. */
   #addDatabase({ keyspace, group, replica, database }: KeyspaceRecord, primaries: readonly MemoryKeyspace[]): void {
     const primary = primaries.find((other) => other.group === group && other.replica === replica);
     if (primary !== undefined)
@@ -246,7 +249,7 @@ class NodeStore implements Store {
     this.#env.fatal(new SherdError("SHERD_STORE_DAMAGED", detail));
   }
 
-  /** Writes down what opening decided: the format of a new store, and which half-arrived snapshots are cleared. */
+  /** Writes the format row of a new store, and marks partial snapshots that cannot be resumed as garbage. */
   #recordOpening(found: StoreState, abandoned: readonly KeyspaceRecord[], ready: () => void): void {
     if (found.used && abandoned.length === 0) return ready();
     this.#writes.addSmall(
@@ -261,7 +264,7 @@ class NodeStore implements Store {
         ready();
       },
     );
-    // Nobody runs passes before `ready`.
+    // The event loop does not call the store before `ready`, so start the write here.
     this.#writes.runIteration();
   }
 
@@ -326,7 +329,8 @@ class NodeStore implements Store {
     const source = this.#checkLive(keyspace);
     this.flush(() => {
       if (source.lifecycle.state === "dropped") return;
-      // In the same event as the completion: no other batch has begun, so the engine holds exactly what was flushed.
+      // This runs in the event that completes the flush. No other batch has started, so the engine holds exactly the
+      // flushed state.
       const later = (run: () => void): void => this.#writes.addEvent(run);
       const snapshot = this.#engine.snapshot();
       done(new KeyspaceSnapshotReader(this.#env, this.#codec, source, snapshot, this.#chunkBytes, later));
@@ -344,7 +348,7 @@ class NodeStore implements Store {
   #switch(old: MemoryKeyspace, next: MemoryKeyspace, frozen: readonly FrozenDatabase[]): void {
     mark("store: space replaced by a snapshot");
     if (next.lifecycle.state === "staged") next.lifecycle.state = "live";
-    // Of what came before a start not all keys are known.
+    // The key index lacks the keys of chunks that arrived before a restart.
     for (const database of next.databases.all) {
       if (database.keyIndex.knownBelow < SLOT_COUNT && !database.keyIndex.incomplete)
         this.#keyIndexScan.add(next, database);
@@ -415,13 +419,13 @@ class NodeStore implements Store {
     this.#requestFlush();
   }
 
-  /** Keys that were put since the last flush, and are there until somebody removes them. */
+  /** True if an unflushed key has expired. Active expiry finds a key only after a flush has indexed it. */
   get #hasExpiredKeys(): boolean {
     const wallMs = this.#env.wallMs();
     return this.#keyspaces.some(({ flushState }) => flushState.earliestExpiryMs <= wallMs);
   }
 
-  /** The rows of a cleared space are deleted only after the flush that records its new number. */
+  /** True if a database was cleared. Its old rows are deleted only after a flush has recorded the new id. */
   get #wasCleared(): boolean {
     return this.#keyspaces.some(({ databases }) => databases.all.some(({ id, durableId }) => id !== durableId));
   }
@@ -435,7 +439,7 @@ class NodeStore implements Store {
     });
   }
 
-  /** A space with a number of its own: it is written down before anything else of the space is. */
+  /** Creates a keyspace with a new id. The caller must write its record before any of its rows. */
   #newKeyspace(group: GroupId, replica: ReplicaId, state: "live" | "staged"): MemoryKeyspace {
     const keyspace = this.#memoryKeyspace(this.#newId(), "none", group, replica);
     keyspace.lifecycle.state = state;

@@ -7,7 +7,7 @@ import { readStoreRows } from "./opening.ts";
 import { successor } from "./range-reader.ts";
 import type { Row } from "./types.ts";
 
-/** The keys of one database of a replica. */
+/** One database of a replica. */
 export interface StoredSpace {
   readonly space: SpaceId;
   readonly group: GroupId;
@@ -18,22 +18,22 @@ export interface StoredSpace {
 export interface StoredRow {
   readonly slot: Slot;
   readonly name: Uint8Array;
-  /** Undefined: its checksum is wrong, or it is a page: these are read by `pages`. */
+  /** Undefined if the row's checksum is wrong. It is also undefined for a page, which `StoredRows.pages` reads. */
   readonly row: Row | undefined;
 }
 
 export interface StoredPart {
   readonly rows: readonly StoredRow[];
-  /** Where the rest begins; undefined: there is none. */
+  /** The key at which to continue, or undefined at the end. */
   readonly next: Uint8Array | undefined;
-  /** Where the engine cannot read some of them. */
+  /** The file and offset, if the engine could not read some rows. */
   readonly damage: string | undefined;
 }
 
 const PART = { rowsMax: 1_000, bytesMax: 1 << 20 };
 const FIRST_PAGE_SLOT = SLOT_COUNT as Slot;
 
-/** What an engine holds, for who checks it while no node runs on it. */
+/** Reads an engine's rows for offline checks, while no node uses the engine. */
 export class StoredRows {
   readonly #env: Env;
   readonly #engine: Engine;
@@ -45,7 +45,7 @@ export class StoredRows {
     this.#codec = new RowCodec(env);
   }
 
-  /** Those that serve. */
+  /** Lists the databases of all live keyspaces. */
   spaces(done: (keyspaces: readonly StoredSpace[]) => void): void {
     readStoreRows(this.#env, this.#engine, this.#codec, ({ records }) =>
       done(
@@ -56,7 +56,7 @@ export class StoredRows {
     );
   }
 
-  /** A system row of the replica whose database 0 is this space. It is undefined if it is missing or corrupt. */
+  /** Reads a system row, given the id of database 0. The result is undefined if the row is missing or corrupt. */
   system(keyspace: SpaceId, name: string, done: (row: Uint8Array | undefined) => void): void {
     const key = rowKey(keyspace, SYSTEM_SLOT, RowClass.system, name);
     this.#engine.getMany(
@@ -66,7 +66,7 @@ export class StoredRows {
     );
   }
 
-  /** Keys, or pages, in the order of slots and names. */
+  /** Reads a bounded number of keys or page names, ordered by slot and name. */
   part(
     keyspace: SpaceId,
     what: "keys" | "pages",
@@ -90,7 +90,7 @@ export class StoredRows {
     });
   }
 
-  /** The bytes of pages; undefined: there is none, or it cannot be used. */
+  /** Reads B+tree pages. A missing or corrupt page is undefined. */
   pages(
     keyspaceId: SpaceId,
     slot: Slot,

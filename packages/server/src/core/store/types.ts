@@ -1,68 +1,73 @@
 import type { DurationHistogram, GroupId, Index, ReplicaId, SherdError, Slot, SpaceId } from "../base/index.ts";
 
-/** Type of a key's primary row. Numbers are on disk: never change or reuse one. */
+/** The type of a key's primary row. These numbers are stored on disk: never change or reuse one. */
 export const RowKind = { string: 1, hash: 2, sortedSet: 3, list: 4, set: 5, stream: 6, page: 16 } as const;
 export type RowKind = (typeof RowKind)[keyof typeof RowKind];
 
-/** Of `Space.endOf`. */
+/** The result of `Keyspace.expiryOf` for a key that does not exist. */
 export const NO_ROW = -1;
 
 /**
- * The end of a row that never ends, and that has to be looked at before it is replaced or deleted, because its value has pages. It
- * stands in the index of ends like any other, so the directory of keys knows of it.
+ * The sentinel expiry of a collection that has no TTL but owns B+tree pages. Such a row must be read before it is
+ * overwritten or deleted, so that its pages can be freed. The sentinel enters the expiry index like any other expiry,
+ * so the key index knows about it without reading the row.
  */
 export const NEVER_MS: number = Number.MAX_SAFE_INTEGER;
 
-/** What is known of a row whose value need not be in memory. */
+/** The metadata of a row. It can be in memory even when the value is not. */
 export interface RowHead {
   readonly kind: RowKind;
-  /** Milliseconds of log time, 0: never. */
+  /** The expiry in milliseconds of log time, or 0 if the key has no TTL. */
   readonly expiresAtMs: number;
-  /** Of the command that wrote it: another one than before, by which WATCH goes. */
+  /** Identifies the command that last wrote the row. WATCH compares versions to detect a change. */
   readonly version: number;
-  /** How long it is; a `Row` has its bytes. */
+  /** A head has only the length of the payload. A `Row` also has the bytes. */
   readonly payload: { readonly length: number };
 }
 
-/** One key's primary row. Immutable: a change puts a new one. */
+/** The primary row of a key. A `Row` is immutable: to change a key, put a new row. */
 export interface Row extends RowHead {
   /**
-   * In a row to be put: any bytes that do not change during the call; the store copies them (large ones that have a
-   * buffer to themselves are taken over). In a row that `get` returned: the store's own memory, which stays as it is if it is
-   * shown (`Space.get`); who keeps it beyond the event takes a copy, because a small one is a view that keeps 256 KiB alive.
+   * When a row is passed to `put`, the store copies the payload. A large payload that has its own buffer is not copied;
+   * the store takes ownership of it.
+   *
+   * When a row comes from `get`, the payload is a view of the store's memory (see `isShared` there). Copy it to keep it
+   * beyond the current event, because a view of a small value keeps a 256 KiB block alive.
    */
   readonly payload: Uint8Array;
 }
 
 export interface RowKey {
   readonly slot: Slot;
-  /** latin1 of the key's bytes. */
+  /** The key's bytes as a latin1 string. */
   readonly key: string;
 }
 
-/** A row to be fetched. */
+/** A row to fetch from the engine. */
 export interface RowNeed extends RowKey {
-  /** Its head is enough. */
+  /** True if the caller needs only the row's metadata. */
   readonly headOnly?: boolean;
-  /** It is a page, and `key` its name. */
+  /** True if the row is a B+tree page. `key` is then the page's name. */
   readonly isPage?: boolean;
 }
 
 /**
- * Fetches whose rows are needed now go before those that are made ahead when memory is short. Those of the background go
- * when nothing else is read, or along with what is.
+ * The priority of a fetch.
+ * - `now`: a command is waiting. When memory is short, only these fetches proceed.
+ * - `ahead`: a prefetch for an entry that will be applied later.
+ * - `background`: runs when the engine is idle, or as part of a read for other fetches.
  */
 export type FetchUrgency = "now" | "ahead" | "background";
 
-/** What ends: keys, or members of their values, of which the next one of each value is known. */
+/** Selects an expiry index: that of keys, or that of hash fields. The latter has the earliest expiry of each hash. */
 export type Ends = "keys" | "members";
 
-/** A key and the moment of log time at which it ends, or a member of its value. */
+/** A key, and the log time at which the key or one of its fields expires. */
 export interface Ending extends RowKey {
   readonly endsAtMs: number;
 }
 
-/** Where a walk over the keys stands: behind this key, or before the first of the slot. */
+/** The position of a key scan: after `key`, or at the start of `slot` if `key` is undefined. */
 export interface KeyPlace {
   readonly slot: Slot;
   readonly key: string | undefined;
@@ -70,52 +75,56 @@ export interface KeyPlace {
 
 export interface KeyRange {
   readonly behind: KeyPlace;
-  /** The last slot that belongs to the range. */
+  /** The last slot of the range, inclusive. */
   readonly toSlot: Slot;
-  /** About so many keys: never more than twice as many. */
+  /** The number of keys to aim for. A page has at most twice as many. */
   readonly keysMax: number;
-  /** False: nobody asks when the keys end, so that rows need not be read. */
+  /** Set this to false if the expiries are not needed. The store then reads keys without their values. */
   readonly endings: boolean;
 }
 
 export interface FoundKey extends RowKey {
-  /** 0: never, or not asked. */
+  /** 0 if the key has no TTL, or if expiries were not requested. */
   readonly expiresAtMs: number;
 }
 
-/** Keys of a range in the order of slots and bytes, all as they were at one moment. */
+/** A consistent view of some keys of a range, ordered by slot and then by key. */
 export interface KeyPage {
   readonly keys: readonly FoundKey[];
-  /** There are no more behind the last one. */
+  /** True if the range has no further keys. */
   readonly complete: boolean;
-  /** Up to here nothing was left out. The range's end if `complete`. */
+  /** The position up to which the page covers the range. It is the end of the range if `complete` is true. */
   readonly upTo: KeyPlace;
 }
 
-/** Rows kept in memory until `release`: what an entry or a read needs stays until it has run. */
+/** Keeps fetched rows in memory. Call `release` once the entry or read that needs the rows has run. */
 export interface Pins {
   release(): void;
 }
 
-/** Called by the store about one space. The replica implements it. */
+/** The store's callbacks for one keyspace. The replica implements them. */
 export interface SpaceOwner {
   /**
-   * A flush is about to take the space's changes: put the system rows (applied index, sessions, counts) that belong to
-   * exactly this state. Called between commands (in `Store.pass`), so that a flush never holds half of one. Rows are
-   * not changed here.
+   * Called just before a flush captures the keyspace. The owner must put the system rows (applied position, sessions,
+   * key counts) that match the current state, and must not change other rows. The call comes from `Store.runIteration`,
+   * between commands, so a flush never contains half a command.
    */
   onFreeze(): void;
-  /** Everything up to here is durable in the engine. */
+  /** Called when all changes up to `applied` are durable in the engine, possibly only in the engine's own WAL. */
   onDurable(applied: Index): void;
-  /** Everything up to here lies in tables of the engine: entries before it are not needed to write it again. */
+  /** Called when all changes up to `applied` are in SSTables. Only then may the node's WAL drop those entries. */
   onSettled(applied: Index): void;
-  /** It has keys, or pages of values. Without any, all that the space holds is in memory, and damage of its bytes loses nothing. */
+  /**
+   * True if the keyspace has keys or B+tree pages. Otherwise all of its content is in memory, and corruption in the
+   * engine loses nothing.
+   */
   readonly hasRows: boolean;
-  /** No other replica has the rows: those that can still be read are never given up. */
+  /** True if no other replica has the rows. The store then never discards rows that are still readable. */
   readonly isOnlyCopy: boolean;
   /**
-   * Rows were damaged. If others have them, all of them were given up (`Space.damage`); else they stay where they are, and
-   * the next start serves what can be read. This replica serves no more; other spaces go on. Called between commands.
+   * Called between commands when rows turn out to be corrupt. The replica must stop serving; other keyspaces are not
+   * affected. If other replicas have the rows, the store has discarded them all (see `Keyspace.corruption`). Otherwise
+   * they stay in the engine, and the next start serves what is readable.
    */
   onDamaged(error: SherdError): void;
 }
@@ -128,138 +137,165 @@ export interface Database {
 }
 
 /**
- * The rows of one replica. Slots say in which database a key is (`base/slots.ts`); these are numbered from 0, and what they mean to
- * clients is for the owner to know.
+ * The rows of one replica. All reads and writes are synchronous and work on memory. A read returns undefined if its row
+ * is not in memory; the caller must then `fetch` the row and try again.
+ *
+ * The upper bits of a `Slot` select the database (`base/slots.ts`). The owner maps the database numbers that clients
+ * see to the numbers used here.
  */
 export interface Space {
-  /** The number under which its rows lie in the engine; `clear` gives it another. */
+  /** The id under which the engine stores database 0 and the system rows. `clear` can change it. */
   readonly id: SpaceId;
   /**
-   * Why its rows were given up, if they were: it has none, takes none, and no fetch is answered. System rows and the applied
-   * index go on, for a replica that votes and does not serve. Durable with the next flush.
+   * The reason why the rows were discarded, if they were. Such a keyspace has no rows, accepts no writes and completes
+   * no fetch. Its system rows and applied index still work, so that the replica can vote without serving. The state
+   * becomes durable with the next flush.
    */
   readonly damage: SherdError | undefined;
-  /** The same for damage that its owner has found. */
+  /** Discards all rows because the owner has found corruption. Call this between commands. */
   giveUp(error: SherdError): void;
   readonly group: GroupId;
   readonly replica: ReplicaId;
   /**
-   * The row; null: there is none; undefined: not in memory, `fetch` it first. `isShown`: as in `page`, and true if it is not given.
+   * Returns the key's row, null if the key does not exist, or undefined if the row must be fetched first.
+   *
+   * Pass `isShared` (the default) if a reply may reference the payload: the store then never changes those bytes.
+   * Otherwise the payload is valid only until the row changes or the current event ends.
    */
   get(slot: Slot, key: Uint8Array, isShared?: boolean): Row | null | undefined;
   /**
-   * When the key's row ends, 0: never; NO_ROW: there is none; undefined: not known, `fetch` its head first. Who only replaces or
-   * removes a row needs no more, and nothing is read for it.
+   * Returns the key's expiry, 0 if the key has no TTL, NO_ROW if the key does not exist, or undefined if the head must
+   * be fetched first. This is all that a command needs to overwrite or delete a key. For a key without a TTL, the key
+   * index answers without reading the engine.
    */
   endOf(slot: Slot, key: Uint8Array): number | undefined;
-  /** What the key's row is of; undefined: it is not in memory, or there is none. */
+  /** Returns the key's type, or undefined if the key does not exist or its row is not in memory. */
   kindOf(slot: Slot, key: Uint8Array): RowKind | undefined;
-  /** The key that these bytes are will be looked for soon. Up to WARMED_KEYS_MAX are named, ... */
+  /** Queues the key in `bytes[from, to)` for `prefetchKeys`. Keys beyond PREFETCH_KEYS_MAX are ignored. */
   expect(slot: Slot, bytes: Uint8Array, from: number, to: number): void;
-  /** ... and then brought into the processor's cache together. It changes nothing but how long the look-ups take. */
+  /** Loads the rows of the queued keys into the CPU cache. This affects only the speed of later lookups. */
   warm(): void;
-  /** About how often the key was used here lately: another number on each replica. */
+  /** Estimates how often the key was accessed recently. The result differs between replicas. */
   usesOf(key: Uint8Array): number;
-  /** The same for who does not look at the value. Known also of rows whose value is too large to be kept for nothing. */
+  /** Like `get`, but returns only the metadata, which stays in memory longer than a large value does. */
   head(slot: Slot, key: Uint8Array): RowHead | null | undefined;
   /**
-   * Requires a resident head (or residence of its absence) only if the caller wants to know what was there.
+   * Writes the key's row. The old row need not be in memory, but its expiry must be known: `expiryOf` must not return
+   * undefined. The same applies to `delete`.
    */
   put(slot: Slot, key: Uint8Array, row: Row): void;
   delete(slot: Slot, key: Uint8Array): void;
   /**
-   * What a value's key has no room for: rows of names of their own, which no walk over keys meets. Null: there is none; undefined: not
-   * in memory. `isShown`: its bytes stay as they are, because a reply may point to them; else they are valid until the page changes or the event ends.
+   * Returns a B+tree page of a collection, null if there is no such page, or undefined if the page must be fetched
+   * first. Pages are rows with names of their own, which key scans never see. `isShared` is as in `get`.
    */
   page(slot: Slot, name: Uint8Array, isShared: boolean): Uint8Array | null | undefined;
   /**
-   * The bytes of a page that is in memory, to be changed where they stand before the event ends, and room behind them: from now on it has
-   * `length` bytes. With `version` it is the value of a key's row, no string, which gets that version. Undefined: put another one, because
-   * others may have the bytes of one that is so large. `place`: where it was found in the same event; 0: not known.
+   * Resizes a payload that is in memory to `length` bytes, and returns its bytes followed by any spare capacity. The
+   * caller must finish editing them within the current event.
+   *
+   * Without `version`, `name` names a B+tree page. With `version`, `name` is the key of a collection, whose row gets
+   * that version. `address` is the `lastAddress` of the row from the current event, or 0 if unknown.
+   *
+   * Returns undefined if the payload is so large that it has its own buffer, which may be shared. The caller must then
+   * put a new row or page.
    */
   roomIn(slot: Slot, name: Uint8Array, length: number, version?: number, address?: number): Uint8Array | undefined;
-  /** Where in memory that stands which `get` or `page` gave last. */
+  /** The memory address of the row that `get` or `page` returned last. It saves `editInPlace` a lookup. */
   readonly place: number;
-  /** What was there need not be in memory. Null: there is none from now on. */
+  /** Writes a B+tree page, or deletes it if `page` is null. The old page need not be in memory. */
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void;
   /**
-   * When the next member of the key's value ended before a change, and does behind it; 0: none. For `Store.ended`; goes with the rows of
-   * the same command.
+   * Records that the earliest field expiry of a hash changed from `beforeMs` to `afterMs`, where 0 means none. The
+   * change is flushed with the rows of the same command, and `Store.findExpired` sees it at once.
    */
   memberEnds(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void;
   /**
-   * Removes all rows of keys, or those of one database; system rows stay. For the rest of the event the absence of every key is resident. The rows
-   * lie in the engine until a flush carries the next generation there, in whose batch they are given up: a crash finds
-   * the one or the other. Then they are cleared in the background.
+   * Removes all keys, or those of one database, in constant time. System rows stay. Afterwards every key is known to be
+   * absent without a fetch.
+   *
+   * The next flush switches the engine to the new, empty generation atomically, so a restart finds either the old or
+   * the new generation. The old rows are then garbage-collected in the background.
    */
   clear(database?: number): void;
-  /** The keys of one database: for `Store.keys`, which knows no other slots than 0..16383. */
+  /** Returns a database for `Store.keys`, or undefined if the database was never written. */
   database(number: number): Database | undefined;
   /**
-   * Makes rows resident and pinned. `done` is called later, also when all were resident already.
-   * Fetches of one pass are read from the engine together. In a damaged space `done` is never called again.
-   * `ahead`: may wait for as long as memory is short; what turns out to be needed now is fetched again. Default: `now`.
-   * What is changed meanwhile, or is known not to exist while the directory is full, need not stay: look, and fetch again.
+   * Loads rows into memory and pins them. `done` is always called in a later event, even if all rows were in memory,
+   * and is never called for a corrupt keyspace. The fetches of one event-loop iteration share engine reads.
+   *
+   * `urgency` defaults to `now`. A fetch with `ahead` can wait for as long as memory is short, so fetch a row again
+   * with `now` once it is needed.
+   *
+   * The pins do not cover a row that is overwritten meanwhile, nor a key's absence while the key index is full. The
+   * caller must check its rows after `done`, and fetch again if one is missing.
    */
   fetch(needs: readonly RowNeed[], done: (pins: Pins) => void, urgency?: FetchUrgency): void;
-  /** System rows are always in memory. Names are short latin1 strings. */
+  /** Returns a system row. System rows are always in memory, and their names are short latin1 strings. */
   system(name: string): Uint8Array | undefined;
-  /** Names with this prefix, sorted. */
+  /** Returns the names of the system rows that start with `prefix`, sorted. */
   systemNames(prefix: string): string[];
   putSystem(name: string, bytes: Uint8Array): void;
   deleteSystem(name: string): void;
   /**
-   * The entries up to this index have been applied completely, and of the next one perhaps some commands; the next flush may carry
-   * them. Every put and delete of a row is followed by one before the event ends: a flush that finds half a command is a
-   * broken invariant.
+   * Marks a boundary between commands, at which a flush may capture the keyspace. All entries up to `index` are
+   * applied, and possibly some commands of the next entry. Every write of a row must be followed by this call within
+   * the same event; a flush asserts that it was.
    */
   applied(index: Index): void;
-  /** What `applied` said last; at first what was found at open, or came with a snapshot; 0 in a new space. */
+  /** The index last passed to `applied`. It starts as the index in the engine or in the snapshot, or as 0. */
   readonly appliedIndex: Index;
   setOwner(owner: SpaceOwner): void;
 }
 
-/** The rows of a space at one moment, in chunks to send. */
+/** A point-in-time view of a keyspace, as chunks to send to another replica. */
 export interface SnapshotReader {
-  /** The applied index that the rows stand at. */
+  /** The applied index of the view. */
   readonly applied: Index;
-  /** What it reads was damaged, and the space goes on without it: no chunk comes any more. */
+  /** True if the keyspace turned out to be corrupt after the reader was opened. No further chunk follows. */
   readonly isLost: boolean;
   /**
-   * The next chunk, up to SNAPSHOT_CHUNK_BYTES_MAX; undefined behind the final one. One call at a time. If a row turns
-   * out to be damaged, the owner's `onDamaged` is called instead of `done`, if the space has rows that matter to it.
+   * Produces the next chunk of up to SNAPSHOT_CHUNK_BYTES_MAX, or undefined after the final chunk. Only one call may be
+   * in flight. If a row is corrupt, `done` is not called, and the owner of a keyspace that has keys gets
+   * `onCorruption`.
    */
   next(done: (chunk: Uint8Array | undefined) => void): void;
-  /** Continue with this chunk (numbered from 0): any that was made before, byte for byte the same, or the next. */
+  /**
+   * Continues at chunk number `chunk`, counted from 0. This must be the next chunk or an earlier one, which is
+   * reproduced byte for byte.
+   */
   seek(chunk: number): void;
   close(): void;
 }
 
-/** Rows that arrive for a new generation, beside the one that serves. */
+/** Receives a snapshot into a new keyspace while the old keyspace keeps serving. */
 export interface Stage {
   readonly space: Space;
-  /** Chunks that are durable: where a sender continues. */
+  /** The number of durable chunks. A sender resumes from here. */
   readonly chunks: number;
   /**
-   * Chunks in order, at most SNAPSHOT_WINDOW_CHUNKS waiting; one that came before is answered true again. Durable when
-   * `done` says true. False: damaged, or not the next one; drop the stage.
+   * Adds the next chunk. At most SNAPSHOT_WINDOW_CHUNKS may be in flight. `done(true)` means that the chunk is durable,
+   * or was a duplicate. `done(false)` means that it was corrupt or out of order; the caller must then drop the stage.
    */
   add(chunk: Uint8Array, done: (valid: boolean) => void): void;
   /**
-   * Only after the final chunk. One durable engine batch: the new space serves, the old one is to be cleared. The old
-   * space is whole until `done`, which is called in the very event of the switch: use `space` from there on.
+   * Replaces the old keyspace with the new one in one durable write batch. Call this only after the final chunk. The
+   * old keyspace works until `done`, which is called in the same event as the switch.
    */
   commit(done: () => void): void;
-  /** The transfer broke off: what is durable stays for SNAPSHOT_KEPT_MS, also over a start, for `Store.stage` of the same snapshot. */
+  /**
+   * Keeps the durable chunks of an interrupted transfer for SNAPSHOT_KEPT_MS, even across a restart. `Store.stage`
+   * resumes the transfer if it gets the same snapshot.
+   */
   keep(): void;
   drop(): void;
 }
 
-/** All rows of a node. */
+/** The keyspaces of all replicas on a node. */
 export interface Store {
-  /** Live spaces as found at start, and as created or switched since. */
+  /** All keyspaces that are neither staged nor dropped. */
   readonly spaces: readonly Space[];
-  /** Durable when done. */
+  /** Creates a keyspace with the given system rows. The keyspace is durable when `done` is called. */
   createSpace(
     group: GroupId,
     replica: ReplicaId,
@@ -267,23 +303,26 @@ export interface Store {
     done: (keyspace: Space) => void,
   ): void;
   /**
-   * The space is gone at once (its owner hears nothing more) and cleared in the background; a record says so, durable
-   * when `done`. A crash before that finds the space as last flushed.
+   * Drops the keyspace at once, so its owner gets no further callbacks, and garbage-collects its rows in the
+   * background. The drop is durable when `done` is called. After a crash before that, the keyspace is as it was last
+   * flushed.
    */
   dropSpace(keyspace: Space, done: () => void): void;
-  /** Flushes, then reads the space from one engine snapshot. Never answered if the space goes meanwhile. */
+  /** Flushes, then opens an engine snapshot of the keyspace. `done` is not called if the keyspace is dropped first. */
   openSnapshot(keyspace: Space, done: (reader: SnapshotReader) => void): void;
   /**
-   * Begins a staged generation for the same group and replica as `old`, or goes on with what was kept of the same snapshot;
-   * what was kept of another one goes. `snapshot`: a name that no other has.
+   * Starts to receive a snapshot that will replace `old`. `snapshot` must identify the snapshot uniquely. Kept chunks
+   * of the same snapshot are reused, and those of another snapshot are dropped.
    */
   stage(old: Space, snapshot: string, done: (stage: Stage) => void): void;
-  /** Chunks of it that are durable here, if some are kept. */
+  /** Returns the number of durable chunks that were kept of this snapshot, or undefined if none were kept. */
   keptChunks(old: Space, snapshot: string): number | undefined;
   /**
-   * Keys that end, or have a member that does, at `untilMs` or before, as of the last flush, the earliest first: from a moment on, or those behind one
-   * that was found. At most `keysMax`; fewer only if there are no more. Never answered if the space goes meanwhile, or
-   * when damage is found. What was changed since the flush may have another end by now; of members that is found, too.
+   * Finds keys that expire, or have a field that expires, at or before `untilMs`, earliest first. The search starts at
+   * a time, or after an earlier result. It returns fewer than `keysMax` only if there are no more.
+   *
+   * Key expiries are as of the last flush, while field expiries include unflushed changes. Either can be outdated, so
+   * the caller must check the rows. `done` is not called if the keyspace is dropped or becomes corrupt.
    */
   ended(
     keyspace: Space,
@@ -294,89 +333,91 @@ export interface Store {
     done: (expiries: readonly Ending[]) => void,
   ): void;
   /**
-   * Keys of some slots, of one moment: that of the call, or of the page's turn if KEY_PAGES_AT_ONCE_MAX are being read.
-   * Undefined: the space went before that. Answered also if it goes meanwhile, never if damage is found. The rows of one
-   * page are read and converted at once: SNAPSHOT_ROWS_PER_PAGE keys are about 2 ms.
+   * Reads a page of keys from one database. The slots in `range` are plain hash slots. The page shows the state at the
+   * time of the call, or at the time its read starts if KEY_PAGES_AT_ONCE_MAX other reads are in flight.
+   *
+   * `done` gets undefined if the keyspace was dropped before the read started, and is not called if the keyspace
+   * becomes corrupt. A page is decoded in one event, which takes about 2 ms for 500 keys.
    */
   keys(database: Database, range: KeyRange, done: (page: KeyPage | undefined) => void): void;
-  /** The memtable is full: no new proposals until it is not. */
+  /** True while the memtable is full. Replicas must not propose new entries then. */
   readonly full: boolean;
-  /** As in `stats`, which cost too much to be asked for with each write. */
+  /** The same as in `stats`, but cheap enough to read for every write. */
   readonly memtableBytes: number;
-  /** Estimated from rows in memory: when keys that end do so on average; undefined if none is known. */
+  /** The average expiry of a sample of the rows in memory, or undefined if none of them has a TTL. */
   readonly averageEndMs: number | undefined;
-  /** Starts a flush as soon as none runs; `done` when everything applied before this call is durable. */
+  /** Queues a flush. `done` is called when everything that was applied before this call is durable. */
   flush(done: () => void): void;
-  /** A flush after which all of it lies in tables, as `SpaceOwner.onSettled` says. */
+  /** Like `flush`, but also waits until the data is in SSTables (see `KeyspaceOwner.onFlushedToTables`). */
   settle(done: () => void): void;
-  /** Portions of a running flush and background clearing; asks for further passes itself. */
+  /** Does a bounded amount of eviction, fetching and batch writing, and requests another iteration if work remains. */
   pass(): void;
-  /** Applying entries took so long: a start after a crash would take as long again for all that no flush has taken. */
+  /** Reports time spent applying entries. Recovery would spend that time again, so enough of it triggers a flush. */
   appliedFor(ms: number): void;
-  /** Every TICK_MS: starts a flush when age or size ask for it. */
+  /** Must be called every TICK_MS. It drives background work, and starts a flush when the changes are old enough. */
   tick(): void;
   readonly stats: StoreStats;
-  /** Flushes, then closes the engine. What else waits for a batch is never answered. */
+  /** Flushes, then closes the engine. Operations that are queued after that flush never complete. */
   close(done: () => void): void;
 }
 
 export interface StoreOptions {
-  /**
-   * Rows as they are in the engine that stay in memory, with what the process spends on them; ROW_CACHE_BYTES_DEFAULT.
-   * Exceeded by what is pinned.
-   */
+  /** The size of the row cache, including its overhead. Pinned rows can exceed it. See ROW_CACHE_BYTES_DEFAULT. */
   readonly cacheBytesMax: number;
   /**
-   * MEMTABLE_BYTES_MAX, FLUSH_BYTES and FLUSH_AGE_MS when not given; the simulator makes them so small that runs of seconds
-   * meet them.
+   * These three default to MEMTABLE_BYTES_MAX, FLUSH_BYTES and FLUSH_AGE_MS. The simulator sets them and the following
+   * limits so low that short runs reach them.
    */
   readonly memtableBytesMax?: number;
   readonly flushBytes?: number;
   readonly flushAgeMs?: number;
-  /** FETCHED_BYTES_MAX, ENGINE_READ_BYTES and HEAD_VALUE_BYTES_MAX when not given; small for the same reason. */
+  /** These three default to FETCHED_BYTES_MAX, ENGINE_READ_BYTES and HEAD_VALUE_BYTES_MAX. */
   readonly fetchedBytesMax?: number;
   readonly engineReadBytes?: number;
   readonly headValueBytesMax?: number;
-  /** DIRECTORY_BYTES_MAX when not given. 0: keys that are not in memory are never remembered. */
+  /** Defaults to KEY_INDEX_BYTES_MAX. With 0, the key index holds only keys whose rows are in memory. */
   readonly directoryBytesMax?: number;
   /**
-   * So long after the opening the keys that the engine has are read into the directory: until then it is needed for what the log has beyond
-   * the engine. 0 when not given.
+   * How long after opening the store starts to load the key index. The delay leaves the engine to the replay of the
+   * WAL. Defaults to 0.
    */
   readonly scanAfterMs?: number;
-  /** Of a page of rows in memory; small for tests. */
+  /** The size of an arena block in 32-bit words. Tests use small blocks. */
   readonly pageWords?: number;
-  /** SNAPSHOT_CHUNK_BYTES when not given. */
+  /** Defaults to SNAPSHOT_CHUNK_BYTES. */
   readonly snapshotChunkBytes?: number;
 }
 
 export interface StoreStats {
-  /** Changed rows that are not in the engine yet, those of a running flush included. */
+  /** The size of the changed rows that are not durable in the engine yet, including those of a flush in flight. */
   readonly memtableBytes: number;
   readonly cacheBytes: number;
-  /** The most that it has been. */
+  /** The highest value of `cacheBytes` so far. */
   readonly cacheBytesPeak: number;
-  /** Values that open fetches hold, or are bringing; one that two of them hold counts twice. */
+  /** The size of the arena blocks that fetches have pinned. A block counts once for each pin. */
   readonly pinnedBytes: number;
-  /** The directory of all keys, which tells whether the engine has to be read for one. */
+  /** The size of the key index. */
   readonly filtersBytes: number;
-  /** Calls of `get` that were answered from memory. */
+  /** The number of calls of `get` and `head` that found their row in memory. */
   readonly cacheHits: number;
-  /** Keys read from the engine. */
+  /** The number of rows that were read from the engine. */
   readonly cacheMisses: number;
   readonly flushes: number;
   readonly flushedRows: number;
-  /** How long each batch of the engine took, from its first row until it was durable: flushes, snapshots, clearing. */
+  /**
+   * The duration of each write batch, from its first row until it was durable. This covers flushes, incoming snapshots
+   * and garbage collection.
+   */
   readonly engineWrites: DurationHistogram;
-  /** Keys and values of these batches. */
+  /** The size of the keys and values in those batches. */
   readonly engineWrittenBytes: number;
 }
 
-/** When the next member of a key's value ends; 0: none does. */
+/** A change to the earliest field expiry of a hash. The value 0 means that no field has a TTL. */
 export interface FieldExpiry {
   readonly slot: Slot;
-  /** As the flush before has written it, ... */
+  /** The expiry that the previous flush wrote. */
   readonly writtenMs: number;
-  /** ... and as it is. */
+  /** The current expiry. */
   expiresAtMs: number;
 }

@@ -4,24 +4,27 @@ import { RowClass, type RowCodec, STORE_KEYSPACE } from "./layout.ts";
 import { FLUSH_MARKERS_KEPT } from "./limits.ts";
 
 const MIB = 1024 * 1024;
-/** Rows put into an engine batch in one pass: converting them happens on the main thread. */
+/** The number of rows that one event-loop iteration adds to a batch. The main thread encodes them. */
 export const FLUSH_ROWS_PER_ITERATION = 500;
-/** ... and so many bytes of them: large values are copied there, too. */
+/** The same limit in bytes, because the main thread also copies large values. */
 const FLUSH_BYTES_PER_ITERATION: number = 1 * MIB;
 
-/** One durable batch to be written, filled in portions. */
+/** Produces one durable write batch, possibly over several event-loop iterations. */
 export interface WriteJob {
-  /** No other job is under way. False: there is nothing to write after all, and the job is over. */
+  /** Called when no other job is in flight. Returns false if there is nothing to write, which finishes the job. */
   begin(): boolean;
-  /** Puts rows until the portion is full. True when all of them are in. */
+  /** Adds rows until `batch.full` is true. Returns true once all rows have been added. */
   fill(writer: BatchWriter): boolean;
-  /** The batch is durable; `log` of the engine holds it (see `EngineWatcher`). */
+  /** Called when the batch is durable in the engine's WAL file number `log` (see `EngineWatcher`). */
   written(log: number): void;
-  /** The node's own log could not write it again: it lies in a table before `written` is called, and before any other batch. */
+  /**
+   * Set this if the node's WAL could not replay the batch. The batch is then flushed to an SSTable before `written` is
+   * called and before the next batch starts.
+   */
   readonly needsTable?: boolean;
 }
 
-/** What one pass may still put into the batch: putting converts and copies on the main thread. */
+/** Adds rows to a write batch, and tracks the budget of one event-loop iteration. */
 export class BatchWriter {
   readonly #batch: EngineBatch;
   #rows: number = FLUSH_ROWS_PER_ITERATION;
@@ -31,7 +34,7 @@ export class BatchWriter {
     this.#batch = batch;
   }
 
-  /** Put so far. */
+  /** The number of bytes added through this writer. */
   get putBytes(): number {
     return FLUSH_BYTES_PER_ITERATION - this.#bytes;
   }
@@ -61,11 +64,11 @@ interface ActiveWrite {
 }
 
 /**
- * All batches of the store, one after the other: a flush, a created, dropped or switched space, a chunk of a snapshot, a
- * portion of clearing. Being a queue is what fences them: a switch finds no flush half way, and no row of a dropped
- * space is written after its clearing began.
+ * Serializes all write batches of the store: flushes, keyspace records, snapshot chunks and garbage collection. The
+ * order is what isolates them. A switch to a snapshot never meets half a flush, and no row of a dropped keyspace is
+ * written after its garbage collection has started.
  *
- * Each batch carries a marker with its number, written over the one of FLUSH_MARKERS_KEPT batches ago.
+ * Each batch includes a marker with its sequence number, which overwrites the marker of FLUSH_MARKERS_KEPT batches ago.
  */
 export class WriteQueue {
   readonly #env: Env;
@@ -73,9 +76,8 @@ export class WriteQueue {
   readonly #codec: RowCodec;
   readonly #queue: WriteJob[] = [];
   #running: ActiveWrite | undefined;
-  /** How long each batch took. */
   readonly durations: DurationHistogram = new DurationHistogram();
-  /** Keys and values of all batches. */
+  /** The size of the keys and values in all batches. */
   writtenBytes = 0;
   #lastMarker: number;
 
@@ -91,7 +93,7 @@ export class WriteQueue {
     this.#env.requestPass();
   }
 
-  /** A batch of a few rows. */
+  /** Queues a batch that is small enough to fill in one step. */
   addSmall(fill: (writer: BatchWriter) => void, written: () => void, needsTable = false): void {
     this.add({
       needsTable,
@@ -104,7 +106,7 @@ export class WriteQueue {
     });
   }
 
-  /** Runs in a later event, behind the batches that were added before. */
+  /** Runs a callback in a later event, after all batches that are already queued. */
   addEvent(run: () => void): void {
     this.add({
       begin: () => {
@@ -116,7 +118,7 @@ export class WriteQueue {
     });
   }
 
-  /** At most one portion. */
+  /** Fills the current batch as far as one iteration's budget allows, and writes it once it is complete. */
   runIteration(): void {
     while (this.#running === undefined) {
       const job = this.#queue.shift();
@@ -143,7 +145,7 @@ export class WriteQueue {
     this.#running = undefined;
     this.durations.recordMs(this.#env.monotonicMs() - running.sinceMs);
     running.job.written(log);
-    // For the next job, and for the cache, which a flush may have filled beyond its limit.
+    // The next job can start, and a flush may have filled the cache beyond its limit.
     this.#env.requestPass();
   }
 
@@ -156,7 +158,7 @@ export class WriteQueue {
   }
 }
 
-/** Two bytes: the marker's place in the ring. */
+/** Returns the marker's position in the ring as two bytes. */
 export function markerName(number: number): string {
   const position = number % FLUSH_MARKERS_KEPT;
   return String.fromCharCode(position >>> 8, position & 0xff);

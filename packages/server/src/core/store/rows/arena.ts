@@ -1,13 +1,16 @@
 import { assert, FLUSH_BYTES } from "../../base/index.ts";
 import { type BlockMemory, FIRST_WORD } from "./row-layout.ts";
 
-/** 256 KiB: what a view of one small value keeps alive at most. */
+/** A block has 256 KiB. This is the most memory that a view of one small value can keep alive. */
 export const BLOCK_WORDS = 65_536;
-/** A place is a page's number and an offset, 31 bits together, so that V8 keeps it as a plain integer: 16 GiB. */
+/**
+ * An address is a block number and an offset in 8-byte units. It has 31 bits, so that V8 keeps it as a small integer,
+ * and can address 16 GiB.
+ */
 const OFFSET_BITS = 15;
 const BLOCKS_MAX = 2 ** 16;
 
-/** What the processor reads from memory together. */
+/** The size of a CPU cache line. */
 const LINE_WORDS = 16;
 
 export const blockOf = (address: number): number => address >>> OFFSET_BITS;
@@ -17,19 +20,19 @@ export const addressOf = (blockNumber: number, word: number): number => (blockNu
 export class Block implements BlockMemory {
   readonly words: Int32Array;
   readonly bytes: Uint8Array;
-  /** Of both. An array looks for its own outside of JavaScript each time. */
+  /** The buffer of both views. It is cached because the `buffer` getter of a typed array calls into the runtime. */
   readonly buffer: ArrayBufferLike;
-  /** Payloads that have a buffer of their own; a row has its place here. */
+  /** The payloads that have their own buffer. Their rows store an index into this array. */
   readonly external: (Uint8Array | undefined)[] = [];
-  /** Where the next row goes. */
+  /** The word at which the next row is written. */
   top: number = FIRST_WORD;
-  /** Words of rows that the tables point to. */
+  /** The number of words in rows that a key index points to. */
   live = 0;
-  /** Who needs its rows in memory. */
+  /** The number of pins that keep the block in memory. */
   pins = 0;
-  /** Replies may point to its bytes, and are sent later. */
+  /** True if replies, which are sent later, may reference the block's memory. */
   isShared = false;
-  /** The flush that carries its rows. */
+  /** The number of the flush that writes the block's rows. */
   readonly flushNumber: number;
 
   constructor(words: Int32Array, flushNumber: number) {
@@ -40,20 +43,20 @@ export class Block implements BlockMemory {
   }
 }
 
-/** So much memory waits for the next pages: as much as a flush takes. */
+/** The limit of the pool of free block memory, which is the size of one flush. */
 const SPARE_WORDS_MAX = FLUSH_BYTES / 4;
 
 /**
- * Pages by number. The memory of one that is given up serves the next one, unless it was shown: who sends a reply may have views of it. New
- * memory for each page would bring the collector, which goes over all objects of the node.
+ * Allocates blocks and finds them by number. The memory of a freed block is reused, unless replies may still reference
+ * it. Allocating new memory for every block would trigger full garbage collections in V8.
  */
 export class Arena {
   readonly words: number;
   readonly #blocks: (Block | undefined)[] = [];
-  /** Theirs, by the same numbers: `touch` has no time to go through a page. */
+  /** The words of each block, by block number. This saves `touch` one dependent load. */
   readonly #memory: (Int32Array | undefined)[] = [];
   readonly #free: number[] = [];
-  /** With what their last rows left there. */
+  /** The memory of freed blocks. It is not zeroed. */
   readonly #spare: Int32Array[] = [];
   count = 0;
 
@@ -61,7 +64,7 @@ export class Arena {
     this.words = words;
   }
 
-  /** All numbers are below this one. */
+  /** An upper bound of all block numbers, exclusive. */
   get end(): number {
     return this.#blocks.length;
   }
@@ -74,7 +77,7 @@ export class Arena {
     return this.#blocks[number];
   }
 
-  /** Reads the beginnings of the rows at so many places, and what stands for their pages: see `Warming`. */
+  /** Loads the block objects and the first cache lines of the rows at `count` addresses. See `CachePrefetcher`. */
   touch(addresses: Int32Array, count: number): number {
     const memory = this.#memory;
     const last = this.words - 1;

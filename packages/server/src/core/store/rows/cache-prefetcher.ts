@@ -3,13 +3,15 @@ import type { FrequencySketch } from "./frequency-sketch.ts";
 import type { KeyIndex } from "./key-index.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** So many keys are warmed together at most: their rows stay in the processor's cache until their commands have run. */
+/** The number of keys that are prefetched together. Their rows must stay in the CPU cache until their commands run. */
 export const WARMED_KEYS_MAX = 128;
 
 /**
- * Brings what look-ups will read into the processor's cache. A look-up waits for memory several times in a row, together longer than all the rest of its command
- * takes. Reads that do not depend on each other wait at the same time, but only in a loop that does next to nothing else. So each step is taken for all keys before
- * the next. Nothing changes, and nothing that is found here is used.
+ * Loads the memory that upcoming lookups will read into the CPU cache (group prefetching).
+ *
+ * A lookup has several dependent cache misses, which together take longer than the rest of its command. The CPU
+ * overlaps independent misses, but only within a tight loop. Each step of the lookup is therefore done for all keys
+ * before the next step. The prefetcher changes nothing, and its results are not used.
  */
 export class CachePrefetcher {
   readonly #tables: TableMemory;
@@ -18,9 +20,9 @@ export class CachePrefetcher {
   readonly #keyIndexes: KeyIndex[] = [];
   readonly #slots: Int32Array = new Int32Array(WARMED_KEYS_MAX);
   readonly #tags: Int32Array = new Int32Array(WARMED_KEYS_MAX);
-  /** What the next step reads. */
+  /** The addresses that the next step reads. */
   readonly #found: Int32Array = new Int32Array(WARMED_KEYS_MAX);
-  /** Comes of all that was read, or the compiler would leave the reads out. */
+  /** A value derived from all reads, so that the compiler cannot eliminate them. */
   readonly #seen: Int32Array = new Int32Array(1);
   #count = 0;
 
@@ -30,7 +32,7 @@ export class CachePrefetcher {
     this.#frequencies = frequencies;
   }
 
-  /** Beyond WARMED_KEYS_MAX keys are left out. */
+  /** Queues a key. Keys beyond PREFETCH_KEYS_MAX are ignored. */
   add(keyIndex: KeyIndex, slot: number, tag: number): void {
     const at = this.#count;
     if (at === WARMED_KEYS_MAX) return;

@@ -1,13 +1,15 @@
 /**
- * What stands under a tag in a `KeyTable`: the place of the key's row in memory; or, as a negative number, 29 further bits of
- * the key's hash, and two marks in its low bits.
+ * The value of a `KeyTable` entry. If the key's row is in memory, the value is the row's address. Otherwise the entry
+ * is cold: its value is negative, and has a 29-bit fingerprint of the key and two flags in the low bits.
  */
 
-/** Of an entry without a row in memory: the row in the engine has an end. */
+/** A flag of a cold entry: the row in the engine has an expiry. */
 export const HAS_EXPIRY = 1;
-/** The key was deleted, whatever a scan that began before may still say of it. */
+/**
+ * A flag of a cold entry: the key was deleted, although a running scan of an older engine snapshot may still find it.
+ */
 export const REMOVED = 2;
 export const COLD_FLAGS: number = HAS_EXPIRY | REMOVED;
 
-/** In the tag itself: the entry was used since `Tidying` last passed it. */
+/** A flag in the tag: the row was accessed since the `Evictor` last visited it. */
 export const USED = 2;

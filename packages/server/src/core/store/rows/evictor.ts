@@ -18,52 +18,59 @@ import {
   slotIn,
 } from "./row-layout.ts";
 
-/** A page with fewer live words than this part is worth emptying, ... */
+/** A block is worth compacting if less than this share of it is live. */
 const SPARSE = 0.6;
-/** ... and with fewer than this before any other is. */
+/** A block is compacted before all others if less than this share of it is live. */
 const VERY_SPARSE = 0.25;
-/** While the cache takes less than this part of what it may, only the latter are: moving rows costs more than memory that nobody needs. */
+/**
+ * While the cache uses less than this share of its limit, only very sparse blocks are compacted. Moving rows would cost
+ * more than the unused memory is worth.
+ */
 const LOW_OCCUPANCY = 0.5;
 
-/** A row that is written displaces another, which is moved once or twice before it goes. */
+/**
+ * The work allowed for each newly written row. The new row displaces another, which is moved once or twice before it is
+ * evicted.
+ */
 const MOVES_PER_ROW = 3;
 
-/** Sparse pages are looked for when more than one in so many is new. */
+/** Sparse blocks are searched again once the number of new blocks exceeds the total divided by this. */
 const RESCAN_DIVISOR = 512;
 
-/** Moving a row or letting it go takes so many times as long as stepping over it, ... */
+/** The cost of moving or evicting a row, where skipping a row costs 1. */
 const ROW_COST = 8;
-/** ... and copying so many of its words takes as long as that. */
+/** Copying this many words costs 1. */
 const WORDS_PER_COST = 64;
 
 /**
- * Makes room: goes over pages and gives them up, when it has moved the rows that were used since it last came by, and has let
- * go of the others. While the cache is within its limit only pages with little in them are emptied.
+ * Evicts rows and compacts the arena, one block at a time. To free a block, the evictor moves its live rows to another
+ * block. While the cache is over its limit, it moves only the rows that were accessed since its last visit and evicts
+ * the others (the CLOCK algorithm). Within the limit, it only compacts sparse blocks.
  */
 export class Evictor {
   readonly #arena: RowArena;
   readonly #keyIndexes: KeyIndexes;
   readonly #key: KeyHash;
-  /** Whether keys that are not in memory may be remembered. */
+  /** Returns true if the key index has the capacity to keep entries for evicted rows. */
   readonly #keyIndexHasCapacity: () => boolean;
-  /** The page that is being emptied, and how far that has come. */
+  /** The block that is being emptied, with its number and the next word to visit. */
   #victim: Block | undefined;
   #number = -1;
   #at = 0;
-  /** The cache is over its limit. */
+  /** True if the cache is over its limit. */
   #evicting = false;
   #hand = 0;
-  /** Of the pages, when the sparse ones were looked for. */
+  /** The arena's version at the last search for sparse blocks. */
   #version = -1;
   #sparse: number[] = [];
   #verySparse: number[] = [];
-  /** Pages may have rows of dead homes, which still count as live. */
+  /** True while blocks may hold rows of dropped key indexes that still count as live. */
   #sweeping = false;
-  /** The page that was swept last, and the one that ends the round. */
+  /** The block that was swept last, and the block at which the sweep ends. */
   #swept = 0;
   #sweepEnd = 0;
 
-  /** `key`: is used for rows that go. */
+  /** The evictor overwrites `key` to compute the fingerprints of evicted rows. */
   constructor(arena: RowArena, keyIndexes: KeyIndexes, key: KeyHash, keyIndexHasCapacity: () => boolean) {
     this.#arena = arena;
     this.#keyIndexes = keyIndexes;
@@ -72,8 +79,8 @@ export class Evictor {
   }
 
   /**
-   * A home has died: its rows are anywhere. The round goes on from where it is, so that it comes to every page, however
-   * often homes die.
+   * Schedules a sweep of all blocks for the rows of a dropped key index. A running sweep continues from its position,
+   * so it reaches every block however often indexes are dropped.
    */
   onKeyIndexDropped(): void {
     this.#sweeping = this.#arena.end > 0;
@@ -81,8 +88,8 @@ export class Evictor {
   }
 
   /**
-   * As long as it takes to move so many small rows, and some for each that was written since: else pages would gather
-   * while more is written than one pass can tidy. True: there is more to do.
+   * Does the work of moving `rowsMax` small rows, plus an allowance for the rows written since the last call. Without
+   * the allowance, blocks would pile up under heavy writes. Returns true if work remains.
    */
   run(rowsMax: number, cacheBytesMax: number): boolean {
     const { written } = this.#arena;
@@ -90,7 +97,7 @@ export class Evictor {
     written.rows = 0;
     written.words = 0;
     while (left > 0) {
-      // In turn: while homes die all the time, the cache has to keep to its limit, too.
+      // Alternate with the sweep, so that the cache keeps its limit even if indexes are dropped all the time.
       if (this.#sweeping) left -= this.#sweep();
       if (this.#victim !== undefined || this.#choose(cacheBytesMax)) left -= this.#empty(this.#victim as Block, left);
       else if (!this.#sweeping) return false;
@@ -98,7 +105,7 @@ export class Evictor {
     return true;
   }
 
-  /** Looks for rows of dead homes in the next page. Returns what it cost, like all that `run` calls. */
+  /** Releases the rows of dropped key indexes in the next block. Returns the cost, as `#empty` does. */
   #sweep(): number {
     const arena = this.#arena;
     const number = (this.#swept + 1) % arena.end;
@@ -119,14 +126,14 @@ export class Evictor {
     return cost;
   }
 
-  /** A running flush looks at the homes of rows that are gone, too. */
+  /** Forgets dropped key indexes once neither the sweep nor a flush in flight can look them up. */
   forgetKeyIndexes(): void {
     if (!this.#sweeping) this.#keyIndexes.forgetDropped((droppedIn) => this.#arena.isFlushed(droppedIn));
   }
 
   #empty(block: Block, costMax: number): number {
     const { words } = block;
-    // Somebody needs its rows now, or a flush has taken it.
+    // The block has been pinned or frozen since it was chosen.
     if (this.#arena.idle(this.#number) !== block) {
       this.#victim = undefined;
       return 1;
@@ -171,7 +178,7 @@ export class Evictor {
     return cost;
   }
 
-  /** The engine knows by now that there is no row. */
+  /** Removes a tombstone that has been flushed. A running scan needs a cold entry in its place. */
   #dropTombstone({ table, scanning, knownBelow }: KeyIndex, entry: number, words: Int32Array, at: number): void {
     const slot = slotIn(words[at + At.flags] as number);
     if (scanning && slot >= knownBelow) {
@@ -181,7 +188,7 @@ export class Evictor {
     }
   }
 
-  /** The engine alone has the row from now on; of a large one first the payload. */
+  /** Evicts a row. A large row first loses only its payload, and keeps its head until the next visit. */
   #evict(keyIndex: KeyIndex, entry: number, block: Block, at: number): void {
     const { table } = keyIndex;
     const { words } = block;
@@ -201,12 +208,12 @@ export class Evictor {
   }
 
   /**
-   * The next page to empty: one with next to nothing in it; else, while the cache is over its limit, the next one whose rows
-   * the engine has, like a clock's hand; else one with little in it.
+   * Chooses the next block to empty. Very sparse blocks come first. Then, while the cache is over its limit, comes the
+   * next flushed block under the clock hand, and otherwise a sparse block.
    */
   #choose(cacheBytesMax: number): boolean {
     const arena = this.#arena;
-    // Among many pages a few more or less make no difference, and going over them all takes a while.
+    // The search visits every block, so repeat it only after a significant share of them has changed.
     if (arena.version - this.#version > arena.end / RESCAN_DIVISOR) this.#lookForSparse();
     const { cacheBytes } = arena;
     this.#evicting = cacheBytes > cacheBytesMax;
@@ -220,7 +227,7 @@ export class Evictor {
     return this.#evicting && arena.closeClean() && this.#choose(cacheBytesMax);
   }
 
-  /** Empty pages go at once. */
+  /** Lists the sparse blocks, and frees the empty ones at once. */
   #lookForSparse(): void {
     const arena = this.#arena;
     this.#version = arena.version;
@@ -235,7 +242,7 @@ export class Evictor {
     }
   }
 
-  /** Some may have been emptied since, and their numbers given to others. */
+  /** Takes a block that is still sparse. Listed blocks may have been freed, and their numbers reused. */
   #takeSparse(numbers: number[]): number {
     for (;;) {
       const number = numbers.pop();

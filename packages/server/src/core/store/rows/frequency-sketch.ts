@@ -1,19 +1,19 @@
-/** Of each of the two tables. */
+/** The number of counters in each of the two tables. */
 const COUNTERS = 2 ** 15;
-/** A use counts half after so long. */
+/** All counters are halved at this interval. */
 const HALF_LIFE_MS = 60_000;
 
 /**
- * About how often keys were used lately, for who looks for the hot ones. Nobody has a counter of his own: a key has one in each
- * of two tables, by different bits of its hash, and the smaller one tells, because others have a part in both (count-min
- * sketch, Cormode and Muthukrishnan 2005). So it takes 256 KiB, however many keys there are.
+ * Estimates how often keys were accessed recently, for finding hot keys. This is a count-min sketch (Cormode and
+ * Muthukrishnan 2005): a key has one counter in each of two tables, chosen by different bits of its hash. Other keys
+ * share these counters, so the smaller one is the estimate. The sketch takes 256 KiB for any number of keys.
  */
 export class FrequencySketch {
   readonly #first: Uint32Array = new Uint32Array(COUNTERS);
   readonly #second: Uint32Array = new Uint32Array(COUNTERS);
   #halvedMs = 0;
 
-  /** `tag`: of the key's hash, as `KeyHash` has it. */
+  /** Counts an access. `tag` is the key's `KeyHash.tag`. */
   count(tag: number): void {
     const first = (tag >>> 2) & (COUNTERS - 1);
     const second = tag >>> 17;
@@ -25,7 +25,7 @@ export class FrequencySketch {
     return Math.min(this.#first[(tag >>> 2) & (COUNTERS - 1)] as number, this.#second[tag >>> 17] as number);
   }
 
-  /** Reads the counters of so many tags: see `Warming`. */
+  /** Loads the counters of `count` tags. See `CachePrefetcher`. */
   touch(tags: Int32Array, count: number): number {
     const first = this.#first;
     const second = this.#second;

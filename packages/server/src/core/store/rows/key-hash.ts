@@ -4,19 +4,20 @@ const T0 = 0x6c79_6765;
 const T1 = 0x7465_6462;
 
 /**
- * A key's bytes as the tables compare them, with 92 bits of its hash (HalfSipHash-1-3, seeded: who chooses keys cannot choose
- * where they lie). One object serves all keys: `read`, then look at the fields. It makes no string and no object.
+ * Holds the current key as 32-bit words, together with its hash. The hash is HalfSipHash-1-3 with a random seed, so
+ * clients cannot provoke collisions. One object serves all keys without allocating: call a `read` method, then use the
+ * fields.
  */
 export class KeyHash {
-  /** The key, four bytes a word, padded with zeros. */
+  /** The key, four bytes per word, padded with zeros. */
   readonly words: Int32Array = new Int32Array(KEY_BYTES_MAX / 4 + 1);
-  /** In bytes; -1: no key was read. */
+  /** The key's length in bytes, or -1 before the first key. */
   length = -1;
-  /** 30 bits of the hash; the low bits are 01, so that it is never 0 and leaves the tables a bit. */
+  /** 30 bits of the hash, followed by the bits 01. A tag is therefore never 0, and has one bit free for a flag. */
   tag = 0;
   readonly #seed0: number;
   readonly #seed1: number;
-  /** The hash's state; further bits are made when they are asked for. */
+  /** The state of the hash function, from which `fingerprint` derives further bits on demand. */
   #v0 = 0;
   #v1 = 0;
   #v2 = 0;
@@ -28,7 +29,9 @@ export class KeyHash {
     this.#seed1 = seed1 | 0;
   }
 
-  /** The key that these bytes are. A command asks for its key several times: it is hashed once. */
+  /**
+   * Loads the key in `bytes[from, to)`. A command looks its key up several times, so an unchanged key is not rehashed.
+   */
   read(bytes: Uint8Array, from = 0, to: number = bytes.length): void {
     const length = to - from;
     const full = length >> 2;
@@ -51,7 +54,7 @@ export class KeyHash {
     this.#hash(length);
   }
 
-  /** The key whose bytes these characters are. */
+  /** Loads a key from a latin1 string. */
   readText(key: string): void {
     const { words } = this;
     const { length } = key;
@@ -69,7 +72,7 @@ export class KeyHash {
     this.#hash(length);
   }
 
-  /** The key that lies in these words, as `words` has them. */
+  /** Loads a key that is already in the layout of `words`. */
   readWords(source: Int32Array, from: number, length: number): void {
     const full = length >> 2;
     const { words } = this;
@@ -78,7 +81,7 @@ export class KeyHash {
     this.#hash(length);
   }
 
-  /** 29 further bits of the hash, as a negative number: room for two marks in its low bits. */
+  /** 29 further bits of the hash, as a negative number whose two low bits are free for flags. */
   get fingerprint(): number {
     if (this.#fingerprint === 0) this.#fingerprint = (this.#more() | 0x8000_0000) & ~3;
     return this.#fingerprint;
@@ -92,7 +95,7 @@ export class KeyHash {
     let v3 = T1 ^ this.#seed1;
     const full = length >> 2;
     for (let i = 0; i <= full; i += 1) {
-      // The last word carries the length, as SipHash wants it.
+      // The last word includes the length, as SipHash specifies.
       const word = i < full ? (words[i] as number) : (words[i] as number) | (length << 24);
       v3 ^= word;
       v0 = (v0 + v1) | 0;

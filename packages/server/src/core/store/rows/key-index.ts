@@ -4,25 +4,28 @@ import type { TableMemory } from "./table-memory.ts";
 
 export const NOT_DROPPED: number = Number.MAX_SAFE_INTEGER;
 
-/** The keys of one generation of a space: those in memory, and those that only the engine has. */
+/**
+ * The index of all keys in one generation of a database, including the keys whose rows are only in the engine. A second
+ * index of the same kind holds the generation's B+tree pages.
+ */
 export class KeyIndex {
-  /** Stands in its rows. */
+  /** Each row in memory refers to its index by this number. */
   readonly number: number;
-  /** Under which its rows lie in the engine. */
+  /** The id under which the engine stores the rows. */
   readonly keyspaceId: SpaceId;
-  /** Its rows are pages of values, not keys. */
+  /** True if the rows are B+tree pages rather than keys. */
   readonly hasPages: boolean;
   readonly table: KeyTable;
-  /** In slots below this one every key that the engine has is in the table, so one that is not there does not exist. */
+  /** The index is complete for all slots below this one, so a key of those slots that it lacks does not exist. */
   knownBelow: number;
-  /** The engine's keys are being read: what was deleted meanwhile must be remembered until they have been passed. */
+  /** True while the index is loaded from the engine. Deleted keys need a tombstone until the scan has passed them. */
   scanning = false;
-  /** Keys that the engine has were left out of the table, which had no room. */
+  /** True if keys were left out because of the size limit. */
   incomplete = false;
-  /** The generation in which the space went, or was cleared: its rows are nobody's from then on. */
+  /** The flush number at which the generation was cleared or dropped. Its rows are garbage from that flush on. */
   droppedIn: number = NOT_DROPPED;
 
-  /** `known`: the engine has no row of it yet. */
+  /** Pass `known` if the engine has no rows under this id, which makes the empty index complete. */
   constructor(number: number, keyspaceId: SpaceId, memory: TableMemory, known: boolean, hasPages: boolean) {
     this.number = number;
     this.keyspaceId = keyspaceId;
@@ -35,7 +38,10 @@ export class KeyIndex {
     return this.droppedIn !== NOT_DROPPED;
   }
 
-  /** A key that the engine has is not in the table: no scan that began before can say any more that all are there. */
+  /**
+   * Records that a key of the engine was left out. This also cancels a running scan, which could not complete the
+   * index.
+   */
   markIncomplete(): void {
     this.knownBelow = 0;
     this.scanning = false;

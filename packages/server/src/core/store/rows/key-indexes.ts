@@ -4,7 +4,7 @@ import { KeyIndex } from "./key-index.ts";
 import { At } from "./row-layout.ts";
 import type { TableMemory } from "./table-memory.ts";
 
-/** The homes that rows in memory name. A dead one stays until none does. */
+/** Finds the key index of a row in memory. A dropped index stays here until no row refers to it. */
 export class KeyIndexes {
   readonly #tables: TableMemory;
   readonly #byNumber: Map<number, KeyIndex> = new Map();
@@ -21,12 +21,12 @@ export class KeyIndexes {
     return keyIndex;
   }
 
-  /** Of the row at this word of the page. */
+  /** Returns the index of the row at word `at` of the block. */
   of(block: Block, at: number): KeyIndex {
     return this.#byNumber.get(block.words[at + At.keyIndex] as number) as KeyIndex;
   }
 
-  /** The dead ones of which this is said are named by no row that anybody will look at. */
+  /** Forgets the dropped indexes that `which` selects. The caller ensures that none of their rows is visited again. */
   forgetDropped(which: (droppedIn: number) => boolean): void {
     for (const keyIndex of this.#byNumber.values())
       if (keyIndex.dropped && which(keyIndex.droppedIn)) this.#byNumber.delete(keyIndex.number);

@@ -1,35 +1,41 @@
 import { SLOT_COUNT } from "../../base/index.ts";
 import { ENTRY_WORDS, LOG_MAX, LOG_MIN, type TableMemory } from "./table-memory.ts";
 
-/** Slots of one block of heads: a shard of few slots needs few blocks. */
+/** Table references are allocated in groups of this many slots, so a shard with few slots needs little memory. */
 const BLOCK_SLOTS = 256;
-/** What a table's head says when it counts only itself. */
+/** The header of a table without entries, which counts only itself. */
 const NO_ENTRIES = 4;
 
-/** The tables of a slot whose keys are too many for one: the tag's upper bits choose. */
+/**
+ * The directory of extendible hashing, for a slot with too many keys for one table. The tag's upper bits select the
+ * table.
+ */
 interface Directory {
-  /** By how much a tag is shifted to find its table. */
+  /** Shifting a tag right by this gives its index in `tables`. */
   shift: number;
-  /** 0: there is none, because it had no entries. */
+  /** The tables. An element is 0 if its table became empty and was freed. */
   tables: Int32Array;
-  /** How many bits the table's entries have in common. */
+  /** The local depth of each table: the number of upper bits that all of its tags share. */
   depths: Uint8Array;
 }
 
 /**
- * What is known of a space's keys: an open hash table, or several, for each slot. An entry is two words: a tag, whose low
- * bits are 01 (the second one is free for the owner: "used lately"), and a value. Tables double one at a time and split at
- * 2,048 entries, so that no step touches more, whatever the keys' slots are.
+ * The hash tables of one key index. Each slot has one or more open-addressing tables with linear probing. An entry has
+ * two words: a tag and a value (`entry.ts`). The low bits of a tag are 01, and the caller may use the second bit as a
+ * flag.
+ *
+ * A table doubles until it has 2,048 entries and then splits, so no insertion moves more entries than that, however the
+ * keys are distributed over the slots.
  */
 export class KeyTable {
-  /** Where `seek` found the key's table; valid until the next `seek`, `add` or `remove`. */
+  /** The memory of the table that `seek` found. It is valid until the next `seek`, `add` or `remove`. */
   words: Int32Array = new Int32Array(0);
   #base = 0;
   #mask = 0;
-  /** Entries. */
+  /** The number of entries. */
   size = 0;
   readonly #memory: TableMemory;
-  /** For each slot its table, 0, or ~number of its directory. */
+  /** For each slot: its table, 0 if it has none, or the bitwise complement of its directory's number. */
   readonly #heads: (Int32Array | undefined)[] = new Array<Int32Array | undefined>(SLOT_COUNT / BLOCK_SLOTS).fill(
     undefined,
   );
@@ -39,7 +45,7 @@ export class KeyTable {
     this.#memory = memory;
   }
 
-  /** Word of the first entry with this tag, or -1. */
+  /** Returns the offset in `words` of the first entry with this tag, or -1. */
   seek(slot: number, tag: number): number {
     const table = this.tableOf(slot, tag);
     if (table === 0) {
@@ -52,7 +58,7 @@ export class KeyTable {
     return this.#probe(tag, (tag >>> 2) & this.#mask);
   }
 
-  /** The next entry with this tag behind one that was found. */
+  /** Returns the next entry with this tag after the one at `at`, or -1. */
   next(tag: number, at: number): number {
     return this.#probe(tag, ((at - this.#base) / ENTRY_WORDS + 1) & this.#mask);
   }
@@ -69,7 +75,7 @@ export class KeyTable {
     }
   }
 
-  /** Makes an entry, also beside equal ones. Returns its word. */
+  /** Adds an entry, even if the tag is already present, and returns its offset in `words`. */
   add(slot: number, tag: number): number {
     this.seek(slot, tag);
     while (this.#mask === 0 || this.#count() >= ((this.#mask + 1) * 3) >> 2) {
@@ -81,14 +87,16 @@ export class KeyTable {
     return insert(this.words, this.#base, this.#mask, tag);
   }
 
-  /** Entry 0 of a table is its head: the count, shifted so that it is neither empty nor a tag. */
+  /**
+   * Entry 0 of a table is its header. It holds the count shifted left by 2, so it looks neither empty nor like a tag.
+   */
   #count(): number {
     return (this.words[this.#base] as number) >> 2;
   }
 
   /**
-   * Removes what `seek` or `next` found in the slot. Entries behind it move up, so that there are no gaps to step over, and a
-   * table gives its memory back with its last entry.
+   * Removes the entry that `seek` or `next` found. Later entries move up (backward-shift deletion), so there are no
+   * tombstones. A table is freed with its last entry.
    */
   remove(slot: number, found: number): void {
     const { words } = this;
@@ -115,7 +123,7 @@ export class KeyTable {
     words.fill(0, base + hole * ENTRY_WORDS, base + (hole + 1) * ENTRY_WORDS);
   }
 
-  /** Gives all memory back. */
+  /** Frees all tables. */
   clear(): void {
     for (const heads of this.#heads) {
       if (heads === undefined) continue;
@@ -149,7 +157,7 @@ export class KeyTable {
     return table;
   }
 
-  /** 0: there is none. */
+  /** Returns the table for a tag, or 0 if there is none. */
   tableOf(slot: number, tag: number): number {
     const heads = this.#heads[slot >>> 8];
     const head = heads === undefined ? 0 : (heads[slot & 0xff] as number);
@@ -173,7 +181,7 @@ export class KeyTable {
     }
   }
 
-  /** `table`: is the slot's only one, if it has no directory yet. */
+  /** Returns the slot's directory. If the slot has none, this creates one for `table`, the slot's only table. */
   #directoryOf(slot: number, table: number): Directory {
     const heads = this.#heads[slot >>> 8] as Int32Array;
     const head = heads[slot & 0xff] as number;
@@ -183,7 +191,7 @@ export class KeyTable {
     return made;
   }
 
-  /** A full table becomes two, by the next bit of the tags (extendible hashing). */
+  /** Splits a full table by the next bit of the tags, and doubles the directory if necessary. */
   #split(directory: Directory, old: number, tag: number): void {
     const depth = directory.depths[tag >>> directory.shift] as number;
     if (32 - directory.shift === depth) {
@@ -201,7 +209,7 @@ export class KeyTable {
     directory.depths.fill(depth + 1, from, to);
   }
 
-  /** All entries of a table into one or two others, chosen by a bit of the tag. */
+  /** Moves all entries of `old` to `zero` or `one`, depending on the given bit of their tag. */
   #move(old: number, zero: number, one: number, bit: number): void {
     const from = this.#memory.words(old);
     const start = old & 0xffff;
@@ -219,7 +227,7 @@ export class KeyTable {
   }
 }
 
-/** Where the directory has the table of this tag: as often as its tags have bits that do not choose it. */
+/** Returns the range of directory elements that point to the table of this tag. */
 function directoryRangeOf({ shift, depths }: Directory, tag: number): { readonly from: number; readonly to: number } {
   const at = tag >>> shift;
   const count = 2 ** (32 - shift - (depths[at] as number));

@@ -4,79 +4,86 @@ import { type Arena, addressOf, type Block, wordOf } from "./arena.ts";
 import type { KeyHash } from "./key-hash.ts";
 import { At, capacityBits, expiryAt, FIRST_WORD, Flag, HEAD_WORDS, payloadAt, sizeAt } from "./row-layout.ts";
 
-/** Generation of pages whose rows the engine has. */
+/** The flush number of blocks whose rows came from the engine or are already flushed. */
 const CLEAN = 0;
-/** Payloads from this part of a page on have a buffer of their own: they are neither copied when rows move nor fill pages. */
+/** A payload of at least this share of a block gets its own buffer, so it is not copied when its row moves. */
 const EXTERNAL_SHARE = 1 / 32;
 
-/** Where a row is written: among changes, or among what the engine has. */
+/** Selects the kind of block for a row: unflushed changes, or cached rows that the engine also has. */
 export type Target = "changes" | "clean";
 
 /**
- * Rows in pages: writing them, moving them, and what they take. Each page belongs to a *generation*, the flush that carries
- * it: changes are written to pages of the active one, and pages of those that are flushed hold what the engine has.
+ * Writes and moves rows in arena blocks, and accounts for their memory.
+ *
+ * Each block has the number of the flush that writes it. Changes go to blocks with the `active` number, and these
+ * blocks are the memtable. When a flush completes, its blocks become part of the cache without any copying.
  */
 export class RowArena {
   readonly #arena: Arena;
-  /** Payloads from here on have a buffer of their own. */
+  /** Payloads of at least this size are external: they have their own buffer. */
   readonly externalBytesMin: number;
-  /** Changes get this generation; all up to `#flushed` are in the engine. */
+  /** The flush number of new changes. All flushes up to `#flushed` are durable. */
   active = 1;
   #flushed = 0;
-  /** Rows of generations from here on may be newer than an answer that the engine still owes: they stay. */
+  /**
+   * Blocks from this flush number on are not evicted, because their rows may be newer than an engine read in flight.
+   */
   #heldFrom = Number.POSITIVE_INFINITY;
-  /** The pages that take rows. -1: the next row begins one. */
+  /** The block that is being filled for each target, or -1 if the next row starts a new block. */
   readonly #open: Record<Target, number> = { changes: -1, clean: -1 };
-  /** Of payloads with a buffer of their own: all, and of them those in pages that the engine does not have yet. */
+  /** The size of all external payloads, and of those in active and in frozen blocks. */
   #externalBytes = 0;
   #activeExternalBytes = 0;
   #frozenExternalBytes = 0;
-  /** Payloads that only the running flush needs. */
+  /** External payloads of overwritten rows that the flush in flight still needs. */
   #supersededExternal: { readonly block: Block; readonly number: number }[] = [];
-  /** Pages with changes, and those that the running flush carries. */
+  /** The number of active blocks, and of the blocks that the flush in flight is writing. */
   #activeBlocks = 0;
   #frozenBlocks = 0;
-  /** Bytes of their rows that the tables point to. */
+  /** The size of the live rows in those blocks. */
   #activeBytes = 0;
   #frozenBytes = 0;
-  /** Rows that no flush has taken, and how often they were written. */
+  /** The number of live rows in active blocks, and the number of writes since the last freeze. */
   activeRows = 0;
   activeWrites = 0;
-  /** Grows when there may be something to tidy: a page was begun, a flush ended, or a read of the engine that held pages. */
+  /**
+   * Increases whenever the evictor may have new work: a block was started, or a flush or an engine read released
+   * blocks.
+   */
   version = 0;
-  /** Since `Tidying` last came by: rows that were written, and their words. */
+  /** The rows and words written since the evictor last ran. */
   readonly written: { rows: number; words: number } = { rows: 0, words: 0 };
-  /** The most that `cacheBytes` was when a page was added to it. */
+  /** The highest value of `cacheBytes` after a cache block was added. */
   cacheBytesPeak = 0;
 
   constructor(arena: Arena) {
     this.#arena = arena;
-    // Pages of tests are small, and the longest key has to fit, too.
+    // Tests use small blocks, which must still hold a row with the longest key.
     this.externalBytesMin = Math.max(1_024, arena.words * 4 * EXTERNAL_SHARE);
   }
 
-  /** Rows that are not in the engine. */
+  /** The size of the rows that are not durable in the engine. */
   get unflushedBytes(): number {
     return this.#activeBytes + this.#frozenBytes;
   }
 
-  /** Of them those that no flush has taken. */
+  /** The size of the rows that no flush has frozen yet. */
   get activeBytes(): number {
     return this.#activeBytes;
   }
 
-  /** Pages whose rows the engine has, with all that is in them. */
+  /** The size of all flushed blocks and of their external payloads. */
   get cacheBytes(): number {
     const pages = this.#arena.count - this.#activeBlocks - this.#frozenBlocks;
     return pages * this.words * 4 + this.#externalBytes - this.#activeExternalBytes - this.#frozenExternalBytes;
   }
 
-  /** Of a page. */
+  /** The size of a block in words. */
   get words(): number {
     return this.#arena.words;
   }
 
-  /** All pages' numbers are below this one. */
+  /** An upper bound of all block numbers, exclusive. */
   get end(): number {
     return this.#arena.end;
   }
@@ -89,7 +96,7 @@ export class RowArena {
     return this.#arena.of(address);
   }
 
-  /** Of `key`, with room for a payload of so many bytes, if that is given. Returns its place. */
+  /** Writes a row for `key`, with a payload capacity of at least `capacityBytes`. Returns the row's address. */
   write(
     target: Target,
     key: KeyHash,
@@ -129,7 +136,7 @@ export class RowArena {
     for (let i = 0; i < keyWords; i += 1) words[keyAt + i] = keyWordsOf[i] as number;
     const body = keyAt + keyWords;
     if (external) {
-      // Whoever has a buffer to himself gives it away.
+      // A payload that has its own buffer is taken over without a copy.
       words[body] = block.external.push(hasOwnBuffer(payload) ? payload : payload.slice()) - 1;
       this.#externalBytes += payload.length;
     } else if (!headOnly) block.bytes.set(payload, body * 4);
@@ -140,7 +147,7 @@ export class RowArena {
     return address;
   }
 
-  /** Room for a row, whose place it gives. */
+  /** Allocates `size` words for a row and returns their address. */
   #allocate(target: Target, size: number): number {
     let number = this.#open[target];
     let block = number < 0 ? undefined : this.#arena.find(number);
@@ -157,14 +164,14 @@ export class RowArena {
     return addressOf(number, at);
   }
 
-  /** A row came to a page with changes. */
+  /** Accounts for a row that was added to an active block. */
   #countActive(words: number, externalBytes: number): void {
     this.activeRows += 1;
     this.#activeBytes += words * 4 + externalBytes;
     this.#activeExternalBytes += externalBytes;
   }
 
-  /** The same row in another page. */
+  /** Copies a row to the current block of its kind, and returns the new address. */
   copy(from: Block, at: number): number {
     const { words } = from;
     const size = sizeAt(words, at);
@@ -185,7 +192,7 @@ export class RowArena {
     return address;
   }
 
-  /** Of a large row what is known without its payload. */
+  /** Copies a row without its payload, and returns the new address. */
   copyHead(from: Block, at: number): number {
     const { words } = from;
     const size = (payloadAt(words, at) - at + 1) & ~1;
@@ -197,7 +204,7 @@ export class RowArena {
     return address;
   }
 
-  /** The end that the engine's index has of this key, or will have with the running flush; 0: none. */
+  /** Returns the key's expiry as the engine's expiry index has it after the flush in flight, or 0 if it has none. */
   indexedExpiry(address: number): number {
     const { words, flushNumber } = this.#arena.of(address);
     const at = wordOf(address);
@@ -205,7 +212,7 @@ export class RowArena {
     return known ? expiryAt(words, at) : 0;
   }
 
-  /** The tables do not point to this row any more. */
+  /** Releases a row that its key index no longer points to. */
   forget(address: number): void {
     const block = this.#arena.of(address);
     const { words } = block;
@@ -234,7 +241,7 @@ export class RowArena {
 
   // --- flushes
 
-  /** Everything changed so far belongs to one flush; later changes belong to the next. The pages with the changes. */
+  /** Assigns all changes so far to the flush that begins, and returns their blocks. */
   freeze(): Block[] {
     const blocks: Block[] = [];
     for (let number = 0; number < this.end; number += 1) {
@@ -254,7 +261,7 @@ export class RowArena {
     return blocks;
   }
 
-  /** What was frozen is in the engine. */
+  /** Records that the frozen blocks are durable in the engine. */
   flushed(): void {
     this.version += 1;
     this.#flushed = this.active - 1;
@@ -265,27 +272,30 @@ export class RowArena {
     this.#supersededExternal = [];
   }
 
-  /** Whether the engine has all rows of this generation. */
+  /** Returns true if the flush with this number is durable. */
   isFlushed(flushNumber: number): boolean {
     return flushNumber <= this.#flushed;
   }
 
-  /** The engine is asked for rows: what is changed from now on stays in memory until `answered`. Returns what to give it. */
+  /**
+   * Keeps all later changes in memory until `endEngineRead`, so that the read's older result cannot replace them.
+   * Returns the flush number to pass to that method.
+   */
   beginEngineRead(): number {
     const { active } = this;
     if (active < this.#heldFrom) this.#heldFrom = active;
     return active;
   }
 
-  /** `oldest`: what `asked` returned for the oldest question that has no answer; undefined: there is none. */
+  /** Ends an engine read. `oldest` is the flush number of the oldest read still in flight, if there is one. */
   endEngineRead(oldest: number | undefined): void {
     if (this.isFlushed(this.#heldFrom)) this.version += 1;
     this.#heldFrom = oldest ?? Number.POSITIVE_INFINITY;
   }
 
-  // --- giving pages up
+  // --- freeing blocks
 
-  /** The page, if its rows may be moved or let go now. */
+  /** Returns the block if its rows may be moved or evicted now. */
   idle(number: number): Block | undefined {
     const block = this.#arena.find(number);
     if (block === undefined || block.pins > 0 || number === this.#open.changes || number === this.#open.clean) {
@@ -296,7 +306,10 @@ export class RowArena {
     return flushed || flushNumber === this.active ? block : undefined;
   }
 
-  /** No further row comes to the page that takes what the engine has, so it may be emptied, too. False: there is none. */
+  /**
+   * Stops filling the current cache block, so that it can be evicted too. Returns false if there is none or it is
+   * pinned.
+   */
   closeClean(): boolean {
     const { clean } = this.#open;
     if (clean < 0 || (this.#arena.find(clean) as Block).pins > 0) return false;

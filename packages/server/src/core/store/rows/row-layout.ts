@@ -9,16 +9,22 @@ export interface BlockMemory {
 }
 
 /**
- * A row in a page, in words of four bytes:
+ * The layout of a row in an arena block, in 32-bit words:
  *
- *   tag · slot (14 bits), kind (8), marks · payload's length · key's length (11 bits), end's upper 21 · end's lower 32 ·
- *   version's lower 32 · version's upper 21, room (11 bits) · number of its home · key · payload, or its number in `Page.own`
+ *   0  tag
+ *   1  slot (14 bits), kind (8 bits), flags
+ *   2  payload length
+ *   3  key length (11 bits), upper 21 bits of the expiry
+ *   4  lower 32 bits of the expiry
+ *   5  lower 32 bits of the version
+ *   6  upper 21 bits of the version, payload capacity in words (11 bits; 0 if it equals the length)
+ *   7  number of the key index
+ *   8  the key, then the payload or its index in `Block.external`
  *
- * The room is that of the payload in words, if it is more than the payload takes. Nothing but the marks changes after the row was written,
- * and of values with members what `Rows.roomIn` gives.
+ * After a row is written, only its flags change, except that `Rows.editInPlace` edits collections.
  */
 export const HEAD_WORDS = 8;
-/** Where a page's first row lies: no row has the place 0. */
+/** The offset of a block's first row. It is not 0, so that no row has the address 0. */
 export const FIRST_WORD = 2;
 
 export const At = {
@@ -32,19 +38,19 @@ export const At = {
   keyIndex: 7,
 } as const;
 
-/** What became of a row since it was written. Not content: only `rows/` looks at them. */
+/** The flags of a row in memory. They are not stored in the engine. */
 export const Flag: Readonly<Record<"dead" | "superseded" | "external" | "headOnly" | "indexed" | "shared", number>> = {
-  /** Another took its place before a flush began to carry it: none does. */
+  /** The row was overwritten before a flush froze it, so no flush writes it. */
   dead: 1 << 22,
-  /** Another took its place later. */
+  /** The row was overwritten or moved after a flush froze it. */
   superseded: 1 << 23,
-  /** The payload has a buffer of its own. */
+  /** The payload has its own buffer. */
   external: 1 << 24,
-  /** The payload is in the engine alone; its length is known. */
+  /** The payload is only in the engine, but its length is known. */
   headOnly: 1 << 25,
-  /** The engine's index of endings has this row's end, or will with the running flush. */
+  /** The expiry index already has this row's expiry, or will have it after the flush in flight. */
   indexed: 1 << 26,
-  /** A reply may point to its payload, which stays as it is. */
+  /** A reply may reference the payload, so it must not be edited in place. */
   shared: 1 << 27,
 };
 const VERSION_BITS = 21;
@@ -52,7 +58,7 @@ const CAPACITY_WORDS_MAX = 2 ** 11 - 1;
 export const CAPACITY_BYTES_MAX: number = CAPACITY_WORDS_MAX * 4;
 export const GONE: number = Flag.dead | Flag.superseded;
 
-/** Of a deleted key, until the engine knows of it. */
+/** The kind of a tombstone, which stays in memory at least until it is flushed. */
 export const DELETED = 0;
 
 export const slotIn = (flags: number): number => flags & 0x3fff;
@@ -63,23 +69,26 @@ export const keyBytesAt = (words: Int32Array, at: number): number => (words[at +
 export const payloadAt = (words: Int32Array, at: number): number =>
   at + HEAD_WORDS + ((keyBytesAt(words, at) + 3) >> 2);
 
-/** latin1 of its key's bytes. */
+/** Returns the row's key as a latin1 string. */
 export function keyAt({ words, bytes }: BlockMemory, at: number): string {
   const from = (at + HEAD_WORDS) * 4;
   return latin1(bytes.subarray(from, from + keyBytesAt(words, at)));
 }
 
-/** A view. Once the row is `shown` its bytes never change; else they are others when the event ends, or the row changes. */
+/**
+ * Returns a view of the payload. Unless the row is `shared`, the view is valid only until the row changes or the
+ * current event ends.
+ */
 export function payloadOf({ words, buffer, external }: BlockMemory, at: number): Uint8Array {
   const from = payloadAt(words, at);
   if (((words[at + At.flags] as number) & Flag.external) !== 0) return external[words[from] as number] as Uint8Array;
   return new Uint8Array(buffer, from * 4, words[at + At.length] as number);
 }
 
-/** What stands with the upper bits of a version where the payload has another room than it takes. */
+/** Encodes a capacity for the word that it shares with the upper bits of the version. */
 export const capacityBits = (words: number): number => words << VERSION_BITS;
 
-/** The payload has so many bytes from now on, for which there is room. */
+/** Sets the payload's length, which must fit its capacity. */
 export function setLength(words: Int32Array, at: number, length: number): void {
   const high = words[at + At.versionHigh] as number;
   if (high >>> VERSION_BITS === 0) words[at + At.versionHigh] = high | capacityBits(capacityAt(words, at));
@@ -92,11 +101,11 @@ export function setVersion(words: Int32Array, at: number, version: number): void
   words[at + At.versionHigh] = ((words[at + At.versionHigh] as number) & ~(2 ** VERSION_BITS - 1)) | high;
 }
 
-/** Words that the payload takes, or may take. */
+/** Returns the payload's capacity in words. */
 export const capacityAt = (words: Int32Array, at: number): number =>
   (words[at + At.versionHigh] as number) >>> VERSION_BITS || ((words[at + At.length] as number) + 3) >> 2;
 
-/** An even number of words. */
+/** Returns the row's size in words, which is always even. */
 export function sizeAt(words: Int32Array, at: number): number {
   const flags = words[at + At.flags] as number;
   let payload = capacityAt(words, at);
@@ -105,7 +114,7 @@ export function sizeAt(words: Int32Array, at: number): number {
   return (payloadAt(words, at) - at + payload + 1) & ~1;
 }
 
-/** Milliseconds; 0: never. */
+/** Returns the expiry in milliseconds, or 0 if the key has no TTL. */
 export const expiryAt = (words: Int32Array, at: number): number =>
   ((words[at + At.expiry] as number) >>> 0) + ((words[at + At.keyLength] as number) >>> 11) * 2 ** 32;
 

@@ -36,67 +36,71 @@ import { TableMemory } from "./table-memory.ts";
 
 const UNCHANGEABLE = GONE | Flag.external | Flag.shared;
 
-/** What `find` says of a key without a row in memory: there is certainly none; the engine has one; nobody knows. */
+/**
+ * The results of `find` for a key without a row in memory: the key does not exist (ABSENT), its row is in the engine
+ * (COLD), or the key index is incomplete (UNKNOWN).
+ */
 export const ABSENT = 0;
 export const COLD = -1;
 export const UNKNOWN = -2;
 
-/** A key whose row in the engine, or on its way there, has an end that it has no more. */
+/** A row of the expiry index that the next flush must delete, because the key's expiry has changed. */
 export interface StaleExpiry {
   readonly keyIndex: KeyIndex;
   readonly slot: Slot;
-  /** latin1 of its bytes. */
+  /** The key's bytes as a latin1 string. */
   readonly key: string;
   readonly expiresAtMs: number;
 }
 
-/** What a flush carries, as of the moment of `freeze`. */
+/** The rows that a flush writes, as captured by `freeze`. */
 export interface Frozen {
   readonly blocks: readonly Block[];
   readonly staleExpiries: readonly StaleExpiry[];
 }
 
 export interface RowsOptions {
-  /** Random: nobody outside can know which keys meet in the tables. */
+  /** Random seeds for the key hash, so that clients cannot provoke collisions. */
   readonly seeds: readonly [number, number];
-  /** A larger value that nobody needs is let go before its head. */
+  /** A larger value is not cached if only its head was fetched. */
   readonly headValueBytesMax: number;
-  /** Beyond this, keys that are not in memory are not remembered: the engine has to be asked for them. */
+  /** Beyond this size, the key index keeps no entries for rows that are not in memory. */
   readonly keyIndexBytesMax: number;
-  /** Small for tests. */
+  /** Tests use small blocks. */
   readonly blockWords?: number;
 }
 
-/** Looks at a row in a page; `words` and `at` as in `row-layout.ts`. */
+/** Visits the row at word `at` of a block (`row-layout.ts`). */
 export type Visit = (keyIndex: KeyIndex, block: Block, at: number) => void;
 
 /**
- * All rows of a node that are in memory, as bytes in pages, and the directory of all keys. A row is written once and never
- * changed, but for what `roomIn` gives: a change writes another, and the table's entry points there. So a flush that began before the change still finds
- * what it has to carry, and whoever was shown a payload may keep the view.
+ * The memtable, the row cache and the key indexes of a node. Rows are stored as bytes in arena blocks.
  *
- * Of a row that only the engine has, the entry holds further bits of the key's hash: 73 bits with the slot. Two keys of a slot
- * that agree in all of them would be taken for one; among a hundred million keys that is as likely as one in a million.
+ * Rows are copy-on-write, except for `editInPlace`: a change writes a new row and points the index entry to it. A flush
+ * in flight therefore still finds the old row, and a reply can keep a view of the old payload.
+ *
+ * For a row that is only in the engine, the index stores a hash instead of the key: 73 bits, including the slot. Two
+ * keys with the same bits would be confused. With 100 million keys, the chance of that is about one in a million.
  */
 export class Rows {
-  /** The key that all that is asked and changed is about: read it there first. */
+  /** The current key. Load a key into it before calling a method that takes a key index and a slot. */
   readonly key: KeyHash;
   readonly arena: RowArena;
   readonly #tables: TableMemory = new TableMemory();
   readonly #keyIndexes: KeyIndexes = new KeyIndexes(this.#tables);
   readonly #evictor: Evictor;
   readonly #headValueBytesMax: number;
-  /** Of a payload that is changed where it stands. */
+  /** The largest payload that can be edited in place. */
   readonly #capacityBytesMax: number;
   readonly #keyIndexBytesMax: number;
   #staleExpiries: StaleExpiry[] = [];
-  /** The word of the entry that `find` found, in the table of its home. */
+  /** The offset of the index entry that `find` found last, or -1. */
   #found = -1;
-  /** That `find` found last. */
+  /** The address of the row that `find` found last. */
   address = 0;
   readonly frequencies: FrequencySketch = new FrequencySketch();
   readonly prefetcher: CachePrefetcher;
-  /** Look-ups that were answered from memory. */
+  /** The number of lookups that found their row in memory. */
   hits = 0;
 
   constructor({ seeds, headValueBytesMax, keyIndexBytesMax, blockWords }: RowsOptions) {
@@ -114,7 +118,7 @@ export class Rows {
     return this.#tables.bytes;
   }
 
-  /** There is room for what was left out. */
+  /** True if there is enough capacity to reload incomplete indexes. */
   get keyIndexHalfEmpty(): boolean {
     return this.#tables.bytes <= this.#keyIndexBytesMax / 2;
   }
@@ -123,12 +127,12 @@ export class Rows {
     return this.#tables.bytes > this.#keyIndexBytesMax;
   }
 
-  /** `known`: the engine has no row of it. */
+  /** Creates a key index. Pass `known` if the engine has no rows under this id. */
   addKeyIndex(keyspaceId: SpaceId, known: boolean, hasPages = false): KeyIndex {
     return this.#keyIndexes.add(keyspaceId, known, hasPages);
   }
 
-  /** Its rows are nobody's any more; those that a flush has begun to carry are still carried. */
+  /** Drops a key index, which makes its rows garbage. A flush in flight still writes the rows that it has frozen. */
   dropKeyIndex(keyIndex: KeyIndex): void {
     keyIndex.droppedIn = this.arena.active;
     keyIndex.markIncomplete();
@@ -137,19 +141,19 @@ export class Rows {
     this.#evictor.onKeyIndexDropped();
   }
 
-  /** Of the row at this word of the page. */
+  /** Returns the index of the row at word `at` of the block. */
   keyIndexOf(block: Block, at: number): KeyIndex {
     return this.#keyIndexes.of(block, at);
   }
 
-  /** See `Tidying.run`. */
+  /** See `Evictor.run`. */
   evict(stepsMax: number, cacheBytesMax: number): boolean {
     return this.#evictor.run(stepsMax, cacheBytesMax);
   }
 
   // --- reading
 
-  /** The place of the key's row, ABSENT, COLD or UNKNOWN. A deleted key has a place, too, until the engine knows of it. */
+  /** Returns the address of the current key's row, which may be a tombstone, or ABSENT, COLD or UNKNOWN. */
   find(keyIndex: KeyIndex, slot: number): number {
     const hash = this.key;
     const { table } = keyIndex;
@@ -181,20 +185,20 @@ export class Rows {
     return true;
   }
 
-  /** The row that `find` found counts as used, so that it stays longer than others. */
+  /** Counts an access to the key that `find` found, for eviction and for hot-key statistics. */
   countAccess(keyIndex: KeyIndex, address: number): void {
     this.frequencies.count(this.key.tag);
     this.markUsed(keyIndex, address);
   }
 
-  /** The same of a row that is no key, and whose uses nobody asks for. */
+  /** Protects the row that `find` found from the next eviction, without counting it in the statistics. */
   markUsed(keyIndex: KeyIndex, address: number): void {
     if (this.arena.of(address).pins > 0) return;
     const { words } = keyIndex.table;
     words[this.#found] = (words[this.#found] as number) | USED;
   }
 
-  /** Null: deleted. Undefined: its payload is not in memory. */
+  /** Returns the row, null for a tombstone, or undefined if the payload is not in memory. */
   row(address: number): Row | null | undefined {
     const block = this.arena.of(address);
     const { words } = block;
@@ -206,7 +210,7 @@ export class Rows {
     return newRow(kind as RowKind, expiryAt(words, at), versionAt(words, at), payloadOf(block, at));
   }
 
-  /** The same without what a page has no use for. */
+  /** Like `row`, but returns only the payload. */
   payload(address: number): Uint8Array | null | undefined {
     const block = this.arena.of(address);
     const at = wordOf(address);
@@ -225,7 +229,7 @@ export class Rows {
     });
   }
 
-  /** When the key's row ends, 0: never; NO_ROW: there is none; undefined: that is not known. */
+  /** See `Keyspace.expiryOf`. */
   expiryOf(keyIndex: KeyIndex, slot: number): number | undefined {
     const address = this.find(keyIndex, slot);
     if (address === ABSENT) return NO_ROW;
@@ -236,12 +240,12 @@ export class Rows {
     return kindIn(words[at + At.flags] as number) === DELETED ? NO_ROW : expiryAt(words, at);
   }
 
-  /** Of the row at this place. */
+  /** Returns the kind of the row at this address. */
   kindOf(address: number): number {
     return kindIn(this.arena.of(address).words[wordOf(address) + At.flags] as number);
   }
 
-  /** The payload of the row at this place stays as it is: a reply may point there. */
+  /** Marks a row as referenced by a reply, so that its payload's memory is neither edited nor reused. */
   share(address: number): void {
     const block = this.arena.of(address);
     const { words } = block;
@@ -251,8 +255,9 @@ export class Rows {
   }
 
   /**
-   * Where the payload of the key's row stands, which is in memory, to be changed there; it has so many bytes from now on. It moves first if it
-   * may not be changed where it is. Undefined: a payload of this length has a buffer of its own, which may be another row's, too.
+   * Resizes the payload of the current key, whose row must be in memory, and returns it for editing. The row is copied
+   * first if it cannot be edited where it is. Returns undefined if the payload is or would become external, because
+   * another row may share that buffer.
    */
   editInPlace(keyIndex: KeyIndex, slot: number, length: number, version: number): Uint8Array | undefined {
     let address = this.find(keyIndex, slot);
@@ -274,8 +279,8 @@ export class Rows {
   }
 
   /**
-   * Whether the payload at this place may be changed there, to one of so many bytes: the row has not moved, no flush has begun to carry it, no
-   * reply may point there, and there is room.
+   * Returns true if the payload at this address can be edited and resized to `length` bytes. The row must be current,
+   * not frozen, not shared, and have enough capacity.
    */
   canEditAt(address: number, length: number): boolean {
     const { words, flushNumber } = this.arena.of(address);
@@ -288,7 +293,7 @@ export class Rows {
     );
   }
 
-  /** Behind a `mayChangeAt` that said so. */
+  /** Resizes the payload and returns it for editing. The caller must have checked `canEditAt`. */
   editAt(address: number, length: number, version: number): Uint8Array {
     const { words, buffer } = this.arena.of(address);
     const at = wordOf(address);
@@ -297,7 +302,7 @@ export class Rows {
     return new Uint8Array(buffer, payloadAt(words, at) * 4, capacityAt(words, at) * 4);
   }
 
-  /** Keeps the page of a row in memory until `unpin`. */
+  /** Keeps the row's block in memory until `unpin`. */
   pin(address: number): Block {
     const block = this.arena.of(address);
     block.pins += 1;
@@ -308,7 +313,7 @@ export class Rows {
     block.pins -= 1;
   }
 
-  /** Rows that the engine does not have yet, the newest of each key; deleted ones have the kind `DELETED`. */
+  /** Visits the newest version of each row that is not durable in the engine, including tombstones. */
   eachUnflushed(visit: Visit): void {
     for (let number = 0; number < this.arena.end; number += 1) {
       const block = this.arena.find(number);
@@ -316,7 +321,7 @@ export class Rows {
     }
   }
 
-  /** Some rows, evenly spread over the pages, for an average. */
+  /** Visits about `rowsMax` rows, spread evenly over the blocks. */
   sample(rowsMax: number, visit: Visit): void {
     const step = Math.max(1, Math.ceil(this.arena.end / Math.max(1, rowsMax / 64)));
     for (let number = 0; number < this.arena.end; number += step) {
@@ -344,8 +349,8 @@ export class Rows {
   // --- writing
 
   /**
-   * A new row of the key, or (null) none any more. What was there need not be in memory, but that it has no end must be known:
-   * `endOf` has said so.
+   * Writes the current key's row, or a tombstone if `row` is null. The old row need not be in memory if `expiryOf` has
+   * shown that it has no expiry.
    */
   put(keyIndex: KeyIndex, slot: number, row: Row | null, capacityBytes = 0): void {
     const before = this.find(keyIndex, slot);
@@ -372,8 +377,8 @@ export class Rows {
   }
 
   /**
-   * What the engine answered for a key; null: it has no row. `withValue`: the payload is needed, however large. False: what is
-   * in memory is newer, or was there already.
+   * Caches the engine's row for the current key, or the key's absence if `row` is null. `withValue` keeps the payload
+   * however large it is. Returns false if the memory already has this row or a newer one.
    */
   load(keyIndex: KeyIndex, slot: number, row: Row | null, withValue: boolean): boolean {
     const before = this.find(keyIndex, slot);
@@ -385,7 +390,7 @@ export class Rows {
     }
     const headOnly = !withValue && row !== null && row.payload.length > this.#headValueBytesMax;
     const { table } = keyIndex;
-    // An absence is no answer for another key whose hash is the same, so it has an entry of its own.
+    // The cold entry may belong to another key with the same hash, so an absence gets its own entry.
     const entry = this.#found < 0 || (before === COLD && row === null) ? -1 : this.#found;
     const address = this.arena.write(
       "clean",
@@ -401,10 +406,13 @@ export class Rows {
     return true;
   }
 
-  /** The engine has this key, or a batch that will be durable before anybody asks. `ends`: its row has an end, or may have. */
+  /**
+   * Adds a cold entry for the current key. The engine must have the key before it is next looked up. `hasExpiry` must
+   * be true if the row may have an expiry.
+   */
   addCold(keyIndex: KeyIndex, slot: number, hasExpiry: boolean): void {
     this.find(keyIndex, slot);
-    // Whatever is known of it is newer.
+    // An existing entry is at least as new.
     if (this.#found >= 0) return;
     if (this.keyIndexFull) return keyIndex.markIncomplete();
     const { table } = keyIndex;
@@ -421,14 +429,16 @@ export class Rows {
 
   // --- flushes
 
-  /** Everything changed so far belongs to one flush; later changes belong to the next. */
+  /** Assigns all changes so far to the flush that begins. Later changes belong to the next flush. */
   freeze(): Frozen {
     const staleExpiries = this.#staleExpiries;
     this.#staleExpiries = [];
     return { blocks: this.arena.freeze(), staleExpiries };
   }
 
-  /** Where the next row lies, from this word of a frozen page on, that the flush carries; the page's top if there is none. */
+  /**
+   * Returns the offset of the next row to flush in a frozen block, starting at word `from`, or `block.top` at the end.
+   */
   nextFrozen(block: Block, from: number): number {
     const { words, flushNumber } = block;
     let at = from;
@@ -439,7 +449,7 @@ export class Rows {
     return at;
   }
 
-  /** What was frozen is in the engine. */
+  /** Records that the frozen rows are durable in the engine. */
   flushed(): void {
     this.arena.flushed();
     this.#evictor.forgetKeyIndexes();
@@ -447,5 +457,5 @@ export class Rows {
 }
 
 const NO_BYTES = new Uint8Array(0);
-/** `DELETED` is no kind of a row that anybody puts. */
+/** The tombstone. `DELETED` is deliberately not a `RowKind`, so that callers cannot put it. */
 const DELETED_ROW: Row = newRow(DELETED as unknown as RowKind, 0, 0, NO_BYTES);

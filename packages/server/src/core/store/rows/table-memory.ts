@@ -1,28 +1,31 @@
-/** Words of an entry: a tag, and what the table's owner keeps under it. */
+/** An entry has two words: a tag and a value. */
 export const ENTRY_WORDS = 2;
-/** The smallest table has 4 entries, ... */
+/** The smallest table has 2^2 entries. */
 export const LOG_MIN = 2;
-/** ... the largest 2,048: what one step of growing moves. */
+/** The largest table has 2^11 entries, which bounds the work of one resize. */
 export const LOG_MAX = 11;
 const CHUNK_WORDS = 65_536;
-/** Empty chunks that keep their memory for the next that is wanted. */
+/** The number of empty chunks whose memory is kept for reuse. */
 const SPARE_CHUNKS = 16;
 const NO_WORDS = new Int32Array(0);
 
 /**
- * Memory for the tables of all spaces, in chunks of 256 KiB. A chunk has tables of one size; an empty one serves another.
- * A table is known by its place: the chunk's number and the word in it.
+ * A slab allocator for the hash tables of all key indexes. Each chunk of 256 KiB holds tables of one size, and an empty
+ * chunk can be reused for any size. A table is identified by its chunk number and its offset in the chunk.
  */
 export class TableMemory {
   readonly #chunks: Int32Array[] = [NO_WORDS];
-  /** Of each chunk: the size of its tables, how many are used, the first of those given back, where the unused begin. */
+  /**
+   * For each chunk: the log2 of its table size, the number of tables in use, the head of its free list, and the start
+   * of its unused part.
+   */
   readonly #logs: number[] = [0];
   readonly #used: number[] = [0];
   readonly #free: number[] = [-1];
   readonly #top: number[] = [0];
-  /** Chunks with room, by the size of their tables. */
+  /** The chunks that are not full, by the log2 of their table size. */
   readonly #partial: readonly number[][] = Array.from({ length: LOG_MAX + 1 }, () => []);
-  /** Numbers of empty chunks. */
+  /** The numbers of the empty chunks. */
   readonly #spare: number[] = [];
 
   get bytes(): number {
@@ -37,12 +40,12 @@ export class TableMemory {
     return this.#logs[table >>> 16] as number;
   }
 
-  /** Where in this table the search for a tag begins, named as a table is. */
+  /** Returns the chunk number and offset at which probing for `tag` starts in this table. */
   startOf(table: number, tag: number): number {
     return table + ((tag >>> 2) & ((1 << this.logOf(table)) - 1)) * ENTRY_WORDS;
   }
 
-  /** Reads so many of such places: see `Warming`. */
+  /** Loads the words at `count` results of `startOf`. See `CachePrefetcher`. */
   touch(starts: Int32Array, count: number): number {
     const chunks = this.#chunks;
     let seen = 0;
