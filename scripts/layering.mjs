@@ -113,8 +113,6 @@ const below = {
     "client/transactions",
   ],
 };
-/** Folders of core whose files import each other's types in circles. */
-const circular = ["store"];
 /** Outside core. */
 const outer = {
   platform: ["core"],
@@ -175,9 +173,7 @@ for (const file of sources(server)) {
 }
 for (const circle of circlesAmong(graph)) {
   const names = circle.map((file) => relative(server, file));
-  if (!names.every((name) => circular.some((folder) => name.startsWith(`core/${folder}/`)))) {
-    problems.push(`in a circle: ${names.join(", ")}`);
-  }
+  problems.push(`in a circle: ${names.join(", ")}`);
 }
 
 if (problems.length > 0) {

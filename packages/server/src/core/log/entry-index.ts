@@ -77,7 +77,7 @@ export class EntryIndex {
   }
 
   sequence(index: number): number {
-    assert(index >= this.#first && index < this.#end, "the place of a retained entry is known");
+    assert(index >= this.#first && index < this.#end, "the location of a retained entry is known");
     for (let i = this.#runs.length - 1; i >= 0; i -= 1) {
       const run = this.#runs[i];
       if (run !== undefined && run.first <= index) return run.sequence;
@@ -92,7 +92,7 @@ export class EntryIndex {
   }
 
   #field(index: number, field: number): number {
-    assert(index >= this.#first && index < this.#end, "the place of a retained entry is known");
+    assert(index >= this.#first && index < this.#end, "the location of a retained entry is known");
     const slot = index - this.#base;
     const chunk = this.#chunks[Math.floor(slot / CHUNK_ENTRIES)];
     return chunk?.[(slot % CHUNK_ENTRIES) * FIELDS + field] ?? 0;

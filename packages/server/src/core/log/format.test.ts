@@ -32,7 +32,7 @@ const ENTRIES: readonly Entry[] = [
   { index: index(302), term: term(2 ** 40), kind: EntryKind.confChangeV2, data: EMPTY_BYTES },
 ];
 
-/** A frame with whatever `write` puts into it. */
+/** Builds a frame whose body `write` produces. */
 function frame(kind: FrameKind, write: (writer: LendingWriter) => void, lentBytesMin?: number): Uint8Array {
   const writer = new LendingWriter(undefined, lentBytesMin);
   writer.skip(FRAME_HEADER_BYTES);
@@ -62,7 +62,7 @@ const GOLDEN: Readonly<Record<string, Uint8Array>> = {
   end: frame(FrameKind.end, () => {}),
 };
 
-/** Sixteen bytes a line, in hex: differences can be read. */
+/** Formats 16 bytes per line in hex, so that diffs are readable. */
 function hex(bytes: Uint8Array): string {
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += 16) {
@@ -79,7 +79,7 @@ test.each(Object.entries(GOLDEN))("golden bytes: %s", (name, bytes) => {
   expect(hex(bytes)).toBe(readFileSync(path, "utf8"));
 });
 
-test("golden bytes can be read: what they say is what was written", () => {
+test("the golden bytes decode to what was written", () => {
   expect(decodeSegmentHeader(GOLDEN["segment-header"] as Uint8Array)).toEqual(SEGMENT);
   const frames = new FrameReader(GOLDEN["append"] as Uint8Array, SEGMENT, ENV);
   expect(frames.isValid(0)).toBe(true);
@@ -107,13 +107,13 @@ test("every single flipped bit of a frame is noticed", () => {
   }
 });
 
-test("a frame of another use of the segment is no frame", () => {
+test("a frame from an earlier use of the file is not valid", () => {
   const bytes = GOLDEN["append"] as Uint8Array;
   expect(new FrameReader(bytes, { ...SEGMENT, epochHigh: 1 }, ENV).isValid(0)).toBe(false);
   expect(new FrameReader(bytes, { ...SEGMENT, epochLow: 1 }, ENV).hasHeader(0)).toBe(false);
 });
 
-test("headers: blank, damaged, and of another version", () => {
+test("blank headers, corrupt headers and other versions are told apart", () => {
   const header = GOLDEN["segment-header"] as Uint8Array;
   expect(decodeSegmentHeader(new Uint8Array(4096))).toBe("blank");
   expect(decodeSegmentHeader(new Uint8Array(0))).toBe("blank");
@@ -129,7 +129,7 @@ test("headers: blank, damaged, and of another version", () => {
   expect(decodeSegmentHeader(other)).toBe(9);
 });
 
-test("data that is not copied makes the same frame", () => {
+test("zero-copy data produces the same frame", () => {
   const write = (writer: LendingWriter): void => {
     for (const [i, length] of [3, 40, 0, 7].entries()) {
       const data = new Uint8Array(length).fill(i + 1);

@@ -7,6 +7,6 @@ test.each([
   { what: "stays in the page of the frame before it", position: 4_200, end: 4_400, zeros: 0 },
   { what: "ends with a page", position: 4_200, end: 12_288, zeros: 0 },
   { what: "begins the part of a page with which its segment ends", position: 16_000, end: 16_400, zeros: 600 },
-])("behind a frame that $what, $zeros zeros are written", ({ position, end, zeros }) => {
+])("after a frame that $what, $zeros zeros are written", ({ position, end, zeros }) => {
   expect(zerosAfter({ position, end }, 17_000)).toBe(zeros);
 });

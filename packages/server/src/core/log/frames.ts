@@ -98,7 +98,7 @@ export class FrameQueue {
   }) {
     assert(options.segmentBytes >= 2 * SEGMENT_HEADER_BYTES, "a segment has room for frames");
     assert(options.segmentBytes % FRAME_ALIGN === 0, "a segment ends where a frame may end");
-    assert(options.frameBytesMax % FRAME_ALIGN === 0, "the largest frame is a whole one");
+    assert(options.frameBytesMax % FRAME_ALIGN === 0, "the maximum frame size is aligned");
     this.#segmentBytes = options.segmentBytes;
     this.#frameBytesMax = options.frameBytesMax;
     this.#lentBytesMin = options.lentBytesMin;
@@ -132,7 +132,10 @@ export class FrameQueue {
   /** Returns an open frame that has space for `bytes` more. */
   reserve(bytes: number): Frame {
     if (bytes > this.recordBytesMax) {
-      throw new SherdError("SHERD_LOG_ENTRY_TOO_LARGE", `A record of ${bytes} bytes, limit ${this.recordBytesMax}.`);
+      throw new SherdError(
+        "SHERD_LOG_ENTRY_TOO_LARGE",
+        `A record has ${bytes} bytes, but the limit is ${this.recordBytesMax}.`,
+      );
     }
     while (this.left < bytes) {
       if (this.#open.isEmpty) this.#nextSegment();

@@ -6,7 +6,7 @@ import type { Log } from "./index.ts";
 import { apply, difference, lastOf, type Model, type Operation, partsOf, released } from "./testing/model.ts";
 import { entries, hardState, SMALL, texts, World } from "./testing/world.ts";
 
-/** What happens next, in numbers that are made to fit the state the log is in. */
+/** One random step. Its numbers are reduced to values that are valid in the log's current state. */
 type Step =
   | {
       readonly do: "append";
@@ -66,16 +66,16 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ do: fc.constant("powerLoss" as const) }) },
 );
 
-/** Files that a start may find made, and never used. */
+/** Files that a start may find created but never used. */
 const FILES_AHEAD_MAX = 2;
 
-/** A log, its owner, and what the owner may rely on. */
+/** Drives a log, and tracks what its caller may rely on. */
 class Owner {
   readonly world: World;
   log: Log;
-  /** After all operations that were acknowledged. */
+  /** The state after all acknowledged operations. */
   durable: Model = new Map();
-  /** Not yet acknowledged. */
+  /** The operations that are not acknowledged yet. */
   pending: Operation[] = [];
   term = 1;
   carries = 0;
@@ -88,7 +88,7 @@ class Owner {
     this.log = this.world.open(SMALL);
   }
 
-  /** As the owner sees it: with everything it has asked for. */
+  /** The state as the caller sees it, including unacknowledged operations. */
   get now(): Model {
     return this.pending.reduce(apply, this.durable);
   }
@@ -120,7 +120,7 @@ class Owner {
     } else if (what.do === "reset") {
       this.#do({ kind: "reset", group: id, hardState: voted, at: last + what.ahead, term: this.term });
     } else if (what.do === "release") {
-      // The store holds only what is committed, so what was acknowledged here and not replaced since.
+      // The store holds only committed entries: those that were acknowledged here and not replaced since.
       const sure = Math.min(lastOf(this.durable.get(id)), last);
       const conflicting = this.pending.some((operation) => operation.group === id);
       if (state === undefined || conflicting || sure < state.durable) return;
@@ -157,7 +157,7 @@ class Owner {
     });
   }
 
-  /** Whatever is there must be all that was acknowledged, and of the rest a beginning. */
+  /** Checks that the log has all acknowledged operations, and a prefix of the others. */
   restart(crash: "process" | "power"): void {
     this.carries += this.log.stats.carries;
     const filesMade = this.world.disk.paths().length - this.#filesAtOpen;
@@ -190,7 +190,7 @@ class Owner {
 /** Set for a long search: `SHERD_PROPERTY_RUNS=2000 npx vitest run …`. */
 const RUNS = { numRuns: Number(process.env["SHERD_PROPERTY_RUNS"] ?? 50) };
 
-test("random operations and crashes: all that was acknowledged is there, nothing is invented, completions keep their order", () => {
+test("under random operations and crashes, acknowledged entries survive, none is invented, and callbacks keep their order", () => {
   const seen = { carries: 0, reused: 0, cuts: 0, restarts: 0 };
   fc.assert(
     fc.property(fc.integer(), fc.array(step, { minLength: 10, maxLength: 250, size: "max" }), (seed, steps) => {
@@ -207,6 +207,6 @@ test("random operations and crashes: all that was acknowledged is there, nothing
     }),
     RUNS,
   );
-  // What this test is for must have happened.
+  // Check that the runs reached the cases that this test is for.
   for (const [what, times] of Object.entries(seen)) expect(times, what).toBeGreaterThan(0);
 });

@@ -13,7 +13,7 @@ test("an empty directory becomes a log without groups", () => {
   expect(world.disk.paths()).toEqual(["log/00000001.segment", "log/00000002.segment"]);
 });
 
-test("what was acknowledged is there after a crash, with hard state, terms and positions", () => {
+test("acknowledged entries survive a crash, with hard state, terms and positions", () => {
   const world = new World();
   const log = world.open();
   world.append(log, G1, [entry(1, 1, "a"), entry(2, 1, "b"), entry(3, 2, "c")], hardState(2, 7, 1));
@@ -41,7 +41,7 @@ test("what was acknowledged is there after a crash, with hard state, terms and p
   expect(after.term(G1, index(5))).toBeUndefined();
 });
 
-test("while a write runs, all later appends gather into one more write, and complete in order", () => {
+test("appends during a write share the next write, and complete in order", () => {
   const world = new World();
   const log = world.open();
   const before = log.stats.writes;
@@ -82,7 +82,7 @@ test("entries that fill many segments are read back across them", () => {
   expect(held(world.open(), G1)).toEqual(texts(entries(1, 600, 1)));
 });
 
-test("one append larger than a frame is split; a crash leaves a beginning of it with a commit that it reaches", () => {
+test("an append larger than a frame is split; a crash leaves a prefix, and the commit index is clamped to it", () => {
   for (let seed = 1; seed <= 30; seed += 1) {
     const world = new World(seed);
     const log = world.open();
@@ -101,7 +101,7 @@ test("one append larger than a frame is split; a crash leaves a beginning of it 
   }
 });
 
-test("a reset discards the entries and starts behind a position", () => {
+test("a reset discards the entries and continues after a position", () => {
   const world = new World();
   const log = world.open();
   world.append(log, G1, entries(1, 10, 1), hardState(1, 1, 4));
@@ -119,7 +119,7 @@ test("a reset discards the entries and starts behind a position", () => {
   expect(held(after, G1)).toEqual(["51@7 7/51", "52@7 7/52"]);
 });
 
-test("a removed group is gone, and may begin anew", () => {
+test("a removed group is gone and can be created again", () => {
   const world = new World();
   const log = world.open();
   world.append(log, G1, entries(1, 10, 1), hardState(1, 1, 4));
@@ -135,7 +135,7 @@ test("a removed group is gone, and may begin anew", () => {
   expect(held(world.open(), G1)).toEqual(["1@9 9/1"]);
 });
 
-test("a read stops at its bytes, gives at least one entry, and waits for what is not yet durable", () => {
+test("a read stops at its byte limit, returns at least one entry, and waits until entries are durable", () => {
   const world = new World();
   const log = world.open();
   world.append(log, G1, entries(1, 10, 1, 100), hardState(1, 1, 0));
@@ -148,7 +148,7 @@ test("a read stops at its bytes, gives at least one entry, and waits for what is
   expect(texts(world.read(log, G1, 11, 13))).toEqual(["11@1 1/11", "12@1 1/12"]);
 });
 
-test("a read of entries that are replaced while it runs answers nothing", () => {
+test("a read returns nothing if its entries are replaced while it is in flight", () => {
   const world = new World();
   const log = world.open();
   world.append(log, G1, entries(1, 10, 1), hardState(1, 1, 0));
@@ -221,7 +221,7 @@ test("an entry larger than a frame ends the process with its size", () => {
   );
 });
 
-test("close writes what was gathered and seals", () => {
+test("close writes the pending frames and a seal", () => {
   const world = new World();
   const log = world.open();
   const done: string[] = [];
@@ -233,7 +233,7 @@ test("close writes what was gathered and seals", () => {
   expect(world.open().last(G1)).toBe(3);
 });
 
-test("close does not wait for a whole file that nobody needs; the next start makes another", () => {
+test("close cancels the creation of a segment file, and the next start creates another", () => {
   const world = new World();
   const log = world.open(SMALL);
   world.append(log, G1, entries(1, 3, 1), hardState(1, 1, 0));

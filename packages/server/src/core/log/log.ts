@@ -193,7 +193,7 @@ class WriteAheadLog implements Log {
     if (from >= to) return [];
     assert(
       state !== undefined && from > state.truncatedIndex && to <= state.last + 1,
-      "the log holds what is read now",
+      "the log has the requested entries",
     );
     return this.#reader.readNow(state, from, to);
   }
@@ -316,7 +316,7 @@ class WriteAheadLog implements Log {
 
   #reserve(bytes: number): Frame {
     if (bytes > this.#frames.recordBytesMax) {
-      const detail = `A record of ${bytes} bytes, the limit is ${this.#frames.recordBytesMax}.`;
+      const detail = `A record has ${bytes} bytes, but the limit is ${this.#frames.recordBytesMax}.`;
       this.#env.fatal(new SherdError("SHERD_LOG_ENTRY_TOO_LARGE", detail));
     }
     return this.#frames.reserve(bytes);

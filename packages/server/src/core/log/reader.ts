@@ -204,7 +204,7 @@ export class EntryReader {
   #segment(sequence: number): Segment {
     const segment = this.#segments.get(sequence);
     if (segment === undefined)
-      throw new SherdError("SHERD_LOG_DAMAGED", `Segment ${sequence} of the log is not there.`);
+      throw new SherdError("SHERD_LOG_DAMAGED", `Segment ${sequence} of the write-ahead log is missing.`);
     return segment;
   }
 }

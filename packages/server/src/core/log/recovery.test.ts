@@ -6,9 +6,9 @@ import { entries, G1, G2, hardState, held, NOOP, SMALL, texts, World } from "./t
 
 const FIRST = "log/00000001.segment";
 const SECOND = "log/00000002.segment";
-const CUT = "the log's last write was torn by the end of the process before; it is cut";
+const CUT = "truncating a torn write at the end of the write-ahead log; it was never acknowledged";
 
-/** Where the frames of a segment begin, by their lengths. */
+/** Returns the offsets of a segment's frames, by following their lengths. */
 function frames(world: World, path: string): number[] {
   const bytes = world.disk.bytes(path);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -35,9 +35,9 @@ const cutWarnings = (world: World): number => world.messages.filter(({ message }
 
 interface Case {
   readonly name: string;
-  /** Leaves a log of three appends behind (entries 1..3, 4..6, 7..9 of group 1), and does something to it. */
+  /** Modifies a log of three appends (entries 1..3, 4..6 and 7..9 of group 1). */
   readonly harm: (world: World, log: Log) => void;
-  /** What the next start makes of it: the last entry, or the refusal. */
+  /** The expected result of the next start: the last index, or the error. */
   readonly last?: number;
   readonly refusal?: RegExp;
   readonly cut?: boolean;
@@ -76,7 +76,7 @@ const cases: readonly Case[] = [
       world.disk.flipBit(FIRST, (frames(world, FIRST).at(-2) as number) + FRAME_HEADER_BYTES + 60);
     },
     refusal:
-      /SHERD_LOG_DAMAGED: log\/00000001\.segment at offset \d+: a frame cannot be read, but the one at offset \d+ behind it is whole/,
+      /SHERD_LOG_DAMAGED: log\/00000001\.segment at offset \d+: a frame cannot be read, but a later one at offset \d+ is intact/,
   },
   {
     name: "the seal itself rotted",
@@ -90,12 +90,12 @@ const cases: readonly Case[] = [
   {
     name: "a frame in the middle is damaged",
     harm: (world) => world.disk.flipBit(FIRST, (frames(world, FIRST).at(-2) as number) + FRAME_HEADER_BYTES + 10),
-    refusal: /SHERD_LOG_DAMAGED: log\/00000001\.segment at offset \d+: .*behind it is whole\. .*sherd cluster replace/,
+    refusal: /SHERD_LOG_DAMAGED: log\/00000001\.segment at offset \d+: .*is intact\. .*sherd cluster replace/,
   },
   {
     name: "the length of a frame in the middle is damaged",
     harm: (world) => world.disk.flipBit(FIRST, (frames(world, FIRST).at(-2) as number) + 5),
-    refusal: /SHERD_LOG_DAMAGED.*behind it is whole/,
+    refusal: /SHERD_LOG_DAMAGED.*is intact/,
   },
   {
     name: "a frame in the middle was written twice",
@@ -105,7 +105,7 @@ const cases: readonly Case[] = [
       const copy = bytes.slice(second, third);
       bytes.set(copy, third);
     },
-    refusal: /SHERD_LOG_DAMAGED.*frame 3 lies where frame 4 belongs/,
+    refusal: /SHERD_LOG_DAMAGED.*frame 3 was found where frame 4 was expected/,
   },
   {
     name: "the header of the only used segment cannot be read",
@@ -143,7 +143,7 @@ const cases: readonly Case[] = [
   {
     name: "a segment file was cut short",
     harm: (world) => world.disk.put(FIRST, world.disk.bytes(FIRST).subarray(0, 9000)),
-    refusal: /SHERD_LOG_DAMAGED: log\/00000001\.segment at offset 9000: the file ends, 16384 bytes were written/,
+    refusal: /SHERD_LOG_DAMAGED: log\/00000001\.segment at offset 9000: the file ends here, but its header says that it has 16384 bytes/,
   },
   {
     name: "a segment file exists twice",
@@ -171,14 +171,14 @@ test.each(cases)("recovery matrix: $name", ({ harm, last, refusal, cut }) => {
   world.disk.crash();
   if (refusal !== undefined) {
     expect(() => world.open()).toThrow(refusal);
-    // A refusal is no accident of one start: nothing was changed that would let the next one pass.
+    // The refused start must not have changed anything that would let the next start succeed.
     expect(() => world.open()).toThrow(refusal);
     return;
   }
   const after = world.open();
   expect(held(after, G1)).toEqual(texts(entries(1, last ?? 0, 1)));
   expect(cutWarnings(world)).toBe(cut === true ? 1 : 0);
-  // The log goes on behind what it kept, also after another crash, and the cut is not reported again.
+  // The log continues after the kept entries, also after another crash, and the truncation is not reported again.
   world.append(after, G1, entries((last ?? 0) + 1, (last ?? 0) + 20, 2), hardState(2, 1, 0));
   world.disk.crash();
   expect(world.open().last(G1)).toBe((last ?? 0) + 20);
@@ -198,15 +198,17 @@ test("a missing segment in the middle is refused", () => {
   );
 });
 
-test("the end of a segment is damaged although the next one goes on", () => {
+test("a corrupt end of a segment is refused if the next segment has frames", () => {
   const world = new World();
   acrossSegments(world);
   world.disk.crash();
   world.disk.flipBit(FIRST, (frames(world, FIRST).at(-1) as number) + 3);
-  expect(() => world.open()).toThrow(/SHERD_LOG_DAMAGED: log\/00000001\.segment.*but segment 2 .* goes on behind it/);
+  expect(() => world.open()).toThrow(
+    /SHERD_LOG_DAMAGED: log\/00000001\.segment.*but segment 2 .* contains later frames/,
+  );
 });
 
-test("the first frame of the second segment is torn: the log goes on there", () => {
+test("if the first frame of the second segment is torn, the log continues there", () => {
   const world = new World();
   const log = acrossSegments(world);
   const last = log.last(G1);
@@ -231,7 +233,7 @@ test("a crash while the first segments are made leaves an empty directory that s
     for (let i = seed % 5; i > 0; i -= 1) world.step();
     world.disk.crash(seed % 2 === 0 ? "power" : "process");
     const log = world.open();
-    // Whatever exists after a start that was never ready may be begun anew; after a ready one it is a log.
+    // A log whose first start never became ready may be created again. After a ready start it must be found.
     if (ready) expect(log.created).toBe(false);
     world.append(log, G1, entries(1, 3, 1), hardState(1, 1, 0));
     world.disk.crash();
@@ -239,11 +241,11 @@ test("a crash while the first segments are made leaves an empty directory that s
   }
 });
 
-test("what an earlier use of a segment left behind is never read as a record", () => {
+test("leftovers in a recycled file are never read as records", () => {
   const world = new World();
   const log = world.open();
   let at = 1;
-  // Until segment 1's file is used again and again, each time with frames of the same sizes at the same places.
+  // Recycle the file of segment 1 repeatedly, each time with frames of the same sizes at the same offsets.
   while (log.stats.segments < 12) {
     world.append(log, G1, entries(at, at + 4, 1, 200), hardState(1, 1, at));
     log.release(G1, log.last(G1), (log.last(G1) + 1) as typeof at & ReturnType<Log["last"]>);

@@ -47,7 +47,7 @@ export function recover(env: Env, disk: Disk, directory: string, segmentBytes: n
   const files = new SegmentFiles(env, disk, directory);
   const recovered = files.segments.length === 0 ? emptyLog(files) : new Replay(env, disk, files.segments).run();
   if (files.corruptPath !== undefined) {
-    env.log("warn", "the header of a segment file cannot be read; no segment is missing, the file is used anew", {
+    env.log("warn", "a segment file has an unreadable header; no segment is missing, so the file is recycled", {
       file: files.corruptPath,
     });
   }
@@ -106,7 +106,7 @@ class SegmentFiles {
       const number = segmentFileNumber(name);
       const path = `${directory}/${name}`;
       if (number === undefined) {
-        env.log("warn", "a file in the log's directory is not the log's; it is left alone", { file: path });
+        env.log("warn", "ignoring an unknown file in the directory of the write-ahead log", { file: path });
         continue;
       }
       this.nextFile = Math.max(this.nextFile, number + 1);
@@ -139,7 +139,7 @@ class SegmentFiles {
     if (bytes < decoded.bytes) {
       throw new SherdError(
         "SHERD_LOG_DAMAGED",
-        `${path} at offset ${bytes}: the file ends, ${decoded.bytes} bytes were written.`,
+        `${path} at offset ${bytes}: the file ends here, but its header says that it has ${decoded.bytes} bytes.`,
       );
     }
     this.segments.push({ ...decoded, path });
@@ -219,7 +219,7 @@ class Replay {
     while (frames.isValid(at)) {
       const number = frames.number(at);
       if (this.#number !== undefined && number !== this.#number) {
-        throw corruptionError(segment, at, `frame ${number} lies where frame ${this.#number} belongs.`);
+        throw corruptionError(segment, at, `frame ${number} was found where frame ${this.#number} was expected.`);
       }
       if (frames.kind(at) > FrameKind.end)
         throw corruptionError(segment, at, `a frame has the unknown kind ${frames.kind(at)}.`);
@@ -245,7 +245,7 @@ class Replay {
         }
       }
     } catch (error) {
-      if (error instanceof ShortInput) throw corruptionError(segment, at, "a record passes the end of its frame.");
+      if (error instanceof ShortInput) throw corruptionError(segment, at, "a record extends beyond its frame.");
       throw error;
     }
   }
@@ -286,11 +286,11 @@ class Replay {
   #checkTail(segment: FoundSegment, frames: FrameReader, at: number): void {
     const later = frames.find(at);
     if (later !== undefined) {
-      throw corruptionError(segment, at, `a frame cannot be read, but the one at offset ${later} behind it is whole.`);
+      throw corruptionError(segment, at, `a frame cannot be read, but a later one at offset ${later} is intact.`);
     }
     if (frames.hasHeader(at)) {
-      mark("log: torn final frame cut");
-      this.#env.log("warn", "the log's last write was torn by the end of the process before; it is cut", {
+      mark("log: torn final frame truncated");
+      this.#env.log("warn", "truncating a torn write at the end of the write-ahead log; it was never acknowledged", {
         file: segment.path,
         offset: at,
       });
@@ -301,7 +301,7 @@ class Replay {
         throw corruptionError(
           segment,
           at,
-          `a frame cannot be read, but segment ${next.sequence} (${next.path}) goes on behind it.`,
+          `a frame cannot be read, but segment ${next.sequence} (${next.path}) contains later frames.`,
         );
       }
     }

@@ -3,7 +3,7 @@ import { type GroupId, groupId, index } from "../base/index.ts";
 import type { Log, LogHandler, LogOptions } from "./index.ts";
 import { entries, G1, G2, G3, hardState, held, NOOP, SMALL, texts, World } from "./testing/world.ts";
 
-/** Appends to a group until the log has begun so many segments; the store flushes behind it, if told so. */
+/** Appends to a group until the log has started the given number of segments, optionally flushing after each append. */
 function fill(world: World, log: Log, group: GroupId, segments: number, flushed: boolean): void {
   while (log.stats.segments < segments) {
     const next = log.last(group) + 1;
@@ -19,7 +19,7 @@ function opened(handler: Partial<LogHandler> = {}, seed = 1): { world: World; lo
   return { world, log: world.open(SMALL, handler) };
 }
 
-test("segments that nobody needs are used again; the files do not grow in number", () => {
+test("unneeded segments are recycled, so the number of files does not grow", () => {
   const truncated: number[] = [];
   const { world, log } = opened({ onTruncated: (_, at) => truncated.push(at) });
   fill(world, log, G1, 30, true);
@@ -43,7 +43,7 @@ test("nothing above the durable index is ever dropped, however large the log bec
   expect(held(world.open(), G1)).toEqual(texts(entries(1, log.last(G1), 1)));
 });
 
-test("what others want is kept up to the limit, and given up beyond it", () => {
+test("entries that followers need are kept up to the limit, and dropped beyond it", () => {
   const { world, log } = opened();
   const append = (): void => {
     const next = log.last(G1) + 1;
@@ -59,13 +59,13 @@ test("what others want is kept up to the limit, and given up beyond it", () => {
   expect(log.retainedBytes).toBeGreaterThan((SMALL.retainedBytesMax as number) - 2 * (SMALL.segmentBytes as number));
 });
 
-test("entries that follow a snapshot on its way are kept beyond the limit of what is wanted, until it has arrived", () => {
+test("entries after a snapshot in transfer are kept beyond the retention limit until it has arrived", () => {
   const { world, log } = opened();
   const retained = SMALL.retainedBytesMax as number;
   world.append(log, G1, entries(1, 5, 1, 200), hardState(1, 1, 5));
   log.release(G1, index(5), index(6));
   log.pin(G1, index(3));
-  // Heavy writes of another group, and of this one.
+  // Heavy writes to another group and to this one.
   while (log.retainedBytes < 2 * retained) {
     for (const group of [G1, G2]) {
       const next = log.last(group) + 1;
@@ -100,7 +100,7 @@ test("a replica that never installs its snapshot does not fill the disk: pinned 
   expect(log.first(G1)).toBeGreaterThan(3);
 });
 
-test("while the disk is nearly full, pinned entries are given up: no file is made for them", () => {
+test("while the disk is nearly full, pinned entries are dropped and no file is created for them", () => {
   const { world, log } = opened();
   const retained = SMALL.retainedBytesMax as number;
   log.append(G1, hardState(1, 1, 0), entries(1, 5, 1, 200), NOOP);
@@ -117,7 +117,7 @@ test("while the disk is nearly full, pinned entries are given up: no file is mad
   log.tick();
   expect(log.retainedBytes).toBeLessThanOrEqual(retained);
   expect(log.first(G1)).toBeGreaterThan(3);
-  // Nor are new ones held; once there is room again, they are.
+  // New pins are ignored too, until the disk has free space again.
   log.pin(G1, index(log.last(G1)));
   for (let at = 0; at < 200; at += 1) write();
   expect(log.retainedBytes).toBeLessThanOrEqual(retained + (SMALL.segmentBytes as number));
@@ -126,7 +126,7 @@ test("while the disk is nearly full, pinned entries are given up: no file is mad
   while (log.retainedBytes < 2 * retained) write();
 });
 
-test("an idle group that is carried while its snapshot is sent keeps the entries behind it", () => {
+test("an idle group that is rewritten during a snapshot transfer keeps the entries after the snapshot", () => {
   const { world, log } = opened();
   world.append(log, G1, entries(1, 8, 3), hardState(4, 9, 8));
   log.release(G1, index(8), index(9));
@@ -138,7 +138,7 @@ test("an idle group that is carried while its snapshot is sent keeps the entries
   expect(held(log, G1)).toEqual(texts(entries(6, 8, 3)));
 });
 
-test("the owner that is asked flushes, and the log shrinks again", () => {
+test("the log shrinks after the requested flush", () => {
   let log: Log | undefined;
   let asks = 0;
   const world = new World();
@@ -153,7 +153,7 @@ test("the owner that is asked flushes, and the log shrinks again", () => {
   expect(log.retainedBytes).toBeLessThanOrEqual((SMALL.retainedBytesMax as number) + (SMALL.segmentBytes as number));
 });
 
-test("idle groups are carried: their hard state, position and every live entry survive the segment they were in", () => {
+test("idle groups are rewritten: their hard state, position and live entries outlive their segment", () => {
   const { world, log } = opened();
   world.append(log, G1, entries(1, 8, 3), hardState(4, 9, 6));
   log.release(G1, index(5), index(6));
@@ -180,13 +180,13 @@ test("idle groups are carried: their hard state, position and every live entry s
   });
 });
 
-test("a group appended to while it is being carried keeps what was added", () => {
+test("entries that are appended during a group's rewrite are kept", () => {
   for (let seed = 1; seed <= 40; seed += 1) {
     const { world, log } = opened({}, seed);
     world.append(log, G1, entries(1, 8, 3), hardState(4, 9, 6));
     log.release(G1, index(5), index(6));
     fill(world, log, G2, 6, true);
-    // Each tick may start a carry; an append comes in the middle of one, between any two steps.
+    // Each tick may start a rewrite. An append arrives between any two of its steps.
     for (let i = 0; i < 30; i += 1) {
       world.schedule(50, () => log.tick());
       for (let steps = world.random(4); steps >= 0; steps -= 1) world.step();
@@ -205,7 +205,7 @@ test("a group appended to while it is being carried keeps what was added", () =>
   }
 });
 
-test("a crash while groups are carried and segments reused loses none of them", () => {
+test("a crash while groups are rewritten and segments recycled loses no group", () => {
   for (let seed = 1; seed <= 60; seed += 1) {
     const { world, log } = opened({}, seed);
     const idle = Array.from({ length: 20 }, (_, i) => groupId(100 + i));
@@ -230,7 +230,7 @@ test("a crash while groups are carried and segments reused loses none of them", 
   }
 });
 
-test("an idle group too large to be carried is asked for again and again, and carried when it is small", () => {
+test("a flush is requested repeatedly for an idle group that is too large to rewrite, until it is small enough", () => {
   const asked: number[] = [];
   const { world, log } = opened({ onPressure: (groups) => groups.includes(G1) && asked.push(world.nowMs) });
   for (let at = 1; at <= 20; at += 5) world.append(log, G1, entries(at, at + 4, 1, 200), hardState(1, 1, 15));
@@ -254,14 +254,14 @@ test("a removed group holds nothing back", () => {
   expect(log.stats.carries).toBe(0);
 });
 
-test("a group whose entries are dropped while it is being carried keeps its position", () => {
+test("a group whose entries are dropped during its rewrite keeps its position", () => {
   const { world, log } = opened();
   world.append(log, G1, entries(1, 20, 3), hardState(4, 9, 6));
   log.release(G1, index(2), index(3));
   fill(world, log, G2, 3, true);
   world.append(log, G1, entries(21, 40, 3), hardState(4, 9, 6));
   fill(world, log, G2, 7, true);
-  // The carry reads from two segments. Between the reads the store flushes, and the first segment goes.
+  // The rewrite reads from two segments. Between the reads the store flushes, and the first segment is released.
   let reads = 0;
   world.disk.beforeRequest = (request) => {
     reads += request === "read" ? 1 : 0;
@@ -309,7 +309,7 @@ test("a quiet log has its groups flushed and shrinks to two files, from which it
   fill(world, again, G1, 4, true);
 });
 
-test("a quiet log keeps the entries that a replica wants, and asks for no flush in vain", () => {
+test("a quiet log keeps the entries that a follower needs, and requests no useless flush", () => {
   const world = new World();
   const asked: GroupId[] = [];
   const log = world.open(QUIET, { onPressure: (groups) => asked.push(...groups) });

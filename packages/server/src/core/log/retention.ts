@@ -108,7 +108,7 @@ export class Retention {
       this.#flushRequests.clear();
       return;
     }
-    mark("log: entries given up for want of room");
+    mark("log: retention limit exceeded");
     this.#shrinkTo(this.#retainedBytesMax, droppableUnlessPinned);
     this.#shrinkTo(this.#pinnedLimit, droppableIfFlushed);
     if (this.retainedBytes > this.#retainedBytesMax) this.#freeOldestSegment(nowMs);
@@ -206,7 +206,7 @@ export class Retention {
     let keepAfter = Math.max(state.truncatedIndex, droppableUnlessWanted(state));
     if (state.bytesAbove(keepAfter, limit) > limit) keepAfter = Math.max(state.truncatedIndex, droppable);
     if (state.bytesAbove(keepAfter, limit) > limit) {
-      mark("log: group too large to be carried");
+      mark("log: group too large to rewrite");
       return false;
     }
     if (keepAfter >= state.last) {
@@ -219,7 +219,7 @@ export class Retention {
         // record changes the last index, or moves the last entry, which the reader detects. The next tick retries.
         const current = this.#groups.get(state.id) === state && state.truncatedIndex <= keepAfter;
         if (current && entries.length === state.last - keepAfter) this.#write(state, keepAfter, entries);
-        else mark("log: carry overtaken by a write");
+        else mark("log: rewrite overtaken by a write");
       });
     }
     return true;
@@ -227,7 +227,7 @@ export class Retention {
 
   #write(state: GroupState, keepAfter: number, entries: readonly Entry[]): void {
     const truncated = state.truncatedIndex;
-    mark(entries.length === 0 ? "log: carried without entries" : "log: carried with entries");
+    mark(entries.length === 0 ? "log: group rewritten without entries" : "log: group rewritten with entries");
     this.#writeImage(state, keepAfter, entries);
     this.rewrites += 1;
     this.#flushRequests.delete(state.id);

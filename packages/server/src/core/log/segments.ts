@@ -94,7 +94,7 @@ export class Segments {
     const next = (path: string): void => this.#begin(this.#nextSequence, path);
     const free = this.#free.pop();
     if (free !== undefined) {
-      mark("log: segment file used again");
+      mark("log: segment file recycled");
       next(free.path);
       return;
     }

@@ -20,7 +20,7 @@ import {
 import { row, slotOf, World } from "./testing/world.ts";
 import { FLUSH_ROWS_PER_ITERATION } from "./write-queue.ts";
 
-/** Numbers of the spaces that the engine holds rows of keys of. */
+/** Returns the keyspace ids under which the engine holds primary rows. */
 function numbersWithRows(world: World): number[] {
   const numbers = new Set<number>();
   for (const key of world.engine.crash().rows.keys()) {
@@ -44,13 +44,13 @@ function pageOf(world: World, keyspace: Space, range: KeyRange): KeyPage {
   return page;
 }
 
-/** As the entry that empties a shard does. */
+/** Clears the keyspace as the entry of a FLUSHALL does. */
 function clear(keyspace: Space, at: number, then: Record<string, string | null> = {}): void {
   keyspace.clear();
   put(keyspace, at, then);
 }
 
-test("what is cleared is gone at once, in the same entry, and what comes after stays", () => {
+test("cleared keys are gone at once, within the same entry, and later writes stay", () => {
   const { world, keyspace } = filled();
   keyspace.clear();
   expect([peek(keyspace, "k0"), peek(keyspace, "never")]).toEqual([null, null]);
@@ -68,7 +68,7 @@ test("cleared rows leave the engine within seconds, without waiting for a flush 
   expect(numbersWithRows(world)).toEqual([]);
 });
 
-test("a crash before the flush finds all rows, one behind it none, and the old ones are cleared in the background", () => {
+test("a crash before the flush finds all rows; a crash after it finds none, and the old rows are garbage-collected", () => {
   const { world, keyspace } = filled();
   clear(keyspace, 2, { k1: "new" });
   const before = new World(undefined, world.engine.crash());
@@ -87,7 +87,7 @@ test("a crash before the flush finds all rows, one behind it none, and the old o
   expect(numbersWithRows(again)).toEqual([found.id]);
 });
 
-test("cleared while a flush of its rows is being filled: these go under the old number, and a crash finds them there", () => {
+test("rows that are cleared during their flush are written under the old id, where a restart finds them", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
   const keys = FLUSH_ROWS_PER_ITERATION + 1;
@@ -97,7 +97,7 @@ test("cleared while a flush of its rows is being filled: these go under the old 
   world.store?.flush(() => {
     flushed = true;
   });
-  // One portion of the batch.
+  // Fill the batch for one iteration.
   world.step();
   expect(flushed).toBe(false);
   clear(keyspace, 2, { [`k${keys - 1}`]: "new" });
@@ -108,7 +108,7 @@ test("cleared while a flush of its rows is being filled: these go under the old 
   expect(read(between, found, "k0", `k${keys - 1}`)).toEqual(["old", "old"]);
 });
 
-test("cleared again and again before a flush: one number, and nothing of what was between", () => {
+test("several clears between two flushes use one new id, and leave none of the rows in between", () => {
   const { world, keyspace } = filled();
   const first = keyspace.id;
   clear(keyspace, 2, { between: "x" });
@@ -126,7 +126,7 @@ test("cleared again and again before a flush: one number, and nothing of what wa
   expect(numbersWithRows(again)).toEqual([found.id]);
 });
 
-test("a row that was asked for before all were cleared does not come back", () => {
+test("a row that was requested before a clear does not come back", () => {
   const { world } = filled();
   const again = world.crash();
   const keyspace = keyspaceOf(again);
@@ -139,11 +139,11 @@ test("a row that was asked for before all were cleared does not come back", () =
   clear(keyspace, 2);
   again.settle();
   expect([arrived, read(again, keyspace, "k0")]).toEqual([true, [null]]);
-  // The answer for the old generation is not counted either.
+  // The result for the old generation is not counted either.
   expect(again.store?.stats.cacheBytes).toBe(0);
 });
 
-test("memory of what was cleared is given back, a portion a pass: changed, being flushed, or as in the engine", () => {
+test("the memory of cleared rows is freed incrementally, whether they were changed, being flushed or cached", () => {
   for (const state of ["changed", "frozen", "clean"]) {
     const world = new World();
     const keyspace = makeKeyspace(world);
@@ -161,7 +161,7 @@ test("memory of what was cleared is given back, a portion a pass: changed, being
   }
 });
 
-test("a space that is dropped after it was cleared leaves no rows, flushed in between or not", () => {
+test("a keyspace that is dropped after a clear leaves no rows, with or without a flush in between", () => {
   for (const flushed of [false, true]) {
     const { world, keyspace } = filled();
     clear(keyspace, 2, { k1: "new" });
@@ -172,7 +172,7 @@ test("a space that is dropped after it was cleared leaves no rows, flushed in be
   }
 });
 
-/** Rows that the batches of these ticks delete, when each takes so long. */
+/** Returns the number of rows that garbage collection deletes in these ticks, given the duration of each batch. */
 function clearedPerTick(keys: number, ticks: number, batchMs: number): number[] {
   const { world, keyspace } = filled(keys);
   clear(keyspace, 2);
@@ -205,7 +205,7 @@ function clearedPerTick(keys: number, ticks: number, batchMs: number): number[] 
   return each;
 }
 
-test("rows are cleared in batches that grow while they are quick, and never beyond a limit", () => {
+test("garbage collection grows its batches while they are quick, up to a limit", () => {
   const min = GC_ROWS_PER_BATCH_MIN;
   const max = GC_ROWS_PER_BATCH_MAX;
   const keys = 2 * max + min;
@@ -215,14 +215,14 @@ test("rows are cleared in batches that grow while they are quick, and never beyo
   expect(clearedPerTick(keys, 3, GC_BATCH_LONG_MS + 1)).toEqual([min, min, min]);
 });
 
-test("a snapshot shows the rows of its moment, whatever is cleared while it opens and while it is read", () => {
+test("a snapshot keeps its rows if the keyspace is cleared while it is opened or read", () => {
   const { world, keyspace } = filled();
   put(keyspace, 2, { late: "yes" });
   let reader: SnapshotReader | undefined;
   world.store?.openSnapshot(keyspace, (opened) => {
     reader = opened;
   });
-  // The flush has begun; it does not carry what is applied from here on.
+  // The flush has started, so it does not include what is applied from here on.
   world.step();
   clear(keyspace, 3, { after: "no" });
   world.settle();
@@ -238,7 +238,7 @@ test("a snapshot shows the rows of its moment, whatever is cleared while it open
   expect(read(other, stage.space, "k0", "late", "after")).toEqual(["v0", "yes", null]);
 });
 
-test("a snapshot arrives over a space that was cleared meanwhile: its rows serve, and no other generation stays", () => {
+test("a snapshot replaces a keyspace that was cleared meanwhile, and no other generation remains", () => {
   for (const flushed of [false, true]) {
     const { world: sender, keyspace: source } = filled();
     const chunks = chunksOf(sender, source);
@@ -259,7 +259,7 @@ test("a snapshot arrives over a space that was cleared meanwhile: its rows serve
 
 const FIRST_SLOT: KeyPlace = { slot: slot(0), key: undefined };
 
-test("pages of keys go through slots in order and say when a key ends; a walk of pages sees each once", () => {
+test("key pages follow slot order and include expiries; a full scan sees each key once", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
   for (let n = 0; n < 40; n += 1)
@@ -279,7 +279,7 @@ test("pages of keys go through slots in order and say when a key ends; a walk of
   expect(seen.map((text) => text[0])).toEqual(seen.map((text) => text[0]).toSorted());
 });
 
-test("a page of one slot of many keys does not grow with what is in memory", () => {
+test("the size of a key page does not grow with the number of keys in memory", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
   const keys = Array.from({ length: 5_000 }, (_, n) => `a${String(n).padStart(5, "0")}`);
@@ -290,7 +290,7 @@ test("a page of one slot of many keys does not grow with what is in memory", () 
   expect(page).toMatchObject({ complete: false, upTo: { slot: slotOf("a"), key: keys[KEY_PAGE_KEYS_MAX - 1] } });
 });
 
-test("pages that are asked for together are read a few at a time, each as of its turn; none once its space has gone", () => {
+test("concurrent key pages are read a few at a time, each as of its start, and not after the keyspace is dropped", () => {
   for (const goes of [false, true]) {
     const { world, keyspace } = filled();
     const range = { behind: FIRST_SLOT, toSlot: slot(3), keysMax: 10, endings: false };
@@ -318,7 +318,7 @@ test("pages that are asked for together are read a few at a time, each as of its
     const shown = pages.map((page) => page?.keys.map(({ key }) => key).toSorted());
     const first = Array.from({ length: KEY_PAGES_AT_ONCE_MAX }, () => ["k0", "k1", "k2"]);
     const later = Array.from({ length: 4 * KEY_PAGES_AT_ONCE_MAX }, () => ["k0", "k2", "late"]);
-    // Those whose turn never comes are told before the last ones that are being read.
+    // The queued reads that will never start complete before the last reads in flight.
     if (goes) expect(shown.filter((keys) => keys !== undefined)).toEqual(first);
     else expect(shown).toEqual([...first, ...later]);
     expect(shown).toHaveLength(first.length + later.length);
@@ -326,7 +326,7 @@ test("pages that are asked for together are read a few at a time, each as of its
   }
 });
 
-test("a damaged row in a page of keys stops the replica instead of hiding a key", () => {
+test("a corrupt row in a key page stops the replica instead of hiding a key", () => {
   const { world } = filled();
   const { rows } = world.engine.crash();
   const damaged = new Map(rows);

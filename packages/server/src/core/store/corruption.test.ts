@@ -6,8 +6,8 @@ import { FLUSH_MARKERS_KEPT } from "./limits.ts";
 import { fatalOf, flush, keyspaceOf, makeKeyspace, Owner, put, read } from "./testing/steps.ts";
 import { slotOf, World } from "./testing/world.ts";
 
-describe("damage", () => {
-  /** The image with one row's value changed. */
+describe("corruption", () => {
+  /** Returns the image with one row's value changed. */
   function damage(
     world: World,
     which: (key: string) => boolean,
@@ -27,7 +27,7 @@ describe("damage", () => {
     return value;
   };
 
-  test("a damaged row takes its replica out of service, names group, slot and key; the node's other data is served", () => {
+  test("a corrupt row stops its replica and names group, slot and key; the node's other data is served", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     const other = makeKeyspace(world, groupId(8));
@@ -50,7 +50,7 @@ describe("damage", () => {
     expect(read(after, untouched, "victim")).toEqual(["other"]);
   });
 
-  test("a row under another row's key is damage", () => {
+  test("a row under another row's key is corrupt", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     put(keyspace, 1, { aaa: "1", bbb: "2" });
@@ -106,7 +106,7 @@ describe("damage", () => {
   test.each([
     ["a damaged system row", 0x40, flipped, "a row has a wrong checksum"],
     ["a lost applied index", 0x41, () => undefined, "the applied index is missing"],
-  ])("%s costs its replica alone", (_, rowClass, harm, reason) => {
+  ])("%s affects only its replica", (_, rowClass, harm, reason) => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     const other = makeKeyspace(world, groupId(8));
@@ -122,13 +122,13 @@ describe("damage", () => {
     expect(read(after, sound as Space, "b")).toEqual(["2"]);
   });
 
-  /** Nothing of the space can be read any more, and a compaction meets it. */
+  /** Makes the whole keyspace unreadable, so that a compaction pauses on it. */
   function loseRowsOf(world: World, { id }: Space): void {
     world.engine.damage(String.fromCharCode(0, 0, 0, id), String.fromCharCode(0, 0, 0, id + 1));
     world.settle();
   }
 
-  test("a compaction that cannot read rows goes on when they are given up, also for a crash; others are not concerned", () => {
+  test("a paused compaction resumes once the unreadable rows are durably discarded; other keyspaces are unaffected", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     const other = makeKeyspace(world, groupId(8));
@@ -155,14 +155,14 @@ describe("damage", () => {
     expect(owners[1].damaged).toEqual([]);
     expect(read(again, sound, "b")).toEqual(["2"]);
     const { rows } = again.engine.crash();
-    // The compaction has left the newest version out, and the one before has come to light, where nobody looks any more.
+    // The compaction has skipped the newest version. The older one has reappeared, under an id that is no longer read.
     expect([...rows].some(([name, value]) => name.endsWith("a") && latin1(value).includes("old"))).toBe(true);
     const found = new World(undefined, { rows }).open().spaces.find(({ group }) => group === 7);
     expect(found?.damage).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
     expect(found?.appliedIndex).toBe(2);
   });
 
-  test("what is left of a damaged space is written anew when it is damaged, too", () => {
+  test("the system rows of a corrupt keyspace are rewritten if they become corrupt too", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     keyspace.setOwner(new Owner());
@@ -186,7 +186,7 @@ describe("damage", () => {
     expect(keyspaceOf(after).damage).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
   });
 
-  test("rows that a compaction has left out stay given up though the engine loses its log", () => {
+  test("rows that a compaction has skipped stay discarded even if the engine loses its WAL", () => {
     const world = new World(undefined, undefined, 100);
     const keyspace = makeKeyspace(world);
     put(keyspace, 1, { a: "old" });
@@ -204,7 +204,7 @@ describe("damage", () => {
     expect(found?.damage).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
   });
 
-  test("a space without keys is in memory as a whole, and is written anew", () => {
+  test("a keyspace without keys is rewritten from memory", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     const owner = new Owner();
@@ -222,7 +222,7 @@ describe("damage", () => {
     expect(latin1(after.system("map") as Uint8Array)).toBe("all there is");
   });
 
-  test("the only copy is never given up: compactions pause, a damaged row stops it, and the next start serves the others", () => {
+  test("the only copy is never discarded: compactions pause, a corrupt row stops it, and the next start serves the rest", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     put(keyspace, 1, { bad: "1", good: "2" });
@@ -249,7 +249,7 @@ describe("damage", () => {
     expect(read(next, keyspaceOf(next), "good")).toEqual(["2"]);
   });
 
-  test("damage of the store's own rows ends the node", () => {
+  test("corruption of the store's own rows stops the node", () => {
     const world = new World();
     makeKeyspace(world);
     world.engine.damage("\0\0\0\0", "\0\0\0\x01");
@@ -263,7 +263,7 @@ describe("damage", () => {
     ).toMatchObject({ code: "SHERD_STORE_DAMAGED", detail: expect.stringContaining("000001.ldb at 0") });
   });
 
-  test("batches beyond FLUSH_MARKERS_KEPT wrap around and still are all accounted for", () => {
+  test("batch markers wrap around after FLUSH_MARKERS_KEPT batches without a gap", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     for (let at = 1; at <= FLUSH_MARKERS_KEPT + 10; at += 1) {

@@ -15,7 +15,7 @@ export const CORRUPTION_ROW = "damage";
 export const encodeCorruption = ({ code, detail }: SherdError): Uint8Array => utf8Bytes(`${code}\n${detail}`);
 
 export function decodeCorruption(row: Uint8Array | undefined): SherdError {
-  if (row === undefined) return new SherdError("SHERD_STORE_DAMAGED", "The reason was not written down.");
+  if (row === undefined) return new SherdError("SHERD_STORE_DAMAGED", "The cause was not recorded.");
   const [code, ...detail] = utf8(row).split("\n");
   const known = code !== undefined && code in errorCatalogue ? (code as ErrorCode) : "SHERD_STORE_DAMAGED";
   return new SherdError(known, detail.join("\n"));

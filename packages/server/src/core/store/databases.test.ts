@@ -16,7 +16,7 @@ function filled(): { world: World; keyspace: Space } {
   return { world, keyspace };
 }
 
-/** Numbers of spaces that have rows in the engine, when all that is to be cleared has been. */
+/** Counts the keyspace ids that have rows in the engine once garbage collection has finished. */
 function keyspacesLeft(world: World): number {
   world.elapse(1_000);
   const { rows } = world.get<{ rows: readonly (readonly [Uint8Array, Uint8Array])[] }>((done) =>
@@ -28,7 +28,7 @@ function keyspacesLeft(world: World): number {
   return new Set(rows.map(([key]) => String(key.subarray(0, 4)))).size;
 }
 
-test("keys of the same name in two databases are two, also after a restart", () => {
+test("keys with the same name in two databases are distinct, also after a restart", () => {
   const { world, keyspace } = filled();
   expect(BOTH.map((key) => peek(keyspace, key))).toEqual(["zero", "other", "more"]);
   expect(keyspace.get(slotOf("a"), latin1Bytes("@a"))).toBeNull();
@@ -37,7 +37,7 @@ test("keys of the same name in two databases are two, also after a restart", () 
   expect(read(next, keyspaceOf(next), ...BOTH)).toEqual(["zero", "other", "more"]);
 });
 
-test("a database that no flush has carried is gone after a crash, and the next one begins with a number of its own", () => {
+test("an unflushed database is gone after a crash, and its successor gets its own id", () => {
   const { world } = filled();
   const next = world.crash();
   const keyspace = keyspaceOf(next);
@@ -70,7 +70,7 @@ test("one database is cleared, or all are, and nothing of them is left in the en
   expect(read(next, found, ...BOTH)).toEqual([null, null, null]);
 });
 
-test("a snapshot has all databases, takes the place of all, and leaves nothing when it is given up", () => {
+test("a snapshot includes and replaces all databases, and leaves nothing when it is dropped", () => {
   const { world, keyspace } = filled();
   const chunks = chunksOf(world, keyspace);
   const receiver = new World();
@@ -94,7 +94,7 @@ test("a snapshot has all databases, takes the place of all, and leaves nothing w
   expect(read(next, keyspaceOf(next), ...BOTH, "@c")).toEqual(["zero", "other", "more", null]);
 });
 
-test("a snapshot goes on from any chunk with the same bytes, whatever database that is of", () => {
+test("a snapshot resumes with the same bytes from any chunk of any database", () => {
   const { world, keyspace } = filled();
   const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done));
   const next = (): Uint8Array => world.get<Uint8Array | undefined>((done) => reader.next(done)) as Uint8Array;
@@ -105,7 +105,7 @@ test("a snapshot goes on from any chunk with the same bytes, whatever database t
   }
 });
 
-test("replicas with the same rows give the same snapshot, whenever they flushed or began again", () => {
+test("replicas with the same rows produce the same snapshot, regardless of flushes and restarts", () => {
   const [steady, restless] = [new World(), new World()];
   const keyspaces = [steady, restless].map((world) => makeKeyspace(world));
   const putIn = (database: number): void => {
@@ -117,7 +117,7 @@ test("replicas with the same rows give the same snapshot, whenever they flushed 
   for (const keyspace of keyspaces) keyspace.setOwner(new Owner());
   putIn(5);
   putIn(2);
-  // Within an entry: one of them has to wait for rows that its next command needs.
+  // This flush is inside an entry, as when a replica waits for the rows of its next command.
   keyspaces[1]?.applied(index(0));
   flush(restless);
   applied(1);
@@ -133,7 +133,7 @@ test("replicas with the same rows give the same snapshot, whenever they flushed 
   expect(chunksOf(next, again)).toEqual(chunks);
 });
 
-test("a space that is dropped takes its databases with it", () => {
+test("dropping a keyspace drops its databases", () => {
   const { world, keyspace } = filled();
   flush(world);
   world.done((done) => world.store?.dropSpace(keyspace, done));

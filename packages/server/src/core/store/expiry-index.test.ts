@@ -26,7 +26,7 @@ function put(keyspace: Space, at: number, ends: Record<string, number | null>): 
   keyspace.applied(index(at));
 }
 
-test("keys that have ended are found in the order of time, page by page, and no others", () => {
+test("exactly the expired keys are found, in time order, page by page", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
   put(keyspace, 1, { c: 300, a: 100, b: 2 ** 33, never: 0 });
@@ -38,7 +38,7 @@ test("keys that have ended are found in the order of time, page by page, and no 
   expect(shown(ended(world, keyspace, 2 ** 40, 300))).toEqual(["c@300", `b@${2 ** 33}`]);
 });
 
-test("a key whose end moves, goes, or that is deleted leaves nothing behind, also after a restart", () => {
+test("changing or removing a TTL, or deleting the key, leaves no stale index row, also after a restart", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
   put(keyspace, 1, { moved: 100, stays: 100, deleted: 100 });
@@ -47,13 +47,13 @@ test("a key whose end moves, goes, or that is deleted leaves nothing behind, als
   const found = keyspaceOf(again);
   read(again, found, "moved", "stays", "deleted");
   put(found, 2, { moved: 200, stays: 0, deleted: null });
-  // Again before the flush: what the engine holds counts, not what was in memory between.
+  // Change the expiry again before the flush. The index row to delete is the engine's, not the intermediate one.
   put(found, 3, { moved: 300 });
   flush(again);
   expect(shown(ended(again, found, 1_000))).toEqual(["moved@300"]);
 });
 
-test("keys whose members end are found by the next of these, also before the flush", () => {
+test("hashes are found by their earliest field expiry, also before the flush", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
   const change = (at: number, key: string, beforeMs: number, afterMs: number): void => {
@@ -80,10 +80,10 @@ test("keys whose members end are found by the next of these, also before the flu
   expect(shown(ended(world, keyspace, 500))).toEqual([]);
 });
 
-test("of many keys whose members have ended since the flush each is found once, page by page, in the order of time", () => {
+test("each of many hashes with unflushed expired fields is found once, page by page, in time order", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
-  // In an order that is neither theirs nor its reverse, and several at a time.
+  // The keys are written in neither ascending nor descending order, and several share an expiry.
   const ends = new Map(Array.from({ length: 1_000 }, (_, n) => [`k${n}`, 1 + (((n * 617) % 1_000) >> 2)]));
   for (const [key, expiresAtMs] of ends) keyspace.memberEnds(slotOf(key), latin1Bytes(key), 0, expiresAtMs);
   keyspace.applied(index(1));
@@ -99,7 +99,7 @@ test("of many keys whose members have ended since the flush each is found once, 
   );
 });
 
-test("the average end is estimated from the keys that have one", () => {
+test("the average expiry is estimated from the keys that have a TTL", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
   expect(world.store?.averageEndMs).toBeUndefined();
@@ -111,7 +111,7 @@ test("the average end is estimated from the keys that have one", () => {
   expect(world.store?.averageEndMs).toBeUndefined();
 });
 
-test("a snapshot carries the endings along", () => {
+test("a snapshot includes the expiry index", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
   put(keyspace, 1, { a: 100 });
@@ -125,7 +125,7 @@ test("a snapshot carries the endings along", () => {
   expect(shown(ended(other, stage.space, 100))).toEqual(["a@100"]);
 });
 
-test("an index row that is damaged stops its replica", () => {
+test("a corrupt index row stops its replica", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
   put(keyspace, 1, { a: 100 });
@@ -157,7 +157,7 @@ const step = fc.oneof(
   { weight: 2, arbitrary: fc.record({ do: fc.constantFrom("flush" as const, "event" as const, "restart" as const) }) },
 );
 
-test("after each flush the index says exactly what the rows say", () => {
+test("after each flush the index matches the rows exactly", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       let world = new World();
@@ -186,7 +186,7 @@ test("after each flush the index says exactly what the rows say", () => {
   );
 });
 
-test("an index row says what it was made of", () => {
+test("an index row decodes to what was encoded", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),

@@ -89,7 +89,7 @@ export class ExpiryIndex {
     done: (expiries: readonly Ending[]) => void,
     where?: string,
   ): void {
-    const what = `The index of keys that end, of group ${group} (space ${id}), cannot be read`;
+    const what = `The expiry index of group ${group} (keyspace ${id}) cannot be read`;
     lifecycle.reportCorruption(this.#env, corruptionError(what, where));
     if (lifecycle.state === "live") done([]);
   }

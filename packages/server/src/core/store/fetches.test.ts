@@ -18,11 +18,11 @@ const head = (keyspace: Space, key: string): number | null | undefined => {
 
 const isWhole = (keyspace: Space, key: string): boolean => keyspace.get(slotOf(key), latin1Bytes(key)) !== undefined;
 
-/** Rows that are in the engine, and a store that has nothing in memory. */
+/** A store whose rows are all in the engine and not in memory. */
 class Cold {
   readonly world: World;
   readonly keyspace: Space;
-  /** How many keys each read of the engine asked for, and how many bytes it brought. */
+  /** The number of keys requested by each engine read, and the number of bytes returned. */
   readonly reads: { readonly keys: number; bytes: number }[] = [];
   inflight = 0;
 
@@ -74,21 +74,21 @@ const many = <T>(count: number, value: T): Record<string, T> =>
   Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${i}`, value]));
 
 describe("heads", () => {
-  test("of a row that is not looked at only the head stays, unless it is small", () => {
+  test("a head-only fetch caches only the head, unless the row is small", () => {
     const cold = new Cold({ large: LARGE, small: SMALL });
     const pins = cold.fetch(need("large", { headOnly: true }), need("small", { headOnly: true }), need("none"));
     expect([head(cold.keyspace, "large"), head(cold.keyspace, "small")]).toEqual([LARGE.length, SMALL.length]);
     expect(head(cold.keyspace, "none")).toBeNull();
     expect(peek(cold.keyspace, "large")).toBeUndefined();
     expect(peek(cold.keyspace, "small")).toBe(SMALL);
-    // Whoever looks at it gets it, without losing what is known.
+    // A later fetch of the value gets it, and the head stays valid.
     const whole = cold.fetch(need("large"));
     expect(peek(cold.keyspace, "large")).toBe(LARGE);
     whole.release();
     pins.release();
   });
 
-  test("a row that is changed while its value is on its way stays changed", () => {
+  test("a row that is changed while it is being fetched keeps the change", () => {
     const cold = new Cold({ k: LARGE });
     const pins = cold.fetch(need("k", { headOnly: true }));
     let arrived = false;
@@ -99,14 +99,14 @@ describe("heads", () => {
     cold.world.step();
     expect(cold.inflight).toBe(1);
     put(cold.keyspace, 9, { k: "new" });
-    // Flushed, and of no use to anybody but the fetches: nothing may forget it and then believe the older answer.
+    // The row is flushed and unused, but must not be evicted: the engine's older result would then replace it.
     flush(cold.world);
     expect(arrived).toBe(true);
     expect(peek(cold.keyspace, "k")).toBe("new");
     pins.release();
   });
 
-  test("many large rows of which the heads are needed take little memory at any moment", () => {
+  test("fetching the heads of many large rows takes little memory at any moment", () => {
     const cold = new Cold(many(40, new Uint8Array(MIB)));
     const pins = cold.fetch(...Object.keys(many(40, "")).map((key) => need(key, { headOnly: true })));
     for (const key of Object.keys(many(40, ""))) expect(head(cold.keyspace, key)).toBe(MIB);
@@ -116,7 +116,7 @@ describe("heads", () => {
     expect(cold.stats.cacheBytes).toBe(0);
   });
 
-  test("the value of a row that nobody needs makes room before its head when the cache is full", () => {
+  test("a full cache evicts the value of an unused row before its head", () => {
     const cold = new Cold({ k: LARGE }, { cacheBytesMax: 2 * LARGE.length - 100 });
     const heads = cold.fetch(need("k", { headOnly: true }));
     const whole = cold.fetch(need("k"));
@@ -128,7 +128,7 @@ describe("heads", () => {
   });
 });
 
-describe("a read of the engine ends when it has enough bytes", () => {
+describe("an engine read stops at its byte limit", () => {
   const value = new Uint8Array(ENGINE_READ_BYTES / 2);
   const keys = Object.keys(many(9, ""));
 
@@ -143,7 +143,7 @@ describe("a read of the engine ends when it has enough bytes", () => {
     expect(cold.stats.cacheMisses).toBe(9);
   });
 
-  test("and none waits for ever while two reads leave some, and new ones keep coming", () => {
+  test("and no key starves while two reads leave keys over and new ones keep coming", () => {
     const [count, open] = [2_000, 300];
     const cold = new Cold(many(count, "v".repeat(100)), { cacheBytesMax: MIB, engineReadBytes: 64 * 100 });
     let [asked, answered, longestWait] = [0, 0, 0];
@@ -181,10 +181,10 @@ test("small rows are read many at a time", () => {
   expect(cold.reads.map(({ keys }) => keys)).toEqual([FETCH_KEYS_PER_BATCH_MAX, 200 - FETCH_KEYS_PER_BATCH_MAX]);
 });
 
-describe("what is fetched in the background", () => {
+describe("a background fetch", () => {
   const keys = Object.keys(many(400, ""));
 
-  /** In which order fetches end. */
+  /** The order in which fetches complete. */
   function order(...asks: readonly (readonly [urgency: FetchUrgency, from: number, to: number])[]): string {
     const cold = new Cold(many(400, "1"));
     const ended: string[] = [];
@@ -196,7 +196,7 @@ describe("what is fetched in the background", () => {
     return ended.join(", ");
   }
 
-  test("is read alone, one read at a time, when nobody wants anything else", () => {
+  test("runs one read at a time when no other fetch is waiting", () => {
     const cold = new Cold(many(400, "1"));
     let ended = false;
     cold.keyspace.fetch(
@@ -211,12 +211,12 @@ describe("what is fetched in the background", () => {
     expect([ended, most]).toEqual([true, 1]);
   });
 
-  test("lets all others go before it", () => {
+  test("yields to all other fetches", () => {
     expect(order(["background", 0, 200], ["now", 200, 400])).toBe("now 200, background 0");
     expect(order(["background", 0, 200], ["ahead", 200, 400])).toBe("ahead 200, background 0");
   });
 
-  test("goes sooner when somebody else needs it", () => {
+  test("is promoted when another fetch needs its row", () => {
     expect(order(["background", 0, 200], ["background", 200, 400], ["now", 300, 310])).toBe(
       "now 300, background 0, background 200",
     );
@@ -249,7 +249,7 @@ describe("when the rows in memory are far beyond the cache's limit", () => {
     }
   }
 
-  test("what is needed now goes on, one fetch after the other; what was asked for ahead waits", () => {
+  test("urgent fetches proceed one at a time, and prefetches wait", () => {
     const crowded = new Crowded();
     crowded.ask("held", "now", 0, 4);
     crowded.world.settle();
@@ -260,13 +260,13 @@ describe("when the rows in memory are far beyond the cache's limit", () => {
     crowded.ask("second", "now", 7, 10);
     crowded.world.settle();
     expect(crowded.ended).toEqual(["held", "first", "second"]);
-    // Needed now after all.
+    // The prefetched row is now needed urgently.
     crowded.ask("due", "now", 10, 13);
     crowded.world.settle();
     expect(crowded.ended).toEqual(["held", "first", "second", "ahead", "due"]);
   });
 
-  test("what waits goes on when others have ended", () => {
+  test("waiting fetches proceed when others are released", () => {
     const crowded = new Crowded();
     crowded.ask("held", "now", 0, 4);
     crowded.world.settle();
@@ -278,7 +278,7 @@ describe("when the rows in memory are far beyond the cache's limit", () => {
   });
 });
 
-test("the bytes of heads are accounted for exactly, whatever becomes of their rows", () => {
+test("the bytes of heads are accounted for exactly, whatever happens to their rows", () => {
   const cold = new Cold({ changed: LARGE, deleted: LARGE, kept: LARGE, filled: LARGE });
   const keys = ["changed", "deleted", "kept", "filled"];
   const heads = cold.fetch(...keys.map((key) => need(key, { headOnly: true })));

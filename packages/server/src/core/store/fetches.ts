@@ -329,7 +329,7 @@ export class Fetches {
 
   /** Puts back the requests that an engine read skipped because it had reached its byte limit. */
   #requeue(requests: readonly RowRequest[]): void {
-    mark("store: a read of the engine ends early");
+    mark("store: engine read reaches its byte limit");
     for (const request of requests) request.started = false;
     for (const urgency of URGENCIES)
       this.#queues[urgency].putBack(requests.filter((request) => request.urgency === urgency));
@@ -353,7 +353,7 @@ export class Fetches {
     if (keyIndex.dropped) return;
     const row = value === undefined || value === null ? undefined : this.#codec.readRow(key, value);
     if (row === undefined && value !== undefined) {
-      const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(request.key)} (space ${database.id})`;
+      const what = `Group ${database.group}, slot ${slot}, key ${JSON.stringify(request.key)} (keyspace ${database.id})`;
       // All fetches that wait for one row belong to the same keyspace.
       const { lifecycle } = request.fetches[0] as Fetch;
       return lifecycle.reportCorruption(this.#env, corruptionError(what, value === null ? damage : undefined));

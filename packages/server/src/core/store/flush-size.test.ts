@@ -4,7 +4,7 @@ import { FLUSH_ROWS, FLUSH_ROWS_REWRITTEN, isFlushSize } from "./flush-size.ts";
 import { Rows } from "./rows/rows.ts";
 import { RowKind } from "./types.ts";
 
-test("a flush begins by the number of rows, later where they are written again, and sooner where they are large", () => {
+test("the row count triggers a flush: later if rows are overwritten often, and sooner if they are large", () => {
   const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 4_096, keyIndexBytesMax: 2 ** 30 });
   const keyIndex = rows.addKeyIndex(spaceId(1), true);
   const keysUntilFlush = (times: number, bytes: number): number => {
@@ -24,7 +24,7 @@ test("a flush begins by the number of rows, later where they are written again, 
   expect(keysUntilFlush(1, FLUSH_BYTES / 8)).toBe(8);
 });
 
-test("where a tenth of the writes comes back to a row, a flush takes twice as many rows", () => {
+test("if a tenth of the writes overwrites a changed row, a flush takes twice as many rows", () => {
   const isDue = (activeRows: number): boolean =>
     isFlushSize({ activeBytes: 0, activeRows, activeWrites: activeRows * 1.1 }, FLUSH_BYTES);
   expect([isDue(FLUSH_ROWS), isDue(2.1 * FLUSH_ROWS)]).toEqual([false, true]);

@@ -23,7 +23,7 @@ describe("flushing", () => {
     expect(keyspaceOf(after).appliedIndex).toBe(1);
   });
 
-  test("keys that have ended are given to who removes them after FLUSH_ENDED_AGE_MS", () => {
+  test("expired keys are flushed for active expiry after FLUSH_ENDED_AGE_MS", () => {
     const world = new World();
     const owner = new Owner();
     const keyspace = makeKeyspace(world);
@@ -37,7 +37,7 @@ describe("flushing", () => {
     expect(owner.durable).toEqual([1]);
     const ended = world.get<readonly Ending[]>((done) => world.store?.ended(keyspace, "keys", 0, world.nowMs, 9, done));
     expect(ended).toMatchObject([{ key: "a", endsAtMs: expiresAtMs }]);
-    // It is there until it is removed, and no reason for another flush.
+    // The expired key stays until it is removed, and does not trigger another flush.
     put(keyspace, 2, { b: "2" });
     world.elapse(2 * FLUSH_ENDED_AGE_MS);
     expect(owner.durable).toEqual([1]);
@@ -106,7 +106,7 @@ describe("flushing", () => {
     expect(owner.durable).toEqual([1, 2]);
   });
 
-  test("a large flush is filled in portions, holds the state of its beginning and is one batch", () => {
+  test("a large flush is filled over several iterations, holds the state of its start, and is one batch", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     const changes: Record<string, string> = {};
@@ -131,7 +131,7 @@ describe("flushing", () => {
     const begun = puts;
     for (let before = puts; world.step(); before = puts) perPass = Math.max(perPass, puts - before);
     expect(begun).toBe(FLUSH_ROWS_PER_ITERATION);
-    // The marker comes on top of the last portion.
+    // The marker is added beyond the budget of the last iteration.
     expect(perPass).toBeLessThanOrEqual(FLUSH_ROWS_PER_ITERATION + 1);
     const after = world.crash();
     const again = keyspaceOf(after);
@@ -139,7 +139,7 @@ describe("flushing", () => {
     expect(read(after, again, last, "k0")).toEqual(["old", "old"]);
   });
 
-  test("a full memtable says so until a flush has made room", () => {
+  test("the memtable reports that it is full until a flush completes", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     const payload = "z".repeat(1 << 20);
@@ -150,7 +150,7 @@ describe("flushing", () => {
     expect(world.store.full).toBe(false);
   });
 
-  test("a flush in the middle of an entry is a broken invariant", () => {
+  test("a flush in the middle of a command violates an invariant", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     keyspace.put(slotOf("a"), latin1Bytes("a"), row("1"));
@@ -199,7 +199,7 @@ describe("a fetch that races a flush", () => {
     world.settle();
     expect(deliver).toBeDefined();
 
-    // Meanwhile an entry changes the row, and a whole flush takes it to the engine. The cache has no room at all.
+    // Meanwhile an entry changes the row, and a flush writes it to the engine. The cache has no capacity at all.
     put(keyspace, 2, { k: "new" });
     flush(world);
     flush(world);

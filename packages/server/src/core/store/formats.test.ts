@@ -25,7 +25,7 @@ const golden = (name: string): string[] =>
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const unhex = (text: string): Uint8Array => new Uint8Array(Buffer.from(text, "hex"));
 
-/** One store with a row of every kind; what the golden files hold. */
+/** Builds the store that the golden files hold, with a row of every kind. */
 function example(): { world: World; keyspace: Space } {
   const world = new World();
   const store = world.open();
@@ -38,7 +38,7 @@ function example(): { world: World; keyspace: Space } {
   return { world, keyspace };
 }
 
-test("the rows of a store are what they always were", () => {
+test("the rows of a store match the golden file", () => {
   const { world } = example();
   const rows = [...world.engine.crash().rows].map(([key, value]) => `${hex(latin1Bytes(key))} ${hex(value)}`);
   expect(rows.sort()).toEqual(golden("store.hex"));
@@ -69,7 +69,7 @@ test("a store written earlier is read", () => {
   pins.release();
 });
 
-test("another format is refused, also when nothing else of it is understood", () => {
+test("another format is refused, even if none of its other rows can be decoded", () => {
   const format = golden("store.hex").find((line) => line.startsWith("00000000ffff50")) as string;
   const [key] = format.split(" ") as [string];
   const world = new World();
@@ -84,11 +84,11 @@ test("another format is refused, also when nothing else of it is understood", ()
   expect(error.detail).toContain("format 2, expected 1");
 });
 
-test("the chunks of a snapshot are what they always were", () => {
+test("the chunks of a snapshot match the golden file", () => {
   const { world, keyspace } = example();
   const [rows, totals] = chunksOf(world, keyspace) as [Uint8Array, Uint8Array];
   const [goldenRows, plain, goldenTotals] = golden("snapshot.hex") as [string, string, string];
-  // What deflate makes of a body depends on the version of zlib, and with it the checksums; all else does not.
+  // The compressed body, and so the checksums, depend on the version of zlib. Nothing else does.
   expect(hex(rows.subarray(8, 24))).toBe(goldenRows.slice(16, 48));
   expect(hex(inflateRawSync(rows.subarray(24)))).toBe(plain);
   expect(hex(totals.subarray(8, 40))).toBe(goldenTotals.slice(16, 80));
@@ -109,7 +109,7 @@ test("a snapshot made earlier is received", () => {
   expect(read(world, stage.space, "nothing")).toEqual([null]);
 });
 
-test("the engine's order is by space, slot, class and then the bytes of the key", () => {
+test("engine keys sort by keyspace, slot, class and then the bytes of the key", () => {
   const part = fc.record({
     space: fc.integer({ min: 0, max: 0xffff_ffff }),
     slot: fc.integer({ min: 0, max: 0xffff }),
@@ -154,7 +154,7 @@ test("a row comes back as it was, and any flipped bit of its key or value is fou
       codec.buildStored({ keyspaceId: spaceId(3), hasPages: false }, memory.freeze().blocks[0] as Block, FIRST_WORD);
       const [keyBytes, value] = [codec.key.slice(), codec.value.slice()];
       expect(codec.readRow(keyBytes, value)).toEqual({ kind: 1, ...fields });
-      // The space's number is not covered: another node has another one.
+      // The checksum does not cover the keyspace id, because other nodes use other ids.
       const bit = inKey ? 32 + (at % ((keyBytes.length - 4) * 8)) : at % (value.length * 8);
       const victim = inKey ? keyBytes : value;
       victim[bit >> 3] = (victim[bit >> 3] as number) ^ (1 << (bit & 7));

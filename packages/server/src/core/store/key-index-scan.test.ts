@@ -7,9 +7,9 @@ import { slotOf, World } from "./testing/world.ts";
 const keysOf = (prefix: string, count: number): Record<string, string> =>
   Object.fromEntries(Array.from({ length: count }, (_, at) => [`${prefix}${at}`, "v"]));
 
-test("a key that was let go while the directory was full is found, also if the directory has room again before the scan ends", () => {
+test("a key that was evicted while the key index was full is found, even if the index has capacity before the scan ends", () => {
   const before = new World();
-  // Keys that begin with d lie in slot 0, those with b in slot 2.
+  // Keys that start with d are in slot 0, and keys that start with b in slot 2.
   put(makeKeyspace(before), 1, { ...keysOf("d", 1_500), ...keysOf("b", 2_500) });
   makeKeyspace(before, groupId(8));
   flush(before);
@@ -23,7 +23,7 @@ test("a key that was let go while the directory was full is found, also if the d
   const isPassed = (): boolean => peek(keyspace, "d") === null;
   while (!isPassed() && world.step());
   expect([isPassed(), peek(keyspace, "d7"), peek(keyspace, "b")]).toEqual([true, "v", undefined]);
-  // For one moment the key of the other space takes more than there is.
+  // The key of the other keyspace briefly takes the key index over its limit.
   put(other, 1, { c: "v" });
   pins?.release();
   store.pass();
@@ -33,7 +33,7 @@ test("a key that was let go while the directory was full is found, also if the d
   expect(read(world, keyspace, "d7", "d", "b7", "b")).toEqual(["v", null, "v", null]);
 });
 
-test("a snapshot brings no more keys into the directory than it has room for, and all of them are found", () => {
+test("a snapshot does not grow the key index beyond its limit, and all of its keys are found", () => {
   const source = new World();
   const from = makeKeyspace(source);
   put(from, 1, keysOf("d", 40_000));
@@ -46,7 +46,7 @@ test("a snapshot brings no more keys into the directory than it has room for, an
   expect(read(world, stage.space, "d0", "d39999", "d")).toEqual(["v", "v", null]);
 });
 
-test("keys that were left out for want of room are read again when there is some", () => {
+test("keys that were left out of a full key index are loaded when it has capacity again", () => {
   const world = new World();
   const store = world.open(1, world.engine, { directoryBytesMax: 600_000 });
   const [keyspace, other] = [makeKeyspace(world), makeKeyspace(world, groupId(8))];
@@ -61,7 +61,7 @@ test("keys that were left out for want of room are read again when there is some
   expect(read(world, keyspace, "d")).toEqual(["v"]);
 });
 
-test("the engine's keys are not read before their time", () => {
+test("the key index scan does not start before its delay", () => {
   const before = new World();
   put(makeKeyspace(before), 1, keysOf("d", 100));
   flush(before);

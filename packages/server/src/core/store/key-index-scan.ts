@@ -142,7 +142,7 @@ export class KeyIndexScan {
   }
 
   #finish({ keyIndex, snapshot }: Scan, knownBelow: number): void {
-    mark("store: all keys of a space are known");
+    mark("store: key index scan finished");
     if (knownBelow > 0) keyIndex.knownBelow = knownBelow;
     keyIndex.scanning = false;
     snapshot.close();

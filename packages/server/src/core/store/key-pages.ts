@@ -53,7 +53,7 @@ export class KeyPages {
 
   read(request: PageRequest): void {
     if (this.#reading < KEY_PAGES_AT_ONCE_MAX) return this.#start(request);
-    mark("store: page of keys waits for its turn");
+    mark("store: key page read queued");
     this.#waiting.push(request);
   }
 
@@ -152,7 +152,7 @@ export class KeyPages {
       if (withExpiries && row === undefined) return this.#reportCorruption(request, `The row ${JSON.stringify(name)}`);
       keys.push(found(name, row?.expiresAtMs ?? 0));
     }
-    if (damage !== undefined) return this.#reportCorruption(request, "A part of a slot's keys", damage);
+    if (damage !== undefined) return this.#reportCorruption(request, "A key range", damage);
     if (complete) takeUpTo(undefined);
     return keys;
   }
@@ -161,7 +161,7 @@ export class KeyPages {
     const { group, id } = database;
     lifecycle.reportCorruption(
       this.#env,
-      corruptionError(`${what} of group ${group} (space ${id}) cannot be used`, where),
+      corruptionError(`${what} of group ${group} (keyspace ${id}) cannot be used`, where),
     );
     return undefined;
   }

@@ -56,15 +56,15 @@ export class Lifecycle {
       this.state = "corrupt";
       return this.owner.onDamaged(error);
     }
-    mark("store: damaged space written anew");
+    mark("store: corrupt keyspace rewritten from memory");
     const { group } = this.#databases.zero;
-    env.log("warn", "damaged rows are written anew from memory", { group, detail: error.detail });
+    env.log("warn", "rewriting corrupt rows from memory; no data is lost", { group, detail: error.detail });
     this.renew();
   }
 
   discardRows(error: SherdError): void {
     assert(!this.#flushState.insideCommand, "rows are discarded between commands");
-    mark("store: damaged rows given up");
+    mark("store: corrupt rows discarded");
     this.state = "corrupt";
     this.#corruption = error;
     this.renew();

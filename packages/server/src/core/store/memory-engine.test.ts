@@ -16,7 +16,7 @@ const under = (engine: MemoryEngine): EngineUnderTest => ({
 describe("the memory engine", () => {
   conformance(async () => under(new MemoryEngine(later)));
 
-  test("a batch that had not taken effect is gone after a crash, whole", async () => {
+  test("a batch that had not taken effect is entirely gone after a crash", async () => {
     const events: (() => void)[] = [];
     const engine = new MemoryEngine((run) => events.push(run));
     const batch = engine.batch();

@@ -145,7 +145,7 @@ export class MemoryKeyspace implements Space {
     this.#beginWrite();
     for (const database of this.databases.all) {
       if (number !== undefined && database.number !== number) continue;
-      mark("store: space cleared");
+      mark("store: database cleared");
       database.renew();
       if (database.number === 0) this.systemRows.rewriteAll();
     }

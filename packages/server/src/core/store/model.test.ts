@@ -20,7 +20,7 @@ const GROUPS = [groupId(1), groupId(2)];
 const LAST_SLOT = slot(3);
 const PLENTY = 1 << 20;
 
-/** Some rows have an end, which their value tells. */
+/** Some rows have an expiry, which is derived from their value. */
 const expiryOf = (value: string): number => [0, 1_000, 2_000][value.length % 3] as number;
 
 type Step =
@@ -40,7 +40,7 @@ type Step =
     }
   | { readonly do: "release" }
   | { readonly do: "events"; readonly count: number }
-  /** `lost`: so many batches of the engine's log at most. */
+  /** `lost` is the most batches that the engine's WAL loses. */
   | { readonly do: "crash"; readonly lost: number }
   | { readonly do: "tick" | "flush" };
 
@@ -82,11 +82,11 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ do: fc.constant("crash" as const), lost: fc.nat({ max: 3 }) }) },
 );
 
-/** What one group's rows must be after each entry. `states[i]` stands at applied index i. */
+/** The expected rows of one group. `states[i]` is the state at applied index i. */
 class Model {
   states: ReadonlyMap<string, string | null>[] = [new Map()];
   durable = 0;
-  /** What no damage of the engine's log can take back. */
+  /** The applied index that is in SSTables, and so survives a loss of the engine's WAL. */
   settled = 0;
   /** How often all rows were cleared. */
   clears = 0;
@@ -103,7 +103,7 @@ class Model {
     return this.now.get(key) ?? null;
   }
 
-  /** When the key's row ends, as `Space.endOf` says it. */
+  /** Returns the key's expiry as `Keyspace.expiryOf` does. */
   end(key: string): number {
     const value = this.value(key);
     return value === null ? NO_ROW : expiryOf(value);
@@ -123,7 +123,7 @@ class Run {
   readonly models: Model[] = GROUPS.map(() => new Model());
   keyspaces: Space[] = [];
   #pins: Pins[] = [];
-  /** Fetches are answered in every order, also after a crash of the store that was asked (then: never). */
+  /** Fetches complete in any order. Those of a crashed store never complete. */
   #generation = 0;
   #pagesOpen = 0;
 
@@ -204,7 +204,7 @@ class Run {
       for (const key of KEYS) expect(peek(keyspace, key)).toBeNull();
     }
     for (const [key, value] of changes) {
-      // Who changes a row has to know its end: an entry would wait for it.
+      // A row can be changed only if its expiry is known. A real entry would wait for the fetch.
       if (keyspace.endOf(slotOf(key), latin1Bytes(key)) === undefined) continue;
       state.set(key, value);
       if (value === null) keyspace.delete(slotOf(key), latin1Bytes(key));
@@ -223,10 +223,10 @@ class Run {
       needs.map(([key, headOnly]) => ({ slot: slotOf(key), key, headOnly })),
       (pins) => {
         expect(generation).toBe(this.#generation);
-        // What was fetched before the rows were cleared need not be resident.
+        // A row that was fetched before a clear need not be in memory.
         for (const [key, headOnly] of clears === model.clears ? needs : []) {
           const head = keyspace.head(slotOf(key), latin1Bytes(key));
-          // That there is no row may be forgotten meanwhile if the directory is full: who still needs to know asks again.
+          // While the key index is full, a key's absence can be forgotten. The caller then fetches again.
           if (head === undefined && model.value(key) === null && this.sizes.directoryBytesMax !== PLENTY) continue;
           expect(head).toBeDefined();
           if (!headOnly) expect(peek(keyspace, key)).toBe(model.value(key));
@@ -239,7 +239,7 @@ class Run {
     );
   }
 
-  /** One page of keys, of one moment: the call, or its turn. */
+  /** Reads one key page, which must show the state at the call or at the start of its read. */
   #keys(group: number, behind: string, keysMax: number): void {
     const generation = this.#generation;
     const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
@@ -264,13 +264,13 @@ class Run {
         );
         expect(expected).toContainEqual(page.keys.map((found) => found.key));
         expect(page.keys.length).toBeLessThanOrEqual(2 * keysMax);
-        // It always gets on.
+        // Every page makes progress.
         if (!page.complete) expect(isBehind(page.upTo.key as string, place)).toBe(true);
       },
     );
   }
 
-  /** Whatever is in memory is the newest state. */
+  /** Checks that every row in memory is the newest version. */
   check(group: number): void {
     const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
     for (const key of KEYS) {
@@ -294,7 +294,7 @@ class Run {
       const model = this.models[i] as Model;
       const keyspace = this.world.store?.spaces.find((candidate) => candidate.group === id) as Space;
       const applied = keyspace.appliedIndex;
-      // Everything reported durable is there, what is there is one state between two entries, all of it.
+      // The store must have everything that was reported durable, as one complete state between two entries.
       expect(applied).toBeGreaterThanOrEqual(lost === 0 ? model.durable : model.settled);
       expect(applied).toBeLessThanOrEqual(model.applied);
       model.states = model.states.slice(0, applied + 1);
@@ -329,7 +329,7 @@ class Run {
   }
 }
 
-/** Small and fast; its quality does not matter here. */
+/** A small, fast generator. Its statistical quality does not matter here. */
 function chooser(seed: number): (count: number) => number {
   let state = seed | 1;
   return (count) => {
@@ -340,12 +340,12 @@ function chooser(seed: number): (count: number) => number {
   };
 }
 
-test("in any order of requests, completions and crashes, rows are the newest and what was durable stays", () => {
+test("in any order of requests, completions and crashes, reads return the newest rows and durable rows survive", () => {
   const sizes = fc.record({
     cacheBytesMax: fc.constantFrom(0, 900, 100_000),
     fetchedBytesMax: fc.constantFrom(0, 1_000, 100_000),
     headValueBytesMax: fc.constantFrom(0, 100),
-    // Nothing, so that the absence of rows is read; as much as is wanted; or that only sometimes.
+    // The key index has no capacity (so absences are read from the engine), too little at times, or plenty.
     directoryBytesMax: fc.constantFrom(0, 300_000, PLENTY),
   });
   fc.assert(

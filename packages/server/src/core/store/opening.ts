@@ -54,7 +54,9 @@ export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (
         markers.set(latin1(name), new ByteReader(bytes).u64());
         break;
       default:
-        env.fatal(new SherdError("SHERD_STORE_DAMAGED", `A row of class ${keyClass(key)} among the store's own rows.`));
+        env.fatal(
+          new SherdError("SHERD_STORE_DAMAGED", `One of the store's own rows has the unknown class ${keyClass(key)}.`),
+        );
     }
   };
   const validate = (unreadable: string | undefined): void => {
@@ -70,7 +72,7 @@ function refuseForeign(env: Env, engine: Engine, ownRows: number, done: (found: 
   const everything = { ...READ_LIMITS, from: new Uint8Array(0), to: spaceStart(0xffff_ffff), rowsMax: 1 };
   engine.range(everything, ({ rows, damage }) => {
     if (rows.length > 0 || damage !== undefined || ownRows > 0) {
-      env.fatal(new SherdError("SHERD_STORE_DAMAGED", "The store holds rows, but not the one that names its format."));
+      env.fatal(new SherdError("SHERD_STORE_DAMAGED", "The store has rows, but its format row is missing."));
     }
     done({ used: false, records: [], nextKeyspace: spaceId(1), lastMarker: 0 });
   });
@@ -103,7 +105,7 @@ export function readSystemRows(
   readSystem(engine, codec, keyspace, ({ rows, applied, unusable }) => {
     const reason = unusable ?? (applied === undefined ? "the applied index is missing" : undefined);
     if (reason === undefined) return done({ rows, applied: applied as Index, damage: undefined });
-    const detail = `The system rows of group ${group} (space ${keyspace}) cannot be used: ${reason}.`;
+    const detail = `The system rows of group ${group} (keyspace ${keyspace}) cannot be used: ${reason}.`;
     done({ rows: new Map(), applied: index(0), damage: new SherdError("SHERD_STORE_DAMAGED", detail) });
   });
 }

@@ -72,7 +72,7 @@ export class PausedCompactions {
       for (const { id } of databases.all) {
         const damage = corruptionIn(compaction, id);
         if (damage === undefined) continue;
-        const error = corruptionError(`Rows of group ${group} (space ${id}) cannot be read`, damage.where);
+        const error = corruptionError(`Rows of group ${group} (keyspace ${id}) cannot be read`, damage.where);
         if (lifecycle.state === "live") lifecycle.reportCorruption(this.#env, error);
         else if (lifecycle.state === "staged") lifecycle.discardRows(error);
         // The rows are already discarded. Move the system rows to a new id, so that old versions cannot return.

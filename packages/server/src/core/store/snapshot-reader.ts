@@ -76,7 +76,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
   seek(chunk: number): void {
     assert(!this.#busy, "one chunk is made at a time");
     const made = this.#final === undefined ? this.#starts.length - 1 : this.#final + 1;
-    assert(chunk >= 0 && chunk <= made, "a reader goes back, or on behind the last chunk it made");
+    assert(chunk >= 0 && chunk <= made, "a reader seeks to an earlier chunk or to the next one");
     this.#next = chunk;
   }
 
@@ -133,12 +133,12 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
       body.bytes(key.subarray(KEYSPACE_PREFIX_BYTES));
       body.bytes(value);
     }
-    return result.damage === undefined || this.#reportCorruption("A part of the range", result.damage);
+    return result.damage === undefined || this.#reportCorruption("A key range", result.damage);
   }
 
   #reportCorruption(what: string, where?: string): false {
     const { group, id } = this.#keyspace;
-    const error = corruptionError(`${what} cannot be read for a snapshot of group ${group} (space ${id})`, where);
+    const error = corruptionError(`${what} cannot be read for a snapshot of group ${group} (keyspace ${id})`, where);
     this.#keyspace.lifecycle.reportCorruption(this.#env, error);
     return false;
   }

@@ -5,7 +5,7 @@ import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
 import { chunksOf, flush, keyspaceOf, makeKeyspace, Owner, peek, put, read, restOf } from "./testing/steps.ts";
 import { slotOf, World } from "./testing/world.ts";
 
-/** Random bytes do not compress, so chunks are as long as what they carry. */
+/** Random bytes do not compress, so a chunk is as long as its rows. */
 function noise(length: number, seed: number): string {
   let state = seed + 1;
   const bytes = Uint8Array.from({ length }, () => {
@@ -18,7 +18,7 @@ function noise(length: number, seed: number): string {
 const KEYS = 25;
 const VALUE_BYTES = 100_000;
 
-/** A space with about four chunks of rows, in a world of its own. */
+/** Creates a keyspace with about four chunks of rows, in its own world. */
 function sender(): { world: World; keyspace: Space } {
   const world = new World();
   const keyspace = makeKeyspace(world);
@@ -42,7 +42,7 @@ function receiver(world = new World()): { world: World; old: Space } {
 }
 
 describe("reading a snapshot", () => {
-  test("chunks are bounded, and what the space does meanwhile does not show", () => {
+  test("chunks are bounded, and later writes to the keyspace do not appear in them", () => {
     const { world, keyspace } = sender();
     const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done));
     expect(reader.applied).toBe(100);
@@ -60,7 +60,7 @@ describe("reading a snapshot", () => {
     expect(stage.space.appliedIndex).toBe(100);
   });
 
-  test("pages of values arrive with the keys", () => {
+  test("B+tree pages arrive with the keys", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     const page = latin1Bytes("page");
@@ -77,7 +77,7 @@ describe("reading a snapshot", () => {
     expect(read(other, stage.space, "page")).toEqual([null]);
   });
 
-  test("a reader goes back and makes the same bytes again", () => {
+  test("a reader seeks back and reproduces the same bytes", () => {
     const { world, keyspace } = sender();
     const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done));
     const chunks = restOf(world, reader);
@@ -88,10 +88,10 @@ describe("reading a snapshot", () => {
     expect(again.map((chunk) => crc32(chunk))).toEqual(chunks.slice(1).map((chunk) => crc32(chunk)));
     reader.seek(chunks.length);
     expect(restOf(world, reader)).toEqual([]);
-    expect(() => reader.seek(chunks.length + 1)).toThrow("goes back");
+    expect(() => reader.seek(chunks.length + 1)).toThrow("seeks to an earlier chunk");
   });
 
-  test("what was applied before it was opened is in it, flushed or not", () => {
+  test("a snapshot includes everything that was applied before it was opened, flushed or not", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     put(keyspace, 1, { a: "1" });
@@ -114,7 +114,7 @@ describe("reading a snapshot", () => {
     expect(read(other, stage.space, "a", "c")).toEqual(["1", "3"]);
   });
 
-  test("an empty space makes a snapshot, too", () => {
+  test("an empty keyspace has a snapshot too", () => {
     const world = new World();
     const chunks = chunksOf(world, makeKeyspace(world));
     const { world: other, old } = receiver();
@@ -124,7 +124,7 @@ describe("reading a snapshot", () => {
     expect(read(other, stage.space, "k0", "old")).toEqual([null, null]);
   });
 
-  test("a damaged row stops the replica that sends instead of spreading", () => {
+  test("a corrupt row stops the sending replica instead of spreading", () => {
     const { world, keyspace } = sender();
     flush(world);
     const rows = new Map(world.engine.crash().rows);
@@ -200,7 +200,7 @@ describe("receiving a snapshot", () => {
     expect(world.store?.stats.memtableBytes).toBe(0);
   });
 
-  test("its keys are known: what it brought is read, what it did not bring is not", () => {
+  test("the key index knows the snapshot's keys, so other keys cause no engine read", () => {
     const { world, old } = receiver();
     const stage = stageOf(world, old);
     for (const chunk of chunks) add(world, stage, chunk);
@@ -211,7 +211,7 @@ describe("receiving a snapshot", () => {
     expect(world.store?.stats.cacheMisses).toBe(2);
   });
 
-  test("a fetch of the old generation that the switch overtakes is answered and brings nothing along", () => {
+  test("a fetch of the old generation that the switch overtakes completes and loads nothing", () => {
     const forgetful = new World();
     forgetful.open(0);
     const { world, old } = receiver(forgetful);
@@ -266,7 +266,7 @@ describe("receiving a snapshot", () => {
     const answers = make().map((chunk) => add(world, stage, chunk));
     expect(answers).toContain(false);
     expect(answers.at(-1)).toBe(false);
-    expect(() => stage.commit(() => undefined)).toThrow("whole");
+    expect(() => stage.commit(() => undefined)).toThrow("complete snapshot");
     stage.drop();
     world.elapse(1_000);
     expect([...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === stage.space.id)).toEqual([]);
@@ -274,7 +274,7 @@ describe("receiving a snapshot", () => {
     expect(read(after, keyspaceOf(after), "k0", "k1")).toEqual(["old value", null]);
   });
 
-  test("totals that do not add up are refused though every chunk is sound", () => {
+  test("wrong totals are refused even though every chunk is valid", () => {
     const snapshotOf = (value: string): [Uint8Array, Uint8Array] => {
       const other = new World();
       const foreign = makeKeyspace(other);
@@ -292,7 +292,7 @@ describe("receiving a snapshot", () => {
     expect([first, last].map((chunk) => add(world, again, chunk))).toEqual([true, true]);
   });
 
-  test("chunks that come again are acknowledged again, and several may wait", () => {
+  test("duplicate chunks are acknowledged again, and several chunks may be queued", () => {
     const { world, old } = receiver();
     const stage = stageOf(world, old);
     expect(add(world, stage, chunks[0] as Uint8Array)).toBe(true);
@@ -303,7 +303,7 @@ describe("receiving a snapshot", () => {
     expect(stage.chunks).toBe(3);
   });
 
-  test("a crash at any step leaves the old generation or the new one, whole, and clears the other", () => {
+  test("a crash at any step leaves either the old or the new generation intact, and the other is garbage-collected", () => {
     const small = new World();
     const source = makeKeyspace(small);
     const rows: Record<string, string> = {};
@@ -316,7 +316,7 @@ describe("receiving a snapshot", () => {
     for (let crashAt = 0; !finished; crashAt += 1) {
       const { world, old } = receiver();
       let steps = 0;
-      /** False: the crash is now. */
+      /** Returns false when it is time to crash. */
       const step = (): boolean => {
         steps += 1;
         if (steps <= crashAt) world.step();
@@ -360,7 +360,7 @@ describe("receiving a snapshot", () => {
       expect(read(after, survivor, "k0", "k20", "old")).toEqual(
         isNew ? ["new 0", "new 20", null] : ["old value", null, "only here"],
       );
-      // What had arrived goes when another snapshot begins.
+      // The partial snapshot is dropped when another snapshot starts.
       after.get<Stage>((done) => after.store?.stage(survivor, "another", done)).drop();
       after.elapse(1_000);
       const keyspaces = new Set([...after.engine.crash().rows.keys()].map((key) => key.charCodeAt(3)));
@@ -369,7 +369,7 @@ describe("receiving a snapshot", () => {
     expect(newSeen).toBeGreaterThan(0);
   });
 
-  test("what arrived of a snapshot is there after a crash, and the rest completes it", () => {
+  test("a partial snapshot survives a crash, and the remaining chunks complete it", () => {
     const { world, old } = receiver();
     const stage = stageOf(world, old);
     for (const chunk of chunks.slice(0, 2)) expect(add(world, stage, chunk)).toBe(true);
@@ -379,7 +379,7 @@ describe("receiving a snapshot", () => {
     expect(after.store?.keptChunks(again, "another")).toBeUndefined();
     expect(after.store?.keptChunks(again, "snapshot")).toBe(2);
     const rest = stageOf(after, again);
-    // The last one's acknowledgement was lost.
+    // The acknowledgement of the last chunk was lost.
     for (const chunk of chunks.slice(1)) expect(add(after, rest, chunk)).toBe(true);
     after.done((done) => rest.commit(done));
     const keys = Array.from({ length: KEYS }, (_, at) => `k${at}`);
@@ -393,7 +393,7 @@ describe("receiving a snapshot", () => {
     expect(keyspaceOf(last).systemNames("")).toEqual(["conf"]);
   });
 
-  test("also without a crash, with what was being written when it broke off; it is kept for a while, and for itself alone", () => {
+  test("an interrupted transfer keeps its chunks, including one in flight, for a limited time and only for the same snapshot", () => {
     const { world, old } = receiver();
     const stage = stageOf(world, old);
     stage.add(chunks[0] as Uint8Array, () => {});

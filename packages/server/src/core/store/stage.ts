@@ -91,7 +91,7 @@ export class KeyspaceStage implements Stage {
   }
 
   commit(done: () => void): void {
-    assert(this.#state === "whole" && !this.#busy, "only a whole snapshot is switched to");
+    assert(this.#state === "whole" && !this.#busy, "only a complete snapshot is committed");
     this.#state = "ended";
     let frozen: readonly FrozenDatabase[] = [];
     this.#writes.addSmall(
@@ -135,7 +135,7 @@ export class KeyspaceStage implements Stage {
     const chunk = this.canResume ? decodeChunk(this.#env, waiting.bytes) : undefined;
     // A duplicate chunk, whose acknowledgement was lost, is acknowledged again.
     if (chunk !== undefined && chunk.sequence < this.chunks) {
-      mark("store: chunk given again");
+      mark("store: duplicate chunk");
       return this.#later(true);
     }
     if (chunk === undefined || chunk.sequence !== this.chunks || this.#state === "whole") return this.#later(false);

@@ -49,7 +49,7 @@ export class Stages {
     if (kept === undefined) return this.#make(old, snapshot, done);
     kept.whenIdle(() => {
       if (kept.snapshot === snapshot && kept.canResume) {
-        mark("store: half-arrived snapshot goes on");
+        mark("store: partial snapshot resumed");
         return done(kept);
       }
       kept.drop();

@@ -4,7 +4,7 @@ import type { Pins, Space, Store } from "./index.ts";
 import { flush, GROUP, keyspaceOf, makeKeyspace, NO_SYSTEM, peek, put, REPLICA, read } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
-/** A space of which nobody knows what rows it has: one that has just begun is known to have none. */
+/** Creates a keyspace whose key index is incomplete. A newly created keyspace would be known to be empty. */
 function restarted(cacheBytesMax?: number): { world: World; store: Store; keyspace: Space } {
   const before = new World();
   makeKeyspace(before);
@@ -14,7 +14,7 @@ function restarted(cacheBytesMax?: number): { world: World; store: Store; keyspa
 }
 
 describe("rows", () => {
-  test("what is put is read at once, what is deleted is known to be absent, the rest must be fetched", () => {
+  test("a written row is readable at once, a deleted row is known to be absent, and others must be fetched", () => {
     const { world, keyspace } = restarted();
     put(keyspace, 1, { a: "1", b: "1", c: null });
     put(keyspace, 2, { a: "2", b: null });
@@ -44,7 +44,7 @@ describe("rows", () => {
     expect(again.get(slotOf(""), latin1Bytes(""))).toEqual(row("", 5));
   });
 
-  test("a page may be changed where it is until a flush begins to carry it", () => {
+  test("a page can be edited in place until a flush freezes it", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     const [slot, name, large] = [slotOf("a"), latin1Bytes("page"), latin1Bytes("large")];
@@ -80,7 +80,7 @@ describe("rows", () => {
     expect([latin1(clean), latin1(again.page(slot, name, false) as Uint8Array)]).toEqual(["y2345", "z2345"]);
   });
 
-  test("who knows where a page was changes it also when it has moved since", () => {
+  test("an edit by address works even if the page has moved since", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     const [slot, name] = [slotOf("a"), latin1Bytes("page")];
@@ -114,7 +114,7 @@ describe("rows", () => {
     },
   );
 
-  test("rows that share memory keep what they hold while the cache moves and drops the others", () => {
+  test("rows in one block keep their content while the cache moves and evicts the others", () => {
     const world = new World();
     world.open(100_000);
     const keyspace = makeKeyspace(world);
@@ -130,7 +130,7 @@ describe("rows", () => {
     for (const [key, value] of values) expect(read(world, keyspace, key)).toEqual([value]);
   });
 
-  test("a fetch answers in a later event also when everything is resident", () => {
+  test("a fetch completes in a later event even if all rows are in memory", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     put(keyspace, 1, { a: "1" });
@@ -143,7 +143,7 @@ describe("rows", () => {
     expect(answered).toBe(true);
   });
 
-  test("fetches of one pass are one read of the engine, and a key is asked for once", () => {
+  test("the fetches of one iteration share one engine read, which requests each key once", () => {
     const { world, keyspace } = restarted();
     const reads: number[] = [];
     const getMany = world.engine.getMany.bind(world.engine);
@@ -170,7 +170,7 @@ describe("the cache", () => {
   const LIMIT = 10_000;
   const value = "x".repeat(800);
 
-  test("stays within its limit, and what it dropped is fetched again", () => {
+  test("stays within its limit, and evicted rows are fetched again", () => {
     const world = new World();
     const store = world.open(LIMIT);
     const keyspace = makeKeyspace(world);
@@ -184,7 +184,7 @@ describe("the cache", () => {
     expect(store.stats.cacheBytes).toBeLessThanOrEqual(LIMIT + value.length + 600);
   });
 
-  test("that a key does not exist is known without memory for it, also after a restart", () => {
+  test("knows that a key does not exist without spending memory on it, also after a restart", () => {
     const { world, store, keyspace } = restarted(LIMIT);
     world.elapse(50);
     const { cacheMisses } = store.stats;
@@ -195,7 +195,7 @@ describe("the cache", () => {
     expect([peek(keyspace, "a"), read(world, keyspace, "b")]).toEqual([null, ["new"]]);
   });
 
-  test("what is pinned stays, what is used stays longer than what is not", () => {
+  test("keeps pinned rows, and keeps used rows longer than unused ones", () => {
     const world = new World();
     world.open(LIMIT);
     const keyspace = makeKeyspace(world);
@@ -249,8 +249,8 @@ describe("system rows", () => {
   });
 });
 
-describe("spaces", () => {
-  test("numbers are never used again, and a dropped space is cleared across restarts", () => {
+describe("keyspaces", () => {
+  test("ids are never reused, and a dropped keyspace is garbage-collected across restarts", () => {
     let world = new World();
     const first = makeKeyspace(world);
     const other = makeKeyspace(world, groupId(8));
@@ -276,7 +276,7 @@ describe("spaces", () => {
     expect(rowsLeft()).toBe(0);
   });
 
-  test("a space dropped while its rows are being flushed leaves nothing behind", () => {
+  test("a keyspace that is dropped during its flush leaves nothing behind", () => {
     const world = new World();
     const keyspace = makeKeyspace(world);
     const changes: Record<string, string> = {};
@@ -291,7 +291,7 @@ describe("spaces", () => {
     expect(world.store?.stats).toMatchObject({ memtableBytes: 0, cacheBytes: 0 });
   });
 
-  test("a space that no crash let become durable does not exist", () => {
+  test("a keyspace does not exist after a crash before its creation was durable", () => {
     const world = new World();
     world.open();
     world.store?.createSpace(GROUP, REPLICA, NO_SYSTEM, () => undefined);

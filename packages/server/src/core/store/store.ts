@@ -167,7 +167,7 @@ class NodeStore implements Store {
       },
       onDamage: (damages, resume) => {
         const places = damages.map(({ where }) => where);
-        this.#env.log("error", "tables cannot be compacted: some of their bytes cannot be read", { places });
+        this.#env.log("error", "a compaction is paused because it met corrupt data in an SSTable", { places });
         this.#compactions.add({ damages, resume });
       },
     });
@@ -245,7 +245,7 @@ class NodeStore implements Store {
     const primary = primaries.find((other) => other.group === group && other.replica === replica);
     if (primary !== undefined)
       return this.#keyIndexScan.add(primary, primary.databases.add(database, keyspace, "some"));
-    const detail = `Database ${database} of group ${group} (space ${keyspace}) is there, but not database 0.`;
+    const detail = `Database ${database} of group ${group} (keyspace ${keyspace}) exists, but database 0 is missing.`;
     this.#env.fatal(new SherdError("SHERD_STORE_DAMAGED", detail));
   }
 
@@ -259,7 +259,7 @@ class NodeStore implements Store {
           putKeyspaceRecord(this.#codec, batch, { ...record, status: KeyspaceStatus.garbage });
       },
       () => {
-        if (abandoned.length > 0) mark("store: half-arrived snapshot cleared");
+        if (abandoned.length > 0) mark("store: partial snapshot discarded");
         for (const { keyspace } of abandoned) this.#gc.add(keyspace);
         ready();
       },
@@ -346,7 +346,7 @@ class NodeStore implements Store {
   }
 
   #switch(old: MemoryKeyspace, next: MemoryKeyspace, frozen: readonly FrozenDatabase[]): void {
-    mark("store: space replaced by a snapshot");
+    mark("store: keyspace replaced by a snapshot");
     if (next.lifecycle.state === "staged") next.lifecycle.state = "live";
     // The key index lacks the keys of chunks that arrived before a restart.
     for (const database of next.databases.all) {
@@ -448,7 +448,7 @@ class NodeStore implements Store {
 
   #newId(): SpaceId {
     const id = this.#nextKeyspace;
-    assert(id < KEYSPACE_ID_MAX, "space numbers do not run out");
+    assert(id < KEYSPACE_ID_MAX, "keyspace ids do not run out");
     this.#nextKeyspace = spaceId(id + 1);
     return id;
   }
@@ -475,7 +475,7 @@ class NodeStore implements Store {
   #checkLive(keyspace: Space): MemoryKeyspace {
     assert(
       keyspace instanceof MemoryKeyspace && this.#keyspaces.includes(keyspace),
-      "the space is a live one of this store",
+      "the keyspace is live and belongs to this store",
     );
     return keyspace;
   }

@@ -4,17 +4,17 @@ import type { Entry, HardState } from "../../raft/index.ts";
 import type { Log } from "../index.ts";
 import { texts } from "./world.ts";
 
-/** A group as the log's owner believes it to be. Entries are never dropped here. */
+/** The expected state of a group. The model never drops entries. */
 interface ModelGroup {
   readonly hardState: HardState;
-  /** Entries begin behind this position. */
+  /** The position before the first entry. */
   readonly start: { readonly index: number; readonly term: number };
   readonly entries: readonly Entry[];
   /** The log may have dropped entries up to here. */
   readonly durable: number;
 }
 
-/** All groups of a log after some of its operations. Immutable: operations make new ones. */
+/** The expected state of all groups. A model is immutable: each operation returns a new one. */
 export type Model = ReadonlyMap<GroupId, ModelGroup>;
 
 export type Operation =
@@ -58,7 +58,9 @@ export function released(model: Model, group: GroupId, durable: number): Model {
   return before === undefined ? model : new Map(model).set(group, { ...before, durable });
 }
 
-/** What a crash in the middle of this operation may leave: an append larger than a frame is several writes. */
+/**
+ * Returns the states that a crash during this operation can leave. An append larger than a frame takes several writes.
+ */
 export function partsOf(operation: Operation): Operation[] {
   if (operation.kind !== "append") return [operation];
   const { entries } = operation;
@@ -68,7 +70,7 @@ export function partsOf(operation: Operation): Operation[] {
   }));
 }
 
-/** Why the recovered log is not this model; undefined when it is. */
+/** Describes how the recovered log differs from this model. Returns undefined if they match. */
 export function difference(model: Model, log: Log): string | undefined {
   if (model.size !== log.recovered.size) return `${log.recovered.size} groups instead of ${model.size}`;
   for (const [id, group] of model) {

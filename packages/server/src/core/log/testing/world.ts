@@ -15,7 +15,7 @@ import type { Env } from "../../env/index.ts";
 import { type Entry, EntryKind, type HardState } from "../../raft/index.ts";
 import { type Log, type LogHandler, type LogOptions, openLog } from "../index.ts";
 
-/** The simulated process ended itself. */
+/** Thrown by `Env.fatal`, where a real node would stop. */
 export class Fatal extends Error {
   readonly error: SherdError;
   constructor(error: SherdError) {
@@ -24,7 +24,7 @@ export class Fatal extends Error {
   }
 }
 
-/** Virtual time, one seed, one disk: what a log needs around it. */
+/** The environment of WAL tests: virtual time, a seeded random generator and one disk. */
 export class World {
   readonly disk: SimDisk;
   nowMs = 0;
@@ -56,7 +56,7 @@ export class World {
     this.#events.push({ atMs: this.nowMs + delayMs, order: this.#order, event });
   }
 
-  /** The next event; false when there is none. */
+  /** Runs the next event. Returns false if there is none. */
   step(): boolean {
     this.#events.sort((left, right) => left.atMs - right.atMs || left.order - right.order);
     const next = this.#events.shift();
@@ -66,7 +66,7 @@ export class World {
     return true;
   }
 
-  /** Until nothing is under way. */
+  /** Runs events until nothing is in flight. */
   run(): void {
     while (this.step());
   }
@@ -182,14 +182,14 @@ export function entry(at: number, atTerm: number, text: string): Entry {
   return { index: index(at), term: term(atTerm), kind: EntryKind.normal, data: latin1Bytes(text) };
 }
 
-/** Entries [from, to] of one term, each with a text that names it. */
+/** Creates the entries [from, to] of one term. Each entry's data identifies it. */
 export function entries(from: number, to: number, atTerm: number, bytes = 20): Entry[] {
   const all: Entry[] = [];
   for (let at = from; at <= to; at += 1) all.push(entry(at, atTerm, `${atTerm}/${at} `.padEnd(bytes, "-")));
   return all;
 }
 
-/** All entries of a group, in one line each. */
+/** Returns all entries of a group, each as one line of text. */
 export function held(log: Log, group: GroupId): string[] {
   return texts(log.readNow(group, log.first(group), index(log.last(group) + 1) as Index));
 }

@@ -95,7 +95,7 @@ export class Arena {
 
   add(flushNumber: number): number {
     const number = this.#free.pop() ?? this.#blocks.length;
-    assert(number < BLOCKS_MAX, "rows in memory are bounded far below what places can name");
+    assert(number < BLOCKS_MAX, "the arena stays within its address range");
     const words = this.#spare.pop() ?? new Int32Array(this.words);
     this.#memory[number] = words;
     this.#blocks[number] = new Block(words, flushNumber);

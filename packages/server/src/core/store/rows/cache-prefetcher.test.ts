@@ -7,7 +7,7 @@ import { Rows } from "./rows.ts";
 
 const ROW = { kind: RowKind.string, expiresAtMs: 0, version: 1, payload: new Uint8Array(80) };
 
-test("the rows that look-ups find are warmed, and no others", () => {
+test("exactly the rows that lookups will find are prefetched", () => {
   const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 4_096, keyIndexBytesMax: 2 ** 30, blockWords: 1_024 });
   const keyIndex = rows.addKeyIndex(spaceId(1), true);
   // Slot 0 has too many keys for one table, and slot 3 has none.

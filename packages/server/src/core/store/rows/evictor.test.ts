@@ -18,7 +18,7 @@ function put(rows: Rows, keyIndex: KeyIndex, count: number, bytes: number): void
   rows.flushed();
 }
 
-test("memory comes back also when spaces are emptied more often than all pages can be looked through", () => {
+test("memory is freed even if keyspaces are cleared faster than all blocks can be swept", () => {
   const rows = rowsOf();
   put(rows, rows.addKeyIndex(spaceId(1), true), 10_000, 50);
   const before = rows.arena.cacheBytes;
@@ -31,10 +31,10 @@ test("memory comes back also when spaces are emptied more often than all pages c
   expect(rows.arena.cacheBytes).toBeLessThan(2 * before);
 });
 
-test("what one pass copies is bounded also when the rows are large", () => {
+test("the bytes that one iteration copies are bounded even for large rows", () => {
   const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY });
   put(rows, rows.addKeyIndex(spaceId(1), true), 1_500, 8_000);
-  // The pass behind the writes does more, but has nothing to do yet.
+  // The iteration after the writes has a larger allowance, but nothing to do yet.
   expect(rows.evict(1, PLENTY)).toBe(false);
   let passes = 1;
   while (rows.evict(2_000, 0)) passes += 1;
@@ -42,7 +42,7 @@ test("what one pass copies is bounded also when the rows are large", () => {
   expect(rows.arena.cacheBytes).toBe(0);
 });
 
-test("the cache keeps to its limit also while spaces are emptied all the time", () => {
+test("the cache keeps its limit even while keyspaces are cleared all the time", () => {
   const rows = rowsOf();
   put(rows, rows.addKeyIndex(spaceId(1), true), 20_000, 50);
   const before = rows.arena.cacheBytes;
@@ -53,7 +53,7 @@ test("the cache keeps to its limit also while spaces are emptied all the time", 
   expect(rows.arena.cacheBytes).toBeLessThan(0.6 * before);
 });
 
-test("memory keeps to its limit also when a pass writes many more rows than it may move at least", () => {
+test("memory keeps its limit even if an iteration writes many more rows than its base allowance moves", () => {
   const rows = rowsOf();
   const keyIndex = rows.addKeyIndex(spaceId(1), true);
   let peak = 0;
@@ -71,7 +71,7 @@ test("memory keeps to its limit also when a pass writes many more rows than it m
   expect(peak).toBeLessThan(1_000_000);
 });
 
-test("the memory of a page that is given up serves the next one, unless a reply may point there", () => {
+test("the memory of a freed block is reused, unless a reply may reference it", () => {
   const rows = rowsOf();
   const keyIndex = rows.addKeyIndex(spaceId(1), true);
   const addressOf = (key: string): number => {

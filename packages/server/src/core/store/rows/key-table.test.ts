@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { KeyTable } from "./key-table.ts";
 import { TableMemory } from "./table-memory.ts";
 
-/** Tags as `KeyHash` makes them, in no order; the same for the same number. */
+/** Returns a deterministic, pseudo-random tag in the format of `KeyHash`. */
 const tagOf = (number: number): number => (Math.imul(number + 1, 0x9e37_79b1) & ~3) | 1;
 
-/** What the entry has whose tag this is. */
+/** Returns the value of the entry with this tag. */
 function find(table: KeyTable, slot: number, number: number): number | undefined {
   const tag = tagOf(number);
   for (let at = table.seek(slot, tag); at >= 0; at = table.next(tag, at)) {
@@ -19,10 +19,10 @@ function add(table: KeyTable, slot: number, number: number): void {
   (table.words as Int32Array)[at + 1] = number;
 }
 
-test("a slot's entries are found whatever their number is, while others come and go", () => {
+test("any number of entries in a slot are found, while others are added and removed", () => {
   const memory = new TableMemory();
   const table = new KeyTable(memory);
-  // Waves of 1 to 30,000 entries in two slots: tables double, split, and are given back.
+  // Waves of 1 to 30,000 entries in two slots make tables double, split and be freed.
   for (const count of [1, 3, 30_000, 100, 2_000, 12_000]) {
     for (const slot of [0, 16_383]) for (let at = 0; at < count; at += 1) add(table, slot, at + slot);
     expect(table.size).toBe(2 * count);
@@ -43,7 +43,7 @@ test("a slot's entries are found whatever their number is, while others come and
   }
 });
 
-test("an emptied table has given all memory back", () => {
+test("an emptied table has freed all its memory", () => {
   const memory = new TableMemory();
   const table = new KeyTable(memory);
   for (let at = 0; at < 100_000; at += 1) add(table, at % 5 === 0 ? at % 16_384 : 7, at);

@@ -5,7 +5,7 @@ import type { KeyIndex } from "./key-index.ts";
 import { At, DELETED, expiryAt, Flag, keyAt, kindIn, payloadOf, sizeAt, versionAt } from "./row-layout.ts";
 import { ABSENT, COLD, type Frozen, Rows, UNKNOWN } from "./rows.ts";
 
-/** Numbers that are the same for the same seed. */
+/** A seeded random generator. */
 function randomFrom(seed: number): (below: number) => number {
   let state = (seed * 7919 + 1) | 0;
   return (below) => {
@@ -18,12 +18,12 @@ function randomFrom(seed: number): (below: number) => number {
 
 interface World {
   readonly keyIndex: KeyIndex;
-  /** What is true, and what the engine has. */
+  /** The expected rows, and the rows that the engine has. */
   readonly truth: Map<string, Row>;
   readonly engine: Map<string, Row>;
 }
 
-/** An answer of the engine that is on its way: what it had when it was asked. */
+/** An engine read in flight, with the row as it was when the read started. */
 interface Question {
   readonly world: World;
   readonly key: string;
@@ -37,7 +37,7 @@ interface Settings {
   readonly cacheBytesMax: number;
   readonly keyIndexBytesMax: number;
   readonly slots: number;
-  /** So few that keys of a slot share them; else as many as there are. */
+  /** The number of distinct tags. A small number forces collisions within a slot. */
   readonly tags?: number;
 }
 
@@ -56,7 +56,7 @@ function check(found: Row | null | undefined, expected: Row | null | undefined):
   expect(found).toEqual(expected);
 }
 
-/** Keys have one of so many tags. */
+/** Limits the keys to the given number of distinct tags. */
 function shareTags({ key }: Rows, count: number): void {
   let tag = 0;
   Object.defineProperty(key, "tag", {
@@ -67,7 +67,7 @@ function shareTags({ key }: Rows, count: number): void {
   });
 }
 
-/** Random steps beside Maps that say what must be found. */
+/** Runs random steps, and compares the results with Maps. */
 class Walk {
   readonly #random: (below: number) => number;
   readonly #settings: Settings;
@@ -183,7 +183,7 @@ class Walk {
   }
 
   #answer(): void {
-    // The engine answers a few at a time, in any order.
+    // The engine completes a few reads at a time, in any order.
     for (let left = this.#questions.length > 30 ? 30 : 1; left > 0; left -= 1) this.#answerOne();
   }
 
@@ -212,7 +212,7 @@ class Walk {
     this.#flush = { frozen: this.rows.freeze(), expected };
   }
 
-  /** The rows of frozen pages, which may have been changed since, are those of the freeze. */
+  /** Checks that frozen blocks hold the rows as of the freeze, even if the keys have changed since. */
   #flushed(): void {
     if (this.#flush === undefined) return;
     const { frozen, expected } = this.#flush;
@@ -238,7 +238,7 @@ class Walk {
     for (const [world, changes] of expected) {
       const rows = seen.get(world.keyIndex) ?? new Map<string, Row | undefined>();
       for (const [key, row] of changes) {
-        // A key that came and went between two flushes need not be carried.
+        // A key that was created and deleted between two flushes need not be written.
         if (row === undefined && !rows.has(key)) expect(world.engine.has(key)).toBe(false);
         else check(rows.get(key), row);
         if (row === undefined) world.engine.delete(key);
@@ -250,7 +250,7 @@ class Walk {
     this.#count("flushed");
   }
 
-  /** As after a start: only the engine knows what there is. */
+  /** Simulates a restart, after which only the engine has the rows. */
   #reopen(old: World): void {
     if (this.#flush !== undefined || this.#changed.get(old) !== undefined || this.#scan !== undefined) return;
     this.rows.dropKeyIndex(old.keyIndex);
@@ -290,7 +290,7 @@ class Walk {
     this.#count("cleared");
   }
 
-  /** Everything that is true can be found, if the engine is asked for what is not in memory. */
+  /** Checks that every expected row is found, in memory or by a read of the engine. */
   settle(): void {
     while (this.#questions.length > 0) this.#answer();
     for (const { keyIndex, truth, engine } of this.#worlds) {
@@ -327,7 +327,7 @@ test.each<[string, Settings]>([
     "keys that share their tags",
     { keys: 400, blockWords: 1_024, cacheBytesMax: 1, keyIndexBytesMax: PLENTY, slots: 40, tags: 2 },
   ],
-])("random changes, reads, flushes and evictions find what a Map has: %s", (_name, settings) => {
+])("random changes, reads, flushes and evictions agree with a Map: %s", (_name, settings) => {
   for (let seed = 1; seed <= 4; seed += 1) {
     const walk = new Walk(seed, settings);
     for (let step = 0; step < 20_000; step += 1) walk.step();
@@ -337,7 +337,7 @@ test.each<[string, Settings]>([
   }
 });
 
-test("what is changed while the engine is asked stays until it has answered, whatever else goes", () => {
+test("a row that changes during an engine read is not evicted until the read completes", () => {
   const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY, blockWords: 1_024 });
   const keyIndex = rows.addKeyIndex(spaceId(1), false);
   const row = (version: number): Row => ({ kind: 1, version, expiresAtMs: 0, payload: utf8Bytes(`v${version}`) });
@@ -369,7 +369,7 @@ test("what is changed while the engine is asked stays until it has answered, wha
   expect(find()).toBe(COLD);
 });
 
-test("an end is taken out of the index when the row that had it goes, and put there once", () => {
+test("an expiry is written to the index once, and deleted from it with its row", () => {
   const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY });
   const keyIndex = rows.addKeyIndex(spaceId(1), true);
   const at = slot(1);
@@ -378,7 +378,7 @@ test("an end is taken out of the index when the row that had it goes, and put th
     rows.key.readText(key);
     rows.put(keyIndex, at, expiresAtMs === undefined ? null : row);
   };
-  /** What a flush does to the index. */
+  /** Returns the changes that a flush makes to the expiry index. */
   const flush = (): string[] => {
     const { blocks, staleExpiries } = rows.freeze();
     const said = staleExpiries.map(({ key, expiresAtMs }) => `-${key}@${expiresAtMs}`);

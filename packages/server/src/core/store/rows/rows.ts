@@ -371,7 +371,7 @@ export class Rows {
     let entry = this.#found;
     if (entry < 0) entry = table.add(slot, this.key.tag);
     else if (before > 0) this.arena.forget(before);
-    else assert(((table.words[entry + 1] as number) & HAS_EXPIRY) === 0, "the end of a row that is replaced is known");
+    else assert(((table.words[entry + 1] as number) & HAS_EXPIRY) === 0, "the expiry of an overwritten row is known");
     table.words[entry] = (table.words[entry] as number) | USED;
     table.words[entry + 1] = address;
   }

@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { latin1, latin1Bytes } from "../../base/index.ts";
 import type { Engine, EngineSnapshot, RangeOptions, RangeResult } from "../../env/index.ts";
 
-/** An engine under test, and how to lose it. */
+/** An engine under test, with a way to crash it. */
 export interface EngineUnderTest {
   readonly engine: Engine;
-  /** The process ends without a word; another opens what remains. */
+  /** Kills the engine without a shutdown, and opens a new one on the remaining data. */
   crash(): Promise<EngineUnderTest>;
   end(): Promise<void>;
 }
@@ -19,7 +19,7 @@ export const getText = async (engine: Engine, ...keys: string[]): Promise<(strin
   return values.map((value) => (value instanceof Uint8Array ? latin1(value) : value));
 };
 
-/** Undefined deletes. */
+/** Writes one batch. An undefined value deletes its key. */
 export const write = (engine: Engine, changes: Record<string, string | undefined>): Promise<void> => {
   const batch = engine.batch();
   for (const [key, value] of Object.entries(changes)) {
@@ -43,7 +43,7 @@ const rangeText = async (
   return { rows: result.rows.map(([k, v]) => `${latin1(k)}=${latin1(v)}`), complete: result.complete };
 };
 
-/** What every engine must do. A new one is one file that passes this. */
+/** The conformance tests that every implementation of `Engine` must pass. */
 export function conformance(open: () => Promise<EngineUnderTest>): void {
   const check = (name: string, body: (under: EngineUnderTest) => Promise<EngineUnderTest | void>): void => {
     test(name, async () => {
@@ -190,7 +190,7 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
     for (let n = 0; n < 20; n += 1) await write(engine, { [`k${n}`]: "x".repeat(1000) });
     for (let round = 0; round < 20; round += 1) {
       const snapshot = engine.snapshot();
-      // Ended by its bytes: engines may need more than one step for that.
+      // The byte limit ends this read. An engine may need more than one step to reach it.
       const reads = [1, 2, 3].map(() => rangeText(snapshot, "", "z", { bytesMax: 3_000 }));
       snapshot.close();
       for (const { rows, complete } of await Promise.all(reads)) {

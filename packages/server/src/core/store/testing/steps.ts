@@ -22,7 +22,7 @@ export function put(keyspace: Space, at: number, changes: Record<string, string 
 export const peek = (keyspace: Space, key: string): string | null | undefined =>
   textOf(keyspace.get(slotOf(key), latin1Bytes(key)));
 
-/** Makes the rows resident and reads them. */
+/** Fetches the rows and reads them. */
 export function read(world: World, keyspace: Space, ...keys: string[]): (string | null | undefined)[] {
   const pins = world.get<Pins>((done) =>
     keyspace.fetch(
@@ -39,7 +39,7 @@ export const flush = (world: World): void => world.done((done) => world.store?.f
 
 export function keyspaceOf(world: World, group = GROUP): Space {
   const keyspace = world.open().spaces.find((candidate) => candidate.group === group);
-  if (keyspace === undefined) throw new Error(`no space of group ${group}`);
+  if (keyspace === undefined) throw new Error(`no keyspace of group ${group}`);
   return keyspace;
 }
 
@@ -74,7 +74,7 @@ export class Owner implements SpaceOwner {
   }
 }
 
-/** All chunks of a snapshot of the space as it is now. */
+/** Returns all chunks of a snapshot of the keyspace's current state. */
 export function chunksOf(world: World, keyspace: Space): Uint8Array[] {
   const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done));
   const chunks = restOf(world, reader);

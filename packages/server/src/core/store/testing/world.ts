@@ -11,10 +11,10 @@ import {
   type StoreOptions,
 } from "../index.ts";
 
-/** A few dozen rows. */
+/** An arena block in tests holds a few dozen rows. */
 const PAGE_WORDS_IN_TESTS = 1_024;
 
-/** What a node does when its env is told that something is fatal. */
+/** Thrown by `Env.fatal`, where a real node would stop. */
 export class Fatal extends Error {
   override readonly name = "Fatal";
   readonly error: Error;
@@ -25,19 +25,21 @@ export class Fatal extends Error {
   }
 }
 
-/** An env and a schedule of events for tests of the store, with a node reduced to its pass. */
+/** The environment of store tests: an `Env`, an event queue, and a minimal event loop. */
 export class World {
   readonly env: Env;
   nowMs = 0;
   engine: MemoryEngine;
   store: Store | undefined;
   readonly #events: (() => void)[] = [];
-  /** Which of `count` waiting events comes next; tests that search for races draw it. */
+  /** Chooses the next of `count` pending events. Tests that search for races choose at random. */
   readonly #choose: (count: number) => number;
   #passWanted = false;
   readonly #batchesPerLog: number | undefined;
 
-  /** `batchesPerLog`: of the engine; more than one, and a crash can lose some. */
+  /**
+   * `batchesPerLog` is the number of batches in one WAL file of the engine. With more than one, a crash can lose some.
+   */
   constructor(choose: (count: number) => number = () => 0, image?: MemoryImage, batchesPerLog?: number) {
     this.#choose = choose;
     this.#batchesPerLog = batchesPerLog;
@@ -79,7 +81,7 @@ export class World {
     };
   }
 
-  /** One event. False when none waits. */
+  /** Runs one event. Returns false if none is pending. */
   step(): boolean {
     if (this.#events.length === 0) return false;
     const [event] = this.#events.splice(this.#choose(this.#events.length), 1);
@@ -87,12 +89,12 @@ export class World {
     return true;
   }
 
-  /** Until nothing waits any more. */
+  /** Runs events until none is pending. */
   settle(): void {
     while (this.step());
   }
 
-  /** Time passes in ticks, and everything that comes of it happens. */
+  /** Advances time tick by tick, and runs all resulting events. */
   elapse(ms: number): void {
     for (const end = this.nowMs + ms; this.nowMs < end; ) {
       this.nowMs += 50;
@@ -101,7 +103,7 @@ export class World {
     }
   }
 
-  /** `engine`: another than the world's own. */
+  /** Opens the store on the world's engine, or on `engine` if it is given. */
   open(
     cacheBytesMax: number = ROW_CACHE_BYTES_DEFAULT,
     engine: Engine = this.engine,
@@ -115,7 +117,7 @@ export class World {
     return this.store;
   }
 
-  /** The request's answer, after everything that it takes has happened. */
+  /** Runs events until the request completes, and returns its result. */
   get<T>(request: (done: (result: T) => void) => void): T {
     let answer: { readonly value: T } | undefined;
     request((value) => {
@@ -130,7 +132,9 @@ export class World {
     this.get<undefined>((done) => request(() => done(undefined)));
   }
 
-  /** The power goes; another world begins with what was durable, less the last `lost` batches of the engine's log. */
+  /**
+   * Simulates a power failure. The new world has the durable data, minus the last `lost` batches of the engine's WAL.
+   */
   crash(choose: (count: number) => number = this.#choose, lost = 0): World {
     this.#events.length = 0;
     return new World(choose, this.engine.crash(lost), this.#batchesPerLog);
@@ -146,9 +150,9 @@ function inflateOrUndefined(bytes: Uint8Array, bytesMax: number): Uint8Array | u
 }
 
 const SLOTS_IN_TESTS = 4;
-/** The database of keys that begin with `@`. */
+/** The database of keys that start with `@`. */
 export const OTHER_DATABASE = 3;
-/** Any function of the key does. */
+/** Maps a key to a slot. Any deterministic function would do. */
 export function slotOf(key: string): Slot {
   const isOther = key.startsWith("@");
   const at = slot((key.charCodeAt(isOther ? 1 : 0) || 0) % SLOTS_IN_TESTS);
