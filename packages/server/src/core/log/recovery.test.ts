@@ -143,7 +143,8 @@ const cases: readonly Case[] = [
   {
     name: "a segment file was cut short",
     harm: (world) => world.disk.put(FIRST, world.disk.bytes(FIRST).subarray(0, 9000)),
-    refusal: /SHERD_LOG_DAMAGED: log\/00000001\.segment at offset 9000: the file ends here, but its header says that it has 16384 bytes/,
+    refusal:
+      /SHERD_LOG_DAMAGED: log\/00000001\.segment at offset 9000: the file ends here, but its header says that it has 16384 bytes/,
   },
   {
     name: "a segment file exists twice",
