@@ -15,4 +15,4 @@
 
 export { failureOf } from "./failure.ts";
 export { keyspaceHandlers } from "./handlers.ts";
-export { type KeyspaceClient, sendToShard } from "./shards.ts";
+export { type KeyspaceClient, sendToShard, sendToShards, shardsOf, slotsFor } from "./shards.ts";

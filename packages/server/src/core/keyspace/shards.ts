@@ -96,7 +96,7 @@ export function sendToShards(
   client: KeyspaceClient,
   node: NodeApi,
   spec: CommandSpec,
-  args: readonly Uint8Array[],
+  args: readonly Uint8Array[] | ((group: GroupId) => readonly Uint8Array[]),
   shards: ReadonlyMap<GroupId, Slot>,
   done: (replies: ReadonlyMap<GroupId, Reply>) => void,
 ): void {
@@ -105,7 +105,7 @@ export function sendToShards(
     if (replies.size === shards.size) done(replies);
   };
   for (const [group, slot] of shards) {
-    sendToShard(client, node, spec, slot, args, (reply) => {
+    sendToShard(client, node, spec, slot, typeof args === "function" ? args(group) : args, (reply) => {
       replies.set(group, reply);
       finishIfComplete();
     });

@@ -27,7 +27,7 @@ export interface Command {
 }
 
 /** gRPC clients are never redirected, read only from leaders, and use database 0. */
-const GRPC_CLIENT = { redirect: false, stale: false, database: 0 } as const;
+export const GRPC_CLIENT = { redirect: false, stale: false, database: 0 } as const;
 const NOT_ONCE = err("the command writes to several shards, and `once` supports only writes to one shard");
 
 /** Routes the commands of gRPC calls with the dispatcher, and wraps each as `Work` that a call can retry. */

@@ -1,13 +1,6 @@
 import { CLIENT_SESSION_WINDOW, type GroupId, type Slot } from "../../../core/base/index.ts";
-import {
-  bulk,
-  type CommandSpec,
-  type ErrorReply,
-  err,
-  errorReply,
-  OK,
-  type Reply,
-} from "../../../core/command/index.ts";
+import { bulk, type ErrorReply, err, errorReply, OK, type Reply } from "../../../core/command/index.ts";
+import { sendToShards, shardsOf, slotsFor } from "../../../core/keyspace/index.ts";
 import {
   CLIENT_SESSION_CLOSE,
   CLIENT_SESSION_OPEN,
@@ -17,7 +10,7 @@ import {
 } from "../../../core/machine/index.ts";
 import type { NodeApi } from "../../../core/node/index.ts";
 import type { Work } from "../call.ts";
-import type { Command } from "../command-work.ts";
+import { type Command, GRPC_CLIENT } from "../command-work.ts";
 import { drawBase, encodeToken, NUMBER_MAX, Token } from "./session-token.ts";
 
 /** The message `sherd.v1.Once`. */
@@ -55,8 +48,7 @@ export function openSession(node: NodeApi): Work {
   return work((complete) => {
     const base = drawBase();
     const sessions = new Map<GroupId, number>();
-    const ask = { spec: CLIENT_SESSION_OPEN, argsFor: () => [base] };
-    askShards(node, shardsOf(node), ask, (replies) => {
+    sendToShards(GRPC_CLIENT, node, CLIENT_SESSION_OPEN, [encodeSessionNumber(base)], allShards(node), (replies) => {
       let unreachable: Reply = NO_SHARD;
       let refused: Reply | undefined;
       for (const [shard, reply] of replies) {
@@ -90,35 +82,9 @@ const work = (run: Work["run"]): Work => ({ bytes: 0, isWrite: false, isInSessio
 type Replies = ReadonlyMap<GroupId, Reply>;
 
 function end(node: NodeApi, base: number, sessions: ReadonlyMap<GroupId, number>, done: (replies: Replies) => void) {
-  const shards = shardsOf(node).filter(([shard]) => sessions.has(shard));
-  askShards(
-    node,
-    shards,
-    { spec: CLIENT_SESSION_CLOSE, argsFor: (shard) => [sessions.get(shard) as number, base] },
-    done,
-  );
+  const shards = new Map([...allShards(node)].filter(([shard]) => sessions.has(shard)));
+  const argsFor = (shard: GroupId) => [sessions.get(shard) as number, base].map(encodeSessionNumber);
+  sendToShards(GRPC_CLIENT, node, CLIENT_SESSION_CLOSE, argsFor, shards, done);
 }
 
-/** Returns each shard with one of its slots, by which requests are routed to it. */
-const shardsOf = (node: NodeApi): (readonly [GroupId, Slot])[] =>
-  node.map.shards.flatMap(({ group, slots: [first] }) =>
-    first === undefined ? [] : [[group, first.from as Slot] as const],
-  );
-
-function askShards(
-  node: NodeApi,
-  shards: readonly (readonly [GroupId, Slot])[],
-  { spec, argsFor }: { readonly spec: CommandSpec; readonly argsFor: (shard: GroupId) => readonly number[] },
-  done: (replies: Replies) => void,
-): void {
-  const replies = new Map<GroupId, Reply>();
-  if (shards.length === 0) return done(replies);
-  for (const [shard, slot] of shards) {
-    const complete = (reply: Reply): void => {
-      replies.set(shard, reply);
-      if (replies.size === shards.length) done(replies);
-    };
-    const args = argsFor(shard).map(encodeSessionNumber);
-    node.execute({ spec, args, slot, redirect: false, stale: false, complete });
-  }
-}
+const allShards = (node: NodeApi): Map<GroupId, Slot> => shardsOf(slotsFor(GRPC_CLIENT, node));
