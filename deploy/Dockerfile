@@ -1,4 +1,4 @@
-# From the repository: docker build --file deploy/Dockerfile --tag sherd .
+# Build it in the repository's root: docker build --file deploy/Dockerfile --tag sherd .
 FROM node:22-bookworm-slim AS build
 WORKDIR /source
 COPY . .
@@ -9,10 +9,10 @@ COPY --from=build /sherd-*.tgz /
 RUN npm install --global --ignore-scripts --no-audit --no-fund /sherd-*.tgz \
   && rm -r /sherd-*.tgz /root/.npm \
   && install --directory --owner node --group node --mode 700 /var/lib/sherd
-# Its number is 1000.
+# The uid of this user is 1000.
 USER node
 VOLUME /var/lib/sherd
-# clients, clients that follow redirections, gRPC, other nodes, HTTP
+# The RESP, cluster, gRPC, peer and HTTP ports.
 EXPOSE 6379 7379 7000 7100 7080
 ENTRYPOINT ["sherd"]
 CMD ["node", "--config", "/etc/sherd/sherd.yaml"]

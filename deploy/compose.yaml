@@ -1,4 +1,4 @@
-# The node on one machine of three: the same file on each. What /etc/sherd holds: docs/run/install.md
+# Runs one node. Use the same file on each of the three hosts. For the contents of /etc/sherd, see docs/run/install.md
 name: sherd
 services:
   node:
@@ -7,17 +7,17 @@ services:
       context: ..
       dockerfile: deploy/Dockerfile
     restart: unless-stopped
-    # It hands its leaderships over and closes, which may take 15 s.
+    # A graceful shutdown, including the transfer of leadership, can take 15 s.
     stop_grace_period: 30s
     ulimits:
-      # 10,000 clients, and the files of the store.
+      # The node needs file descriptors for 10,000 clients and for the store's files.
       nofile: 65536
     environment:
-      # The container does not have the machine's address.
+      # The container cannot listen on the host's address.
       SHERD_LISTEN: 0.0.0.0
     ports:
-      - "6379:6379" # clients
-      - "7379:7379" # clients that follow redirections, as Redis Cluster's do
+      - "6379:6379" # Redis clients
+      - "7379:7379" # Redis Cluster clients
       - "7000:7000" # gRPC
       - "7100:7100" # other nodes
       - "7080:7080" # HTTP: health, status, metrics

@@ -100,7 +100,7 @@ export function errorsPage(catalogue) {
   return `${lines.join("\n")}\n`;
 }
 
-/** What values a setting takes. */
+/** Describes the values that a setting accepts. */
 function valuesOf(setting) {
   switch (setting.type) {
     case "integer":
@@ -120,7 +120,7 @@ function valuesOf(setting) {
   }
 }
 
-/** Of each command, where they differ. */
+/** Describes a setting's default, separately for each command if the defaults differ. */
 function defaultsOf(name, setting, defaultText) {
   if (setting.requiredBy !== undefined) return "required";
   if (setting.default !== undefined) return `\`${setting.default}\``;
@@ -200,18 +200,20 @@ export function metricsPage(definitions) {
     "",
     GENERATED,
     "",
-    "Every node shows its numbers on its HTTP port at `/metrics`, in the text format of Prometheus, with `process_...` and",
-    "`nodejs_...` of its process beside them. Counters begin with the process and only grow: `CONFIG RESETSTAT` is for",
-    "`INFO` alone. `shard` is the shard's number, or `meta` for the cluster map. [grafana/sherd.json](grafana/sherd.json) is",
-    "a dashboard: import it and choose the data source. Alerts are in [prometheus/sherd.rules.yml](prometheus/sherd.rules.yml).",
+    "Every node serves its metrics at `/metrics` on its HTTP port, in the Prometheus text format. The standard `process_...` and",
+    "`nodejs_...` metrics are included. Counters start at 0 when the process starts and never decrease: `CONFIG RESETSTAT` does",
+    "not reset them. The label `shard` is the shard's number, or `meta` for the cluster map.",
     "",
-    "The time of a command is taken once for each pass: from the moment when the first command of the pass arrived to the",
-    "pass's end, so it is rather too long than too short, by one pass. Commands that a connection answers",
-    "by itself at once (PING) count with 0. A queued command counts with its EXEC, and took as long. Buckets are powers of",
-    "two, from 64 µs to 17 s.",
+    "[grafana/sherd.json](grafana/sherd.json) is a Grafana dashboard: import it and choose the data source.",
+    "[prometheus/sherd.rules.yml](prometheus/sherd.rules.yml) contains alerting rules.",
+    "",
+    "To keep timing cheap, a node reads the clock per event-loop iteration, not per command. A command's duration runs from the",
+    "arrival of the first command in its iteration to the end of the iteration that replies to it, so it can be too long by about",
+    "one iteration. Commands that the connection handles immediately (PING) are recorded with a duration of 0. A command in a",
+    "transaction is recorded with its EXEC, and with the same duration. Histogram buckets are powers of two from 64 µs to 17 s.",
   ];
   for (const group of new Set(definitions.map((definition) => definition.heading))) {
-    lines.push("", `## ${group}`, "", "| metric | type | labels | |", "|---|---|---|---|");
+    lines.push("", `## ${group}`, "", "| metric | type | labels | description |", "|---|---|---|---|");
     for (const { name, type, labels, help } of definitions.filter((definition) => definition.heading === group)) {
       lines.push(`| \`${name}\` | ${type} | ${labels.map((label) => `\`${label}\``).join(", ")} | ${cell(help)} |`);
     }
