@@ -1,12 +1,46 @@
-import { SherdError } from "../../core/base/index.ts";
+import { type RespValue } from "@sherd/client";
+import { DATABASES, SherdError } from "../../core/base/index.ts";
 import { sentence } from "../target/types.ts";
 import { firstError, textOf } from "./replies.ts";
-import { keyOfEachServer } from "./slot-keys.ts";
+import { keyInSlot, keyOfEachServer } from "./slot-keys.ts";
 import type { Store } from "./store.ts";
 
-/** The number of keys in each database that has any. A store that does not tell is refused, or keys would be missed silently. */
+const INFO = ["INFO", "keyspace"] as const;
+
+/**
+ * The number of keys in each database that has any. A cluster's counts can be incomplete while leaders change, so use
+ * `databasesToRead` to decide what to read. A store that does not tell is refused, or keys would be missed silently.
+ */
 export async function databasesOf(store: Store): Promise<Map<number, number>> {
-  const replies = await Promise.all(keyOfEachServer(store).map((key) => store.call(key, ["INFO", "keyspace"])));
+  return countsIn(store, await Promise.all(keyOfEachServer(store).map((key) => store.call(key, INFO))));
+}
+
+/** The numbers of all databases that may have keys, in order. */
+export async function databasesToRead(store: Store): Promise<number[]> {
+  const found = new Set(
+    (await (store.topology.kind === "sherd" && store.isRouting ? countsOfEachShard(store) : databasesOf(store))).keys(),
+  );
+  // A forwarding node reports what it has last heard from the leaders, which may be incomplete. So all databases are read, if the
+  // user may select them and the release has them.
+  const forwards = store.topology.kind === "sherd" && !store.isRouting;
+  if (forwards && (await store.withConnection(store.address, (node) => node.call(["SELECT", "1"]))) === "OK") {
+    for (let database = 0; database < DATABASES; database += 1) found.add(database);
+  }
+  return [...found].sort((one, other) => one - other);
+}
+
+/** A node counts only the shards that it leads. If it answers the reads before and after INFO, it has led their shard in between. */
+async function countsOfEachShard(store: Store): Promise<Map<number, number>> {
+  const infos: RespValue[] = [];
+  for (const { from } of store.topology.slots) {
+    const witness = keyInSlot(from);
+    const [, info = null] = await store.pipeline(witness, [["EXISTS", witness], INFO, ["EXISTS", witness]]);
+    infos.push(info);
+  }
+  return countsIn(store, infos);
+}
+
+function countsIn(store: Store, replies: readonly RespValue[]): Map<number, number> {
   const refusal = firstError(replies);
   if (refusal !== undefined) {
     const detail = `${store.name} does not tell which databases have keys (INFO): ${sentence(refusal.message)}`;

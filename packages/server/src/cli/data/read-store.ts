@@ -1,5 +1,5 @@
 import { DATABASES } from "../../core/base/index.ts";
-import { databasesOf } from "./databases.ts";
+import { databasesToRead } from "./databases.ts";
 import { Reader } from "./read.ts";
 import type { Sink } from "./record.ts";
 import { Source } from "./source.ts";
@@ -9,7 +9,7 @@ import { walkAllKeys } from "./walk.ts";
 /** Gives all keys of all databases to the sink, one database after the other. */
 export async function readStore(store: Store, sink: Sink): Promise<void> {
   await readDatabase(store, sink);
-  for (const database of (await databasesOf(store)).keys()) {
+  for (const database of await databasesToRead(store)) {
     if (database === store.database) continue;
     const other = await store.openDatabase(database);
     try {
