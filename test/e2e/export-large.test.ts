@@ -298,3 +298,30 @@ describe.skipIf(redisVersion() === undefined)("with Redis", () => {
     expect(merging).toEqual({ code: 2, output: expect.stringContaining("the source has keys in databases 0, 2") });
   });
 });
+
+test.skipIf(redisVersion() === undefined)(
+  "a user whose ACL excludes staging keys can store small collections",
+  async () => {
+    const [source, target] = [await startRedis(), await startRedis()];
+    await run(
+      source.connection,
+      "HSET user:1:profile name ada",
+      "RPUSH user:2:profile a b",
+      "PEXPIRE user:2:profile 900000",
+    );
+    await run(
+      target.connection,
+      "ACL SETUSER app on >secret +@all ~user:*:profile ~sherd",
+      "HSET user:1:profile old 1",
+    );
+    const copy = ["copy", "--from", at(source.port), "--to", `redis://app:secret@${at(target.port)}`, "--replace"];
+    await succeeds(...copy);
+    expect(await run(target.connection, "HGETALL user:1:profile", "LRANGE user:2:profile 0 -1", "DBSIZE")).toEqual([
+      ["name", "ada"],
+      ["a", "b"],
+      2,
+    ]);
+    await lua(source.connection, "for n = 1, 3000 do redis.call('sadd', 'user:3:profile', n) end");
+    expect(await sherd(...copy)).toMatchObject({ code: 2, output: expect.stringContaining("~*:sherd-staging:*") });
+  },
+);

@@ -1,5 +1,6 @@
+import { RespError, type RespValue } from "@sherd/client";
 import { SherdError } from "../../core/base/index.ts";
-import { describeBytes } from "../target/types.ts";
+import { describeBytes, sentence } from "../target/types.ts";
 import { CHUNK_BYTES, STAGING_ATTEMPTS_MAX, STAGING_TTL_MS, STEP_MEMBERS_MAX, STEP_WORDS_MAX } from "./limits.ts";
 import type { DataRecord } from "./record.ts";
 import type { Command, Word } from "./replies.ts";
@@ -14,6 +15,9 @@ import { type ChunkedValue, isFieldExpired } from "./value.ts";
  *
  * Each step is one script, which also renames the staging key to the name that the next step expects. The name thus records
  * how many steps have run, and a step that is sent again after a lost reply does not run twice.
+ *
+ * An ACL may allow the real key and not the staging keys. A value that needs only one step is then built under its real key,
+ * which is still atomic. But if the server rejects one of its commands, a value that it was to replace is lost.
  */
 
 /**
@@ -22,12 +26,14 @@ import { type ChunkedValue, isFieldExpired } from "./value.ts";
  * key, each preceded by its number of words.
  */
 const STEP_SCRIPT = `local key, staging, after = KEYS[1], KEYS[2], KEYS[3]
-if redis.call('exists', after) == 1 then return 'staged' end
+local isDirect = staging == key
+if not isDirect and redis.call('exists', after) == 1 then return 'staged' end
 if ARGV[1] == 'keep' and redis.call('exists', key) == 1 then
   if ARGV[2] == 'next' then redis.call('del', staging) end
   return 'exists'
 end
 if ARGV[2] == 'next' and redis.call('exists', staging) == 0 then return 'lost' end
+if isDirect then redis.call('del', key) end
 local failure
 local function run(...)
   local reply = failure or redis.pcall(...)
@@ -44,7 +50,7 @@ if ARGV[3] == 'more' then run('pexpire', staging, ${STAGING_TTL_MS})
 elseif ARGV[3] == 'last' then run('persist', staging)
 else run('pexpireat', staging, ARGV[3]) end
 if redis.call('exists', staging) == 0 then return failure or 'expired' end
-run('rename', staging, ARGV[3] == 'more' and after or key)
+if not isDirect then run('rename', staging, ARGV[3] == 'more' and after or key) end
 if failure then
   redis.pcall('del', staging)
   return failure
@@ -89,11 +95,13 @@ async function runSteps({ store, record, value, replaces, onCommit }: StagedWrit
       isStaged ? "next" : "first",
       isLast ? String(expiresAtMs ?? "last") : "more",
     ];
-    const reply = await store.call(
-      key,
-      ["EVAL", STEP_SCRIPT, "3", ...keys, ...modes, ...words],
-      isLast ? onCommit : undefined,
-    );
+    const run = (names: readonly Uint8Array[]): Promise<RespValue> =>
+      store.call(key, ["EVAL", STEP_SCRIPT, "3", ...names, ...modes, ...words], isLast ? onCommit : undefined);
+    let reply = await run(keys);
+    if (reply instanceof RespError && reply.kind === "NOPERM") {
+      if (isStaged || !isLast) throw notAllowed(store, key, stagingKey(step), reply);
+      reply = await run([key, key, key]);
+    }
     if (!(reply instanceof Uint8Array)) throw store.failure("storing", key, reply);
     const status = Buffer.from(reply).toString() as Outcome | "lost" | "staged";
     // A hash is empty, and so does not exist, while all of its fields so far have expired.
@@ -102,6 +110,13 @@ async function runSteps({ store, record, value, replaces, onCommit }: StagedWrit
     step += 1;
   }
   return "expired";
+}
+
+function notAllowed(store: Store, key: Uint8Array, stagingKey: Uint8Array, { message }: RespError): SherdError {
+  const detail =
+    `storing ${describeBytes(key)} at ${store.name}: ${sentence(message)} A value of this size is built under a staging key such as ` +
+    `${describeBytes(stagingKey)}, so the user also needs the key pattern ~*:sherd-staging:*.`;
+  return new SherdError("SHERD_OPERATION_FAILED", detail);
 }
 
 /** Packs commands into the arguments of scripts. */
