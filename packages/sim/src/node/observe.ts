@@ -89,7 +89,8 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
 function watchValues(values: ValueRows, rows: string[]): ValueRows {
   return {
     page: (...place) => values.page(...place),
-    unmeteredPage: (...place) => values.unmeteredPage(...place),
+    hasPage: (...place) => values.hasPage(...place),
+    failOnLostPage: (value) => values.failOnLostPage(value),
     putPage(slot, value, page, bytes) {
       rows.push(`page ${slot} ${value} ${page} ${bytes === null ? "deleted" : crc32(bytes)}`);
       values.putPage(slot, value, page, bytes);

@@ -3,6 +3,7 @@ import { type Row, RowKind, type StoredPart, type StoredRows, type StoredSpace }
 import {
   type CutPage,
   type EntryPlace,
+  hasClaimPage,
   idOf,
   inspectPage,
   isBehind,
@@ -178,6 +179,7 @@ class KeyspaceCheck {
     const id = idOf(row.payload);
     const trees = rootsOf(row.payload);
     const walk = new TreeCheck((pages) => this.#read(slot, id, pages));
+    if (hasClaimPage(row.payload)) walk.pages += 1;
     try {
       for (const { page, members, leaf } of trees) await walk.tree(page, leaf, members);
     } catch (error) {

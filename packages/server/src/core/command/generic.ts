@@ -19,7 +19,8 @@ import {
   TWO_KEYS,
   ZERO,
 } from "./types.ts";
-import { copied, renamed } from "./values/copied.ts";
+import { copied } from "./values/copied.ts";
+import { renamed } from "./values/exclusive-id.ts";
 import { word } from "./words.ts";
 
 const NO_SUCH_KEY: Reply = err("no such key");
@@ -83,7 +84,7 @@ function rename(
   if (!bytesEqual(from, to)) {
     const [before, after] = [slotFor(slot, from), slotFor(slot, to)];
     // A collection's pages are stored under the slot of its key, so they must be copied if the slot changes.
-    const moved = before === after ? renamed(context, before, row) : copied(context, before, row, after);
+    const moved = before === after ? renamed(context, before, from, row) : copied(context, before, row, after);
     if (moved === undefined) return NOT_RESIDENT;
     context.change([
       { slot, key: to, row: newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload) },

@@ -1,6 +1,6 @@
 import { LEVEL_3, type Slot } from "../base/index.ts";
 import { RowKind } from "../store/index.ts";
-import { type CutPage, identifyingIdOf, idOf, type PageEdit } from "../tree/index.ts";
+import { type CutPage, exclusiveIdOf, idOf, type PageEdit } from "../tree/index.ts";
 import { slotFor } from "./slots.ts";
 import type { CommandContext, RowChange, ValueRows } from "./types.ts";
 
@@ -34,9 +34,13 @@ export class OverlayValues implements ValueRows {
     return this.#find(slot, value)?.pages.get(page) ?? this.#under.values.page(slot, value, page);
   }
 
-  unmeteredPage(slot: Slot, value: number, page: number): Uint8Array | null | undefined {
+  hasPage(slot: Slot, value: number, page: number): boolean | undefined {
     const changed = this.#find(slot, value)?.pages.get(page);
-    return changed === undefined ? this.#under.values.unmeteredPage(slot, value, page) : changed;
+    return changed === undefined ? this.#under.values.hasPage(slot, value, page) : changed !== null;
+  }
+
+  failOnLostPage(value: number): void {
+    this.#under.values.failOnLostPage(value);
   }
 
   putPage(slot: Slot, value: number, page: number, bytes: Uint8Array | null): void {
@@ -85,7 +89,7 @@ export class OverlayValues implements ValueRows {
     const { values: under } = this.#under;
     for (const { slot, key, row } of changes) {
       if (row === null || row.kind === RowKind.string) continue;
-      const id = this.#isBySlot ? identifyingIdOf(row.payload) : idOf(row.payload);
+      const id = this.#isBySlot ? exclusiveIdOf(row.payload) : idOf(row.payload);
       const changed = this.#changed.has(id) ? this.#find(slotFor(slot, key), id) : undefined;
       if (changed === undefined || changed.isCommitted) continue;
       changed.isCommitted = true;

@@ -74,11 +74,10 @@ export interface RowChange {
 export interface ValueRows {
   /** Returns undefined if the page is not in memory. The handler must then return `NOT_RESIDENT`. */
   page(slot: Slot, value: number, page: number): Uint8Array | undefined;
-  /**
-   * Like `page`, but the read is not charged to the command's limits, and a page that does not exist is returned as
-   * null.
-   */
-  unmeteredPage(slot: Slot, value: number, page: number): Uint8Array | null | undefined;
+  /** Whether the page exists. Returns undefined if that is not in memory. The look-up is not charged to the command. */
+  hasPage(slot: Slot, value: number, page: number): boolean | undefined;
+  /** The value's pages have been overwritten. The caller must return NOT_RESIDENT, and the command fails without effect. */
+  failOnLostPage(value: number): void;
   /**
    * Writes a page, or deletes it if `bytes` is null. As with `CommandContext.put`, all reads must have succeeded first.
    */

@@ -37,7 +37,7 @@ import {
   type RowNeed,
   type Space,
 } from "../store/index.ts";
-import { identifyingIdOf, idOf, nextEndOf, valuePages } from "../tree/index.ts";
+import { exclusiveIdOf, hasLegacyId, idOf, nextEndOf, valuePages } from "../tree/index.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { KeyWatch } from "./key-watch.ts";
@@ -125,7 +125,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   #last: Row | null | undefined = undefined;
   #lastPlace = 0;
   /** During `change`: the values that the new rows hold, as `#nameOf` names them. Their pages must not be freed. */
-  #stays: ReadonlySet<string | undefined> | undefined;
+  #stays: ReadonlySet<string> | undefined;
 
   constructor(env: Env, space: Space, counts: KeyCounts, databases: Databases, scripts: Scripts) {
     this.#databases = databases;
@@ -374,22 +374,28 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     const payload = (before ?? this.#space.get(slot, key, false))?.payload;
     assert(payload !== undefined, "who replaces or deletes a row with an end has seen that its pages are known");
     const id = idOf(payload);
-    if (id !== 0 && !this.#livesOn(slot, payload, next)) this.values.cut(slot, id, valuePages(payload));
+    if (id !== 0 && !this.#livesOn(slot, key, payload, next)) this.values.cut(slot, id, valuePages(payload));
     return nextEndOf(payload);
   }
 
-  #livesOn(slot: Slot, payload: Uint8Array, next: Uint8Array | undefined): boolean {
-    const hasSameId = next !== undefined && idOf(next) === idOf(payload);
-    if (hasSameId && (this.level < LEVEL_3 || identifyingIdOf(next) === identifyingIdOf(payload))) return true;
-    const name = this.#stays && this.#nameOf(slot, payload);
-    return name !== undefined && this.#stays?.has(name) === true;
+  #livesOn(slot: Slot, key: Uint8Array, payload: Uint8Array, next: Uint8Array | undefined): boolean {
+    const id = idOf(payload);
+    if (this.level >= LEVEL_3 && hasLegacyId(payload)) {
+      // Other keys may have the same legacy id, but such an id never moves between keys.
+      if (next !== undefined && hasLegacyId(next)) return idOf(next) === id;
+      if (!this.values.isClaimedBy(slot, id, key)) return false;
+    }
+    if (next !== undefined && this.#trustedIdOf(next) === id) return true;
+    return this.#stays?.has(this.#nameOf(slot, id)) === true;
   }
 
-  /** Names a value that has an id. Returns undefined for a value that gets a new id when it moves to another key (`renamed`). */
-  #nameOf(slot: Slot, payload: Uint8Array): string | undefined {
-    if (this.level < LEVEL_3) return String(idOf(payload));
-    const id = identifyingIdOf(payload);
-    return id === 0 ? undefined : `${slot} ${id}`;
+  #trustedIdOf(payload: Uint8Array): number {
+    return this.level < LEVEL_3 ? idOf(payload) : exclusiveIdOf(payload);
+  }
+
+  /** Level 2 takes values with the same id for one value, even in different slots. */
+  #nameOf(slot: Slot, id: number): string {
+    return `${this.level < LEVEL_3 ? 0 : slot} ${id}`;
   }
 
   #memberEnds(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
@@ -445,9 +451,10 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   }
 
   change(changes: readonly RowChange[]): void {
-    const stay = new Set<string | undefined>();
+    const stay = new Set<string>();
     for (const { slot, key, row } of changes) {
-      if (row !== null && valueIdOf(row) !== 0) stay.add(this.#nameOf(slotFor(slot, key), row.payload));
+      const id = row === null || row.kind === RowKind.string ? 0 : this.#trustedIdOf(row.payload);
+      if (id !== 0) stay.add(this.#nameOf(slotFor(slot, key), id));
     }
     this.#stays = stay;
     for (const { slot, key, row } of changes) {
@@ -477,6 +484,3 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
 
 const withEnd = <Bytes extends RowHead["payload"]>(row: RowHead & { readonly payload: Bytes }, expiresAtMs: number) =>
   newRow<Bytes>(row.kind, expiresAtMs, row.version, row.payload);
-
-/** Returns 0 for a value without an id. */
-const valueIdOf = ({ kind, payload }: Row): number => (kind === RowKind.string ? 0 : idOf(payload));

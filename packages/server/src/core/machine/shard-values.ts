@@ -2,6 +2,7 @@ import {
   assert,
   ByteReader,
   ByteWriter,
+  bytesEqual,
   databaseOf,
   inDatabase,
   LEVEL_3,
@@ -12,7 +13,7 @@ import {
 } from "../base/index.ts";
 import type { ValueRows } from "../command/index.ts";
 import type { RowNeed, Space } from "../store/index.ts";
-import { type CutPage, type PageEdit, pagesBelow } from "../tree/index.ts";
+import { CLAIM_PAGE, type CutPage, type PageEdit, pagesBelow } from "../tree/index.ts";
 import { RecentPages } from "./recent-pages.ts";
 
 /** The system row with the id counter, the hash seeds and the bounds of the garbage collection queues. */
@@ -153,16 +154,30 @@ export class ShardValues implements ValueRows {
     if (recent !== undefined) return this.#budget.takePage(name, recent.length) ? recent : undefined;
     const bytes = this.#read(slot, name);
     if (bytes === null) {
-      this.#assertMayBeLost(value);
-      this.#budget.failOnLostPage();
+      this.failOnLostPage(value);
       return undefined;
     }
     if (bytes !== undefined) this.#recent.add(this.#cacheSlot(slot), value, page, this.#space.place, bytes);
     return bytes;
   }
 
-  unmeteredPage(slot: Slot, value: number, page: number): Uint8Array | null | undefined {
-    return this.#find(slot, this.#pageName(value, page), true);
+  hasPage(slot: Slot, value: number, page: number): boolean | undefined {
+    const bytes = this.#find(slot, this.#pageName(value, page), false);
+    return bytes === undefined ? undefined : bytes !== null;
+  }
+
+  failOnLostPage(value: number): void {
+    this.#assertMayBeLost(value);
+    this.#budget.failOnLostPage();
+  }
+
+  /**
+   * Whether the running command has claimed the legacy id for the key. A claim page that it has written is in memory. An older one
+   * names another key, because a key loses its legacy id with its claim. So the result does not depend on the cache.
+   */
+  isClaimedBy(slot: Slot, value: number, key: Uint8Array): boolean {
+    const claim = this.#space.page(slot, this.#pageName(value, CLAIM_PAGE), false);
+    return claim !== undefined && claim !== null && bytesEqual(claim.subarray(1), key);
   }
 
   /** Level 2 takes values with the same id for one value, even in different slots. */

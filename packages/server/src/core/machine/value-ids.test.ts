@@ -67,6 +67,7 @@ const SHARED: Record<string, readonly string[]> = {
     `rpush c ${elements("c", 1, LONG)}`,
     `rpush b ${elements("b", 2, LONG)}`,
   ],
+  "each has an overflow page, and no id is shared": [`rpush b ${elements("b", 2, LONG)}`, `rpush c ${elements("c")}`],
   "they are in two databases": [
     ...COPY_OF_SHRUNKEN,
     "move b 1",
@@ -105,7 +106,10 @@ test.each(Object.entries(SHARED))("values that share an id do each other no harm
         expect(upgraded.run(line) === sound.run(line), line).toBe(true);
       expect([upgraded.pagesLeft("a b c d"), sound.pagesLeft("a b c d")]).toEqual([0, 0]);
     }),
-    { numRuns: 60 },
+    {
+      numRuns: 60,
+      examples: [[["rpoplpush b c", `lpush b ${elements("y", 3, LONG)}`, `lpush c ${elements("z", 3, LONG)}`]]],
+    },
   );
 });
 
@@ -127,13 +131,32 @@ test("a hash whose second root belongs to a stream with the same id moves to a n
   expect(shard.pagesLeft("a s h")).toBe(0);
 });
 
-test("moving a value to a new id is not charged to the command", () => {
-  const log = new Entries().raise(LEVEL_2);
-  for (let n = 0; n < 20; n += 1) log.add(`rpush list ${elements("e", 1, 20_000)}`);
-  const { index } = log.raise().add("exec rpush list last ; llen list");
-  const replica = new Replica(1 << 24, { command: { rowsMax: 10, valuesBytesMax: 50_000, workBytesMax: 50_000 } });
-  replica.apply(log);
-  expect(replica.replies.get(`${index} 0`)).toBe("[21 21]");
+test.each(["rpush list last", "rename list other"])(
+  "%s does not copy a large value of level 2 whose id is its own",
+  (line) => {
+    const log = new Entries().raise(LEVEL_2);
+    for (let n = 0; n < 20; n += 1) log.add(`rpush list ${elements("e", 1, 20_000)}`);
+    const { index } = log.raise().add(line);
+    const replica = new Replica(1 << 24, { command: { rowsMax: 10, valuesBytesMax: 50_000, workBytesMax: 50_000 } });
+    replica.apply(log);
+    expect(replica.replies.get(`${index} 0`)).toMatch(/^(21|OK)$/);
+    replica.flush();
+    // The overflow pages and the claim page.
+    expect(replica.rowsOf(RowClass.page)).toBe(21);
+  },
+);
+
+test.each([
+  [`rpush c ${elements("c", 400)}`, "rpop c 80"],
+  [`rpush c ${elements("c", 400)}`, "rpush c x"],
+  [`hset c ${elements("c", 200)}`, "hset c z z"],
+  [`sadd c ${elements("c", 200)}`, "spop c"],
+  [`zadd c 1 ${elements("c", 200).replaceAll(" ", " 1 ")}`, "zadd c 2 z"],
+])("a write to a value whose root page was overwritten fails without stopping the replica (%#)", (create, write) => {
+  const shard = new Shard(LEVEL_2, [...COPY_OF_SHRUNKEN, create, `rpush b ${elements("b")}`]).upgrade();
+  expect(shard.run(write)).toMatch(/has lost data/);
+  shard.pagesLeft("a b c");
+  expect(shard.replica.machine.keyspace.keys).toBe(0);
 });
 
 test("a value that has lost its pages to another one answers with an error, and can be deleted", () => {

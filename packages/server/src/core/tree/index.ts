@@ -22,6 +22,8 @@ export type { PageEdit } from "./page-edit.ts";
 export { type StoredPages, StoredTree, StoredValue } from "./stored-value.ts";
 export { Tree } from "./tree.ts";
 export {
+  CLAIM_PAGE,
+  hasClaimPage,
   idOf,
   nextEndOf,
   type Root,
@@ -31,6 +33,7 @@ export {
   TreeValue,
   valuePages,
   withId,
+  withNextPage,
 } from "./tree-value.ts";
-export { FIRST_EXCLUSIVE_PAGE, hasLegacyId, hasRootPage, identifyingIdOf, markIdExclusive } from "./value-id.ts";
+export { exclusiveIdOf, FIRST_EXCLUSIVE_PAGE, hasLegacyId, isRootOf, markIdExclusive } from "./value-id.ts";
 export { type CutPage, missPage, NO_STORE, PageMissing, type PageStore, pagesBelow } from "./value-pages.ts";

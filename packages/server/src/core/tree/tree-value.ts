@@ -22,6 +22,9 @@ export const HAS_ENDS = 4;
  * `value-id.ts`.
  */
 export const HAS_EXCLUSIVE_ID = 8;
+/** The value has the page CLAIM_PAGE. `TreeValue.save` does not write this flag either. */
+export const HAS_CLAIM_PAGE = 16;
+export const CLAIM_PAGE = 0;
 /** The combined size of the id and the next page number. */
 export const ID_BYTES = 12;
 /** The first page number after those reserved for roots. */
@@ -223,11 +226,21 @@ export function rootsOf(payload: Uint8Array): Root[] {
   return roots;
 }
 
+/** A copy of a head row with an id, whose next new page gets at least this number. */
+export function withNextPage(payload: Uint8Array, next: number): Uint8Array {
+  const copy = payload.slice();
+  new DataView(copy.buffer).setUint32(9, Math.max(next, u32At(payload, 9)), true);
+  return copy;
+}
+
+export const hasClaimPage = (payload: Uint8Array): boolean => ((payload[0] as number) & HAS_CLAIM_PAGE) !== 0;
+
 /** Returns the pages that a head row references directly. All other pages of the collection are reachable from them. */
 export function valuePages(payload: Uint8Array): CutPage[] {
   const flags = payload[0] as number;
   if ((flags & HAS_PAGES) === 0) return [];
-  const pages: CutPage[] = [];
+  // Garbage collection deletes the first page last, so the id stays claimed until all other pages are gone.
+  const pages: CutPage[] = hasClaimPage(payload) ? [{ page: CLAIM_PAGE, hasMore: false, hasRests: false }] : [];
   for (const { page, leaf } of rootsOf(payload)) {
     if (leaf === undefined) pages.push({ page, hasMore: true, hasRests: (flags & HAS_OVERFLOW_PAGES) !== 0 });
     else pages.push(...pagesBelow(leaf, false));

@@ -1,29 +1,29 @@
-import { HAS_EXCLUSIVE_ID, HAS_PAGES, idOf, rootNumber, rootsOf } from "./tree-value.ts";
+import { keyBytesOf, levelOf, membersOf } from "./page.ts";
+import { HAS_CLAIM_PAGE, HAS_EXCLUSIVE_ID, HAS_PAGES, idOf } from "./tree-value.ts";
 
-/**
- * A page is named by its slot, its value's id and its number. Level 2 could give the same id to several values, so at level 3 an id
- * is trusted only as far as this file says. An id without the flag HAS_EXCLUSIVE_ID is called a legacy id.
+/*
+ * A page is named by its slot, its value's id and its number. Level 2 could give the same id to several values, so level 3 does not
+ * trust an id without the flag HAS_EXCLUSIVE_ID. Such an id is called a legacy id.
  *
- * Values that share an id and are still intact have different page numbers. In particular at most one of them has the root of its
- * first tree in a page, because that root always has number 1. That value keeps the id and continues with page numbers that the others
- * cannot have. Every other value with a legacy id moves its few pages to a new id before it writes a page.
+ * Values that share an id and are still intact have different page numbers. Before one of them writes a page at level 3, it claims the
+ * id by storing CLAIM_PAGE, and continues with page numbers that the others cannot have. If the id is claimed already, or another value
+ * has one of the root pages, whose numbers are fixed, it moves to a new id instead (`command/values/exclusive-id.ts`).
  */
 
-/** A value that keeps its legacy id numbers its new pages from here on. Level 2 counted up from 16. */
+/** A value that claims its legacy id numbers its new pages from here on. Level 2 counted up from 16. */
 export const FIRST_EXCLUSIVE_PAGE: number = 2 ** 28;
 
 export const hasLegacyId = (payload: Uint8Array): boolean =>
   ((payload[0] as number) & (HAS_PAGES | HAS_EXCLUSIVE_ID)) === HAS_PAGES;
 
+/** The value's id, or 0 if it has none or only a legacy id. */
+export const exclusiveIdOf = (payload: Uint8Array): number => (hasLegacyId(payload) ? 0 : idOf(payload));
+
 /** Changes the head row in place. The row must have an id. */
-export function markIdExclusive(payload: Uint8Array): void {
-  payload[0] = (payload[0] as number) | HAS_EXCLUSIVE_ID;
+export function markIdExclusive(payload: Uint8Array, withClaimPage: boolean): void {
+  payload[0] = (payload[0] as number) | HAS_EXCLUSIVE_ID | (withClaimPage ? HAS_CLAIM_PAGE : 0);
 }
 
-/** Whether the root of the tree is stored in a page and not in the head row. */
-export const hasRootPage = (payload: Uint8Array, tree: number): boolean =>
-  rootsOf(payload).some(({ page, leaf }) => page === rootNumber(tree) && leaf === undefined);
-
-/** The id if, together with the slot, it identifies this value; otherwise 0. */
-export const identifyingIdOf = (payload: Uint8Array): number =>
-  !hasLegacyId(payload) || hasRootPage(payload, 0) ? idOf(payload) : 0;
+/** Whether the page can be the root of a tree with this many elements. A root that another value has overwritten rarely can. */
+export const isRootOf = (page: Uint8Array, keyBytes: number, count: number): boolean =>
+  levelOf(page) > 0 && keyBytesOf(page) === keyBytes && membersOf(page) === count;

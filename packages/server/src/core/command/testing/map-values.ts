@@ -22,8 +22,12 @@ export class MapValues implements ValueRows {
     return bytes;
   }
 
-  unmeteredPage(slot: Slot, value: number, page: number): Uint8Array | null | undefined {
-    return this.pages.has(`${value}:${page}`) ? this.page(slot, value, page) : null;
+  hasPage(_slot: Slot, value: number, page: number): boolean {
+    return this.pages.has(`${value}:${page}`);
+  }
+
+  failOnLostPage(value: number): void {
+    throw new Error(`value ${value} has lost a page`);
   }
 
   putPage(_slot: Slot, value: number, page: number, bytes: Uint8Array | null): void {

@@ -1,5 +1,5 @@
-import { EMPTY_BYTES, type Slot } from "../../base/index.ts";
-import { type PageEdit, PageMissing, type StoredTree } from "../../tree/index.ts";
+import { EMPTY_BYTES, LEVEL_3, type Slot } from "../../base/index.ts";
+import { hasLegacyId, type PageEdit, PageMissing, type StoredTree } from "../../tree/index.ts";
 import type { CommandContext } from "../types.ts";
 import { CollectionReader } from "./collection-reader.ts";
 
@@ -20,6 +20,8 @@ export class InPlaceEditor extends CollectionReader {
    */
   begin(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
     if (context.editRow === undefined || !this.find(context, slot, key)) return false;
+    // The slow path checks a collection with a legacy id and makes the id exclusive.
+    if (hasLegacyId(this.head) && context.level >= LEVEL_3) return false;
     this.#slot = slot;
     this.#key = key;
     this.beginChange();

@@ -16,7 +16,7 @@ import { replyBytes } from "../replies.ts";
 import { slotFor } from "../slots.ts";
 import { WRONG_TYPE } from "../string-row.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, type Reply } from "../types.ts";
-import { withExclusiveId } from "./exclusive-id.ts";
+import { checkRoots, withExclusiveId } from "./exclusive-id.ts";
 
 export type Answer = Reply | typeof NOT_RESIDENT;
 type Run = NonNullable<CommandSpec["run"]>;
@@ -76,6 +76,7 @@ export function checkElementSize(member: Uint8Array, value: Uint8Array): void {
   if (member.length + value.length > VALUE_BYTES_MAX) throw new ReplyError(TOO_LONG);
 }
 
+const NO_VALUES: readonly Collection[] = [];
 const hashed = new Uint8Array(6);
 
 /**
@@ -102,6 +103,7 @@ export class Collection {
     this.stored = new TreeValue(type.shapes, row === null ? undefined : row.payload, context.values, slot);
     this.tree = this.stored.tree(0);
     if (row !== null && context.level >= LEVEL_3 && hasLegacyId(row.payload)) {
+      checkRoots(this, row.payload, type.shapes);
       this.stored.pages.next = Math.max(this.stored.pages.next, FIRST_EXCLUSIVE_PAGE);
     }
   }
@@ -132,7 +134,7 @@ export class Collection {
   save(expiresAtMs?: number): void {
     const saved = savedOf(this);
     chargeForWrite(this, writtenBytes(saved));
-    write(this, checkedForLevel(this, saved), expiresAtMs);
+    write(this, checkedForLevel(this, saved, NO_VALUES), expiresAtMs);
   }
 }
 
@@ -175,7 +177,7 @@ export function saveAll(values: readonly Collection[], expiresAtMs?: number): vo
   let bytes = 0;
   for (const one of saved) bytes += writtenBytes(one);
   chargeForWrite(values[0], bytes);
-  const ready = values.map((value, at) => checkedForLevel(value, saved[at]));
+  const ready = values.map((value, at) => checkedForLevel(value, saved[at], values.slice(0, at)));
   for (const [at, value] of values.entries()) write(value, ready[at], expiresAtMs);
 }
 
@@ -186,10 +188,14 @@ const NO_PAGE_NUMBERS = err(
 );
 
 /** From format level 3 on, a collection is saved only if it cannot overwrite its own pages or another collection's. */
-function checkedForLevel(value: Collection, saved: Saved | undefined): Saved | undefined {
+function checkedForLevel(
+  value: Collection,
+  saved: Saved | undefined,
+  earlier: readonly Collection[],
+): Saved | undefined {
   if (saved === undefined || value.context.level < LEVEL_3) return saved;
   if (value.stored.pages.next > PAGE_NUMBER_MAX) throw new ReplyError(NO_PAGE_NUMBERS);
-  return withExclusiveId(value, saved);
+  return withExclusiveId(value, saved, earlier);
 }
 
 /** Serializes the changes. Returns undefined if the collection is empty and its key must be deleted. */
