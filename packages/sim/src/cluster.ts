@@ -13,14 +13,17 @@ import { World } from "./world/index.ts";
 
 const WASM = new URL("../../server/wasm/raft-core.wasm", import.meta.url);
 const LUA = new URL("../../server/wasm/lua.wasm", import.meta.url);
-/** Some scripts never end: with the limit of production their runs would take most of the time. */
+/** Some scripts loop forever. With the production limit, they would dominate the time of a run. */
 const SCRIPT_INSTRUCTIONS_MAX = 50_000;
-/** One for all nodes of all clusters, each of which would reserve memory: a run of a script depends on nothing before it. */
+/**
+ * All nodes of all clusters share one engine, because each engine reserves memory. This is safe because a script's
+ * execution does not depend on earlier ones.
+ */
 const scripts = new ScriptEngine(() => readFileSync(LUA), latin1, SCRIPT_INSTRUCTIONS_MAX);
 
 let wasm: Uint8Array | undefined;
 
-/** The production Raft core. The same bytes every time, so that they are compiled once. */
+/** Returns the production Raft core. The same array is returned every time, so the module is compiled only once. */
 function raftCoreBytes(): Uint8Array {
   wasm ??= new Uint8Array(readFileSync(WASM));
   return wasm;
@@ -29,28 +32,28 @@ function raftCoreBytes(): Uint8Array {
 export interface ClusterOptions {
   readonly nodes: number;
   readonly shards: number;
-  /** Machines that are no members yet; none when not given. */
+  /** The number of hosts that are not yet members. Defaults to 0. */
   readonly spares?: number | undefined;
   readonly network: NetworkOptions;
   readonly sizes: Sizes;
   readonly diskWriteMs: readonly [number, number];
   readonly diskReadMs?: readonly [number, number] | undefined;
-  /** In memory when not given. */
+  /** Defaults to the in-memory engine. */
   readonly engine?: EngineKind;
   readonly engineMs: readonly [number, number];
-  /** Of new directories; those of this version when not given. */
+  /** The format level markers of new data directories. Defaults to those of the current release. */
   readonly newMarks?: LevelMarks;
   readonly sabotage: Sabotage | undefined;
 }
 
-/** Machines of one cluster in one world, all off, and what they must agree on. */
+/** The hosts of one simulated cluster and the checker that compares their replicas. The hosts are off until `start`. */
 export class Cluster {
   readonly world: World;
   readonly plan: ClusterMap;
   readonly network: SimNetwork;
-  /** Of the plan. */
+  /** The hosts of the bootstrap plan. */
   readonly machines: readonly Machine[];
-  /** Off, and unknown to the others. */
+  /** Hosts that are off and unknown to the cluster. */
   readonly spares: readonly Machine[];
   readonly recorder: Recorder;
 
@@ -92,7 +95,7 @@ export class Cluster {
     });
   }
 
-  /** The order of blocked clients depends on when their nodes ask the leader. */
+  /** Records when a node registers a blocked client with the leader, which determines the order of service. */
   #withKeyWaits(watcher: NodeWatcher): NodeWatcher {
     const onRead = watcher.onRead.bind(watcher);
     watcher.onRead = (slot, what) => {

@@ -17,7 +17,7 @@ export function optionsOf(job: Job): RunOptions {
   };
 }
 
-/** The arguments of the command line that run the same again. */
+/** Returns the command line that reproduces the job. */
 export function commandOf(job: Job): string {
   const words = ["npm run sim -- --seed", job.seed, "--steps", job.steps, "--nodes", job.nodes, "--shards", job.shards];
   if (job.profile !== undefined) words.push("--profile", job.profile);

@@ -86,7 +86,7 @@ test("a worker that ends by itself fails the whole, with the seed that it was at
     return true;
   };
   await expect(runJobs(seeds(1, 1_000_000), done, { count: 2, program })).rejects.toThrow(
-    "the worker of seed 13 ended: 3",
+    "The worker for seed 13 exited with code 3",
   );
   expect(pids.size).toBe(2);
   await expect.poll(() => [...pids].some(running)).toBe(false);

@@ -3,7 +3,7 @@ import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import type { EngineKind } from "./engine/index.ts";
 
-/** What a worker is asked: one seed, as the command line says it. Plain JSON. */
+/** A request to a worker: one seed with its command-line options. It must be serializable as JSON. */
 export interface Job {
   readonly seed: string;
   readonly steps: number;
@@ -15,7 +15,7 @@ export interface Job {
   readonly onlyFaults: readonly number[] | undefined;
 }
 
-/** What it answers. */
+/** A worker's result for one job. */
 export interface Outcome {
   readonly seed: string;
   readonly hash: string;
@@ -23,23 +23,25 @@ export interface Outcome {
   readonly operations: number;
   readonly undecided: number;
   readonly coverage: readonly (readonly [what: string, count: number])[];
-  /** Of a broken promise: what is printed, and which promise it was. */
+  /** The violated invariant and the report to print, if the run failed. */
   readonly failure: { readonly promise: string; readonly report: string } | undefined;
 }
 
 export interface Workers {
-  /** At most so many at a time; all cores when not given. */
+  /** The maximum number of concurrent workers. Defaults to the number of cores. */
   readonly count?: number | undefined;
-  /** The program that each runs. */
+  /** The path of the script that each worker runs. */
   readonly program?: string;
 }
 
 const WORKER = fileURLToPath(new URL("worker.js", import.meta.url));
 
 /**
- * Runs jobs on several cores, each in a process of its own: the Raft core's memory and the marks belong to a process.
- * `next` gives jobs until it gives undefined; `done` is told each outcome as it comes and may end it all by answering
- * false. A worker that ends by itself fails the whole. Nothing runs any more when it is over.
+ * Runs jobs in parallel. Workers are processes because the Raft core's memory and the coverage probes are global to a
+ * process.
+ *
+ * `next` supplies jobs until it returns undefined. `done` receives each outcome and may return false to stop the
+ * series. The promise rejects if a worker exits unexpectedly. All workers have been killed when it settles.
  */
 export async function runJobs(
   next: () => Job | undefined,
@@ -71,7 +73,8 @@ export async function runJobs(
 
 async function ask(child: ChildProcess, job: Job): Promise<Outcome> {
   return await new Promise((resolve, reject) => {
-    const onExit = (code: number | null): void => reject(new Error(`the worker of seed ${job.seed} ended: ${code}`));
+    const onExit = (code: number | null): void =>
+      reject(new Error(`The worker for seed ${job.seed} exited with code ${code}`));
     child.once("exit", onExit);
     child.once("message", (message) => {
       child.off("exit", onExit);

@@ -8,17 +8,38 @@ import { PROFILES } from "./profiles.ts";
 import { failureReport, lineOf, Summary } from "./report.ts";
 import { runSeed } from "./run.ts";
 
-/** While minutes go by: a line so often. */
+/** The interval between progress lines with `--minutes`. */
 const PROGRESS_MS = 10_000;
-/** Seeds that each deliberate bug is given by `--bug all`. */
+/** The number of seeds that `--bug all` tries for each deliberate bug. */
 const BUG_SEEDS_MAX = 40;
 
-const USAGE = `usage: npm run sim -- [--seed N] [--seeds N | --minutes N] [--profile NAME] [--steps 1500] [--nodes 3]
-                     [--shards 2] [--workers N] [--twice] [--minimize] [--faults N,N,...|none]
-                     [--engine ${ENGINE_KINDS.join("|")}]
-                     [--bug NAME|all] [--verbose]
-profiles: ${Object.keys(PROFILES).join(", ")}
-bugs:     ${bugs.map(({ name }) => name).join(", ")}`;
+const USAGE = `Usage: npm run sim -- [options]
+
+Runs a simulated cluster with injected faults and checks its invariants. The seed determines the run.
+
+Options:
+  --seed N          The first seed (default: 1; with --minutes, the current time).
+  --seeds N         Run N consecutive seeds (default: 1).
+  --minutes N       Run consecutive seeds for N minutes.
+  --twice           Run each seed twice and check that the traces are identical.
+  --workers N       The number of worker processes for several runs (default: one per core).
+  --profile NAME    The fault profile (default: "default" for a single run; several seeds cycle through all).
+  --steps N         The number of commands that clients send before the faults stop (default: 1500).
+  --nodes N         The number of nodes (default: 3).
+  --shards N        The number of shards (default: 2).
+  --engine NAME     The storage engine, ${ENGINE_KINDS.join(" or ")} (default: chosen by the seed).
+  --faults N,N,...  Inject only the faults with these ordinals, or "none".
+  --minimize        Shrink a failing run to the fewest faults that cause the same violation.
+  --bug NAME        Inject a deliberate bug. "all" searches for a seed that finds each bug.
+  --verbose         Print every event of a single run.
+  --help            Print this text.
+
+Profiles:
+${Object.entries(PROFILES)
+  .map(([name, { what }]) => `  ${name.padEnd(16)}  ${what}`)
+  .join("\n")}
+
+Bugs: ${bugs.map(({ name }) => name).join(", ")}`;
 
 const readOptions = () =>
   parseArgs({
@@ -64,7 +85,7 @@ async function main(): Promise<number> {
   return seeds > 1 || values.twice ? series(job, seeds) : one(job);
 }
 
-/** In this process, with all that can be said about it. */
+/** Runs one seed in this process and prints its full result. */
 function one(job: Job): number {
   const print = values.verbose ? { print: (line: string): void => console.log(line) } : {};
   const result = runSeed({ ...optionsOf(job), ...print });
@@ -85,9 +106,9 @@ function one(job: Job): number {
   return 0;
 }
 
-/** Which seed finds each deliberate bug, by which promise, and how long that takes: a table in Markdown. */
+/** Prints a Markdown table of the seed that finds each deliberate bug, the time taken and the violated invariant. */
 function allBugs(): number {
-  console.log("| bug | profile | seed | seconds | broken promise |\n|---|---|---|---|---|");
+  console.log("| bug | profile | seed | seconds | violated invariant |\n|---|---|---|---|---|");
   let missed = 0;
   for (const bug of bugs) {
     const started = performance.now();
@@ -105,7 +126,8 @@ interface Until {
 }
 
 /**
- * So many seeds, or for so long, on all cores; of all profiles in turn, unless one is given. Ends with the first failure.
+ * Runs seeds in worker processes until a count or a deadline is reached, or a run fails. Cycles through the profiles
+ * unless the job names one.
  */
 async function series(job: Job, limit: number | Until): Promise<number> {
   const first = BigInt(job.seed);
@@ -137,7 +159,7 @@ async function series(job: Job, limit: number | Until): Promise<number> {
       summary.add(outcome);
       if (typeof limit === "number") console.log(lineOf(outcome));
     } else if (before !== outcome.hash) {
-      failure ??= `seed ${seed} left the traces ${before} and ${outcome.hash}: something is not simulated.`;
+      failure ??= `Seed ${seed} is not deterministic: its two runs have the traces ${before} and ${outcome.hash}.`;
     }
     if (outcome.failure !== undefined) failure ??= outcome.failure.report;
     if (typeof limit !== "number" && performance.now() - progressMs > PROGRESS_MS) {
@@ -158,21 +180,23 @@ async function series(job: Job, limit: number | Until): Promise<number> {
 function readJob(): Job {
   const { bug, profile, faults, seed } = values;
   const engine = ENGINE_KINDS.find((kind) => kind === values.engine);
-  if (seed !== undefined && !/^\d{1,19}$/.test(seed)) throw new RangeError("--seed takes a whole number");
-  if (profile !== undefined && !(profile in PROFILES)) throw new RangeError(`there is no profile ${profile}`);
-  if (values.engine !== undefined && engine === undefined) throw new RangeError(`there is no engine ${values.engine}`);
+  if (seed !== undefined && !/^\d{1,19}$/.test(seed))
+    throw new RangeError("--seed must be a non-negative integer of at most 19 digits.");
+  if (profile !== undefined && !(profile in PROFILES)) throw new RangeError(`Unknown profile "${profile}".`);
+  if (values.engine !== undefined && engine === undefined) throw new RangeError(`Unknown engine "${values.engine}".`);
   if (faults !== undefined && !/^(none|\d+(,\d+)*)$/.test(faults)) {
-    throw new RangeError("--faults takes ordinals of faults, with commas between them, or none");
+    throw new RangeError('--faults must be a comma-separated list of fault ordinals, or "none".');
   }
   if (values.minutes !== undefined) minutesOf(values.minutes);
   if (values.workers !== undefined) count(values.workers, "workers");
   const several = values.minutes !== undefined || count(values.seeds, "seeds") > 1 || values.twice;
-  if (values.minimize && several) throw new RangeError("--minimize takes one seed, once");
+  if (values.minimize && several)
+    throw new RangeError("--minimize needs a single run. Omit --seeds, --minutes and --twice.");
   if (bug !== undefined && bug !== "all" && bugByName(bug) === undefined) {
-    throw new RangeError(`there is no bug ${bug}`);
+    throw new RangeError(`Unknown bug "${bug}".`);
   }
   return {
-    // Minutes that repeat what the last ones did would show nothing new.
+    // `--minutes` starts from the current time, so that each invocation tries new seeds.
     seed: String(BigInt(seed ?? (values.minutes === undefined ? 1 : Date.now()))),
     steps: count(values.steps, "steps"),
     nodes: count(values.nodes, "nodes"),
@@ -186,12 +210,12 @@ function readJob(): Job {
 
 function minutesOf(text: string): Until {
   const minutes = Number(text);
-  if (!(minutes > 0)) throw new RangeError("--minutes takes a number above 0");
+  if (!(minutes > 0)) throw new RangeError("--minutes must be a positive number.");
   return { untilMs: performance.now() + minutes * 60_000 };
 }
 
 function count(text: string, option: string): number {
   const number = Number(text);
-  if (!Number.isSafeInteger(number) || number < 1) throw new RangeError(`--${option} takes a number from 1 on`);
+  if (!Number.isSafeInteger(number) || number < 1) throw new RangeError(`--${option} must be a positive integer.`);
   return number;
 }

@@ -14,41 +14,42 @@ import { AGAIN_MS, Operator } from "./operator.ts";
 import { RivalOperators } from "./rival-operators.ts";
 import type { Random, World } from "./world/index.ts";
 
-/** Between two things that the operator wants. */
+/** The time between two actions of the operator. */
 const STEP_MS = [300, 4_000] as const;
-/** In some runs: after how long nodes are given up of which nobody says that they are lost. */
+/** In runs with automatic replacement, the downtime after which the cluster gives up a node. */
 const REPLACE_AFTER_MS = 3_000;
-/** In some runs: until a disk loses rows, and between two looks at what became of its node. */
+/** In runs with corruption, the delay before a disk loses rows. `LOOK_MS` is the polling interval. */
 const DAMAGE_MS = [500, 5_000] as const;
 const LOOK_MS = 100;
-/** Replicas of each group: fewer nodes than that are never left. */
+/** The replication factor. The cluster never shrinks below this number of nodes. */
 export const COPIES = 3;
 const CLAIM = { certified: true, tokenHash: undefined, nowMs: 0 };
 
-/** Said again after it was done, it must not mean whoever has the name by then. */
+/** Makes a change idempotent: a late retry must not affect another node that has taken over the name. */
 const once =
   ({ info, label }: Machine, make: ChangeMembers): ChangeMembers =>
   (draft) =>
     draft.map.nodes.get(info.id)?.name === label ? make(draft) : undefined;
 
 /**
- * An operator who changes who belongs to the cluster: lets new machines in, takes others out, and puts new ones in the place of
- * machines that died for good. Each time he says it until somebody has answered that it is so. In some runs he has said beforehand that
- * nodes which are gone for long are to be given up, and leaves it at that when one dies. In some runs a disk loses rows meanwhile: its node
- * makes its replica anew, or has to be replaced.
+ * A simulated operator that adds hosts, removes hosts, and replaces hosts that have failed permanently. It retries each
+ * change until a node acknowledges it.
+ *
+ * In some runs the operator enables automatic replacement first, and then leaves failed hosts to the cluster. In some
+ * runs a disk also loses rows, and its node must rebuild the replica or be replaced.
  */
 export class Members {
   readonly #world: World;
   readonly #random: Random;
   readonly #spares: Machine[];
-  /** Who should be there in the end. */
+  /** The hosts that must be members at the end of the run. */
   readonly #members: Set<Machine>;
   readonly #operator: Operator;
   readonly #rivals: RivalOperators | undefined;
   #over = false;
   readonly #heals: boolean;
 
-  /** `hasRivals`: other operators change the membership at the same time. */
+  /** With `hasRivals`, other operators change the membership concurrently. */
   constructor(world: World, machines: readonly Machine[], spares: readonly Machine[], hasRivals: boolean) {
     this.#world = world;
     this.#random = world.random.stream("members");
@@ -59,7 +60,7 @@ export class Members {
     this.#heals = this.#random.chance(0.4);
   }
 
-  /** Those that should serve. */
+  /** The hosts that are expected to serve requests. */
   get present(): readonly Machine[] {
     return [...this.#members];
   }
@@ -76,12 +77,12 @@ export class Members {
     if (rivals !== undefined) this.#world.after(LOOK_MS, () => this.#startRivals(rivals));
     const random = this.#world.random.stream("damage of members");
     if (!random.chance(0.3)) return;
-    // Kept for the case that the node cannot go on.
+    // Reserve a spare host in case the corrupt node cannot recover.
     const spare = this.#spares.pop() as Machine;
     this.#world.after(random.between(...DAMAGE_MS), () => this.#damage(random, spare));
   }
 
-  /** One more machine joins first, so that they can drain a node. */
+  /** Adds one more host first, so that the competing operators can drain a node. */
   #startRivals(rivals: RivalOperators): void {
     if (this.#over) return;
     if (!this.present.every(({ begun }) => begun)) return this.#world.after(LOOK_MS, () => this.#startRivals(rivals));
@@ -90,7 +91,7 @@ export class Members {
     rivals.start();
   }
 
-  /** Of a cluster that is whole. */
+  /** Waits until the cluster is healthy, and then makes one host's disk lose rows. */
   #damage(random: Random, spare: Machine): void {
     if (this.#over) return;
     const machine = random.pick(this.present);
@@ -123,7 +124,7 @@ export class Members {
   #next(): void {
     this.#world.after(this.#random.between(...STEP_MS), () => {
       if (this.#over) return;
-      // One thing at a time, mostly.
+      // Usually wait for the previous change, but sometimes overlap with it.
       if (this.#operator.open === 0 || this.#random.chance(0.2)) this.#step();
       this.#next();
     });
@@ -136,7 +137,7 @@ export class Members {
 
   #step(): void {
     const spare = this.#spares[0];
-    // Whoever is damaged has to get along by itself.
+    // Leave a corrupt node alone, because it must recover without help.
     const machine = this.#random.pick(this.present.filter(({ unsound }) => !unsound));
     const begun = this.present.every((one) => one.begun);
     if (!begun) return;
@@ -147,7 +148,7 @@ export class Members {
       this.#spares.shift();
       this.#join(spare, spare.name);
     } else if (this.settled) {
-      // Of a group that has lost one replica the next one would be the majority.
+      // Replace a host only in a healthy cluster: a group that already lacks a replica would lose its quorum.
       this.#spares.shift();
       this.#replace(machine, spare);
     }
@@ -162,7 +163,7 @@ export class Members {
     );
   }
 
-  /** Its machine never comes back, and nobody says so. */
+  /** Fails a host permanently without telling the cluster. */
   #abandon(lost: Machine): void {
     this.#world.trace.event(`${lost.name} is lost`);
     this.#world.coverage.count("members: abandon");
@@ -194,7 +195,7 @@ export class Members {
     );
   }
 
-  /** Its directory is made as one of the cluster, under the id that this has by now. */
+  /** Starts a joining host, with a data directory that has the cluster's current id. */
   #enter(spare: Machine): void {
     const map = this.present.find(({ node }) => node?.map.nodes.has(spare.info.id))?.node?.map;
     if (!this.#members.has(spare)) return;
@@ -204,7 +205,7 @@ export class Members {
     spare.start();
   }
 
-  /** For people who look for what is missing. */
+  /** Describes the expected and the actual membership, for the report of a violation. */
   get situation(): string {
     const map = this.present.find(({ node }) => node !== undefined)?.node?.map;
     if (map === undefined) return "nobody has a map";
@@ -213,13 +214,13 @@ export class Members {
     return `${names.join(", ")} shall be there, ${this.#operator.open} wishes open; ${JSON.stringify(map.membership)} ${groups.join("; ")}`;
   }
 
-  /** Nothing is under way, and every group's replicas run where the map says, and vote. */
+  /** Whether no change is in flight, and every group's replicas run where the map places them and are voters. */
   get settled(): boolean {
     const machines = this.present;
     const map = machines[0]?.node?.map;
     if (this.#operator.open > 0 || this.#rivals?.settled === false || map === undefined) return false;
     const there = new Set(machines.map(({ info }) => info.id));
-    // Those that were given up keep their names until somebody takes them.
+    // A node that was given up stays in the map until another node takes its name.
     if (membershipOf(map).leaving.some(({ node, elsewhere }) => there.has(node) || elsewhere === undefined))
       return false;
     return placementsOf(map).every(({ group, replicas }) => {

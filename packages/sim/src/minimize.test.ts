@@ -32,7 +32,7 @@ test("the faults of a failing run are reduced to those that it needs, and the co
     `--seed 1 --steps 600 --nodes 3 --shards 2 --profile crashes --bug log-tail-lost --faults ${least.job.onlyFaults?.join()}`,
   );
   expect(failureReport(again, "npm run sim -- --seed 1")).toMatch(
-    /^Seed 1 breaks a promise: durable means durable\n.*there is term[^]*The last events:[^]*Repeat: {3}npm run sim -- --seed 1/,
+    /^Seed 1 violates an invariant: durable means durable\n.*there is term[^]*The last events:[^]*Repeat: {3}npm run sim -- --seed 1/,
   );
 });
 

@@ -2,17 +2,17 @@ import { commandOf, optionsOf } from "./job.ts";
 import type { Job } from "./jobs.ts";
 import { type RunResult, runSeed } from "./run.ts";
 
-/** Runs that a search may take. */
+/** The maximum number of runs in one search. */
 const RUNS_MAX = 200;
 
 /**
- * The fewest faults of a failing run that still break the same promise, as far as leaving some out finds them (ddmin:
- * ever smaller parts are left out, for as long as the rest still fails). Faults do not depend on each other, so what is
- * left happens as it did.
+ * Shrinks the faults of a failing run by delta debugging (ddmin): ever smaller subsets are removed as long as the run
+ * still violates the same invariant. Faults are independent of each other, so the remaining ones are injected
+ * unchanged.
  */
-export function minimize(job: Job, failed: RunResult, say: (line: string) => void): { job: Job; result: RunResult } {
+export function minimize(job: Job, failed: RunResult, log: (line: string) => void): { job: Job; result: RunResult } {
   let best = { job: { ...job, onlyFaults: failed.faults.map(({ ordinal }) => ordinal) }, result: failed };
-  // What `best` was found with: more faults, of which some had nothing to break.
+  // The run from which `best` was derived. Its job may list more faults, which had no effect.
   let tried: { job: Job; result: RunResult } = { job, result: failed };
   let parts = 2;
   for (let runs = 0; runs < RUNS_MAX && best.job.onlyFaults.length > 0; ) {
@@ -31,7 +31,7 @@ export function minimize(job: Job, failed: RunResult, say: (line: string) => voi
     if (smaller !== undefined) {
       best = smaller;
       parts = Math.max(2, parts - 1);
-      say(`${best.job.onlyFaults.length} faults still break it (${runs} runs)`);
+      log(`${best.job.onlyFaults.length} faults still cause the violation (${runs} runs)`);
     } else if (size === 1) {
       break;
     } else {
@@ -41,6 +41,6 @@ export function minimize(job: Job, failed: RunResult, say: (line: string) => voi
   const again = runSeed(optionsOf(best.job));
   const same = again.violation?.promise === failed.violation?.promise;
   const least = same ? { job: best.job, result: again } : tried;
-  say(`Smallest: ${commandOf(least.job)}`);
+  log(`Smallest: ${commandOf(least.job)}`);
   return least;
 }

@@ -2,12 +2,12 @@ import type { ChangeMembers } from "sherd/core/node";
 import type { Machine } from "./node/index.ts";
 import type { Random, World } from "./world/index.ts";
 
-/** Between two attempts at the same change. */
+/** The delay before a change is retried. */
 export const AGAIN_MS = 700;
 
-/** Asks for changes of the membership, each again and again at any node until one acknowledges it. */
+/** Requests membership changes, and retries each at random nodes until one acknowledges it. */
 export class Operator {
-  /** Changes that are not acknowledged yet. */
+  /** The number of changes that are not yet acknowledged. */
   open = 0;
   readonly #world: World;
   readonly #random: Random;
@@ -19,7 +19,9 @@ export class Operator {
     this.#machines = machines;
   }
 
-  /** The first word of `what` names the kind of change in the summary. */
+  /**
+   * Requests a change and calls `done` when it is acknowledged. The summary counts it under the first word of `what`.
+   */
   say(what: string, make: ChangeMembers, done: () => void): void {
     this.open += 1;
     this.#world.trace.event(`operator: ${what}`);
@@ -35,7 +37,7 @@ export class Operator {
           if (over || reply.type === "error") return;
           over = true;
           this.open -= 1;
-          // Not within the process that answered.
+          // Run `done` outside the process that replied.
           this.#world.after(0, done);
         }),
       );
@@ -43,7 +45,7 @@ export class Operator {
     again();
   }
 
-  /** A node makes a change again when another one was committed first. */
+  /** Counts repeated calls of `make`. A node calls it again if a competing change was committed first. */
   #countingConflicts(make: ChangeMembers): ChangeMembers {
     let isFirst = true;
     return (draft) => {

@@ -15,7 +15,7 @@ import type { ClusterMap, NodeInfo, ShardInfo } from "sherd/core/cluster";
 
 const hexId = (number: number): string => number.toString(16).padStart(40, "0");
 
-/** The bootstrap plan: every node has a replica of every group. */
+/** Returns the bootstrap plan, in which every node has a replica of every group. */
 export function makePlan(nodes: number, shards: number): ClusterMap {
   const infos = Array.from({ length: nodes }, (_, at) => nodeInfo(at + 1));
   let replicas = 0;
@@ -40,7 +40,7 @@ export function makePlan(nodes: number, shards: number): ClusterMap {
   };
 }
 
-/** The node of that number, of the plan or not. */
+/** Describes the node with the given number, which need not be part of the plan. */
 export function nodeInfo(number: number): NodeInfo {
   const host = `n${number}`;
   const addresses = { host, peerPort: 7100, respPort: 6379, clusterPort: 7379, grpcPort: 7000, httpPort: 7080 };

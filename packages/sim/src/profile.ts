@@ -8,30 +8,30 @@ import { PROFILES, type ProfileKind, WITH_MEMBERS } from "./profiles.ts";
 import type { Random } from "./world/index.ts";
 
 /**
- * What one run is like, drawn from its seed: some runs know few kinds of faults and many of them, some have a bad
- * network, some a slow one. Runs that differ find more than runs that all do a little of everything.
+ * The parameters of one run, drawn from its seed. Some runs have a few fault kinds at high rates, some an unreliable
+ * network, some a slow one. Diverse runs find more bugs than runs that all have a little of everything (swarm testing).
  */
 export interface Profile {
   readonly network: NetworkOptions;
   readonly faults: FaultPlan;
-  /** Nothing goes wrong, and no limit makes a node forget what it is asked about. */
+  /** No faults are injected, and no limit makes a node evict a session that is in use. */
   readonly calm: boolean;
-  /** Nodes come, go, and die for good. */
+  /** Nodes join, leave and fail permanently. */
   readonly members: boolean;
-  /** Several operators change the membership at the same time. */
+  /** Several operators change the membership concurrently. */
   readonly rivals: boolean;
-  /** Clients and faults go on for at least this long, however many commands got through. */
+  /** The minimum duration of the workload and the faults, regardless of the number of commands sent. */
   readonly faultsMsMin: number;
   readonly sizes: Sizes;
-  /** Shortest and longest time of one write to the disk. */
+  /** The minimum and maximum latency of a disk write. */
   readonly diskWriteMs: readonly [number, number];
-  /** The same, of one read; not given: fast. */
+  /** The minimum and maximum latency of a disk read. Reads are fast by default. */
   readonly diskReadMs?: readonly [number, number];
   readonly engine: EngineKind;
-  /** The same, of a request to the engine. */
+  /** The minimum and maximum latency of an engine request. */
   readonly engineMs: readonly [number, number];
   readonly clients: number;
-  /** Clients that repeat their writes. */
+  /** The number of clients that retry their writes. */
   readonly repeaters: number;
   readonly hotKeys: number;
   readonly wideKeys: number;
@@ -40,18 +40,18 @@ export interface Profile {
 }
 
 const KIB = 1024;
-/** Between two aimed faults. */
+/** The time between two targeted faults. */
 const AIMED_EVERY_MS = [500, 3_000] as const;
-/** Time for a change of members, for a node to fall behind the log, and for its return. */
+/** Enough time for a membership change, for a node to fall behind the truncated log, and for that node to return. */
 const COMPACTING_MS = 18_000;
 
-/** `name`: one of PROFILES. */
+/** Draws the parameters of a run. `name` is a key of `PROFILES`. */
 export function drawProfile(random: Random, name = "default"): Profile {
   const kind = PROFILES[name];
   if (kind === undefined) {
     throw new RangeError(`There is no profile "${name}", but there are ${Object.keys(PROFILES).join(", ")}.`);
   }
-  // Nodes that are away for long, beside a log that soon drops what they lack: they come back by snapshot.
+  // Long downtimes together with early log truncation force nodes to catch up by snapshot.
   const compacting = random.chance(0.3) || kind.compacting === true;
   const members = random.stream("members").chance(kind.members ?? 0);
   const faults = members ? kind.faults.filter((fault) => WITH_MEMBERS.includes(fault)) : kind.faults;
@@ -78,14 +78,14 @@ export function drawProfile(random: Random, name = "default"): Profile {
     repeaters,
     hotKeys: 1 + random.below(6),
     wideKeys: 50 + random.below(300),
-    // All that clients may have under way at once must fit into the smallest frame of the log.
+    // All writes that the clients can have in flight together must fit into the smallest WAL frame.
     longValueBytes: 2 * KIB,
     longValueProbability: compacting ? 0.7 : random.pick([0.05, 0.4]),
   };
   return keepOutside(random.stream("kept"), kind.tight === true ? tighten(random, profile) : profile);
 }
 
-/** In half of the runs small entries, too, go the way of large ones, whose data the Raft core and the log's frames do not copy. */
+/** In half of the runs, small entries also take the zero-copy path through the Raft core and the WAL. */
 function keepOutside(random: Random, profile: Profile): Profile {
   const bytesMin = random.pick([undefined, undefined, 1, 200]);
   if (bytesMin === undefined) return profile;
@@ -98,7 +98,7 @@ function keepOutside(random: Random, profile: Profile): Profile {
   return { ...profile, sizes };
 }
 
-/** Of clients' own: in half of the runs none ends before its time. */
+/** Draws the limits of client sessions. Half of the runs use the production limits, so no session expires early. */
 function drawSessionLimits(random: Random): ClientSessionLimits {
   if (random.chance(0.5)) return CLIENT_SESSION_LIMITS;
   return {
@@ -109,27 +109,28 @@ function drawSessionLimits(random: Random): ClientSessionLimits {
   };
 }
 
-/** What hundreds of rows and long hours would reach: in some runs it is a few rows and seconds. */
+/** Draws limits that a few rows or seconds reach, where production needs hundreds of rows or hours. */
 function drawTinyLimits(
   random: Random,
   calm: boolean,
 ): Pick<Sizes, "sessions" | "command" | "lookBytes" | "pageRowsMax" | "gate"> {
   return {
     sessions: {
-      // One that makes room for another may be in use.
+      // An evicted session may still be in use, which is not acceptable in a run without faults.
       sessionsMax: calm ? 100 : 2 + random.below(4),
       idleMs: random.between(300, 5_000),
       repliesMax: 2 + random.below(20),
     },
-    // Pages are read one after the other, from an engine that may be slow, while the shard's writes wait.
+    // Pages are read sequentially from a possibly slow engine while the shard's writes wait.
     pageRowsMax: (calm ? 10 : 1) * (3 + random.below(20)),
-    // A read of two rows or more waits for its turn, and so does a write that looks at a value.
+    // Admission control queues every read of two or more rows, and every write that inspects a value.
     gate: {
-      // Others may have their turn behind any command, also of a transaction.
+      // With 0, a time slice may end after any command, even within a transaction.
       applyMs: random.stream("apply").chance(0.5) ? 0 : 20,
       passMs: random.pick([0, 10]),
       freeReadBytes: ROW_WORK_BYTES,
-      // One command; each part may be followed by a rest, and without faults nobody waits for long.
+      // One command per time slice. Each slice may be followed by a pause, so runs without faults, which must reply
+      // quickly, use larger slices.
       partBytes: (calm ? 16 : 1) * ROW_WORK_BYTES,
       longBytes: random.pick([1, 8]) * ROW_WORK_BYTES,
       costlyWriteBytes: 1,
@@ -137,13 +138,13 @@ function drawTinyLimits(
       memtableBytesMax: calm ? 1_000 * KIB : KIB,
       restMsMax: 100,
     },
-    // Room for what is judged by models.
+    // These limits still admit the commands that the models check.
     command: { rowsMax: 16, valuesBytesMax: 24 * KIB, workBytesMax: 40 * KIB },
     lookBytes: random.below(2) * 20 * KIB,
   };
 }
 
-/** Every limit that a node is given is met all the time, and its disk is too slow for what is asked of it. */
+/** Makes all limits so small that the node hits them constantly, and makes its disk too slow for the load. */
 function tighten(random: Random, profile: Profile): Profile {
   return {
     ...profile,
@@ -151,7 +152,7 @@ function tighten(random: Random, profile: Profile): Profile {
       log: {
         directory: "log",
         segmentBytes: 60 * KIB,
-        // Larger than what all clients together bring into one entry.
+        // This exceeds the largest entry that all clients together can produce.
         frameBytesMax: 56 * KIB,
         retainedBytesMax: 60 * KIB,
         pinnedBytesMax: 60 * KIB,
@@ -197,7 +198,7 @@ function drawNetwork(random: Random, kind: ProfileKind["network"]): NetworkOptio
   };
 }
 
-/** Faults of all nodes at once end everything that others have begun. */
+/** Lower weights for the faults that hit all nodes at once, because they cut short the effects of other faults. */
 const RARE = { "crash all": 0.25, "readdress all": 0.25, "partition all": 0.25, "clock jumps far": 0.25 };
 
 function drawFaults(
@@ -208,7 +209,7 @@ function drawFaults(
   const weights: Record<string, number> = {};
   for (const kind of faults) {
     const rare = (RARE as Readonly<Record<string, number>>)[kind] ?? 1;
-    // Each by its own random numbers, so that one more kind changes nothing about the others.
+    // Each kind has its own random stream, so adding a kind does not affect the others.
     const own = random.stream(kind);
     weights[kind] = own.chance(share) ? rare * own.between(0.2, 1) : 0;
   }
@@ -238,13 +239,13 @@ function drawSizes(random: Random, compacting: boolean): Sizes {
       frameBytesMax: small ? 56 * KIB : 256 * KIB,
       retainedBytesMax: small ? 64 * KIB : 2048 * KIB,
       carryBytesMax: small ? 24 * KIB : 128 * KIB,
-      // With 0 the log counts as quiet in any tick that finds no write in flight.
+      // With 0, the WAL counts as idle in every tick that finds no write in flight.
       quietMs: random.stream("quiet log").pick([0, 300, 30_000]),
     },
     store: {
       cacheBytesMax: random.chance(0.5) ? 4 * KIB : 1024 * KIB,
       snapshotChunkBytes: 2 * KIB,
-      // A run is over before a flush is due by its age in production.
+      // A run ends before the production value would trigger a flush.
       flushAgeMs: random.stream("flushes").pick([300, 1_000, 5_000]),
     },
   };

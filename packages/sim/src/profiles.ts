@@ -7,43 +7,48 @@ import {
   PROCESS_FAULTS,
 } from "./faults/index.ts";
 
-/** What runs of one profile have in common; `drawProfile` makes each of its seeds a run of its own. */
+/**
+ * The settings that all runs of a profile share. `drawProfile` derives each run's parameters from them and the seed.
+ */
 export interface ProfileKind {
-  /** In a few words. */
+  /** A short description. */
   readonly what: string;
-  /** Kinds that may come, and the probability that a kind does in a run. */
+  /** The possible fault kinds. `share` is the probability that a run enables a given kind. */
   readonly faults: readonly string[];
   readonly share: number;
-  /** Share of the runs that have the engine of real nodes: it costs more than the one in memory. */
+  /** The share of runs that use LevelDB, which is slower to simulate than the in-memory engine. */
   readonly leveldb: number;
-  /** Messages lost, late, or twice, and slow links for a whole run: never, in some runs, in most. */
+  /** How often a whole run has slow links and lost, delayed or duplicated messages: never, sometimes or mostly. */
   readonly network: "good" | "any" | "bad";
-  /** Shortest and longest time between two faults; not given: drawn. */
+  /** The minimum and maximum time between two faults. Drawn from the seed by default. */
   readonly everyMs?: readonly [number, number];
-  /** The share of the runs in which nodes come, go, and die for good. These runs have only the faults of `WITH_MEMBERS`. */
+  /** The share of runs in which nodes join, leave and fail permanently. These runs use only `WITH_MEMBERS` faults. */
   readonly members?: number;
-  /** In these runs several operators change the membership at the same time. */
+  /** In runs with membership changes, several operators make changes concurrently. */
   readonly rivals?: true;
-  /** Kinds of aimed faults, and the probability that a kind comes in a run. */
+  /** The targeted fault kinds, each with the probability that a run enables it. */
   readonly aimed?: Readonly<Record<string, number>>;
-  /** Clients write so much and for so long that a node which is away for some seconds needs a snapshot. */
+  /** Clients write so much and for so long that a node needs a snapshot after a few seconds of downtime. */
   readonly compacting?: true;
-  /** Every limit of a node is tiny. */
+  /** All limits of a node are tiny. */
   readonly tight?: true;
-  /** Disks of majorities become unsound, too. */
+  /** The disks of a majority may be corrupted. */
   readonly beyondBudget?: true;
-  /** Clients that send a write again until they know what became of it: the share of the runs that have them, and how many. */
+  /** Clients that retry a write until they know its outcome: the share of runs that have them, and their number. */
   readonly repeaters?: { readonly share: number; readonly count: number };
 }
 
 const DAMAGE = ["bit flips in the log", "bit flips in rows", "write misdirected"];
 const OF_MEMBERS = [...PROCESS_FAULTS, ...NETWORK_FAULTS, "transfer leader", "shutdown"];
-/** The budget of unsound disks knows the first members only, and nodes that join are told the first addresses. */
+/**
+ * The fault kinds that are compatible with membership changes. Disk corruption is excluded because the fault budget
+ * knows only the initial members, and address faults because joining nodes are given the initial addresses.
+ */
 export const WITH_MEMBERS: readonly string[] = [...OF_MEMBERS, ...CLOCK_FAULTS, "disk hangs", "disk slow"];
 
 export const PROFILES: Readonly<Record<string, ProfileKind>> = {
   default: {
-    what: "every kind of fault in about half of the runs; retries, restarted leaders, competing changes of members",
+    what: "each fault kind in about half of the runs, with retries and competing membership changes",
     faults: FAULT_KINDS,
     share: 0.5,
     network: "any",
@@ -54,38 +59,50 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     repeaters: { share: 0.7, count: 1 },
   },
   calm: { what: "no faults", faults: [], share: 0, network: "good", leveldb: 0.5 },
-  swarm: { what: "a few kinds, each at its own rate", faults: FAULT_KINDS, share: 0.12, network: "any", leveldb: 0.5 },
-  network: { what: "partitions and bad links", faults: NETWORK_FAULTS, share: 0.7, network: "bad", leveldb: 0.5 },
+  swarm: {
+    what: "a few random fault kinds, each at its own rate",
+    faults: FAULT_KINDS,
+    share: 0.12,
+    network: "any",
+    leveldb: 0.5,
+  },
+  network: {
+    what: "partitions and unreliable links",
+    faults: NETWORK_FAULTS,
+    share: 0.7,
+    network: "bad",
+    leveldb: 0.5,
+  },
   disk: {
-    what: "disks that are slow, full, fail or damage, with crashes",
+    what: "slow, full, failing or corrupting disks, with crashes",
     faults: [...DISK_FAULTS, ...PROCESS_FAULTS],
     share: 0.7,
     network: "good",
     leveldb: 0.5,
   },
   clocks: {
-    what: "clocks that drift and jump, pauses, isolated nodes",
+    what: "clock drift and jumps, pauses and isolated nodes",
     faults: [...CLOCK_FAULTS, "pause", "isolate", "transfer leader"],
     share: 0.8,
     network: "any",
     leveldb: 0.5,
   },
   crashes: {
-    what: "ends of processes and of power, pauses",
+    what: "process crashes, power failures and pauses",
     faults: PROCESS_FAULTS,
     share: 0.8,
     network: "any",
     leveldb: 0.5,
   },
   addresses: {
-    what: "nodes that come back elsewhere or with an empty disk, with partitions",
+    what: "restarts at new addresses or with an empty disk, with partitions",
     faults: [...ADDRESS_FAULTS, "crash", "isolate", "one way", "cut"],
     share: 0.7,
     network: "any",
     leveldb: 0.5,
   },
   tight: {
-    what: "tiny limits of log, store and core, slow disks, with ends of processes and bad links",
+    what: "tiny limits and slow disks, with crashes and unreliable links",
     faults: [...PROCESS_FAULTS, ...NETWORK_FAULTS, "disk hangs", "disk slow", "transfer leader"],
     share: 0.4,
     network: "any",
@@ -93,7 +110,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     tight: true,
   },
   repeats: {
-    what: "clients with sessions of their own, with ends of processes and bad links",
+    what: "clients that retry in their own sessions, with crashes and unreliable links",
     faults: [...PROCESS_FAULTS, ...NETWORK_FAULTS, "transfer leader"],
     share: 0.6,
     network: "any",
@@ -101,7 +118,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     repeaters: { share: 1, count: 3 },
   },
   members: {
-    what: "nodes come, go, die for good and lose rows, with ends of processes and bad links",
+    what: "nodes that join, leave, fail permanently and lose rows, with crashes and unreliable links",
     faults: OF_MEMBERS,
     share: 0.3,
     network: "any",
@@ -109,7 +126,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     members: 1,
   },
   stragglers: {
-    what: "competing changes of members, and followers that get a snapshot while they replay a membership entry",
+    what: "competing membership changes, and followers that get a snapshot during a membership entry's replay",
     faults: ["cut", "transfer leader"],
     share: 0.5,
     network: "good",
@@ -121,12 +138,12 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     compacting: true,
   },
   "beyond-budget": {
-    what: "damage to any number of disks: all that is promised is that nothing wrong is served",
+    what: "corruption of any number of disks; safety is checked, but availability is not",
     faults: [...DAMAGE, "crash", "crash all", "isolate", "shutdown"],
     share: 0.7,
     network: "good",
     leveldb: 0.5,
-    // There must be something to lose.
+    // Faults are spaced out so that clients can write data that could be lost.
     everyMs: [200, 2_500],
     beyondBudget: true,
   },

@@ -6,25 +6,25 @@ import { Coverage } from "./world/index.ts";
 
 const EVENTS_SHOWN = 60;
 const FAULTS_SHOWN = 25;
-/** Lines of a timeline; operations are never left out. */
+/** The maximum length of a timeline. Only events are dropped to meet it, never operations. */
 const TIMELINE_MAX = 160;
 
-/** The broken promise, what led to it, and how to see it again. */
+/** Describes a violation: the invariant, the preceding faults and events, and the command that reproduces it. */
 export function failureReport(result: RunResult, command: string): string {
   const { seed, violation, lastEvents, history, faults } = result;
-  const lines = [`Seed ${seed} breaks a promise: ${violation?.promise}`, violation?.detail ?? ""];
+  const lines = [`Seed ${seed} violates an invariant: ${violation?.promise}`, violation?.detail ?? ""];
   if (violation?.cause instanceof Error) lines.push(violation.cause.stack ?? "");
-  lines.push("", `Faults (${faults.length}, the last ones):`);
+  lines.push("", `The last faults (${faults.length} in total):`);
   for (const { ordinal, atMs, kind, parameters } of faults.slice(-FAULTS_SHOWN)) {
     lines.push(`  ${atMs.toFixed(3).padStart(11)} fault ${ordinal}: ${kind} ${JSON.stringify(parameters)}`);
   }
-  lines.push("", history.length === 0 ? "The last events:" : "The key's history, and what happened meanwhile:");
+  lines.push("", history.length === 0 ? "The last events:" : "The key's history and the concurrent events:");
   for (const line of timeline(lastEvents, history)) lines.push(`  ${line}`);
   lines.push("", `Repeat:   ${command}`, `Minimize: ${command} --minimize`);
   return lines.join("\n");
 }
 
-/** Events, and operations where they began, by time. Without operations: the last events. */
+/** Merges events and operations by start time. Returns the last events if there are no operations. */
 export function timeline(events: readonly string[], operations: readonly Operation[]): string[] {
   if (operations.length === 0) return events.slice(-EVENTS_SHOWN);
   const from = Math.min(...operations.map(({ beganMs }) => beganMs));
@@ -32,22 +32,25 @@ export function timeline(events: readonly string[], operations: readonly Operati
   const timed = events
     .map((line) => ({ atMs: Number.parseFloat(line), line }))
     .filter(({ atMs }) => atMs >= from && atMs <= to);
-  const told = operations.map((operation) => ({ atMs: operation.beganMs, line: `${describe(operation)}  <--` }));
-  const all = [...timed, ...told].sort((left, right) => left.atMs - right.atMs);
-  // What happened long before the last operations matters less than what each of them saw.
-  const spare = Math.max(0, all.length - TIMELINE_MAX);
-  const dropped = new Set(timed.slice(0, spare));
+  const operationLines = operations.map((operation) => ({
+    atMs: operation.beganMs,
+    line: `${describe(operation)}  <--`,
+  }));
+  const all = [...timed, ...operationLines].sort((left, right) => left.atMs - right.atMs);
+  // The oldest events are the least relevant, so they are dropped first.
+  const excess = Math.max(0, all.length - TIMELINE_MAX);
+  const dropped = new Set(timed.slice(0, excess));
   return all.filter((one) => !dropped.has(one)).map(({ line }) => line);
 }
 
 export function lineOf({ seed, hash, virtualMs, operations, undecided, failure }: Outcome): string {
   const verdict = failure === undefined ? "ok" : "VIOLATION";
-  const doubt = undecided === 0 ? "" : `, ${undecided} histories UNDECIDED`;
+  const undecidedNote = undecided === 0 ? "" : `, ${undecided} histories UNDECIDED`;
   const seconds = (virtualMs / 1000).toFixed(1);
-  return `seed ${seed}  trace ${hash}  ${seconds} s virtual  ${operations} operations  ${verdict}${doubt}`;
+  return `seed ${seed}  trace ${hash}  ${seconds} s virtual  ${operations} operations  ${verdict}${undecidedNote}`;
 }
 
-/** What a series of seeds has done. */
+/** The accumulated statistics of a series of runs. */
 export class Summary {
   readonly #coverage: Coverage = new Coverage();
   readonly #startedMs: number = performance.now();
@@ -68,7 +71,7 @@ export class Summary {
     }
   }
 
-  /** One line, for progress. */
+  /** Returns a one-line progress report. */
   line(): string {
     const minutes = ((performance.now() - this.#startedMs) / 60_000).toFixed(1);
     const hours = (this.#virtualMs / 3_600_000).toFixed(2);
@@ -76,12 +79,12 @@ export class Summary {
   }
 
   print(): void {
-    console.log("\nWhat happened:");
+    console.log("\nEvent counts:");
     for (const [what, count] of this.#coverage.entries()) console.log(`  ${String(count).padStart(9)}  ${what}`);
     const never = MARKS.filter((name) => this.#coverage.of(MARK + name) === 0);
-    console.log(`\nRare branches of core reached: ${MARKS.length - never.length} of ${MARKS.length}. Never:`);
+    console.log(`\nCoverage probes reached: ${MARKS.length - never.length} of ${MARKS.length}. Not reached:`);
     for (const name of never) console.log(`             ${name}`);
-    console.log(`\nsim: ${this.line()}, no promise broken.`);
-    console.log(`Undecided: ${this.#undecided} histories were too entangled for the checker.`);
+    console.log(`\nsim: ${this.line()}, no violations.`);
+    console.log(`Undecided: ${this.#undecided} histories were too complex for the checker.`);
   }
 }

@@ -5,16 +5,16 @@ import { Operator } from "./operator.ts";
 import { type Random, Violation, type World } from "./world/index.ts";
 
 const RIVALS = 3;
-/** Between two rounds, in each of which all rivals ask for a change. */
+/** The time between two rounds. In each round, every operator requests a change. */
 const ROUND_MS = [300, 2_500] as const;
-/** The changes of a round begin within this time. */
+/** The changes of one round start within this time. */
 const SPREAD_MS = 3;
-/** The probability that a rival drains a node, or fills the one that it drained. */
+/** The probability that an operator drains a node, or fills the node that it drained. */
 const MOVE_PROBABILITY = 0.3;
 
 /**
- * Operators who change the membership at the same moment, at any nodes, beside the operator of `Members` and the cluster's own
- * controller. They drain nodes, fill them again, and issue join tokens.
+ * Operators that change the membership concurrently through random nodes, competing with each other, with `Members` and
+ * with the cluster's controller. They drain nodes, fill them again, and issue join tokens.
  */
 export class RivalOperators {
   readonly #world: World;
@@ -36,21 +36,22 @@ export class RivalOperators {
     });
   }
 
-  /** Each rival fills the node that it drained, and then stops. */
+  /** Makes each operator fill the node that it drained, and then stop. */
   end(): void {
     this.#over = true;
     for (const rival of this.#rivals) rival.end();
   }
 
-  /** All their changes are acknowledged, and no node is drained. */
+  /** Whether all their changes are acknowledged and no node is drained. */
   get settled(): boolean {
     return this.#rivals.every(({ settled }) => settled);
   }
 }
 
 /**
- * One operator, who asks for one change at a time. Each change also writes its number into the operator's own join token, as the
- * token's expiry time. So a late attempt changes nothing, and the next change sees whether the last one was lost.
+ * One operator, which requests one change at a time. Each change also stores its sequence number as the expiry time of
+ * the operator's own join token. This makes a late retry harmless, and lets the next change detect that the previous
+ * one was lost.
  */
 class Rival {
   readonly #name: string;
@@ -85,7 +86,7 @@ class Rival {
     if (!this.#busy && this.#drained !== undefined) this.#fill(this.#drained);
   }
 
-  /** The cluster refuses it if too few nodes would be left; then only the token changes. */
+  /** Drains a node. If too few nodes would remain, the cluster refuses and only the token changes. */
   #drain({ name, info: { id } }: Machine): void {
     this.#drained = id;
     this.#change(`drain ${name}`, (draft) => {

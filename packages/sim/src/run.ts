@@ -38,18 +38,18 @@ import { type Coverage, Violation, World } from "./world/index.ts";
 
 export interface RunOptions {
   readonly seed: bigint;
-  /** Commands that clients send before the faults end. */
+  /** The number of commands that clients send before fault injection stops. */
   readonly steps: number;
   readonly nodes: number;
   readonly shards: number;
-  /** Drawn from the seed when not given. */
+  /** Drawn from the seed by default. */
   readonly engine?: EngineKind | undefined;
   readonly sabotage?: Sabotage;
-  /** One of PROFILES; drawn from the seed when not given. */
+  /** A key of `PROFILES`. Defaults to "default". */
   readonly profile?: string | undefined;
-  /** Names of the commands that some clients improvise; drawn when not given. */
+  /** The names of the commands that the fuzzing clients send. Drawn from the seed by default. */
   readonly words?: readonly string[] | undefined;
-  /** Ordinals of the only faults that come; the others of the seed are left out. */
+  /** If set, only the faults with these ordinals are injected. */
   readonly onlyFaults?: ReadonlySet<number> | undefined;
   readonly print?: (line: string) => void;
 }
@@ -60,40 +60,43 @@ export interface RunResult {
   readonly violation: Violation | undefined;
   readonly virtualMs: number;
   readonly operations: number;
-  /** Keys whose history was too entangled to be decided. */
+  /** The number of keys whose history was too complex for the checker to decide. */
   readonly undecided: number;
   readonly coverage: Coverage;
-  /** What was injected. */
+  /** The faults that were injected. */
   readonly faults: readonly FaultStep[];
-  /** Before the violation. */
+  /** The events that preceded the violation. */
   readonly lastEvents: readonly string[];
-  /** Of the key that the violation is about: the operations around the place where it breaks. */
+  /** The operations around the violation, if it concerns one key. */
   readonly history: readonly Operation[];
 }
 
-/** Faults end after this virtual time, however few commands got through. */
+/** Fault injection stops after this virtual time, even if fewer than `steps` commands were sent. */
 const FAULTS_MS_MAX = 45_000;
-/** After the last fault, the cluster serves within this time: an election, a snapshot, the limits of what is stuck. */
+/**
+ * The time in which the cluster must recover after the last fault. It covers an election, a snapshot transfer and the
+ * timeouts of stuck requests.
+ */
 const LIVENESS_MS = 30_000;
-/** Operations of a key shown before and behind those that nothing explains. */
+/** How many of a key's operations a report shows before and after those that cannot be linearized. */
 const HISTORY_BEFORE = 40;
 const HISTORY_BEHIND = 15;
 const SETTLE_MS = 3_000;
-/** The same for replicas that have yet to be made or moved, one after the other. */
+/** The recovery time if replicas must still be created or moved, which happens one at a time. */
 const MEMBERS_MS = 60_000;
-/** Machines that may become members. */
+/** The number of spare hosts that may join the cluster. */
 const SPARES = 3;
 const POLL_MS = 50;
-/** Keys of which no history tells. */
+/** Keys that have no recorded history. */
 const OTHER_KEYS: ReadonlySet<string> = new Set([...IMPROVISED_KEYS, ...WHOLE_KEYS, STREAM_KEY]);
 
-/** What the names of coverage marks begin with. */
+/** The prefix of the coverage counters that count coverage probes. */
 export const MARK = "mark: ";
-/** Client name of the reads and writes behind the last fault. */
+/** The client name of the verification reads and writes that follow the last fault. */
 const FINAL = "final";
 const isFinal = ({ client }: Operation): boolean => client === FINAL;
 
-/** One seed, from the first start of an empty cluster to the last check. */
+/** Runs one seed, from the bootstrap of an empty cluster to the last check. */
 export function runSeed(options: RunOptions): RunResult {
   const run = new Run(options);
   try {
@@ -114,9 +117,9 @@ class Run {
   readonly #clients: ReturnType<typeof makeClients>;
   readonly #modelled: ModelledClients;
   readonly #faults: Faults;
-  /** Undefined: the cluster is new. */
+  /** Undefined if the cluster starts at the newest format level. */
   readonly #upgrade: RollingUpgrade | undefined;
-  /** Undefined: they stay the same. */
+  /** Undefined if the membership does not change in this run. */
   readonly #members: Members | undefined;
   #undecided = 0;
   #history: readonly Operation[] = [];
@@ -127,7 +130,7 @@ class Run {
     this.#profile = drawProfile(this.#world.random.stream("profile"), options.profile);
     const { nodes, shards, sabotage, engine = this.#profile.engine } = options;
     const members = this.#profile.members && nodes === COPIES;
-    // Members change from the newest level on.
+    // Runs with membership changes start at the newest format level.
     const newMarks = members ? NEW_MARKS : RollingUpgrade.marksOf(this.#world.random);
     const spares = members ? SPARES : 0;
     this.#cluster = new Cluster(this.#world, { ...this.#profile, nodes, shards, spares, sabotage, engine, newMarks });
@@ -166,7 +169,7 @@ class Run {
     observeMarks((name) => this.#world.coverage.count(`${MARK}${name}`));
   }
 
-  /** Of the others nothing is promised but that they serve nothing wrong. */
+  /** The members whose disks are intact. The other nodes need not be available, but must not serve wrong data. */
   get #sound(): readonly Machine[] {
     return (this.#members?.present ?? this.#machines).filter(({ unsound }) => !unsound);
   }
@@ -223,11 +226,11 @@ class Run {
     this.#surveyEverything();
     this.#readStream();
     this.#checkHistories();
-    // The engines of those that have never ended are looked at as well.
+    // Engine images are checked at a crash, so this also checks the nodes that have never crashed.
     for (const machine of this.#machines) machine.process?.crash("power");
   }
 
-  /** Nobody is left then who could tell the others who belongs to the cluster now. */
+  /** Cuts the power of all hosts, so that every node must recover the current membership from its own disk. */
   #restartMembers(members: Members): void {
     this.#awaitMembers(members);
     this.#world.trace.event("the power fails everywhere");
@@ -243,7 +246,7 @@ class Run {
     throw new Violation(promise, `not within ${MEMBERS_MS} ms. ${members.situation} ${this.#situation()}`);
   }
 
-  /** Every shard takes a write through every node. */
+  /** Waits until every shard accepts a write through every healthy node. */
   #awaitService(): void {
     const since = this.#world.nowMs;
     for (const machine of this.#sound) {
@@ -262,7 +265,7 @@ class Run {
     );
   }
 
-  /** Nodes whose disks are unsound may never come back: the operator says so. */
+  /** Finishes the upgrade. Nodes with corrupt disks may never return, so the operator declares them dead. */
   #awaitNewestLevel(): void {
     const dead = this.#machines.filter(({ unsound }) => unsound);
     const operator = this.#upgrade ?? new RollingUpgrade(this.#world, this.#machines, false);
@@ -277,7 +280,7 @@ class Run {
     });
   }
 
-  /** Also on unsound disks: whoever runs has rows again, from the others. */
+  /** Waits until every running node, even one with a corrupt disk, has rebuilt its corrupt replicas from its peers. */
   #awaitRebuilt(): void {
     const groups = () => this.#machines.flatMap(({ node }) => node?.status().groups ?? []);
     const isSound = (): boolean => groups().every(({ damaged }) => damaged === undefined);
@@ -298,7 +301,7 @@ class Run {
     }
   }
 
-  /** What was acknowledged is there: the reads become part of the histories. */
+  /** Reads every key. The reads join the histories, so the checkers notice a lost acknowledged write. */
   #readEverything(): void {
     const since = this.#world.nowMs;
     this.#recorder.keys.forEach((key, at) => {
@@ -309,14 +312,14 @@ class Run {
     });
   }
 
-  /** SCAN and DBSIZE through every node. */
+  /** Runs SCAN and DBSIZE through every healthy node. */
   #surveyEverything(): void {
     const { surveys } = this.#recorder;
     for (const machine of this.#sound) {
       const first = surveys.length;
       const surveyor = new Surveyor(`${FINAL} ${machine.name}`, this.#world, [machine], this.#recorder, false);
       surveyor.start();
-      // A SCAN of many slots on a slow disk takes long; each of its calls does not.
+      // A SCAN of many slots on a slow disk takes long, so the timeout applies to each call, not to the whole scan.
       this.#until(
         "the cluster serves again",
         () => surveyor.heardMs,
@@ -329,7 +332,7 @@ class Run {
     }
   }
 
-  /** All entries of the stream, from the first to the last. */
+  /** Reads all entries of the stream in order. */
   #readStream(): void {
     const { additions, reads } = this.#recorder.stream;
     if (additions.length === 0) return;
@@ -342,16 +345,16 @@ class Run {
     reader.stop();
   }
 
-  /** Every key that the history speaks of. */
+  /** Reads every key that occurs in the history. Returns whether all reads succeeded. */
   #askAll(machine: Machine, history: string): boolean {
     const keys = new Set(this.#recorder.of(history).flatMap((operation) => operation.keys));
     return [...keys].every((key) => this.#ask(machine, "get", history, key));
   }
 
-  /** Asks once, and waits for the answer. */
+  /** Sends one request and waits for the reply. Returns whether the request succeeded. */
   #ask(machine: Machine, kind: Operation["kind"], history: string, key: string = history): boolean {
     const world = this.#world;
-    // It is still starting: nobody would ever answer.
+    // The node is still starting and would never reply.
     if (machine.node === undefined) return false;
     const operation = this.#recorder.begin(FINAL, history, { kind, keys: [key] });
     machine.process?.run(() => {
@@ -400,14 +403,14 @@ class Run {
     const states: ReplicaState[] = [];
     for (const machine of this.#sound) {
       for (const space of machine.store?.spaces ?? []) {
-        // Time passes while a replica is read, so the next one may have been removed.
+        // Time passes while a replica is read, so the next replica may have been removed meanwhile.
         if (machine.store?.spaces.includes(space) === true) states.push(this.#stateOf(machine, space));
       }
     }
     compareStates(states);
   }
 
-  /** A snapshot as another replica would get it: all rows, sessions and counts. */
+  /** Computes a checksum of the replica's snapshot, which contains all rows, sessions and counts. */
   #stateOf(machine: Machine, space: Space): ReplicaState {
     let state: ReplicaState | undefined;
     let digest = 0;
@@ -427,7 +430,7 @@ class Run {
     return state as unknown as ReplicaState;
   }
 
-  /** What a history says last before a moment. */
+  /** Returns the last operations of a history that began by the given moment. */
   #before({ history, moment }: NonNullable<Violation["where"]>): readonly Operation[] {
     return this.#recorder
       .of(history)
@@ -435,7 +438,7 @@ class Run {
       .slice(-HISTORY_BEFORE);
   }
 
-  /** The part of a key's history in which these stand. */
+  /** Returns the part of a key's history that surrounds the `stuck` operations. */
   #around(key: string, stuck: readonly Operation[]): readonly Operation[] {
     const history = this.#recorder.of(key);
     const first = Math.min(...stuck.map((operation) => history.indexOf(operation)));

@@ -3,25 +3,28 @@ import { FIRST_MARKS, type LevelMarks, NEW_MARKS } from "sherd/core/cluster";
 import type { Machine } from "./node/index.ts";
 import type { Random, World } from "./world/index.ts";
 
-/** Between two things that the operator does. */
+/** The time between two actions of the operator. */
 const STEP_MS = [200, 3_000] as const;
-/** From when on no node is meant to go back to the older version. */
+/** The range of the time after which the operator stops downgrading nodes on purpose. */
 const FORWARD_MS = [1_000, 12_000] as const;
 
 /**
- * In half of the runs the directories were made by an older release, of level 1 or of level 2. An operator restarts the nodes one
- * by one with this version, sometimes goes back, and at last finishes the upgrade. The operator also makes mistakes: a node that
- * was declared dead comes back, or the older release is started after the upgrade. The older release is simulated by this version
- * with a lower highest level; the run fails if it is given anything above that level (`node/boot.ts`).
+ * A simulated rolling upgrade. In half of the runs, the data directories were created by an older release of format
+ * level 1 or 2. The operator restarts the nodes one by one with the current release, sometimes downgrades one, and then
+ * finishes the upgrade. The operator also makes mistakes: a node that was declared dead returns, or the older release
+ * is started after the upgrade.
+ *
+ * The older release is simulated by the current code with a lower maximum format level. The run fails if such a node
+ * receives anything above that level (`node/boot.ts`).
  */
 export class RollingUpgrade {
   readonly #world: World;
   readonly #machines: readonly Machine[];
   readonly #random: Random;
-  /** Nodes may be ended; else all run this version from the start. */
+  /** Whether nodes may be restarted. If not, all nodes run the current release from the start. */
   readonly #restarts: boolean;
   readonly #forwardMs: number;
-  /** The highest level of the older release. */
+  /** The maximum format level of the older release. */
   readonly #older: Level;
   #over = false;
 
@@ -35,7 +38,7 @@ export class RollingUpgrade {
     if (restarts) for (const machine of machines) machine.speaks = this.#older;
   }
 
-  /** What new directories of the run are marked with. */
+  /** Draws the format level markers of the run's new data directories. */
   static marksOf(random: Random): LevelMarks {
     if (!random.stream("first level").chance(0.5)) return NEW_MARKS;
     return random.stream("second level").chance(0.5) ? { ...FIRST_MARKS, marked: LEVEL_2 } : FIRST_MARKS;
@@ -69,7 +72,7 @@ export class RollingUpgrade {
     }
   }
 
-  /** False: it is not time yet, or the node is not there. */
+  /** Asks a node to finish the upgrade. Returns false if the node refuses, is down or runs the older release. */
   ask({ process, node, speaks }: Machine, without: readonly Machine[]): boolean {
     if (process === undefined || node === undefined || speaks !== LEVEL_NEWEST) return false;
     let refusal: string | undefined = "the process ended";
@@ -81,7 +84,7 @@ export class RollingUpgrade {
     return refusal === undefined;
   }
 
-  /** The faults are over: this version is started wherever it does not run. */
+  /** Ends the upgrade phase by restarting every node that still runs the older release with the current one. */
   end(): void {
     this.#over = true;
     for (const machine of this.#machines) {

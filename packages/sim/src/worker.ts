@@ -1,4 +1,4 @@
-// Runs the seeds that its parent sends, one after the other.
+// A worker process, which runs the jobs that its parent sends, one at a time.
 
 import { runJob } from "./job.ts";
 import type { Job } from "./jobs.ts";

@@ -11,11 +11,11 @@ const changed =
     return spec?.run === undefined || !spec.flags.includes("write") ? spec : { ...spec, run: change(spec.run) };
   };
 
-/** docs/formats/entry.md: the row that says where the state stands; in its second format also within an entry. */
+/** The system row that stores the applied position. Its second format points into an entry (docs/formats/entry.md). */
 const POSITION = "applied";
 const BETWEEN_ENTRIES = 1;
 
-/** A replica that starts again has forgotten which commands of its next entry are done, and does them again. */
+/** A restarted replica forgets which commands of a partly applied entry are done, and applies them again. */
 export const placeForgotten: Sabotage = {
   store(store) {
     for (const space of store.spaces) {
@@ -30,7 +30,7 @@ export const placeForgotten: Sabotage = {
   },
 };
 
-/** All that the commands of an entry write has one version: WATCH misses what changes between two of them. */
+/** All writes of one entry get the same version, so WATCH misses a change between two commands of that entry. */
 export const versionOfEntry: Sabotage = {
   commands: changed((run) => (context, slot, args) => {
     const version = context.version - (context.version % PLACES);
@@ -38,7 +38,7 @@ export const versionOfEntry: Sabotage = {
   }),
 };
 
-/** A command is refused because rows had to be read for it: not where they were in memory. */
+/** A command is rejected after a cache miss, but succeeds on replicas that had its rows in memory. */
 export const refusedForMisses: Sabotage = {
   commands: (commandOf, wallMs) => {
     let missed = 0;

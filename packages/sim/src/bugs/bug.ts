@@ -1,19 +1,19 @@
 import type { EngineKind } from "../engine/index.ts";
 import type { Sabotage } from "../node/index.ts";
 
-/** A deliberate bug, to show that the simulation finds its kind. */
+/** A deliberate bug, which shows that the simulator detects this class of bug. */
 export interface Bug {
   readonly name: string;
-  /** What goes wrong, for people. */
+  /** A description of the wrong behaviour. */
   readonly what: string;
-  /** For one run. */
+  /** Creates the bug's hooks and state for one run. */
   readonly make: () => Sabotage;
-  /** One of PROFILES: what has to go wrong besides. */
+  /** A key of `PROFILES`, which supplies the faults that expose the bug. */
   readonly profile: string;
-  /** The one in memory when not given. */
+  /** Defaults to the in-memory engine. */
   readonly engine?: EngineKind;
-  /** Names of commands that clients improvise in its runs: those that it is about; USUAL when not given. */
+  /** The commands that the fuzzing clients send in this bug's runs. Defaults to `USUAL`. */
   readonly words?: readonly string[];
-  /** The first seed that found it when it was written. */
+  /** The first seed that found the bug when the bug was written. */
   readonly foundBySeed: bigint;
 }

@@ -2,7 +2,7 @@ import { databaseOf, hashSlotOf, inDatabase } from "sherd/core/base";
 import type { Sabotage } from "../node/index.ts";
 import { inSpaces } from "./store-bugs.ts";
 
-/** Some processes look for all keys of a command in the slot of its first. */
+/** Some processes look up all keys of a command in the slot of the first key. */
 export const slotOfFirstKey: Sabotage = {
   commands(commandOf, wallMs) {
     if (Math.floor(wallMs()) % 2 === 0) return commandOf;
@@ -18,13 +18,13 @@ export const slotOfFirstKey: Sabotage = {
   },
 };
 
-/** FLUSHDB removes the keys of all databases, which are counted as if they were still there. */
+/** FLUSHDB deletes the keys of all databases, but the other databases keep their key counts. */
 export const allDatabasesFlushed: Sabotage = inSpaces((space) => {
   const clear = space.clear.bind(space);
   space.clear = () => clear();
 });
 
-/** Processes do not know which databases were swapped before they began. */
+/** The effect of SWAPDB is not persisted, so a restart loses it. */
 export const swapsForgotten: Sabotage = inSpaces((space) => {
   const putSystem = space.putSystem.bind(space);
   space.putSystem = (name, bytes) => {

@@ -1,7 +1,7 @@
 import type { CommandContext, CommandSpec } from "sherd/core/command";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 
-/** A key has ended when the clock of the machine says so that applies the entry: another one for each replica. */
+/** Keys expire by the local clock of the host that applies the entry, which differs between replicas. */
 export const expiryByLocalClock: Sabotage = {
   commands: (commandOf, wallMs) => {
     const judged: CommandOf = (opcode) => {
@@ -55,7 +55,7 @@ function judgedBy(wallMs: () => number, run: NonNullable<CommandSpec["run"]>): N
   };
 }
 
-/** When GETEX says for how long a key lives, its end is counted from what the replica's own machine takes for now. */
+/** GETEX computes the expiry time from the host's local clock instead of log time. */
 export const getexByLocalClock: Sabotage = {
   commands: (commandOf, wallMs) => (opcode) => {
     const spec = commandOf(opcode);

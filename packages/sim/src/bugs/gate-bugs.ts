@@ -1,6 +1,6 @@
 import type { Sabotage } from "../node/index.ts";
 
-/** Of what a transaction reads in parts, those that are done stay as they are, whatever has changed since. */
+/** A time-sliced read transaction keeps its earlier results even if the keys have changed since. */
 export const partsKept: Sabotage = {
   node(node) {
     const { gate } = node;
@@ -17,7 +17,7 @@ export const partsKept: Sabotage = {
   },
 };
 
-/** What waits at the gate has two turns. */
+/** Admission control queues each request twice. */
 export const turnsTaken: Sabotage = {
   node(node) {
     const { gate } = node;

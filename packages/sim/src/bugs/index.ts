@@ -1,11 +1,9 @@
 /**
- * bugs: deliberate ones, so that a simulation that finds nothing is known to be able to find something.
+ * Deliberate bugs, which show that the simulator can detect real ones. Normal runs do not use them.
  *
  * Invariants
- * - Production code knows nothing of them: each wraps an interface from outside.
- * - Each stands for a class of bugs that stores built on Raft have had.
- *
- * It does not: take part in normal runs.
+ * - Production code is unaware of these bugs: each one wraps an interface from outside.
+ * - Each bug represents a class of bugs that Raft-based stores have had.
  */
 export type { Bug } from "./bug.ts";
 export { bugByName, bugs, engineOf, wordsOf } from "./bugs.ts";

@@ -3,7 +3,7 @@ import type { EngineBatch } from "sherd/core/env";
 import { KEY_PAGE } from "sherd/core/machine";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 
-/** docs/formats/store.md: when a key ends, and when a member of its value does. */
+/** The row classes of the expiry indexes for keys and for hash fields (docs/formats/store.md). */
 const ENDING = 0x42;
 const MEMBER_ENDING = 0x43;
 
@@ -21,12 +21,12 @@ const indexLoses = (rowClass: number): Sabotage => ({
     }),
 });
 
-/** Keys that end are not found again: they are never removed. */
+/** Keys with a TTL are missing from the expiry index, so they are never deleted. */
 export const endingsLost: Sabotage = indexLoses(ENDING);
-/** The same of fields. */
+/** Hash fields with a TTL are missing from the expiry index. */
 export const fieldEndingsLost: Sabotage = indexLoses(MEMBER_ENDING);
 
-/** The last key of each page is left out, and the walk goes on behind it. */
+/** SCAN omits the last key of each page, and its cursor continues after that key. */
 export const scanSkips: Sabotage = {
   node: (node) =>
     replaceMethods(node, {
@@ -47,7 +47,7 @@ export const scanSkips: Sabotage = {
     }),
 };
 
-/** How many keys end is written with some of the batches only. */
+/** Only some write batches update the count of keys with a TTL. */
 export const endingsMiscounted: Sabotage = {
   engine: (engine, { world }) => {
     const random = world.random.stream("miscounted endings");

@@ -3,7 +3,7 @@ import type { CommandContext } from "sherd/core/command";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 
-/** WATCH and EXEC see a context that `change` has altered. */
+/** Runs the named commands with a context in which `change` overrides some members. */
 const inTransactions = (change: Partial<CommandContext>, names: readonly string[]): Sabotage => ({
   commands: (commandOf) => (opcode) => {
     const spec = commandOf(opcode);
@@ -13,7 +13,7 @@ const inTransactions = (change: Partial<CommandContext>, names: readonly string[
   },
 });
 
-/** The faults of level 2 that level 3 has fixed. */
+/** The bugs of format level 2 that level 3 fixes. */
 export const level3Bugs: readonly Bug[] = [
   {
     name: "client-in-node-session",

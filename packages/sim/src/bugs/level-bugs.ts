@@ -2,12 +2,12 @@ import { LEVEL_NEWEST, META_GROUP } from "sherd/core/base";
 import { encodeLevel } from "sherd/core/machine";
 import type { Sabotage } from "../node/index.ts";
 
-/** A directory is said to be marked, and is not any more after the next start: an older version may open it. */
+/** The format level marker of a data directory is not persisted, so an older release can open the directory. */
 export const marksUnsaved: Sabotage = {
   marks: () => () => undefined,
 };
 
-/** A replica that starts again understands entries by the newest level that its node speaks, not by its shard's. */
+/** A restarted replica applies entries at the newest format level of its node instead of its shard's level. */
 export const levelOfNode: Sabotage = {
   store(store) {
     for (const space of store.spaces) {

@@ -1,6 +1,6 @@
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 
-/** Where a page of a snapshot ends and the next one begins, a row is left out. */
+/** A snapshot omits one row at each page boundary. */
 export const rowBetweenPages: Sabotage = {
   engine: (engine) =>
     replaceMethods(engine, {
@@ -19,12 +19,12 @@ export const rowBetweenPages: Sabotage = {
     }),
 };
 
-/** docs/formats/entry.md: where the row of a session says when it was last used, in log time. */
+/** The name prefix of a session row. `USED_AT` is the offset of its last use in log time (docs/formats/entry.md). */
 const SESSION = "session:";
 const USED_AT = 25;
 const NEVER_IDLE = 2n ** 50n;
 
-/** A replica that starts again never takes the sessions that it has for idle: others drop them, it does not. */
+/** A restarted replica never expires the sessions that it loaded, while the other replicas do. */
 export const sessionsKept: Sabotage = {
   store(store) {
     for (const space of store.spaces) {

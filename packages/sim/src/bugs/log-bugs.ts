@@ -6,7 +6,10 @@ import { replaceMethods, type Sabotage, type Sabotaged } from "../node/index.ts"
 
 const EARLY_MS = 0.05;
 
-/** Completes at once; the bytes follow, one write after the other, and are lost with the power. Reads see them. */
+/**
+ * Wraps a file so that writes are acknowledged at once and performed later, in order. Reads see them, but a power
+ * failure loses them.
+ */
 function eagerFile(file: DiskFile, { world, process }: Sabotaged): DiskFile {
   const waiting: (() => void)[] = [];
   let writing = false;
@@ -39,7 +42,7 @@ export const diskAcknowledgesEarly: Sabotage = {
 
 const PAGE_BYTES = 4_096;
 
-/** Zeros fill a page also before a frame, where those stand that were written earlier. */
+/** The zero padding of a page also overwrites the earlier frames in that page. */
 export const pageFilledBeforeFrame: Sabotage = {
   disk: (disk: Disk) =>
     replaceMethods(disk, {
@@ -55,7 +58,7 @@ export const pageFilledBeforeFrame: Sabotage = {
     }),
 };
 
-/** Every other completion is delivered without waiting for the write. */
+/** The WAL acknowledges appends without waiting for the write. */
 export const logPersistsEarly: Sabotage = {
   log: (log: Log, { world, process }) =>
     replaceMethods(log, {
@@ -78,10 +81,10 @@ export const voteForgotten: Sabotage = {
     }),
 };
 
-/** The term that the node had before its last election. */
+/** Returns the term that the node had before its last election. */
 const before = <T extends number>(term: T): T => Math.max(1, term - 1) as T;
 
-/** The last entry that a node had made durable is missing after its next start. */
+/** The last durable entry is missing after a restart. */
 export const logLosesLastEntry: Sabotage = {
   log: (log) =>
     replaceMethods(log, {
@@ -97,7 +100,7 @@ export const logLosesLastEntry: Sabotage = {
     }),
 };
 
-/** Flushed counts as settled, although the engine may lose the end of its own log without an error. */
+/** The WAL is truncated before the rows are in an SSTable, although the engine may silently lose its log's tail. */
 export const logDropsUnsettled: Sabotage = {
   store(store) {
     const watched = (space: Space): Space => {
@@ -118,7 +121,7 @@ export const logDropsUnsettled: Sabotage = {
     for (const space of store.spaces) watched(space);
     return replaceMethods(store, {
       settle(done) {
-        // What a new node begins with is in no log: nobody would go on from without it.
+        // A new node's initial state is in no WAL and could not be recovered, so the first call works correctly.
         if (begun) return store.flush(done);
         begun = true;
         store.settle(done);
@@ -131,7 +134,7 @@ export const logDropsUnsettled: Sabotage = {
 
 const TOO_MUCH = 100;
 
-/** Entries are dropped that the store has not flushed yet. */
+/** The WAL drops entries that the store has not flushed yet. */
 export const logDropsUnflushed: Sabotage = {
   log: (log) =>
     replaceMethods(log, {

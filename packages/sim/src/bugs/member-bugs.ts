@@ -5,10 +5,10 @@ import { decodeConfChange, type Entry, EntryKind, encodeConfChange } from "sherd
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 
-/** Under which `SavedMap` keeps the map. */
+/** The name of the file in which `SavedMap` stores the cluster map. */
 const MAP_FILE = "map";
 
-/** The node starts from a map that names its own replicas as removed, as one would that takes absence for removal. */
+/** The node starts from a map that lists its own replicas as removed, as if it mistook absence for removal. */
 const replicasCleared: Sabotage = {
   disk: (disk) =>
     replaceMethods(disk, {
@@ -26,7 +26,7 @@ const replicasCleared: Sabotage = {
     }),
 };
 
-/** The map is not kept: the node starts from its first plan. */
+/** The cluster map is not persisted, so the node restarts from the bootstrap plan. */
 const mapForgotten: Sabotage = {
   disk: (disk) =>
     replaceMethods(disk, {
@@ -34,21 +34,21 @@ const mapForgotten: Sabotage = {
     }),
 };
 
-/** A removed replica is still counted among those that vote: the core is never told that it left. */
+/** A removed replica still counts as a voter, because the Raft core is never told of the removal. */
 const removedVotes: Sabotage = {
   raft: (core) =>
     replaceMethods(core, {
       applyConfChange(group, entry) {
         const { changes = [], transition } = decodeConfChange(entry.data) ?? {};
         const left = changes.filter(({ kind }) => kind !== "remove");
-        // An empty change leaves a joint configuration, and is nothing elsewhere.
+        // An empty change exits a joint configuration, and is a no-op otherwise.
         const data = left.length === 0 ? new Uint8Array(0) : encodeConfChange(left, transition);
         core.applyConfChange(group, { ...entry, data });
       },
     }),
 };
 
-/** A node does not say that rows of its replicas are damaged. */
+/** A node does not report that its replicas have corrupt rows. */
 const damageHidden: Sabotage = {
   links: (links) =>
     replaceMethods(links, {
@@ -61,7 +61,7 @@ const damageHidden: Sabotage = {
     }),
 };
 
-/** In what leaders say of their groups, learners stand among the voters: the controller takes old members out that are still needed. */
+/** Leaders report learners as voters, so the controller removes old members that are still needed. */
 const learnerCounted: Sabotage = {
   links: (links) =>
     replaceMethods(links, {
@@ -78,7 +78,7 @@ const learnerCounted: Sabotage = {
     }),
 };
 
-/** All replicas of the meta group take the change for another one, which must not be longer. */
+/** Alters each membership change identically on all replicas of the meta group. The result must not be longer. */
 const changesAltered = (alter: (change: MembersChange) => MembersChange): Sabotage => ({
   raft: (core) =>
     replaceMethods(core, {
@@ -96,7 +96,9 @@ const changesAltered = (alter: (change: MembersChange) => MembersChange): Sabota
 
 const CHANGE_BEGINS = '{"expected":';
 
-/** The length stands before the text in the entry, so blanks fill it up. */
+/**
+ * Rewrites the change in an entry. The JSON text has a length prefix, so it is padded with spaces to its old length.
+ */
 function withChange(entry: Entry, alter: (change: MembersChange) => MembersChange): Entry {
   const text = Buffer.from(entry.data).toString("latin1");
   const from = text.indexOf(`${CHANGE_BEGINS}`);
@@ -113,13 +115,16 @@ function withChange(entry: Entry, alter: (change: MembersChange) => MembersChang
   return { ...entry, data };
 }
 
-/** The counter of replicas stands still: ids are given twice. */
+/** The replica id counter does not advance, so ids are allocated twice. */
 const idReused: Sabotage = changesAltered(({ membership, ...change }) => ({
   ...change,
   membership: { ...membership, nextReplica: membership.nextReplica - 1 },
 }));
 
-/** The wish is taken for the truth: replicas that are to leave are dropped from the map at once, while their groups count on their votes. */
+/**
+ * The desired placement is treated as the actual one: leaving replicas are dropped from the map at once, while their
+ * groups still need their votes.
+ */
 const wishTaken: Sabotage = changesAltered((change) => {
   const gone = new Set(change.membership.leaving.map(({ node }) => node));
   const placements = change.placements.map(({ group, replicas }) => ({
@@ -129,7 +134,7 @@ const wishTaken: Sabotage = changesAltered((change) => {
   return { ...change, placements };
 });
 
-/** A damaged replica is never told to leave: it keeps its place, and its group is one failure from the end for ever. */
+/** A corrupt replica is never replaced, so its group permanently stays one failure away from losing its quorum. */
 const damagedKept: Sabotage = changesAltered((change) => ({
   ...change,
   placements: change.placements.map(({ group, replicas }) => ({
@@ -138,7 +143,7 @@ const damagedKept: Sabotage = changesAltered((change) => ({
   })),
 }));
 
-/** Membership entries that were queued when the Raft core accepted a snapshot are applied all the same. */
+/** Membership entries that were queued when the Raft core accepted a snapshot are still applied afterwards. */
 const staleMembership: Sabotage = {
   raft(core) {
     const queued = new Map<GroupId, Entry[]>();
@@ -170,7 +175,7 @@ const staleMembership: Sabotage = {
   },
 };
 
-/** A node whose change lost against a competing one is told that it took effect. */
+/** A membership change that lost against a competing one is reported as successful. */
 const conflictAcknowledged: Sabotage = {
   links: (links) =>
     replaceMethods(links, {
@@ -187,35 +192,35 @@ const conflictAcknowledged: Sabotage = {
 export const memberBugs: readonly Bug[] = [
   {
     name: "replicas-cleared",
-    what: "a node clears replicas that its group still counts on, and makes them anew under their ids",
+    what: "a node deletes replicas that their groups still need, and recreates them under the same ids",
     make: () => replicasCleared,
     profile: "members",
     foundBySeed: 1n,
   },
   {
     name: "map-forgotten",
-    what: "a node starts from the first plan, and not from the newest map that it knew",
+    what: "a node restarts from the bootstrap plan instead of its newest cluster map",
     make: () => mapForgotten,
     profile: "members",
     foundBySeed: 3n,
   },
   {
-    name: "damage-hidden",
-    what: "a node does not say that rows of its replicas are damaged",
+    name: "corruption-hidden",
+    what: "a node does not report that its replicas have corrupt rows",
     make: () => damageHidden,
     profile: "disk",
     foundBySeed: 8n,
   },
   {
-    name: "damaged-kept",
-    what: "a damaged replica keeps its place",
+    name: "corrupt-replica-kept",
+    what: "a corrupt replica is never replaced",
     make: () => damagedKept,
     profile: "members",
     foundBySeed: 13n,
   },
   {
     name: "removed-votes",
-    what: "a removed replica is still counted among those that vote",
+    what: "a removed replica still counts as a voter",
     make: () => removedVotes,
     profile: "members",
     foundBySeed: 4n,
@@ -235,8 +240,8 @@ export const memberBugs: readonly Bug[] = [
     foundBySeed: 1n,
   },
   {
-    name: "wish-taken",
-    what: "what the map wants of a group is taken for the members that it has",
+    name: "voter-dropped-early",
+    what: "a group's desired placement is treated as its actual membership",
     make: () => wishTaken,
     profile: "members",
     foundBySeed: 3n,
@@ -250,7 +255,7 @@ export const memberBugs: readonly Bug[] = [
   },
   {
     name: "conflict-acknowledged",
-    what: "a change of members that lost against a competing one is acknowledged",
+    what: "a membership change that lost against a competing one is acknowledged",
     make: () => conflictAcknowledged,
     profile: "default",
     foundBySeed: 1n,

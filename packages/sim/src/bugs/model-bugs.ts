@@ -9,7 +9,7 @@ import type { Bug } from "./bug.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
-/** The named commands are run by what `change` makes of them. */
+/** Wraps the `run` function of the named commands with `change`. */
 const commands = (names: readonly string[], change: (run: Run) => Run): Sabotage => ({
   commands: (commandOf) => (opcode) => {
     const spec = commandOf(opcode);
@@ -17,7 +17,7 @@ const commands = (names: readonly string[], change: (run: Run) => Run): Sabotage
   },
 });
 
-/** `change` rewrites the requests by which a node asks the leader to wake a blocked client. */
+/** Rewrites, with `change`, the requests by which a node asks the leader to wake a blocked client. */
 const keyWaits = (change: (request: Request) => Partial<Request>): Sabotage => ({
   node: (node) =>
     replaceMethods(node, {
@@ -46,13 +46,13 @@ const failedScriptUndone = commands(["eval", "evalsha"], (run) => (context, slot
   return reply;
 });
 
-/** Versions are places in the log, so every replica drops the same replies. */
+/** Versions are log positions, so every replica drops the same replies. */
 const poppedForNobody = commands(["blpop", "bzpopmin"], (run) => (context, slot, args) => {
   const reply = run(context, slot, args);
   return reply !== NOT_RESIDENT && reply.type === "array" && context.version % 3 === 0 ? NIL_ARRAY : reply;
 });
 
-/** The first argument begins with u8 kind and u32 milliseconds waited. */
+/** The first argument starts with a u8 kind and the u32 number of milliseconds waited. */
 const waitedTimeForgotten = keyWaits(({ args: [first, ...keys] }) => ({
   args: [(first as Uint8Array).slice().fill(0, 1, 5), ...keys],
 }));
@@ -63,15 +63,15 @@ const waitNotRenewed = keyWaits((request) => ({
   },
 }));
 
-/** LMOVE and BLPOP bring the clients that are checked against the model (`workload/modelled-clients.ts`). */
+/** LMOVE and BLPOP enable the clients that are checked against the model (`workload/modelled-clients.ts`). */
 const COLLECTIONS = ["lmove", "rpush"];
 const QUEUES = ["blpop", "rpush"];
 
-/** All replicas make these mistakes alike, so only the model notices them. */
+/** All replicas make these mistakes identically, so only the model detects them. */
 export const modelBugs: readonly Bug[] = [
   {
     name: "trim-keeps-one-more",
-    what: "LTRIM keeps one element too many of a list that has pages",
+    what: "LTRIM keeps one element too many in a list that has pages",
     make: () => trimKeepsOneMore,
     profile: "crashes",
     words: COLLECTIONS,
@@ -86,8 +86,8 @@ export const modelBugs: readonly Bug[] = [
     foundBySeed: 3n,
   },
   {
-    name: "popped-for-nobody",
-    what: "some blocking pops take an element and report none",
+    name: "popped-element-lost",
+    what: "some blocking pops remove an element but return none",
     make: () => poppedForNobody,
     profile: "crashes",
     words: QUEUES,
@@ -95,7 +95,7 @@ export const modelBugs: readonly Bug[] = [
   },
   {
     name: "waited-time-forgotten",
-    what: "a blocked client goes to the end of the queue when its node asks the leader again",
+    what: "a blocked client moves to the end of the queue when its node renews the wait with the leader",
     make: () => waitedTimeForgotten,
     profile: "calm",
     words: QUEUES,
@@ -103,7 +103,7 @@ export const modelBugs: readonly Bug[] = [
   },
   {
     name: "wait-not-renewed",
-    what: "a node does not ask the leader again for a client that is still blocked",
+    what: "a node does not renew the wait of a client that is still blocked",
     make: () => waitNotRenewed,
     profile: "calm",
     words: QUEUES,

@@ -28,7 +28,7 @@ export const readWithoutRound: Sabotage = {
   },
 };
 
-/** A proposal that is under way is taken for one that was dropped. */
+/** A proposal that is still in flight is reported as dropped. */
 export const refusedAfterPropose: Sabotage = {
   raft: (core, { world }) => {
     const random = world.random.stream("refused proposals");
@@ -48,7 +48,7 @@ export const refusedAfterPropose: Sabotage = {
 
 const SLOW_MS = 60;
 
-/** What waits for the disk is said at once: votes and acknowledgements that a crash makes untrue. The disk is slow enough. */
+/** Votes and acknowledgements are sent before they are durable. The disk is slowed so that crashes hit that window. */
 export const messagesBeforePersist: Sabotage = {
   disk: (disk, { world, process }) =>
     replaceMethods(disk, {
@@ -76,7 +76,7 @@ export const messagesBeforePersist: Sabotage = {
     }),
 };
 
-/** The membership was not part of what was flushed: a replica that starts again believes that it is alone. */
+/** The group's configuration is not flushed, so a restarted replica believes that it is the only voter. */
 export const membershipForgotten: Sabotage = {
   raft: (core) =>
     replaceMethods(core, {
@@ -89,16 +89,16 @@ export const membershipForgotten: Sabotage = {
     }),
 };
 
-/** The connection takes any replica for good enough, as if the client had said READONLY. */
+/** Any replica serves reads, as if the client had sent READONLY. */
 export const followerReads: Sabotage = {
   node: (node) =>
     replaceMethods(node, { execute: (request) => node.execute(replaceMethods(request, { stale: true })) }),
 };
 
-/** Of raft-rs: the answer to entries that a leader sent. */
+/** The message type `MsgAppendResponse` of raft-rs. */
 const APPEND_RESPONSE = 4;
 
-/** Some acknowledgements do not wait for the disk. */
+/** Some acknowledgements are sent before their entries are durable. */
 export const someAppendedEarly: Sabotage = {
   raft: (core, { world }) => {
     const random = world.random.stream("early acknowledgements");
@@ -120,7 +120,7 @@ export const someAppendedEarly: Sabotage = {
   },
 };
 
-/** What the core does not copy is used for something else once this replica has applied it: slow followers have yet to get it. */
+/** An entry's zero-copy buffer is reused once this replica has applied it, although slow followers still need it. */
 export const entriesReused: Sabotage = {
   raft(core) {
     const committed = new Map<GroupId, Entry[]>();
@@ -143,7 +143,7 @@ export const entriesReused: Sabotage = {
   },
 };
 
-/** Who asks for a key that somebody has asked for already is given the same answer: that of a round that began before. */
+/** A GET shares the reply of an in-flight GET of the same key, whose ReadIndex round started too early for it. */
 export const readsJoined: Sabotage = {
   node(node) {
     const waiting = new Map<string, Request[]>();

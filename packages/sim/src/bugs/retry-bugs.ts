@@ -3,7 +3,7 @@ import { decodeMessage, encodeForward, MessageTag } from "sherd/core/messages";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
 
-/** A node that sends several unanswered writes again gives each the number of the first. One retry alone is right. */
+/** A node that retries several writes gives each the sequence number of the first. A single retry works correctly. */
 const retriesRenumbered: Sabotage = {
   links(links) {
     const sent = new Set<string>();
@@ -22,7 +22,7 @@ const retriesRenumbered: Sabotage = {
   },
 };
 
-/** A client's session recognizes a retry only of its oldest unanswered write; retries behind that one run again. */
+/** A client session deduplicates only the retry of its oldest unanswered write. Later writes are executed again. */
 function oldestRetryOnly(): Sabotage {
   const executed = new Set<string>();
   return {
@@ -48,11 +48,11 @@ function oldestRetryOnly(): Sabotage {
   };
 }
 
-/** docs/formats/entry.md: the row of a client's session, and the bytes before its count of replies. */
+/** The name prefix of a client session's row, and the offset of its reply count (docs/formats/entry.md). */
 const CLIENT_SESSION = "client-session:";
 const SESSION_HEAD_BYTES = 33;
 
-/** Each reply gets the number of the next one, and the last gets that of the first. */
+/** Gives each reply the sequence number of the next reply, and the last reply that of the first. */
 function rotateReplies(row: Uint8Array): Uint8Array {
   const input = new ByteReader(row);
   const out = new ByteWriter(row.length);
@@ -66,7 +66,9 @@ function rotateReplies(row: Uint8Array): Uint8Array {
   return out.copy();
 }
 
-/** The same commands run as on other replicas, so it shows when the restarted replica leads and a client retries. */
+/**
+ * All replicas still run the same commands, so this shows only when the restarted replica leads and a client retries.
+ */
 const loadedRepliesMixed: Sabotage = {
   store(store) {
     for (const space of store.spaces) {
@@ -84,21 +86,21 @@ const loadedRepliesMixed: Sabotage = {
 export const retryBugs: readonly Bug[] = [
   {
     name: "retries-renumbered",
-    what: "forwarded writes that are sent again together all get the number of the first",
+    what: "forwarded writes that are retried together all get the sequence number of the first",
     make: () => retriesRenumbered,
     profile: "default",
     foundBySeed: 2n,
   },
   {
     name: "oldest-retry-only",
-    what: "of a client's pipelined retries only the oldest is recognized, and the others take effect again",
+    what: "only the oldest of a client's pipelined retries is deduplicated, and the others take effect again",
     make: oldestRetryOnly,
     profile: "default",
     foundBySeed: 3n,
   },
   {
     name: "loaded-replies-mixed",
-    what: "a restarted replica loads the replies of a client's session under each other's numbers",
+    what: "a restarted replica loads a client session's replies under the wrong sequence numbers",
     make: () => loadedRepliesMixed,
     profile: "default",
     foundBySeed: 8n,

@@ -6,7 +6,7 @@ import { scriptName } from "../workload/scripts.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
-/** Each command that runs scripts is run by what `change` makes of it. */
+/** Wraps the `run` function of every command that executes scripts with `change`. */
 const scripts =
   (commandOf: CommandOf, change: (run: Run, spec: CommandSpec) => Run): CommandOf =>
   (opcode) => {
@@ -14,7 +14,7 @@ const scripts =
     return spec?.run === undefined || spec.hidesKeys !== true ? spec : { ...spec, run: change(spec.run, spec) };
   };
 
-/** TIME in a script asks the machine that applies the entry. */
+/** TIME in a script reads the local clock of the host that applies the entry. */
 export const scriptsByLocalClock: Sabotage = {
   commands: (commandOf, wallMs) =>
     scripts(
@@ -23,7 +23,7 @@ export const scriptsByLocalClock: Sabotage = {
     ),
 };
 
-/** KEYS in a script shows those keys that the replica happens to have in memory. */
+/** KEYS in a script returns only the keys that the replica has cached in memory. */
 export const keysInMemory: Sabotage = {
   commands: (commandOf) =>
     scripts(commandOf, (run) => (context, slot, args) => {
@@ -36,7 +36,7 @@ export const keysInMemory: Sabotage = {
 
 const NO_SCRIPT = { type: "error", kind: "NOSCRIPT", text: "No matching script. Please use EVAL." } as const;
 
-/** As in Redis: the texts that EVAL brings are known to the process that has run them, until it ends. */
+/** As in Redis, the script cache belongs to the process and is lost when the process exits. */
 export const scriptsOfProcess: Sabotage = {
   commands: (commandOf) => {
     const known = new Set<string>();

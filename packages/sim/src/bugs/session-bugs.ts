@@ -3,10 +3,10 @@ import { replaceMethods, type Sabotage } from "../node/index.ts";
 const FORWARD = 3;
 const SESSION_AT = 17;
 const ARGS_AT = SESSION_AT + 24;
-/** Without a session: 0 in its place, and no number of a client. */
+/** The offset of the arguments in a message without a session, which has session id 0 and no sequence numbers. */
 const BARE_ARGS_AT = SESSION_AT + 12;
 
-/** Forwarded writes lose their session on the way, and with it what makes a retry harmless. */
+/** Forwarded writes lose their session, so their retries are not deduplicated. */
 export const retryWithoutSession: Sabotage = {
   links: (links) =>
     replaceMethods(links, {
@@ -21,7 +21,7 @@ export const retryWithoutSession: Sabotage = {
     }),
 };
 
-/** A forwarded write is given the number of the one before it: it is answered as that one was. */
+/** A forwarded write gets the sequence number, and therefore the reply, of the previous write. */
 export const numberReused: Sabotage = {
   links: (links, { world }) => {
     const random = world.random.stream("reused numbers");
@@ -42,7 +42,7 @@ export const numberReused: Sabotage = {
 const ANSWER = 4;
 const ID_AT = 1;
 
-/** Two answers to forwarded commands change places. */
+/** The replies to two forwarded commands are swapped. */
 export const answersSwapped: Sabotage = {
   links: (links, { world }) => {
     const random = world.random.stream("swapped answers");
@@ -68,15 +68,15 @@ export const answersSwapped: Sabotage = {
   },
 };
 
-/** The sessions are not part of what was flushed: a replica that starts again knows none. */
+/** Sessions are not flushed, so a restarted replica has none. */
 export const sessionsForgotten: Sabotage = {
   image: (rows) => new Map([...rows].filter(([key]) => !key.includes("session:"))),
 };
 
-/** Of a node's directory: who it is, and how often it has started. */
+/** The file in the data directory that stores the node's identity and boot counter. */
 const IDENTITY = "identity";
 
-/** A node forgets that it has started again: what it asks has the numbers of what the process before it asked. */
+/** The boot counter is not persisted, so a process reuses the request ids of the previous process. */
 export const startsNotCounted: Sabotage = {
   disk: (disk) =>
     replaceMethods(disk, {
@@ -86,7 +86,7 @@ export const startsNotCounted: Sabotage = {
     }),
 };
 
-/** Some answers between nodes never arrive, although nothing is wrong with the link. */
+/** Some replies between nodes are lost on a healthy link. */
 export const answersLost: Sabotage = {
   links: (links, { world }) => {
     const random = world.random.stream("lost answers");
@@ -98,7 +98,7 @@ export const answersLost: Sabotage = {
   },
 };
 
-/** A node forwards what its client has numbered as if it had no number: sent again, it takes effect again. */
+/** A node drops the session and sequence number of a client's write, so a retry is executed again. */
 export const clientNumberDropped: Sabotage = {
   node: (node) =>
     replaceMethods(node, {

@@ -4,7 +4,7 @@ import { decodeMessage, MessageTag } from "sherd/core/messages";
 import type { Space } from "sherd/core/store";
 import { replaceMethods, type Sabotage, type Sabotaged } from "../node/index.ts";
 
-/** Rows of a batch in which some are missing: what was applied and its index are not one step any more. */
+/** Some write batches lose rows, so the data and the applied index are no longer written atomically. */
 export const batchIsTorn: Sabotage = {
   engine: (engine, { world }) => {
     const random = world.random.stream("torn batches");
@@ -14,7 +14,7 @@ export const batchIsTorn: Sabotage = {
         const torn = random.chance(0.05);
         return {
           put(key, value) {
-            // Rows of users' keys: the others would be missed at the next start.
+            // Drop only rows of user keys. A missing system row would be noticed at the next start.
             if (!torn || key[6] !== 1) batch.put(key, value);
           },
           delete: (key) => batch.delete(key),
@@ -28,7 +28,7 @@ export const batchIsTorn: Sabotage = {
   },
 };
 
-/** Deletions do not reach the engine: what was deleted comes back with the next start, or the next miss of the cache. */
+/** Deletions do not reach the engine, so deleted rows reappear after a restart or a cache miss. */
 export const deletionsLost: Sabotage = {
   engine: (engine) =>
     replaceMethods(engine, {
@@ -43,7 +43,7 @@ export const deletionsLost: Sabotage = {
     }),
 };
 
-/** Keys that a read has not come to are taken for keys without rows. */
+/** Keys that a size-limited read did not reach are treated as nonexistent. */
 export const unreadTakenForAbsent: Sabotage = {
   engine: (engine) =>
     replaceMethods(engine, {
@@ -61,7 +61,7 @@ export const unreadTakenForAbsent: Sabotage = {
     }),
 };
 
-/** An engine without sync, as it was measured: an older batch is gone while younger ones survive. */
+/** An older write batch is lost while newer ones survive, as observed with an engine that does not sync. */
 export const olderBatchLost: Sabotage = {
   engine: (engine, { world, process }) => {
     const random = world.random.stream("lost batches");
@@ -79,13 +79,13 @@ export const olderBatchLost: Sabotage = {
   },
 };
 
-/** A row read from the engine is older than the one that was flushed meanwhile. */
+/** The engine returns an older version of a row than the one that was flushed. */
 export const staleFetch: Sabotage = olderVersions(() => true);
 
-/** The same, but only while a snapshot is open: google/leveldb#320. */
+/** Like `staleFetch`, but only while a snapshot is open (google/leveldb#320). */
 export const staleBesideSnapshot: Sabotage = olderVersions((snapshots) => snapshots > 0);
 
-/** `may`: with so many open snapshots an older version may be read. */
+/** Makes reads return older row versions whenever `may` accepts the number of open snapshots. */
 function olderVersions(may: (snapshots: number) => boolean): Sabotage {
   return { engine: (engine, at) => withOlderVersions(engine, at, may) };
 }
@@ -135,7 +135,7 @@ function withOlderVersions(engine: Engine, { world }: Sabotaged, may: (snapshots
   }
 }
 
-/** A filter of a space's keys that has lost some: of rows that were flushed and evicted, it says that there are none. */
+/** The key index has false negatives: it reports some flushed and evicted rows as nonexistent. */
 export const filterForgets: Sabotage = {
   store: (store, { world }) => {
     const random = world.random.stream("forgetful filters");
@@ -159,14 +159,14 @@ export const filterForgets: Sabotage = {
   },
 };
 
-/** Class and fate of the row that says what is to become of a space: docs/formats/store.md. */
+/** The row class and the "live" value of a keyspace's lifecycle row (docs/formats/store.md). */
 const SPACE = 0x52;
 const LIVE = 1;
 const BETWEEN_MS = 3_000;
 
 /**
- * A snapshot is installed in two steps: first the old rows are given up, later the new ones serve. Installs are few, so
- * the power fails between the steps of every other one.
+ * A snapshot is installed non-atomically: the old rows are discarded first, and the new ones go live later. Installs
+ * are rare, so half of them get a power failure between the two steps.
  */
 export const snapshotInPlace: Sabotage = {
   engine: (engine, at) =>
@@ -204,7 +204,7 @@ function finish(later: EngineBatch, log: number, done: (log: number) => void): v
   else later.write(done);
 }
 
-/** A machine whose disk was emptied comes back as the replica that it was, although it has forgotten its votes. */
+/** A host with a wiped disk rejoins under its old replica ids, although it has forgotten its votes. */
 export function replicaReused(): Sabotage {
   const emptied = new Set<string>();
   let ends = 0;
@@ -228,15 +228,15 @@ export function replicaReused(): Sabotage {
   };
 }
 
-/** First byte of a part of a transfer that has rows: docs/formats/messages.md. */
+/** The first byte of a snapshot transfer message that contains rows (docs/formats/messages.md). */
 const CHUNK = 1;
 
 /**
- * A transfer that goes on after it broke off sends rows of now, and not of the moment at which its snapshot was taken. Some chunks
- * are lost, so that many break off.
+ * A resumed snapshot transfer sends the current rows instead of those at the time of the snapshot. Some chunks are
+ * dropped so that many transfers are interrupted.
  */
 export function snapshotsMixed(): Sabotage {
-  /** Lets the snapshot of the engine that was taken last show the rows of now. */
+  /** Makes the most recent engine snapshot show the current rows. */
   let renewLast = (): void => {};
   return {
     engine: (engine) =>
@@ -277,7 +277,7 @@ export function snapshotsMixed(): Sabotage {
   };
 }
 
-/** Each live space of the store is made worse, also those that come later. */
+/** Applies `spoil` to every live keyspace of the store, including those that are created later. */
 export const inSpaces = (spoil: (space: Space) => void): Sabotage => ({
   store: (store) => {
     for (const space of store.spaces) spoil(space);
@@ -291,7 +291,7 @@ export const inSpaces = (spoil: (space: Space) => void): Sabotage => ({
   },
 });
 
-/** A page of a value is changed where it stands, also after a flush has begun to carry it. */
+/** A page of a collection is modified in place even while a flush is writing it. */
 export const changedInFlush: Sabotage = inSpaces((space) => {
   const roomIn = space.roomIn.bind(space);
   space.roomIn = (slot, name, length, version) => {
@@ -300,14 +300,14 @@ export const changedInFlush: Sabotage = inSpaces((space) => {
   };
 });
 
-/** The row of a value that is changed where it stands keeps its version, by which WATCH goes. */
+/** A row that is modified in place keeps its version, so WATCH misses the change. */
 export const versionKept: Sabotage = inSpaces((space) => {
   const roomIn = space.roomIn.bind(space);
   space.roomIn = (slot, name, length, version) =>
     roomIn(slot, name, length, version === undefined ? undefined : space.head(slot, name)?.version);
 });
 
-/** Nobody marks the rows to which replies point: what they have changes, or others are written there, before they are sent. */
+/** Rows that replies reference are not pinned, so they can be modified or overwritten before the replies are sent. */
 export const repliesOverwritten: Sabotage = inSpaces((space) => {
   const get = space.get.bind(space);
   const page = space.page.bind(space);
@@ -316,8 +316,8 @@ export const repliesOverwritten: Sabotage = inSpaces((space) => {
 });
 
 /**
- * A batch that went to no log counts as durable, also for who asks that all be settled. Its table is written when the next batch needs the room: else it would
- * be there before the node's log has dropped anything.
+ * A batch that bypassed the engine's log counts as durable, even for `Store.settle`, before its SSTable exists. The
+ * table is delayed until the next batch needs the memory. Otherwise it would be written before the WAL drops anything.
  */
 export const tableNotAwaited: Sabotage = {
   database(database) {

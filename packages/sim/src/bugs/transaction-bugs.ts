@@ -5,7 +5,7 @@ import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts"
 
 type Run = NonNullable<CommandSpec["run"]>;
 
-/** Every EXEC that writes is run by what `change` makes of it. */
+/** Wraps the `run` function of every writing EXEC with `change`. */
 const execs =
   (change: (run: Run) => Run) =>
   (commandOf: CommandOf): CommandOf =>
@@ -15,14 +15,17 @@ const execs =
     return { ...spec, run: change(spec.run) };
   };
 
-/** EXEC does not look at the versions of what is watched. */
+/** EXEC does not check the versions of the watched keys. */
 export const watchIgnored: Sabotage = {
   commands: execs((run) => (context, slot, [argument, ...rest]) => {
     return run(context, slot, [withoutWatched(argument as Uint8Array), ...rest]);
   }),
 };
 
-/** docs/formats/entry.md: u8 version, u32 count of watched keys (block key, u64 version of its row), commands. */
+/**
+ * Removes the watched keys from EXEC's argument. Its format (docs/formats/entry.md) is: u8 version, u32 count of
+ * watched keys, each as block key and u64 row version, and then the commands.
+ */
 function withoutWatched(argument: Uint8Array): Uint8Array {
   const input = new ByteReader(argument);
   const version = input.u8();
@@ -33,7 +36,7 @@ function withoutWatched(argument: Uint8Array): Uint8Array {
   return concatBytes([new Uint8Array([version, 0, 0, 0, 0]), input.take(input.remaining)]);
 }
 
-/** Of the keys that a transaction writes, only the first one is written. */
+/** A transaction writes only the first of its keys. */
 export const transactionHalfDone: Sabotage = {
   commands: execs((run) => (context, slot, args) => {
     let written: string | undefined;
@@ -70,7 +73,7 @@ export const transactionHalfDone: Sabotage = {
   }),
 };
 
-/** While others have their turn within a transaction, they see what it has done so far. */
+/** Requests that run between the time slices of a transaction see its uncommitted writes. */
 export const transactionSeenEarly: Sabotage = {
   commands: execs((run) => (context, slot, args) => {
     const reply = run(context, slot, args);
@@ -80,7 +83,7 @@ export const transactionSeenEarly: Sabotage = {
   }),
 };
 
-/** Some processes forget what a transaction has taken of its limits while others have their turn within it. */
+/** Some processes reset a transaction's used-up limits between its time slices. */
 export const takenForgotten: Sabotage = {
   commands(commandOf, wallMs) {
     if (Math.floor(wallMs()) % 2 === 0) return commandOf;
@@ -99,7 +102,7 @@ export const takenForgotten: Sabotage = {
   },
 };
 
-/** A key that gets or loses an end, and keeps its value, keeps its version: WATCH does not notice. */
+/** Setting or removing a TTL does not change the key's version, so WATCH misses the change. */
 export const versionKept: Sabotage = {
   commands: (commandOf) => (opcode) => {
     const spec = commandOf(opcode);

@@ -3,7 +3,7 @@ import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts"
 
 type Make = (values: ValueRows, wallMs: () => number) => Partial<ValueRows>;
 
-/** Commands of a family see what `make` makes of the pages of values; one object for each process. */
+/** Overrides page operations with those of `make` for one command family. Each process has one wrapper object. */
 const family = (name: string, make: Make): Sabotage => ({
   commands: (commandOf: CommandOf, wallMs) => {
     const changed = new WeakMap<ValueRows, ValueRows>();
@@ -24,10 +24,10 @@ const family = (name: string, make: Make): Sabotage => ({
   },
 });
 
-/** Fields are hashed by a key that each process draws for itself. */
+/** Each process hashes fields with its own seed. */
 export const hashesOfProcess: Sabotage = family("hash", (_, wallMs) => ({ seeds: [Math.floor(wallMs()), 1] }));
 
-/** A field has ended when the clock of the machine says so that applies the entry. */
+/** Hash fields expire by the local clock of the host that applies the entry. */
 export const fieldsByLocalClock: Sabotage = {
   commands: (commandOf, wallMs) => (opcode) => {
     const spec = commandOf(opcode);
@@ -38,25 +38,25 @@ export const fieldsByLocalClock: Sabotage = {
   },
 };
 
-/** Some machines keep a new page of a set for themselves. */
+/** Some hosts do not write a new page of a set. */
 export const pageForgotten: Sabotage = family("set", (values, wallMs) => ({
   putPage: (...page) => (Math.floor(wallMs()) % 8 > 0 ? values.putPage(...page) : undefined),
 }));
 
-/** What LTRIM cuts off is deleted by machines that are not busy. */
+/** Only some hosts free the pages that LTRIM unlinks. */
 export const cutForgotten: Sabotage = family("list", (values, wallMs) => ({
   cut: (...cut) => (Math.floor(wallMs()) % 2 === 0 ? values.cut(...cut) : undefined),
 }));
 
-/** COPY, MOVE and RENAME give a value the id that was given out last, on every replica alike. */
+/** COPY, MOVE and RENAME reuse the most recently allocated value id, identically on every replica. */
 export const copyReusesId: Sabotage = family("generic", (values) => ({
   newValue: () => Math.max(1, values.newValue() - 1),
 }));
 
-/** No replica frees the pages that LTRIM cuts off. */
+/** No replica frees the pages that LTRIM unlinks. */
 export const pagesLeaked: Sabotage = family("list", () => ({ cut: () => undefined }));
 
-/** Values get their ids from the process. */
+/** Value ids come from a counter of the process instead of replicated state. */
 export const idsOfProcess: Sabotage = family("sorted-set", (_, wallMs) => {
   let last = Math.floor(wallMs());
   return {
@@ -67,7 +67,7 @@ export const idsOfProcess: Sabotage = family("sorted-set", (_, wallMs) => {
   };
 });
 
-/** One XADD in eight takes its time from the machine that applies it. */
+/** One XADD in eight takes its timestamp from the local clock of the host that applies it. */
 export const entriesByLocalClock: Sabotage = {
   commands: (commandOf, wallMs) => (opcode) => {
     const spec = commandOf(opcode);
@@ -81,10 +81,12 @@ export const entriesByLocalClock: Sabotage = {
   },
 };
 
-/** Behind the trees of a stream: two ids, how many entries there were, and the next number. */
+/**
+ * The size of the stream metadata that follows the B+trees: two ids, the count of added entries and the next number.
+ */
 const STREAM_ADDED_BYTES = 44;
 
-/** Where a stream stands, some machines write a new entry, but not that its id was the last one. */
+/** When a stream is modified in place, some hosts write the new entry but do not update the stream's last id. */
 export const lastIdForgotten: Sabotage = {
   commands: (commandOf, wallMs) => (opcode) => {
     const spec = commandOf(opcode);
@@ -109,7 +111,7 @@ export const lastIdForgotten: Sabotage = {
   },
 };
 
-/** One XREADGROUP in eight answers, and forgets what it has given: on every replica. */
+/** One XREADGROUP in eight returns entries without recording their delivery, identically on every replica. */
 export const deliveryForgotten: Sabotage = {
   commands: (commandOf) => (opcode) => {
     const spec = commandOf(opcode);
@@ -127,5 +129,5 @@ export const deliveryForgotten: Sabotage = {
   },
 };
 
-/** The same commands on every replica: versions are places in the log. */
+/** Selects the same commands on every replica, because versions are log positions. */
 const isEighth = ({ version }: CommandContext): boolean => Math.floor(version / 8192) % 8 === 0;

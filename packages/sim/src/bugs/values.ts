@@ -15,7 +15,7 @@ import {
 } from "./value-bugs.ts";
 import { FIELDS_THAT_END, HASHES, LISTS, SETS, SORTED_SETS, STREAMS } from "./words.ts";
 
-/** Those about values with members. */
+/** Bugs in collections. */
 export const valueBugs: readonly Bug[] = [
   {
     name: "copy-reuses-id",
@@ -27,15 +27,15 @@ export const valueBugs: readonly Bug[] = [
   },
   {
     name: "pages-leaked",
-    what: "no replica frees the pages that are cut off a list",
+    what: "no replica frees the pages that are unlinked from a list",
     make: () => pagesLeaked,
     profile: "crashes",
     words: LISTS,
     foundBySeed: 1n,
   },
   {
-    name: "hashes-of-process",
-    what: "each process hashes the fields of hashes by a key of its own",
+    name: "hash-seed-per-process",
+    what: "each process hashes the fields of a hash with its own seed",
     make: () => hashesOfProcess,
     profile: "calm",
     words: HASHES,
@@ -43,15 +43,15 @@ export const valueBugs: readonly Bug[] = [
   },
   {
     name: "fields-by-local-clock",
-    what: "a field of a hash ends when the clock of the replica's own machine says so",
+    what: "hash fields expire by the local clock of the replica's host",
     make: () => fieldsByLocalClock,
     profile: "clocks",
     words: FIELDS_THAT_END,
     foundBySeed: 3n,
   },
   {
-    name: "field-endings-lost",
-    what: "the index of fields that end loses some",
+    name: "field-expiry-index-lost",
+    what: "hash fields with a TTL are missing from the expiry index",
     make: () => fieldEndingsLost,
     profile: "calm",
     words: FIELDS_THAT_END,
@@ -59,7 +59,7 @@ export const valueBugs: readonly Bug[] = [
   },
   {
     name: "changed-in-flush",
-    what: "a page of a value is changed in place after a flush began to carry it",
+    what: "a page of a collection is modified in place while a flush is writing it",
     make: () => changedInFlush,
     profile: "tight",
     words: HASHES,
@@ -67,7 +67,7 @@ export const valueBugs: readonly Bug[] = [
   },
   {
     name: "value-version-kept",
-    what: "a small change of a value leaves its key the version that it had",
+    what: "an in-place change of a collection keeps the key's version",
     make: () => versionKept,
     profile: "crashes",
     words: HASHES,
@@ -75,23 +75,23 @@ export const valueBugs: readonly Bug[] = [
   },
   {
     name: "page-forgotten",
-    what: "some machines do not write a page of a set",
+    what: "some hosts do not write a page of a set",
     make: () => pageForgotten,
     profile: "calm",
     words: SETS,
     foundBySeed: 1n,
   },
   {
-    name: "cut-forgotten",
-    what: "some machines forget to delete what was cut off a list",
+    name: "unlinked-pages-kept",
+    what: "some hosts do not free the pages that are unlinked from a list",
     make: () => cutForgotten,
     profile: "calm",
     words: LISTS,
     foundBySeed: 1n,
   },
   {
-    name: "ids-of-process",
-    what: "sorted sets get their ids from the process that applies the entry",
+    name: "value-ids-per-process",
+    what: "sorted sets get their value ids from the process that applies the entry",
     make: () => idsOfProcess,
     profile: "calm",
     words: SORTED_SETS,
@@ -99,7 +99,7 @@ export const valueBugs: readonly Bug[] = [
   },
   {
     name: "entries-by-local-clock",
-    what: "some entries of streams get their ids from the clock of the replica's own machine",
+    what: "some stream entries get their ids from the local clock of the replica's host",
     make: () => entriesByLocalClock,
     profile: "calm",
     words: STREAMS,
@@ -107,7 +107,7 @@ export const valueBugs: readonly Bug[] = [
   },
   {
     name: "last-id-forgotten",
-    what: "some machines append an entry to a stream and do not write down that its id was the last one",
+    what: "some hosts append an entry to a stream without updating its last id",
     make: () => lastIdForgotten,
     profile: "calm",
     words: STREAMS,
@@ -115,7 +115,7 @@ export const valueBugs: readonly Bug[] = [
   },
   {
     name: "delivery-forgotten",
-    what: "all replicas forget some of the entries that a group was given",
+    what: "all replicas fail to record some deliveries to a consumer group",
     make: () => deliveryForgotten,
     profile: "calm",
     words: STREAMS,

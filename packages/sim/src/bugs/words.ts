@@ -1,6 +1,7 @@
 /**
- * What clients improvise in the runs of deliberate bugs. These lists are written down, not taken from the table of commands, so
- * that a new command changes none of the runs by which seeds find their bugs. A bug about other commands names its own.
+ * The commands that the fuzzing clients send in runs with deliberate bugs. The lists are fixed instead of derived from
+ * the command table, so adding a command does not change which seed finds which bug. A bug in other commands has its
+ * own list.
  */
 
 const KEYS = "copy del exists expire getex persist pexpire rename type unlink";
@@ -16,7 +17,7 @@ export const LISTS: Words = list("rpush lpush lpop rpop ltrim lrange linsert lre
 export const SETS: Words = list("sadd srem spop smove smembers sunionstore sinterstore copy del rename");
 export const SORTED_SETS: Words = list("zadd zincrby zrem zpopmin zrange zremrangebyrank zunionstore copy del rename");
 export const STREAMS: Words = list("xadd xrange xread xreadgroup xack xgroup|create xtrim copy del rename");
-/** A few of each kind. */
+/** A few commands of each data type. */
 export const USUAL: Words = list(
   `${KEYS} set setex getset append incr mget mset msetnx setrange bitop hset hdel hgetall rpush lpop ltrim sadd srem zadd zrem`,
 );
