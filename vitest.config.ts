@@ -12,6 +12,7 @@ const alias = [
   { find: /^sherd\/core\/(.*)$/, replacement: source("packages/server/src/core/$1/index.ts") },
   { find: /^sherd\/platform\/(.*)$/, replacement: source("packages/server/src/platform/$1/index.ts") },
   { find: /^@sherd\/sim\/(.*)$/, replacement: source("packages/sim/src/$1/index.ts") },
+  { find: /^@sherd\/testkit$/, replacement: source("packages/testkit/src/index.ts") },
   { find: /^sherd$/, replacement: source("packages/server/src/index.ts") },
 ];
 

@@ -1,6 +1,6 @@
+import type { NodeSpec } from "@sherd/testkit";
 import { Cluster, Redis } from "ioredis";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { PlacedNode } from "../../packages/chaos/src/cluster/index.ts";
 import { clusterForFile } from "../harness/file-cluster.ts";
 
 /**
@@ -15,7 +15,7 @@ function clusterClient(): Cluster {
 }
 
 function plainClient(at = 0): Redis {
-  const { host, respPort } = cluster().file.nodes[at] as PlacedNode;
+  const { host, respPort } = cluster().file.nodes[at] as NodeSpec;
   const client = new Redis({ host, port: respPort });
   onTestFinished(() => client.disconnect());
   return client;

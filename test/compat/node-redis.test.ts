@@ -1,16 +1,16 @@
+import type { NodeSpec } from "@sherd/testkit";
 import { RateLimiterRedisNonAtomic } from "rate-limiter-flexible";
 import { createClient, createCluster } from "redis";
 import { createClient as createVersion4Client } from "redis-client-4";
 import lock from "redis-lock";
 import { describe, expect, onTestFinished, test } from "vitest";
-import type { PlacedNode } from "../../packages/chaos/src/cluster/index.ts";
 import { clusterForFile } from "../harness/file-cluster.ts";
 
 /** node-redis as its users have it, with both protocols, and two libraries on top of it. */
 const cluster = clusterForFile();
 
 const urlOf = (at: number, port: "respPort" | "clusterPort"): string => {
-  const node = cluster().file.nodes[at] as PlacedNode;
+  const node = cluster().file.nodes[at] as NodeSpec;
   return `redis://${node.host}:${node[port]}`;
 };
 

@@ -5,14 +5,13 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync,
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
+import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { CONNECTIONS_MAX } from "../../packages/server/src/core/admin/settings/settings.ts";
 import { EXIT_REFUSED, parseClusterFile } from "../../packages/server/src/daemon/index.ts";
 import { STOP_MS_MAX } from "../../packages/server/src/daemon/limits.ts";
 import { TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
-import { SherdProcess, sherd } from "../harness/node-process.ts";
-import { freePorts } from "../harness/ports.ts";
 import { eventually } from "../harness/wait.ts";
 
 const DEPLOY = fileURLToPath(new URL("../../deploy/", import.meta.url));

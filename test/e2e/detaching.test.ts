@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
+import { SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { utf8Bytes } from "../../packages/server/src/core/base/index.ts";
 import { TestCluster } from "../harness/cluster.ts";
-import { SherdProcess } from "../harness/node-process.ts";
 
 const PRELOADED = fileURLToPath(new URL("programs/detach-at-exit.mjs", import.meta.url));
 

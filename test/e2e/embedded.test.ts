@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execPath } from "node:process";
 import { fileURLToPath } from "node:url";
+import { freePorts } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { run } from "../harness/foreign.ts";
-import { freePorts } from "../harness/ports.ts";
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 

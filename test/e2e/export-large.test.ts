@@ -3,10 +3,10 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type RespConnection, RespError, type RespValue } from "@sherd/client";
+import { sherd } from "@sherd/testkit";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { redisVersion, valkeyVersion } from "../../packages/server/src/core/command/testing/redis.ts";
 import { TestCluster } from "../harness/cluster.ts";
-import { sherd } from "../harness/node-process.ts";
 import { startRedis } from "../harness/redis.ts";
 
 /* Export, import and copy of values that need several commands, and what interrupts them. */

@@ -3,10 +3,9 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
-import { SherdProcess, sherd } from "../harness/node-process.ts";
-import { freePorts } from "../harness/ports.ts";
 import { eventually } from "../harness/wait.ts";
 
 const DATA = fileURLToPath(new URL("data", import.meta.url));

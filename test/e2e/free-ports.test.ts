@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execPath } from "node:process";
 import { fileURLToPath } from "node:url";
+import { SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { run } from "../harness/foreign.ts";
-import { SherdProcess, sherd } from "../harness/node-process.ts";
 import { eventually } from "../harness/wait.ts";
 
 const PROGRAM = fileURLToPath(new URL("programs/free-ports.mjs", import.meta.url));

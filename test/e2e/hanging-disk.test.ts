@@ -2,10 +2,10 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { utf8Bytes } from "../../packages/server/src/core/base/index.ts";
 import { TestCluster } from "../harness/cluster.ts";
-import { SherdProcess } from "../harness/node-process.ts";
 import { eventually } from "../harness/wait.ts";
 
 const PRELOADED = fileURLToPath(new URL("programs/hanging-disk.mjs", import.meta.url));

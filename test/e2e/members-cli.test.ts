@@ -2,9 +2,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
-import { SherdProcess, sherd } from "../harness/node-process.ts";
 import { eventually } from "../harness/wait.ts";
 
 const FREE_PORTS = ["resp", "cluster", "grpc", "peer", "http"].flatMap((name) => [`--${name}-port`, "0"]);

@@ -15,12 +15,12 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { RespError } from "@sherd/client";
+import { SherdProcess } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from "../../packages/server/src/core/base/index.ts";
 import { SEGMENT_HEADER_BYTES } from "../../packages/server/src/core/log/format.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { keysOfShards, Load } from "../harness/load.ts";
-import { SherdProcess } from "../harness/node-process.ts";
 import { eventually } from "../harness/wait.ts";
 
 const REFUSED = 3;

@@ -5,10 +5,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { credentials, loadPackageDefinition, type ServiceClientConstructor } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
+import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { Cluster, Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
-import { SherdProcess, sherd } from "../harness/node-process.ts";
-import { freePorts } from "../harness/ports.ts";
 import { eventually } from "../harness/wait.ts";
 
 /** What a start may take on a machine of two cores that does nothing else, ... */

@@ -1,9 +1,9 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { sherd } from "@sherd/testkit";
 import { expect, test } from "vitest";
 import { parseClusterFile } from "../../packages/server/src/daemon/index.ts";
 import { TestCluster } from "../harness/cluster.ts";
-import { sherd } from "../harness/node-process.ts";
 import { eventually } from "../harness/wait.ts";
 
 test("three machines started by hand, each with its own copy of a file that `sherd plan` printed", async () => {

@@ -4,13 +4,12 @@ import { readFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
 import { join } from "node:path";
 import { connect, type SecureContextOptions } from "node:tls";
+import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { Cluster } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { type IssuedFiles, TestAuthority } from "../../packages/server/src/platform/tls/testing/authority.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { Load } from "../harness/load.ts";
-import { SherdProcess, sherd } from "../harness/node-process.ts";
-import { freePorts } from "../harness/ports.ts";
 import { eventually } from "../harness/wait.ts";
 
 const NODES = ["node-1", "node-2", "node-3"] as const;

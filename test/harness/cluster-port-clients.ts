@@ -1,7 +1,7 @@
 import { ClientError, connect, RespConnection, RespError } from "@sherd/client";
+import type { NodeSpec } from "@sherd/testkit";
 import { Cluster } from "ioredis";
 import { onTestFinished } from "vitest";
-import type { PlacedNode } from "../../packages/chaos/src/cluster/index.ts";
 import type { TestCluster } from "./cluster.ts";
 
 const KEYS = 12;
@@ -16,7 +16,7 @@ type Call = (command: "GET" | "SET", key: string, ...value: string[]) => Promise
  * A client that knows no more than RESP and `MOVED`: it asks one node, goes where it is sent, and says a command again elsewhere when
  * its connection is lost. All other errors are its user's.
  */
-function plainClient(nodes: readonly PlacedNode[]): { readonly call: Call; end(): void } {
+function plainClient(nodes: readonly NodeSpec[]): { readonly call: Call; end(): void } {
   const connections = new Map<string, RespConnection>();
   const seeds = nodes.map(({ host, clusterPort }) => `${host}:${clusterPort}`);
   let address = seeds[0] as string;

@@ -1,12 +1,8 @@
 import { join } from "node:path";
 import type { SecureContextOptions } from "node:tls";
 import { ClusterConnections } from "@sherd/client";
+import { type ClusterSpec, ProcessCluster, type ProcessClusterOptions } from "@sherd/testkit";
 import { onTestFinished } from "vitest";
-import {
-  type PlacedCluster,
-  ProcessCluster,
-  type ProcessClusterOptions,
-} from "../../packages/chaos/src/cluster/index.ts";
 import { checkClusterFile } from "../../packages/server/src/daemon/index.ts";
 import { askCluster } from "../../packages/server/src/daemon/status.ts";
 import type { ClusterStatus } from "../../packages/server/src/daemon/status-summary.ts";
@@ -29,7 +25,7 @@ export class TestCluster extends ProcessCluster {
   readonly data: string;
   readonly #tls: SecureContextOptions | undefined;
 
-  private constructor(file: PlacedCluster, options: TestClusterOptions) {
+  private constructor(file: ClusterSpec, options: TestClusterOptions) {
     const { args, cli } = options;
     super(file, { data: () => this.data, ...(args !== undefined && { args }), ...(cli !== undefined && { cli }) });
     this.#tls = options.tls;

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execPath } from "node:process";
 import { fileURLToPath } from "node:url";
+import { freePorts } from "@sherd/testkit";
 import { expect, onTestFinished } from "vitest";
 import { NO_REGISTRY, run } from "./foreign.ts";
-import { freePorts } from "./ports.ts";
 
 const PROGRAM = fileURLToPath(new URL("../e2e/programs/installed.mjs", import.meta.url));
 const README = fileURLToPath(new URL("../../README.md", import.meta.url));

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { RespConnection } from "@sherd/client";
+import { freePorts } from "@sherd/testkit";
 import { onTestFinished } from "vitest";
-import { freePorts } from "./ports.ts";
 
 export interface RedisServer {
   readonly port: number;

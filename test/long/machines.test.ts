@@ -3,14 +3,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClusterConnections } from "@sherd/client";
+import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import type { ClusterFile, ClusterFileNode } from "../../packages/server/src/daemon/index.ts";
 import type { HostReport, NodeReport } from "../../packages/server/src/daemon/machine/index.ts";
 import { lockHolder } from "../../packages/server/src/platform/disk/index.ts";
 import { Forwarders } from "../harness/forwarders.ts";
 import { Load } from "../harness/load.ts";
-import { SherdProcess, sherd } from "../harness/node-process.ts";
-import { freePorts } from "../harness/ports.ts";
 import { eventually } from "../harness/wait.ts";
 
 const HOSTS = ["127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5"] as const;

@@ -1,12 +1,12 @@
 import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { SherdProcess } from "@sherd/testkit";
 import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { ClusterPortClients } from "../harness/cluster-port-clients.ts";
 import { Load } from "../harness/load.ts";
 import { MapLeaderKills } from "../harness/map-leader-kills.ts";
 import { becomesWhole, COPIES, SETTLE_MS, say } from "../harness/members.ts";
-import type { SherdProcess } from "../harness/node-process.ts";
 import { eventually } from "../harness/wait.ts";
 
 /** Twelve starts of nodes and some thirty moves of replicas, one after the other. */

@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
+import { sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { runCli } from "../harness/cli.ts";
 import { TestCluster } from "../harness/cluster.ts";
 import { Load } from "../harness/load.ts";
 import { becomesWhole, say } from "../harness/members.ts";
@@ -35,7 +35,7 @@ test("a cluster of the first release that has lost a disk is upgraded, and then 
   }
   const port = `${cluster.node("node-1").httpPort}`;
   // Versions that know no changes of members could come back until then.
-  const { code, output } = await runCli(["cluster", "replace", "node-2", "--http-port", port]);
+  const { code, output } = await sherd("cluster", "replace", "node-2", "--http-port", port);
   expect({ code, output }).toMatchObject({
     code: 1,
     output: expect.stringMatching(/`sherd cluster upgrade --finish --without node-2`/),

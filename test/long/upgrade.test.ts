@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { Counters } from "../harness/counters.ts";
 import { Load } from "../harness/load.ts";
-import { sherd } from "../harness/node-process.ts";
 import { historyHasRelease, type Release, releasedSherd } from "../harness/released.ts";
 import { Rows } from "../harness/rows.ts";
 import { eventually } from "../harness/wait.ts";

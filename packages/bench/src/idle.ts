@@ -3,10 +3,11 @@
  *
  *   npm run bench -- idle [--shards 5] [--minutes 4]
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { withCluster } from "./cluster/cluster.ts";
-import { cpuSecondsOf, machineLine } from "./machine.ts";
+import { cpuSecondsOf, withCluster } from "@sherd/testkit";
+import { machineLine } from "./machine.ts";
 import { wholeNumber } from "./options.ts";
 
 const { values } = parseArgs({

@@ -7,12 +7,12 @@
  * `--kills N` then kills all nodes N times under load, and reports how long it takes until every shard serves a read
  * and a write again.
  */
-import { readFileSync } from "node:fs";
+
 import { performance } from "node:perf_hooks";
 import { setTimeout as delay } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { textSlot } from "@sherd/client/protocol";
-import { type Cluster, withCluster } from "./cluster/cluster.ts";
+import { type LauncherCluster, memoryMib, withCluster } from "@sherd/testkit";
 import { machineLine } from "./machine.ts";
 import { wholeNumber } from "./options.ts";
 import { Load, slotsOf, textOf, withLoad } from "./redis/load.ts";
@@ -47,7 +47,7 @@ await withCluster(values["cache-mib"] === undefined ? [] : ["--cache-mib", value
     const rate = async (test: Test, forSeconds: number): Promise<number> =>
       (await withLoad(cluster.clusterPort, keys, 1, (load) => load.measure(test, CONNECTIONS, forSeconds))).perSecond;
     await withLoad(cluster.clusterPort, keys, 1, (load) => load.fill(STRING_FILLING, 1));
-    const mebibytes = residentMib(cluster.processId(1));
+    const mebibytes = memoryMib(cluster.processId(1), "VmRSS");
     if (first.size === 0) for (const test of STRING_TESTS) await rate(test, WARM_UP_SECONDS);
     const cells: string[] = [];
     for (const test of STRING_TESTS) {
@@ -67,11 +67,7 @@ await withCluster(values["cache-mib"] === undefined ? [] : ["--cache-mib", value
 });
 print(`\n${machineLine()}`);
 
-function residentMib(processId: number): number {
-  return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${processId}/status`, "utf8"))?.[1]) / 1024;
-}
-
-async function killAll(cluster: Cluster, keys: number): Promise<number> {
+async function killAll(cluster: LauncherCluster, keys: number): Promise<number> {
   const probes = (await slotsOf(cluster.clusterPort)).map(([from, to]) => keyIn(from, to));
   const load = await Load.on(cluster.clusterPort, keys, 1);
   const writes = STRING_TESTS.findLast(({ name }) => name.startsWith("SET")) as Test;

@@ -9,6 +9,7 @@
  *   time of all threads per entry, in microseconds, including the creation of the entries.
  * - "recovery": the time to read 250 MiB at startup.
  */
+
 import { randomBytes } from "node:crypto";
 import { closeSync, constants, fdatasync, mkdtempSync, openSync, rmSync, write, writeSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
@@ -16,6 +17,7 @@ import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { crc32 } from "node:zlib";
+import { summarizeLatencies } from "@sherd/testkit";
 import { groupId, type Index, index, latin1, replicaId, term } from "sherd/core/base";
 import type { Env } from "sherd/core/env";
 import { type Log, type LogOptions, openLog } from "sherd/core/log";
@@ -59,10 +61,8 @@ interface Result {
 }
 
 function summarize(latenciesMs: number[], count: number, elapsedMs: number): Result {
-  const sorted = Float64Array.from(latenciesMs).sort();
-  const at = (quantile: number): number =>
-    sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * quantile))] ?? 0;
-  return { perSecond: (count * 1000) / elapsedMs, p50Ms: at(0.5), p99Ms: at(0.99) };
+  const { p50Ms, p99Ms } = summarizeLatencies(latenciesMs);
+  return { perSecond: (count * 1000) / elapsedMs, p50Ms, p99Ms };
 }
 
 /** Measures sequential, durable raw writes of one entry's size. */

@@ -11,13 +11,15 @@
  * For each phase, the output shows operations per second, CPU time per operation for the main thread and the whole
  * process, and memory use. Run it on an otherwise idle host, and compare only numbers from the same run.
  */
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { crc32, deflateRaw, inflateRaw } from "node:zlib";
+import { mainThreadCpuSeconds, memoryMib } from "@sherd/testkit";
 import { groupId, index, latin1Bytes, replicaId, type Slot, slot } from "sherd/core/base";
 import type { Engine, Env } from "sherd/core/env";
 import {
@@ -135,23 +137,20 @@ interface Cpu {
 /** Samples CPU time. The main thread's time comes from /proc, in ticks of 10 ms. */
 function cpu(): Cpu {
   const { user, system } = process.cpuUsage();
-  const fields = readFileSync(`/proc/self/task/${process.pid}/stat`, "utf8").split(") ")[1]?.split(" ") ?? [];
   return {
     wallMs: performance.now(),
     allMs: (user + system) / 1000,
-    mainMs: (Number(fields[11]) + Number(fields[12])) * 10,
+    mainMs: mainThreadCpuSeconds() * 1000,
   };
 }
 
 /** Samples memory use. With `node --expose-gc`, garbage is collected first. */
 function memory(): Record<"anonymousMib" | "mappedMib" | "heapMib" | "buffersMib", number> {
   globalThis.gc?.();
-  const status = readFileSync("/proc/self/status", "utf8");
-  const mib = (name: string): number => Math.round(Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)?.[1]) / 1024);
   const { heapUsed, arrayBuffers } = process.memoryUsage();
   return {
-    anonymousMib: mib("RssAnon"),
-    mappedMib: mib("RssFile"),
+    anonymousMib: Math.round(memoryMib(process.pid, "RssAnon")),
+    mappedMib: Math.round(memoryMib(process.pid, "RssFile")),
     heapMib: heapUsed >> 20,
     buffersMib: arrayBuffers >> 20,
   };

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { connect } from "@sherd/client";
-import type { Cluster } from "../cluster/cluster.ts";
+import type { LauncherCluster } from "@sherd/testkit";
 import type { Counts } from "./counts.ts";
 import type { LibraryName } from "./libraries.ts";
 
@@ -28,7 +28,7 @@ const POLL_MS = 100;
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 /** Runs increments through one library while each node is killed once. The launcher restarts the nodes. */
-export async function countUnderKills(cluster: Cluster, library: LibraryName): Promise<KillsResult> {
+export async function countUnderKills(cluster: LauncherCluster, library: LibraryName): Promise<KillsResult> {
   const prefix = `count:${library}:`;
   const args = [COUNTS, library, String(cluster.clusterPort), String(CALLS), prefix];
   const counting = spawn(process.execPath, args, { stdio: ["pipe", "pipe", "inherit"] });
@@ -59,7 +59,7 @@ export async function countUnderKills(cluster: Cluster, library: LibraryName): P
 }
 
 /** Waits until the node has been restarted and is ready. */
-async function waitForRestart(cluster: Cluster, node: number, killed: number): Promise<void> {
+async function waitForRestart(cluster: LauncherCluster, node: number, killed: number): Promise<void> {
   const untilMs = performance.now() + RESTART_MS_MAX;
   while (performance.now() < untilMs) {
     await pause(POLL_MS);

@@ -4,17 +4,18 @@
  * throughput with 1, 64 and 512 concurrent calls. It then runs increments while each node is killed once, and checks
  * the counts.
  *
- *   npm run bench -- client [--seconds 3] [--rounds 3] [--record FILE] [--port-offset 0] [--only speed|kills]
+ *   npm run bench -- client [--seconds 3] [--rounds 3] [--record FILE] [--only speed|kills]
  *
  * Clients and nodes share the host's CPUs, so the client's CPU time is a more stable measure than throughput.
  */
+
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import { Cluster } from "../cluster/cluster.ts";
+import { LauncherCluster, median } from "@sherd/testkit";
 import { machine } from "../machine.ts";
 import { countUnderKills, type KillsResult } from "./kills.ts";
 import { LIBRARIES, type LibraryName } from "./libraries.ts";
@@ -25,7 +26,6 @@ const { values } = parseArgs({
     seconds: { type: "string", default: "3" },
     rounds: { type: "string", default: "3" },
     record: { type: "string" },
-    "port-offset": { type: "string", default: "0" },
     only: { type: "string" },
   },
 });
@@ -39,16 +39,15 @@ interface Speed extends Load {
 const LOAD = fileURLToPath(new URL("./load.js", import.meta.url));
 const names = Object.keys(LIBRARIES) as LibraryName[];
 
-function measure(cluster: Cluster, library: LibraryName, command: "get" | "set", calls: number): Speed {
+function measure(cluster: LauncherCluster, library: LibraryName, command: "get" | "set", calls: number): Speed {
   const args = [LOAD, library, String(cluster.clusterPort), command, String(calls), values.seconds];
   const load = JSON.parse(execFileSync(process.execPath, args, { encoding: "utf8" })) as Load;
   return { library, command, calls, ...load };
 }
 
 /** Takes the median of each statistic over the rounds, because other work on the host can disturb a single round. */
-function median(rounds: readonly Speed[]): Speed {
-  const of = (statistic: (speed: Speed) => number): number =>
-    rounds.map(statistic).sort((left, right) => left - right)[rounds.length >> 1] as number;
+function medianSpeed(rounds: readonly Speed[]): Speed {
+  const of = (statistic: (speed: Speed) => number): number => median(rounds.map(statistic));
   return {
     ...(rounds[0] as Speed),
     perSecond: of((speed) => speed.perSecond),
@@ -60,7 +59,7 @@ function median(rounds: readonly Speed[]): Speed {
   };
 }
 
-function speeds(cluster: Cluster): Speed[] {
+function speeds(cluster: LauncherCluster): Speed[] {
   const found: Speed[] = [];
   for (const command of ["get", "set"] as const) {
     for (const calls of [1, 64, 512]) {
@@ -71,7 +70,7 @@ function speeds(cluster: Cluster): Speed[] {
         for (const name of order) rounds.get(name)?.push(measure(cluster, name, command, calls));
       }
       for (const one of rounds.values()) {
-        const speed = median(one);
+        const speed = medianSpeed(one);
         found.push(speed);
         process.stdout.write(`${speedRow(speed)}\n`);
       }
@@ -105,7 +104,7 @@ function packageSize(): { readonly size: number; readonly unpackedSize: number }
 }
 
 const data = mkdtempSync(join(tmpdir(), "sherd-bench-"));
-const cluster = await Cluster.start(data, { portOffset: Number(values["port-offset"]) });
+const cluster = await LauncherCluster.start(data);
 try {
   const speed = values.only === "kills" ? [] : speeds(cluster);
   const kills: KillsResult[] = [];

@@ -7,12 +7,13 @@
  *
  * DIR is another checkout, installed and built. Ratios are this build's value divided by the other's.
  */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { LauncherCluster, median } from "@sherd/testkit";
 import { machine } from "../machine.ts";
-import { Cluster } from "./cluster.ts";
 import { type Measured, redisBenchmark, type Series } from "./redis-benchmark.ts";
 
 const { values } = parseArgs({
@@ -38,8 +39,6 @@ const ALL: readonly Series[] = [
   { command: "get", connections: 64, pipeline: 16, operations: 600_000 },
 ];
 const chosen = ALL.filter((series) => nameOf(series).startsWith(values.only));
-/** The port offset of the other cluster. It is negative to stay below the ephemeral port range. */
-const OFFSET = -5_000;
 /** The first runs are discarded, because they include JIT compilation. */
 const WARM_UPS = 3;
 
@@ -56,12 +55,13 @@ process.stdout.write(`CPU steal ${machine().stolenPercent ?? "?"} %\n`);
 async function measureRound(round: number): Promise<void> {
   const data = mkdtempSync(join(tmpdir(), "sherd-compare-"));
   const cli = join(against, "packages/server/bin/sherd.cjs");
-  const startOurs = (): Promise<Cluster> => Cluster.start(join(data, "ours"), { nodes });
-  const startOther = (): Promise<Cluster> => Cluster.start(join(data, "other"), { nodes, cli, portOffset: OFFSET });
+  const startOurs = (): Promise<LauncherCluster> => LauncherCluster.start(join(data, "ours"), { nodes });
+  const startOther = (): Promise<LauncherCluster> => LauncherCluster.start(join(data, "other"), { nodes, cli });
   const [ours, other] = await alternate(round, startOurs, startOther);
   try {
     for (const [series, found] of measured) {
-      const run = (cluster: Cluster) => (): Promise<Measured> => redisBenchmark(cluster, series, "one per slot");
+      const run = (cluster: LauncherCluster) => (): Promise<Measured> =>
+        redisBenchmark(cluster, series, "one per slot");
       for (let at = 0; at < WARM_UPS + pairs; at += 1) {
         const pair = await alternate(round + at, run(ours), run(other));
         if (at >= WARM_UPS) found.push(pair);
@@ -94,14 +94,10 @@ function nameOf(series: Series): string {
 }
 
 function row(series: Series, pairs: readonly Pair[]): string {
-  const spread = (ratios: readonly number[]): string => {
-    const sorted = ratios.toSorted((a, b) => a - b);
-    const show = (at: number): string => (sorted[at] as number).toFixed(2);
-    return `${show(Math.floor(sorted.length / 2))} (${show(0)} to ${show(sorted.length - 1)})`;
-  };
+  const spread = (ratios: readonly number[]): string =>
+    `${median(ratios).toFixed(2)} (${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)})`;
   const cpu = pairs.map(([a, b]) => a.nodeCpuMicrosPerOperation / b.nodeCpuMicrosPerOperation);
   const rate = pairs.map(([a, b]) => a.perSecond / b.perSecond);
-  const micros = pairs.map(([a]) => a.nodeCpuMicrosPerOperation).toSorted((a, b) => a - b);
-  const median = (micros[Math.floor(micros.length / 2)] as number).toFixed(1);
-  return `${nameOf(series).padEnd(12)} CPU per command ${spread(cpu)}, now ${median} µs; rate ${spread(rate)}`;
+  const micros = median(pairs.map(([a]) => a.nodeCpuMicrosPerOperation)).toFixed(1);
+  return `${nameOf(series).padEnd(12)} CPU per command ${spread(cpu)}, now ${micros} µs; rate ${spread(rate)}`;
 }

@@ -2,6 +2,7 @@ import { closeSync, fdatasync, openSync, rmSync, write } from "node:fs";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { promisify } from "node:util";
+import { summarizeLatencies } from "@sherd/testkit";
 
 const SAMPLES = 300;
 const BYTES = 160;
@@ -25,7 +26,6 @@ export async function syncLatency(directory: string): Promise<{ p50: number; p99
     closeSync(file);
     rmSync(path);
   }
-  times.sort((a, b) => a - b);
-  const at = (part: number): number => Number((times[Math.floor(times.length * part)] as number).toFixed(3));
-  return { p50: at(0.5), p99: at(0.99) };
+  const { p50Ms, p99Ms } = summarizeLatencies(times, 3);
+  return { p50: p50Ms, p99: p99Ms };
 }

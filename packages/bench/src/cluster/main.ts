@@ -11,8 +11,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { LauncherCluster } from "@sherd/testkit";
 import { machine } from "../machine.ts";
-import { Cluster } from "./cluster.ts";
 import { syncLatency } from "./disk.ts";
 import { type Measured, redisBenchmark, type Series } from "./redis-benchmark.ts";
 
@@ -39,7 +39,7 @@ const SERIES: readonly Series[] = [
 ];
 
 const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-"));
-const cluster = await Cluster.start(join(data, "cluster"));
+const cluster = await LauncherCluster.start(join(data, "cluster"));
 try {
   // Warm up. These runs include JIT compilation and are not counted.
   for (const command of ["set", "get"] as const) {

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import type { Cluster } from "./cluster.ts";
+import type { LauncherCluster } from "@sherd/testkit";
 
 export interface Series {
   readonly command: "set" | "get";
@@ -24,7 +24,7 @@ export interface Measured {
 const VALUE_BYTES = 80;
 const run = promisify(execFile);
 
-export async function redisBenchmark(cluster: Cluster, series: Series, keys: Keys): Promise<Measured> {
+export async function redisBenchmark(cluster: LauncherCluster, series: Series, keys: Keys): Promise<Measured> {
   const cpuBefore = cluster.cpuSeconds();
   const { stdout } = await run("redis-benchmark", [
     "--cluster",

@@ -1,23 +1,16 @@
 import { performance } from "node:perf_hooks";
 import { ClientError, type CommandResult, RespConnection, RespError } from "@sherd/client";
+import { type LatencySummary, summarizeLatencies } from "@sherd/testkit";
 
 const PAUSE_MS = 2;
 /** The number of keys that the bystander uses. They are spread over all shards. */
 export const KEYS = 64;
 
-/** Request latencies, in milliseconds. */
-export interface Latencies {
-  readonly count: number;
-  readonly p50Ms: number;
-  readonly p99Ms: number;
-  readonly maxMs: number;
-}
-
 /** Background clients that write and read keys without a TTL, one request at a time each, and record the latencies. */
 export class Bystander {
   readonly #host: string;
   readonly #port: number;
-  #latenciesMs: number[] = [];
+  readonly #latenciesMs: number[] = [];
   #longestMs = 0;
   #stopped = false;
   readonly #ended: Promise<unknown>;
@@ -29,12 +22,8 @@ export class Bystander {
   }
 
   /** Returns the latencies since the last call. */
-  take(): Latencies {
-    const sorted = this.#latenciesMs.sort((left, right) => left - right);
-    this.#latenciesMs = [];
-    const at = (share: number): number =>
-      Number((sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? 0).toFixed(2));
-    return { count: sorted.length, p50Ms: at(0.5), p99Ms: at(0.99), maxMs: at(1) };
+  take(): LatencySummary {
+    return summarizeLatencies(this.#latenciesMs.splice(0), 2);
   }
 
   /** Returns the highest latency among the requests that completed since the last call of this method. */

@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { RespConnection } from "@sherd/client";
-import { Cluster } from "../cluster/cluster.ts";
+import { LauncherCluster } from "@sherd/testkit";
 import { syncLatency } from "../cluster/disk.ts";
 import { machine } from "../machine.ts";
 import { pipeline } from "../pipeline.ts";
@@ -46,7 +46,7 @@ if (!Number.isSafeInteger(keys) || keys < 1) throw new RangeError("--keys must b
 const nodes = Number(values.nodes);
 if (!Number.isSafeInteger(nodes) || nodes < 1) throw new RangeError("--nodes must be a positive integer");
 const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-"));
-const cluster = await Cluster.start(join(data, "cluster"), { nodes });
+const cluster = await LauncherCluster.start(join(data, "cluster"), { nodes });
 try {
   const report = await measure();
   if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);

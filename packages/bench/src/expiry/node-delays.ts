@@ -1,17 +1,17 @@
 import { existsSync, readFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
-import type { Cluster } from "../cluster/cluster.ts";
+import type { LauncherCluster } from "@sherd/testkit";
 
 const LAG = /^nodejs_eventloop_lag_max_seconds (\S+)$/m;
 
 /** Measures what delays the nodes: event-loop lag and waiting for a CPU. */
 export class NodeDelays {
-  readonly #cluster: Cluster;
+  readonly #cluster: LauncherCluster;
   readonly #count: number;
   #waitedMs: number;
   #atMs: number = performance.now();
 
-  constructor(cluster: Cluster, count: number) {
+  constructor(cluster: LauncherCluster, count: number) {
     this.#cluster = cluster;
     this.#count = count;
     this.#waitedMs = this.#waited();

@@ -1,5 +1,5 @@
-import { StealTime } from "../machine.ts";
-import type { Bystander, Latencies } from "./bystander.ts";
+import { type LatencySummary, StealTime } from "@sherd/testkit";
+import type { Bystander } from "./bystander.ts";
 import type { NodeDelays } from "./node-delays.ts";
 
 /** Above these percentages, a second's latency reflects other load on the host rather than sherd. */
@@ -19,7 +19,7 @@ export interface Second {
   readonly waitedPercent: number;
 }
 
-export interface Phase extends Latencies {
+export interface Phase extends LatencySummary {
   readonly stolenPercent: number | undefined;
   /** The highest event-loop lag of any node. */
   readonly pauseMs: number;

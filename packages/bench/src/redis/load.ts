@@ -2,6 +2,7 @@ import { connect, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
 import { RespConnection } from "@sherd/client";
 import { textSlot } from "@sherd/client/protocol";
+import { summarizeLatencies } from "@sherd/testkit";
 import { ReplyCounter } from "./reply-counter.ts";
 import type { CommandTemplate, Test } from "./tests.ts";
 
@@ -140,10 +141,9 @@ export class Load {
     );
     for (const end of ends) if (end.status === "rejected") throw end.reason;
     const seconds = (performance.now() - fromMs) / 1_000;
-    latencies.sort((a, b) => a - b);
-    const at = (part: number): number => latencies[Math.floor(latencies.length * part)] as number;
+    const { p50Ms, p99Ms } = summarizeLatencies(latencies);
     const operations = latencies.length * test.pipeline;
-    return { operations, perSecond: operations / seconds, p50Ms: at(0.5), p99Ms: at(0.99) };
+    return { operations, perSecond: operations / seconds, p50Ms, p99Ms };
   }
 }
 

@@ -18,8 +18,8 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { Worker } from "node:worker_threads";
-import { withCluster } from "../cluster/cluster.ts";
-import { cpuSecondsOf, machineLine } from "../machine.ts";
+import { cpuSecondsOf, median, withCluster } from "@sherd/testkit";
+import { machineLine } from "../machine.ts";
 import { wholeNumber } from "../options.ts";
 import type { BystanderTask } from "./bystander.ts";
 import { type Measured, withLoad } from "./load.ts";
@@ -140,11 +140,6 @@ function table(measured: readonly (readonly Round[])[]): string {
     );
   });
   return `${lines.join("\n")}\n\n${machineLine()}`;
-}
-
-function median(numbers: readonly number[]): number {
-  const sorted = numbers.toSorted((a, b) => a - b);
-  return sorted[Math.floor(sorted.length / 2)] as number;
 }
 
 function count(name: "keys" | "members" | "connections" | "rounds" | "seconds" | "pipeline", least: number): number {

@@ -4,12 +4,10 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
-import { freeOffset } from "../ports.ts";
+import { freePorts } from "@sherd/testkit";
 
 const run = promisify(execFile);
 const HOST = "127.0.0.1";
-const FIRST_PORT = 28_301;
-const BUS_OFFSET = 100;
 const SERVERS = 6;
 const START_MS_MAX = 30_000;
 const POLL_MS = 100;
@@ -25,10 +23,9 @@ export class RedisCluster {
   }
 
   static async start(data: string): Promise<RedisCluster> {
-    const preferred = Array.from({ length: SERVERS }, (_, at) => FIRST_PORT + at);
-    const offset = await freeOffset(preferred.flatMap((port) => [port, port + BUS_OFFSET]));
-    const ports = preferred.map((port) => port + offset);
-    const servers = ports.map((port) => startServer(join(data, String(port)), port));
+    const ports = await freePorts(SERVERS);
+    const busPorts = await freePorts(SERVERS);
+    const servers = ports.map((port, at) => startServer(join(data, String(port)), port, busPorts[at] as number));
     const cluster = new RedisCluster(ports[0] as number, servers);
     try {
       const nodes = ports.map((port) => `${HOST}:${port}`);
@@ -57,14 +54,14 @@ export class RedisCluster {
   }
 }
 
-function startServer(directory: string, port: number): ChildProcess {
+function startServer(directory: string, port: number, busPort: number): ChildProcess {
   mkdirSync(directory, { recursive: true });
   const options = {
     port,
     bind: HOST,
     dir: directory,
     "cluster-enabled": "yes",
-    "cluster-port": port + BUS_OFFSET,
+    "cluster-port": busPort,
     appendonly: "yes",
     appendfsync: "always",
     save: "",

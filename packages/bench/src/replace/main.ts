@@ -4,15 +4,16 @@
  *
  *   npm run bench -- replace [--megabytes 1000] [--clients 16] [--record FILE] [--data DIR]
  */
+
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
-import { Cluster } from "../cluster/cluster.ts";
+import { type LatencySummary, LauncherCluster, StealTime } from "@sherd/testkit";
 import { syncLatency } from "../cluster/disk.ts";
-import { Bystander, type Latencies } from "../expiry/bystander.ts";
-import { machine, StealTime } from "../machine.ts";
+import { Bystander } from "../expiry/bystander.ts";
+import { machine } from "../machine.ts";
 import { pipeline } from "../pipeline.ts";
 import { isFullyReplicated } from "./replication-status.ts";
 
@@ -47,7 +48,7 @@ const valueOf = (at: number): Uint8Array => {
 };
 
 const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-"));
-const cluster = await Cluster.start(join(data, "cluster"));
+const cluster = await LauncherCluster.start(join(data, "cluster"));
 try {
   const report = await measure();
   if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
@@ -66,7 +67,7 @@ async function measure(): Promise<Record<string, unknown>> {
   print("load", `${megabytes} MB in ${keys} keys, ${perSecond}/s`);
   const others = new Bystander(HOST, cluster.respPort, clients);
   const stolen = new StealTime();
-  const phase = (what: string): Latencies & { readonly stolenPercent: number | undefined } => {
+  const phase = (what: string): LatencySummary & { readonly stolenPercent: number | undefined } => {
     const waits = { ...others.take(), stolenPercent: stolen.takePercent() };
     const { count, p50Ms, p99Ms, maxMs, stolenPercent } = waits;
     print(
@@ -122,7 +123,7 @@ async function measure(): Promise<Record<string, unknown>> {
   };
 }
 
-function times(one: Latencies, other: Latencies): number {
+function times(one: LatencySummary, other: LatencySummary): number {
   return Number((one.p99Ms / other.p99Ms).toFixed(2));
 }
 

@@ -4,12 +4,13 @@
  *
  *   npm run bench -- restart [--keys 5000000] [--record FILE] [--data DIR]
  */
+
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
-import { Cluster } from "../cluster/cluster.ts";
+import { LauncherCluster, memoryMib } from "@sherd/testkit";
 import { syncLatency } from "../cluster/disk.ts";
 import { machine } from "../machine.ts";
 import { DataSet } from "./data-set.ts";
@@ -37,7 +38,7 @@ interface Memory {
 const keys = Number(values.keys);
 if (!Number.isSafeInteger(keys) || keys < 1) throw new RangeError("--keys must be a positive integer");
 const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-"));
-const cluster = await Cluster.start(join(data, "cluster"), { nodes: 1 });
+const cluster = await LauncherCluster.start(join(data, "cluster"), { nodes: 1 });
 try {
   const report = await measure(new DataSet(keys));
   if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
@@ -79,12 +80,8 @@ async function measure(set: DataSet): Promise<Record<string, unknown>> {
 }
 
 function memory(): Memory {
-  const status = readFileSync(`/proc/${cluster.processId(1)}/status`, "utf8");
-  const of = (field: string): number => {
-    const line = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(status);
-    if (line === null) throw new Error(`/proc does not report ${field}; this benchmark requires Linux`);
-    return mebibytes(Number(line[1]) * 1024);
-  };
+  const of = (field: "RssAnon" | "RssFile" | "VmHWM"): number =>
+    Number(memoryMib(cluster.processId(1), field).toFixed(1));
   return { anonymousMiB: of("RssAnon"), filesMiB: of("RssFile"), peakMiB: of("VmHWM") };
 }
 

@@ -1,4 +1,4 @@
-import type { PlacedNode } from "../cluster/index.ts";
+import type { NodeSpec } from "@sherd/testkit";
 import type { AttemptResult, Caller } from "./caller.ts";
 
 /** Connect timeout. The nodes are on this host, so only a partitioned node takes this long. */
@@ -24,12 +24,12 @@ export class ClusterCaller<Client> implements Caller {
   /** Later commands can overtake a redirected command. */
   readonly keepsOrder = false;
   readonly #library: ClusterLibrary<Client>;
-  readonly #nodes: () => readonly PlacedNode[];
+  readonly #nodes: () => readonly NodeSpec[];
   readonly #replyTimeoutMs: number;
   #client: Client;
 
   /** `nodes` returns the nodes' current addresses. */
-  constructor(library: ClusterLibrary<Client>, nodes: () => readonly PlacedNode[], replyTimeoutMs: number) {
+  constructor(library: ClusterLibrary<Client>, nodes: () => readonly NodeSpec[], replyTimeoutMs: number) {
     this.kind = library.name;
     this.#library = library;
     this.#nodes = nodes;

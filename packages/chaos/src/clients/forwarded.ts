@@ -1,6 +1,6 @@
 import { RespConnection } from "@sherd/client";
 import type { Random } from "@sherd/sim/world";
-import type { PlacedNode } from "../cluster/index.ts";
+import type { NodeSpec } from "@sherd/testkit";
 import { type AttemptResult, type Caller, classifyClientError, classifyReply } from "./caller.ts";
 import { CONNECT_TIMEOUT_MS } from "./cluster-caller.ts";
 
@@ -11,14 +11,14 @@ const MOVE_PROBABILITY = 0.01;
 export class ForwardedCaller implements Caller {
   readonly kind = "forwarded";
   readonly keepsOrder = true;
-  readonly #nodes: () => readonly PlacedNode[];
+  readonly #nodes: () => readonly NodeSpec[];
   readonly #random: Random;
   readonly #replyTimeoutMs: number;
   #connection: RespConnection | undefined;
   #inflight = 0;
 
   /** `nodes` returns the nodes' current addresses. */
-  constructor(nodes: () => readonly PlacedNode[], random: Random, replyTimeoutMs: number) {
+  constructor(nodes: () => readonly NodeSpec[], random: Random, replyTimeoutMs: number) {
     this.#nodes = nodes;
     this.#random = random;
     this.#replyTimeoutMs = replyTimeoutMs;

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Violation } from "@sherd/sim/world";
-import type { PlacedNode, ProcessCluster } from "../cluster/index.ts";
+import type { NodeSpec, ProcessCluster } from "@sherd/testkit";
 import { NODE_READY_MS_MAX, NODE_STOP_MS_MAX } from "../limits.ts";
 
 const LOG_TAIL_CHARACTERS = 5_000;
@@ -30,7 +30,7 @@ export class NodeSupervisor {
     return this.#cluster.names;
   }
 
-  get placed(): readonly PlacedNode[] {
+  get placed(): readonly NodeSpec[] {
     return this.#cluster.file.nodes;
   }
 

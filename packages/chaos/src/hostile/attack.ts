@@ -1,11 +1,11 @@
-import type { PlacedNode } from "../cluster/index.ts";
-import type { Prng } from "./prng.ts";
+import type { Random } from "@sherd/sim/world";
+import type { NodeSpec } from "@sherd/testkit";
 
 /** The parameters of one attack. */
 export interface AttackContext {
   /** The node under attack. */
-  readonly target: PlacedNode;
-  readonly random: Prng;
+  readonly target: NodeSpec;
+  readonly random: Random;
   /** A multiplier for the number of attempts. 1 is the full attack. */
   readonly scale: number;
 }

@@ -5,10 +5,10 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { argv } from "node:process";
 import { fileURLToPath } from "node:url";
-import type { PlacedNode } from "../cluster/index.ts";
+import { Random } from "@sherd/sim/world";
+import type { NodeSpec } from "@sherd/testkit";
 import { Tally } from "./attack.ts";
 import { attacks } from "./attacks/index.ts";
-import { Prng } from "./prng.ts";
 
 /** The child always runs the built file, even when the parent runs from the sources. */
 const PROGRAM: string = fileURLToPath(new URL("../../dist/hostile/attacker-process.js", import.meta.url));
@@ -16,7 +16,7 @@ const PROGRAM: string = fileURLToPath(new URL("../../dist/hostile/attacker-proce
 interface AttackRequest {
   /** The name of the attack. */
   readonly name: string;
-  readonly target: PlacedNode;
+  readonly target: NodeSpec;
   readonly seed: number;
   readonly scale: number;
 }
@@ -52,7 +52,7 @@ async function runAttack({ name, target, seed, scale }: AttackRequest): Promise<
   const attack = attacks.find((candidate) => candidate.name === name);
   if (attack === undefined) throw new Error(`there is no attack "${name}"`);
   const tally = new Tally();
-  await attack.run({ target, random: new Prng(seed), scale }, tally);
+  await attack.run({ target, random: new Random(BigInt(seed)), scale }, tally);
   const outcome: Outcome = { outcomes: Object.fromEntries(tally.outcomes), failures: [...tally.failures] };
   process.send?.(outcome);
 }

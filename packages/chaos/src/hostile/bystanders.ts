@@ -1,5 +1,5 @@
 import { RespConnection, RespError } from "@sherd/client";
-import type { PlacedNode } from "../cluster/index.ts";
+import { type LatencySummary, type NodeSpec, summarizeLatencies } from "@sherd/testkit";
 
 /** The pause between a bystander's requests. Bystanders are light background traffic, not a benchmark. */
 const PAUSE_MS = 4;
@@ -12,11 +12,11 @@ const TRANSIENT_ERRORS = new Set(["CLUSTERDOWN", "TRYAGAIN", "INDETERMINATE"]);
 
 /** Well-behaved clients, spread over all nodes. Each writes increasing numbers to its own key and reads them back. */
 export class Bystanders {
-  readonly #nodes: readonly PlacedNode[];
+  readonly #nodes: readonly NodeSpec[];
   readonly #loops: Promise<void>[] = [];
   readonly #connections: RespConnection[] = [];
   readonly #values: (number | undefined)[] = [];
-  #latenciesMs: number[] = [];
+  readonly #latenciesMs: number[] = [];
   #stopped = false;
   /** Descriptions of incorrect replies. Any entry fails the run. */
   readonly wrong: string[] = [];
@@ -24,16 +24,14 @@ export class Bystanders {
   readonly refused: Map<string, number> = new Map();
   acknowledged = 0;
 
-  constructor(nodes: readonly PlacedNode[], count: number) {
+  constructor(nodes: readonly NodeSpec[], count: number) {
     this.#nodes = nodes;
     for (let id = 0; id < count; id += 1) this.#loops.push(this.#run(id));
   }
 
-  /** Returns the latencies since the last call, in milliseconds, sorted. */
-  takeLatencies(): number[] {
-    const taken = this.#latenciesMs.sort((left, right) => left - right);
-    this.#latenciesMs = [];
-    return taken;
+  /** Summarizes the latencies since the last call. */
+  takeLatencies(): LatencySummary {
+    return summarizeLatencies(this.#latenciesMs.splice(0), 2);
   }
 
   async stop(): Promise<void> {
@@ -43,7 +41,7 @@ export class Bystanders {
   }
 
   /** Reads every key through `node`, and adds missing or stale values to `wrong`. */
-  async verify(node: PlacedNode): Promise<void> {
+  async verify(node: NodeSpec): Promise<void> {
     const connection = new RespConnection({ host: node.host, port: node.respPort });
     for (const [id, value] of this.#values.entries()) {
       if (value === undefined) continue;
@@ -65,7 +63,7 @@ export class Bystanders {
   }
 
   async #run(id: number): Promise<void> {
-    const node = this.#nodes[id % this.#nodes.length] as PlacedNode;
+    const node = this.#nodes[id % this.#nodes.length] as NodeSpec;
     const connection = new RespConnection({ host: node.host, port: node.respPort });
     this.#connections.push(connection);
     for (let value = 1; !this.#stopped; value += 1) {
@@ -95,7 +93,3 @@ export class Bystanders {
 const describeError = (error: Error): string => `(${error.message})`;
 const keyOf = (id: number): string => `bystander:${id}`;
 const text = (value: unknown): string => (value instanceof Uint8Array ? Buffer.from(value).toString() : String(value));
-
-export function percentile(sorted: readonly number[], share: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? 0;
-}

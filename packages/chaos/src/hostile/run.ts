@@ -1,10 +1,9 @@
 import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ProcessCluster } from "../cluster/index.ts";
+import { memoryMib, ProcessCluster, resetPeakMemory, StealTime } from "@sherd/testkit";
 import { type Attack, Tally } from "./attack.ts";
 import { AttackerProcess } from "./attacker-process.ts";
-import { Bystanders, percentile } from "./bystanders.ts";
-import { peakMib, processorTicks, resetPeak } from "./proc.ts";
+import { Bystanders } from "./bystanders.ts";
 
 const BYSTANDERS = 12;
 const QUIET_MS = 5_000;
@@ -60,9 +59,9 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
 
     const measure = async (name: string, what: string, run: () => Promise<Tally>): Promise<HostileRow> => {
       const pid = cluster.process(target.name).pid;
-      resetPeak(pid);
+      resetPeakMemory(pid);
       bystanders.takeLatencies();
-      const ticks = processorTicks();
+      const steal = new StealTime();
       const startedMs = performance.now();
       const tally = await run();
       const seconds = (performance.now() - startedMs) / 1000;
@@ -71,19 +70,18 @@ export async function runHostile(options: HostileOptions, print: (line: string) 
           throw new Error(`${name}: ${node} (process ${pids[at]}) exited\n${cluster.output(node)}`);
       }
       await bystanders.verify(other);
-      const latencies = bystanders.takeLatencies();
-      const ticksAfter = processorTicks();
+      const { p50Ms, p99Ms, maxMs } = bystanders.takeLatencies();
       const row: HostileRow = {
         name,
         what,
         tried: tally.tried,
         outcomes: Object.fromEntries(tally.outcomes),
         seconds: round(seconds),
-        p50Ms: round(percentile(latencies, 0.5)),
-        p99Ms: round(percentile(latencies, 0.99)),
-        maxMs: round(latencies.at(-1) ?? 0),
-        peakMib: peakMib(pid),
-        stealPercent: Math.round((100 * (ticksAfter.stolen - ticks.stolen)) / Math.max(1, ticksAfter.all - ticks.all)),
+        p50Ms,
+        p99Ms,
+        maxMs,
+        peakMib: Math.round(memoryMib(pid, "VmHWM")),
+        stealPercent: Math.round(steal.takePercent() ?? 0),
       };
       for (const failure of tally.failures) failures.push(`${name}: ${failure}`);
       print(

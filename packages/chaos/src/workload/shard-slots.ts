@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RespConnection, type RespValue } from "@sherd/client";
-import type { PlacedNode } from "../cluster/index.ts";
+import type { NodeSpec } from "@sherd/testkit";
 import { BACK_OFF_MS, RECOVERY_MS_MAX } from "../limits.ts";
 import type { Slots } from "./key-pool.ts";
 
 /** Returns the slot ranges of each shard. Polls CLUSTER SHARDS until the node knows a leader for every shard. */
-export async function shardSlots(nodes: readonly PlacedNode[], shards: number): Promise<readonly Slots[][]> {
-  const [{ host, clusterPort }] = nodes as [PlacedNode, ...PlacedNode[]];
+export async function shardSlots(nodes: readonly NodeSpec[], shards: number): Promise<readonly Slots[][]> {
+  const [{ host, clusterPort }] = nodes as [NodeSpec, ...NodeSpec[]];
   const connection = new RespConnection({ host, port: clusterPort });
   const untilMs = performance.now() + RECOVERY_MS_MAX;
   try {

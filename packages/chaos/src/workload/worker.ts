@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Operation } from "@sherd/sim/checkers";
 import type { Random } from "@sherd/sim/world";
+import type { NodeSpec } from "@sherd/testkit";
 import type { Caller } from "../clients/index.ts";
-import type { PlacedNode } from "../cluster/index.ts";
 import { BACK_OFF_MS, PIPELINE_MAX } from "../limits.ts";
 import { argsOf, recordReply } from "./commands.ts";
 import type { Gaps } from "./gaps.ts";
@@ -17,7 +17,7 @@ export interface Workload {
   readonly gaps: Gaps;
   /** The minimum and maximum time for which a client waits between commands. */
   readonly thinkMs: readonly [number, number];
-  readonly nodes: { readonly placed: readonly PlacedNode[]; readonly generation: number };
+  readonly nodes: { readonly placed: readonly NodeSpec[]; readonly generation: number };
 }
 
 const WRITES: ReadonlySet<Operation["kind"]> = new Set(["set", "mset", "del", "incr", "append"]);

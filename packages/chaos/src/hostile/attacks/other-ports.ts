@@ -1,5 +1,6 @@
 import { type ClientHttp2Session, connect, constants } from "node:http2";
 import { type Attack, type AttackContext, type Tally, times } from "../attack.ts";
+import { mutate, randomBytes } from "../random-bytes.ts";
 import { RawSocket, runConcurrently } from "../raw-socket.ts";
 
 const MIB = 1024 * 1024;
@@ -22,9 +23,9 @@ async function send(port: number, { target }: AttackContext, bytes: Uint8Array, 
 /** Builds a frame with a header of the right size (length, CRC and type) and random contents. */
 function peerFrame(context: AttackContext): Buffer {
   const { random } = context;
-  const body = random.bytes(random.below(300));
-  const header = random.bytes(9);
-  header.writeUInt32LE(random.pick([body.length, random.next(), 0, 0xffff_ffff, 32 * MIB]), 0);
+  const body = randomBytes(random, random.below(300));
+  const header = randomBytes(random, 9);
+  header.writeUInt32LE(random.pick([body.length, random.u32(), 0, 0xffff_ffff, 32 * MIB]), 0);
   return Buffer.concat([header, body]);
 }
 
@@ -35,8 +36,9 @@ const peer: Attack = {
     runConcurrently(times(context, 5_000), AT_ONCE, async (n) => {
       const { random } = context;
       const frames = Array.from({ length: 1 + random.below(5) }, () => peerFrame(context));
-      const bytes = n % 3 === 0 ? random.bytes(1 + random.below(2_048)) : Buffer.concat([PEER_PREAMBLE, ...frames]);
-      await send(context.target.peerPort, context, n % 3 === 2 ? random.mutate(bytes) : bytes, tally);
+      const bytes =
+        n % 3 === 0 ? randomBytes(random, 1 + random.below(2_048)) : Buffer.concat([PEER_PREAMBLE, ...frames]);
+      await send(context.target.peerPort, context, n % 3 === 2 ? mutate(random, bytes) : bytes, tally);
     }),
 };
 
@@ -46,7 +48,7 @@ const http2: Attack = {
   run: (context, tally) =>
     runConcurrently(times(context, 3_000), HTTP2_AT_ONCE, async (n) => {
       const { random } = context;
-      const noise = random.bytes(1 + random.below(2_048));
+      const noise = randomBytes(random, 1 + random.below(2_048));
       await send(
         context.target.grpcPort,
         context,
@@ -108,10 +110,10 @@ const grpc: Attack = {
     await runConcurrently(times(context, 4_000), AT_ONCE, async (n) => {
       const session = connect(`http://${context.target.host}:${context.target.grpcPort}`);
       session.on("error", () => {});
-      const noise = random.bytes(random.below(400));
+      const noise = randomBytes(random, random.below(400));
       const body = [
         () => message(noise),
-        () => message(noise, random.next()),
+        () => message(noise, random.u32()),
         () => message(noise, noise.length, 1),
         () => noise,
         () => (n % 97 === 0 ? message(Buffer.alloc(20 * MIB)) : message(Buffer.alloc(0))),
@@ -129,7 +131,7 @@ const http: Attack = {
     runConcurrently(times(context, 1_000), AT_ONCE, async (n) => {
       const { random } = context;
       const bodies = [
-        () => random.bytes(1_000),
+        () => randomBytes(random, 1_000),
         () => Buffer.from(`GET /${"x".repeat(100_000)} HTTP/1.1\r\n\r\n`),
         () => Buffer.from(`GET /healthz HTTP/1.1\r\nHost: x\r\n${"a: b\r\n".repeat(20_000)}\r\n`),
         () => Buffer.from("POST /healthz HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999\r\n\r\nabc"),

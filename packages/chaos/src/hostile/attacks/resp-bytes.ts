@@ -1,6 +1,7 @@
 import { encodeCommand } from "@sherd/client";
+import type { Random } from "@sherd/sim/world";
 import { type Attack, type AttackContext, type Tally, times } from "../attack.ts";
-import type { Prng } from "../prng.ts";
+import { mutate, randomBytes } from "../random-bytes.ts";
 import { RawSocket, runConcurrently } from "../raw-socket.ts";
 
 const AT_ONCE = 32;
@@ -17,16 +18,16 @@ async function send(port: number, { target }: AttackContext, bytes: Uint8Array, 
 }
 
 /** Builds a valid pipeline of random commands, on keys that the bystanders do not use. */
-function pipeline(random: Prng): Buffer {
+function pipeline(random: Random): Buffer {
   const key = (): string => `hostile:${random.below(50)}`;
   const commands: (() => (string | Uint8Array)[])[] = [
-    () => ["SET", key(), random.bytes(random.below(200))],
+    () => ["SET", key(), randomBytes(random, random.below(200))],
     () => ["GET", key()],
     () => ["MSET", "{h}1", "a", "{h}2", "b"],
-    () => ["INCRBY", key(), String(random.next())],
-    () => ["SETRANGE", key(), String(random.next()), "x"],
-    () => ["BITFIELD", key(), "SET", "u8", `#${random.next()}`, "255"],
-    () => ["EXPIRE", key(), String(random.next())],
+    () => ["INCRBY", key(), String(random.u32())],
+    () => ["SETRANGE", key(), String(random.u32()), "x"],
+    () => ["BITFIELD", key(), "SET", "u8", `#${random.u32()}`, "255"],
+    () => ["EXPIRE", key(), String(random.u32())],
     () => ["MULTI"],
     () => ["EXEC"],
     () => ["WATCH", key()],
@@ -46,7 +47,7 @@ const noise: Attack = {
   run: (context, tally) =>
     runConcurrently(times(context, 5_000), AT_ONCE, async (n) => {
       const port = n % 2 === 0 ? context.target.respPort : context.target.clusterPort;
-      await send(port, context, context.random.bytes(1 + context.random.below(4_096)), tally);
+      await send(port, context, randomBytes(context.random, 1 + context.random.below(4_096)), tally);
     }),
 };
 
@@ -56,7 +57,7 @@ const mutants: Attack = {
   run: (context, tally) =>
     runConcurrently(times(context, 20_000), AT_ONCE, async (n) => {
       const port = n % 2 === 0 ? context.target.respPort : context.target.clusterPort;
-      await send(port, context, context.random.mutate(pipeline(context.random)), tally);
+      await send(port, context, mutate(context.random, pipeline(context.random)), tally);
     }),
 };
 

@@ -2,11 +2,11 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Ended, SherdProcess } from "./node-process.ts";
 import { freePorts } from "./ports.ts";
+import { type ExitStatus, SherdProcess } from "./sherd-process.ts";
 
 /** A node's entry in a cluster file. */
-export interface PlacedNode {
+export interface NodeSpec {
   readonly name: string;
   readonly host: string;
   readonly respPort: number;
@@ -17,11 +17,11 @@ export interface PlacedNode {
 }
 
 /** The contents of the file that `sherd node --cluster` reads. The node validates the file. */
-export interface PlacedCluster {
+export interface ClusterSpec {
   readonly cluster: string;
   readonly shards: number;
   readonly replicas: number;
-  readonly nodes: readonly PlacedNode[];
+  readonly nodes: readonly NodeSpec[];
   /** Set once the cluster has been bootstrapped, so that no node bootstraps it again. */
   readonly begun?: true | undefined;
 }
@@ -48,11 +48,11 @@ export interface ProcessClusterOptions {
 export class ProcessCluster {
   readonly directory: string;
   readonly clusterFile: string;
-  file: PlacedCluster;
+  file: ClusterSpec;
   readonly #options: ProcessClusterOptions;
   readonly #processes = new Map<string, SherdProcess>();
 
-  constructor(file: PlacedCluster, options: ProcessClusterOptions = {}) {
+  constructor(file: ClusterSpec, options: ProcessClusterOptions = {}) {
     this.directory = mkdtempSync(join(tmpdir(), "sherd-cluster-"));
     this.clusterFile = join(this.directory, "cluster.json");
     this.#options = options;
@@ -61,9 +61,9 @@ export class ProcessCluster {
   }
 
   /** Builds the cluster file of a new cluster, with ports that are currently free. */
-  static async place(options: ProcessClusterOptions = {}): Promise<PlacedCluster> {
+  static async place(options: ProcessClusterOptions = {}): Promise<ClusterSpec> {
     const count = options.nodes ?? 3;
-    const nodes = await placed(
+    const nodes = await assignPorts(
       Array.from({ length: count }, (_, at) => ({
         name: `node-${at + 1}`,
         host: options.hosts?.[at] ?? "127.0.0.1",
@@ -81,7 +81,7 @@ export class ProcessCluster {
     return this.file.nodes.map((node) => node.name);
   }
 
-  node(name: string): PlacedNode {
+  node(name: string): NodeSpec {
     const node = this.file.nodes.find((candidate) => candidate.name === name);
     if (node === undefined) throw new Error(`there is no node named ${name}`);
     return node;
@@ -121,7 +121,7 @@ export class ProcessCluster {
   }
 
   /** Kills a node with SIGKILL. */
-  kill(name: string): Promise<Ended> {
+  kill(name: string): Promise<ExitStatus> {
     return this.process(name).signal("SIGKILL");
   }
 
@@ -129,13 +129,13 @@ export class ProcessCluster {
     await Promise.all(this.names.map((name) => this.kill(name)));
   }
 
-  terminate(name: string): Promise<Ended> {
+  terminate(name: string): Promise<ExitStatus> {
     return this.process(name).signal("SIGTERM");
   }
 
   /** Assigns new ports, and optionally new hosts, to all nodes. They take effect at each node's next start. */
   async moveAll(hosts?: readonly string[]): Promise<void> {
-    const nodes = await placed(
+    const nodes = await assignPorts(
       this.file.nodes.map((node, at) => ({ name: node.name, host: hosts?.[at] ?? node.host })),
     );
     this.writeFile({ ...this.file, nodes });
@@ -143,12 +143,12 @@ export class ProcessCluster {
 
   /** Assigns new ports and a new host to one node. They take effect at its next start. */
   async move(name: string, host: string): Promise<void> {
-    const [moved] = await placed([{ name, host }]);
-    const nodes = this.file.nodes.map((node) => (node.name === name ? (moved as PlacedNode) : node));
+    const [moved] = await assignPorts([{ name, host }]);
+    const nodes = this.file.nodes.map((node) => (node.name === name ? (moved as NodeSpec) : node));
     this.writeFile({ ...this.file, nodes });
   }
 
-  writeFile(file: PlacedCluster): void {
+  writeFile(file: ClusterSpec): void {
     this.file = file;
     // Write one node per line, for readability.
     const nodes = file.nodes.map((node) => `    ${JSON.stringify(node)}`).join(",\n");
@@ -187,7 +187,7 @@ export class ProcessCluster {
   }
 }
 
-async function placed(nodes: readonly { name: string; host: string }[]): Promise<PlacedNode[]> {
+async function assignPorts(nodes: readonly { name: string; host: string }[]): Promise<NodeSpec[]> {
   const ports = await freePorts(nodes.length * 5);
   const next = (): number => ports.pop() as number;
   return nodes.map((node) => ({

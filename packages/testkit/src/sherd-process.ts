@@ -2,19 +2,19 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
 /** The built executable that users run. The relative path is the same from the sources and from the build. */
-const CLI: string = fileURLToPath(new URL("../../../server/bin/sherd.cjs", import.meta.url));
+export const SHERD_CLI: string = fileURLToPath(new URL("../../server/bin/sherd.cjs", import.meta.url));
 
-export interface Ended {
+export interface ExitStatus {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
 }
 
-/** A `sherd` child process. It does not outlive this process, because it exits when its IPC channel closes. */
+/** A `sherd` child process. A supervised node exits when its IPC channel closes, so it does not outlive this process. */
 export class SherdProcess {
   readonly #child: ChildProcess;
   /** The combined standard output and standard error. */
   output = "";
-  readonly ended: Promise<Ended>;
+  readonly ended: Promise<ExitStatus>;
   /** Resolves when the node reports that it is ready. Rejects with the output if the process exits before that. */
   readonly ready: Promise<void>;
 
@@ -22,7 +22,7 @@ export class SherdProcess {
    * `runner` is a wrapper command that execs the given program, such as `nsenter`. `cli` selects the `sherd`
    * executable, for example that of another version.
    */
-  constructor(args: readonly string[], runner: readonly string[] = [], cli: string = CLI) {
+  constructor(args: readonly string[], runner: readonly string[] = [], cli: string = SHERD_CLI) {
     const [program, ...rest] = [...runner, process.execPath, cli, ...args] as [string, ...string[]];
     this.#child = spawn(program, rest, { stdio: ["ignore", "pipe", "pipe", "ipc"] });
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
@@ -51,9 +51,35 @@ export class SherdProcess {
     return this.#child.exitCode === null && this.#child.signalCode === null;
   }
 
+  /** Resolves when `text` has appeared on standard output. Rejects with the output if the process exits before that. */
+  printed(text: string): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const check = (): void => {
+        if (!this.output.includes(text)) return;
+        this.#child.stdout?.off("data", check);
+        resolve();
+      };
+      this.#child.stdout?.on("data", check);
+      check();
+      void this.ended.then(() => reject(new Error(`sherd exited before it printed "${text}":\n${this.output}`)));
+    });
+  }
+
+  /** Copies the child's standard error to that of this process. */
+  forwardStderr(): void {
+    this.#child.stderr?.on("data", (text: string) => process.stderr.write(text));
+  }
+
   /** Sends a signal, and resolves when the process has exited. */
-  signal(signal: NodeJS.Signals): Promise<Ended> {
+  signal(signal: NodeJS.Signals): Promise<ExitStatus> {
     if (this.running) this.#child.kill(signal);
     return this.ended;
   }
+}
+
+/** Runs a `sherd` subcommand, and resolves when it has exited. */
+export async function sherd(...args: readonly string[]): Promise<{ code: number | null; output: string }> {
+  const child = new SherdProcess(args);
+  const { code } = await child.ended;
+  return { code, output: child.output };
 }

@@ -23,6 +23,16 @@ export async function freePorts(count: number): Promise<number[]> {
   return ports;
 }
 
+/** Returns the first of `count` consecutive free ports. */
+export async function freePortRange(count: number): Promise<number> {
+  for (let tried = 0; tried < COUNT; tried += count) {
+    const ports = await freePorts(count);
+    const first = ports[0] as number;
+    if (ports.every((port, at) => port === first + at)) return first;
+  }
+  throw new Error(`there are no ${count} consecutive free ports from ${FROM} to ${FROM + COUNT - 1}`);
+}
+
 function isFree(port: number): Promise<boolean> {
   return new Promise((resolve) => {
     const server = createServer();

@@ -1,0 +1,16 @@
+/**
+ * testkit: process clusters, free ports, statistics and process metrics, for the benchmarks, the chaos test and the
+ * tests in `test/`.
+ *
+ * Invariants
+ * - A process hands out each port once, and all ports are below the ephemeral port range.
+ * - The nodes of a `ProcessCluster` exit when the process that started them exits.
+ *
+ * This package does not depend on a test runner, so the caller must stop each cluster that it starts.
+ */
+export { LauncherCluster, withCluster } from "./launcher-cluster.ts";
+export { freePorts } from "./ports.ts";
+export { type ClusterSpec, type NodeSpec, ProcessCluster, type ProcessClusterOptions } from "./process-cluster.ts";
+export { cpuSecondsOf, mainThreadCpuSeconds, memoryMib, resetPeakMemory, StealTime } from "./procfs.ts";
+export { SHERD_CLI, SherdProcess, sherd } from "./sherd-process.ts";
+export { type LatencySummary, median, summarizeLatencies } from "./statistics.ts";

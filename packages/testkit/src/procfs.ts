@@ -1,0 +1,71 @@
+/** Reads process and CPU statistics from Linux's /proc. */
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+
+const STAT = "/proc/stat";
+/** The first line of /proc/stat has these fields: user nice system idle iowait irq softirq steal. */
+const STEAL = 7;
+const FIELDS = 8;
+/** The unit of times in /proc. It is the same on all common systems. */
+const CLOCK_TICKS_PER_SECOND = 100;
+
+interface ProcessorTimes {
+  readonly stolen: number;
+  readonly all: number;
+}
+
+/**
+ * Measures CPU steal time: the share of CPU time that the hypervisor gave to other virtual machines. Runs with
+ * different steal times are not comparable, and high steal time raises all latencies.
+ */
+export class StealTime {
+  #since: ProcessorTimes | undefined = processorTimes();
+
+  /**
+   * Returns the percentage since the last call or since construction, or undefined if the system does not report it.
+   */
+  takePercent(): number | undefined {
+    const [since, now] = [this.#since, processorTimes()];
+    this.#since = now;
+    if (since === undefined || now === undefined) return undefined;
+    return Number(((100 * (now.stolen - since.stolen)) / Math.max(1, now.all - since.all)).toFixed(1));
+  }
+}
+
+function processorTimes(): ProcessorTimes | undefined {
+  if (!existsSync(STAT)) return undefined;
+  const line = readFileSync(STAT, "utf8").split("\n", 1)[0] ?? "";
+  const times = line
+    .trim()
+    .split(/\s+/)
+    .slice(1, 1 + FIELDS)
+    .map(Number);
+  return { stolen: times[STEAL] ?? 0, all: times.reduce((sum, time) => sum + time, 0) };
+}
+
+/** Returns the total CPU time of the processes and all their threads since they started, in seconds. */
+export function cpuSecondsOf(processIds: readonly number[]): number {
+  return processIds.reduce((sum, id) => sum + cpuSecondsIn(`/proc/${id}/stat`), 0);
+}
+
+/** Returns the CPU time of this process's main thread, in seconds. */
+export function mainThreadCpuSeconds(): number {
+  return cpuSecondsIn(`/proc/self/task/${process.pid}/stat`);
+}
+
+function cpuSecondsIn(statFile: string): number {
+  const fields = readFileSync(statFile, "utf8").split(") ")[1]?.split(" ") ?? [];
+  return (Number(fields[11]) + Number(fields[12])) / CLOCK_TICKS_PER_SECOND;
+}
+
+/** Returns a process's resident memory in MiB: the total, its peak, the anonymous part or the file-backed part. */
+export function memoryMib(processId: number, field: "VmRSS" | "VmHWM" | "RssAnon" | "RssFile"): number {
+  const path = `/proc/${processId}/status`;
+  const kib = new RegExp(`^${field}:\\s+(\\d+) kB$`, "m").exec(readFileSync(path, "utf8"))?.[1];
+  if (kib === undefined) throw new Error(`${path} does not report ${field}`);
+  return Number(kib) / 1024;
+}
+
+/** Resets `VmHWM` to the process's current resident memory. */
+export function resetPeakMemory(processId: number): void {
+  writeFileSync(`/proc/${processId}/clear_refs`, "5");
+}

@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { median, summarizeLatencies } from "./statistics.ts";
+
+test("the median sorts numerically and takes the greater of two middle values", () => {
+  expect(median([100, 9, 20])).toBe(20);
+  expect(median([100, 9, 20, 3])).toBe(20);
+});
+
+test("a latency summary has rounded percentiles, or zeros without samples", () => {
+  const latenciesMs = Array.from({ length: 200 }, (_, at) => 199.26 - at);
+  expect(summarizeLatencies(latenciesMs, 1)).toEqual({ count: 200, p50Ms: 100.3, p99Ms: 198.3, maxMs: 199.3 });
+  expect(summarizeLatencies([])).toEqual({ count: 0, p50Ms: 0, p99Ms: 0, maxMs: 0 });
+});

@@ -1,1 +1,0 @@
-export { freePorts } from "../../packages/chaos/src/cluster/index.ts";
