@@ -2,12 +2,14 @@ import { expect, test } from "vitest";
 import { findBug, runSound } from "../../packages/sim/src/bugs/find.ts";
 import { type Bug, engineOf } from "../../packages/sim/src/bugs/index.ts";
 
-/** Seeds that a bug may take to be found, from the one on that found it first. */
+/** The number of seeds to try for each bug, starting with the seed that first found the bug. */
 const SEEDS_MAX = 40;
 
-/** One test for each: the simulation finds it, and finds nothing in the same run without it. */
+/**
+ * Declares one test per deliberate bug: the simulator must find the bug, and the same run without the bug must pass.
+ */
 export function testBugs(bugs: readonly Bug[]): void {
-  /** Runs that are known to break no promise; many bugs are found by the same one. */
+  /** The runs that have already passed without a bug. They are cached because many bugs are found by the same run. */
   const sound = new Set<string>();
   test.each(bugs)("the simulation finds it when $what ($name)", (bug) => {
     const found = findBug(bug, bug.foundBySeed, SEEDS_MAX);
@@ -15,7 +17,7 @@ export function testBugs(bugs: readonly Bug[]): void {
     console.log(`${bug.name}: seed ${found.seed}: ${found.violation?.promise}`);
     const run = `${bug.profile} ${engineOf(bug)} ${found.seed}`;
     if (sound.has(run)) return;
-    // It is the bug that breaks it, not the simulation.
+    // The control run shows that the bug causes the violation, and not the simulator.
     expect(runSound(bug, found.seed)).toMatchObject({ violation: undefined, undecided: 0 });
     sound.add(run);
   });

@@ -6,15 +6,18 @@ import type { TestCluster } from "./cluster.ts";
 
 const KEYS = 12;
 const PAUSE_MS = 40;
-/** Until a client gives up on one command: longer than any election, also on a busy machine. */
+/** The attempts per command. Together they outlast any election, even on a busy host. */
 const ATTEMPTS_MAX = 400;
 
-/** One command of a client, which gives its reply or throws what its user would see. */
+/**
+ * Sends one command through a client. It resolves with the reply, or rejects with the error that the application would
+ * see.
+ */
 type Call = (command: "GET" | "SET", key: string, ...value: string[]) => Promise<unknown>;
 
 /**
- * A client that knows no more than RESP and `MOVED`: it asks one node, goes where it is sent, and says a command again elsewhere when
- * its connection is lost. All other errors are its user's.
+ * Creates a minimal client that supports only RESP and `MOVED`. The client follows redirections, and retries a command
+ * on another node when its connection is lost. It passes all other errors to the caller.
  */
 function plainClient(nodes: readonly NodeSpec[]): { readonly call: Call; end(): void } {
   const connections = new Map<string, RespConnection>();
@@ -51,7 +54,10 @@ function plainClient(nodes: readonly NodeSpec[]): { readonly call: Call; end(): 
   };
 }
 
-/** ioredis, `@sherd/client` and a plain client on the cluster port, which write and read. `errors`: what their users would have been told. */
+/**
+ * Writes and reads through the cluster port with ioredis, `@sherd/client` and a minimal client. `errors` collects the
+ * errors and wrong values that an application would have seen.
+ */
 export class ClusterPortClients {
   readonly errors: string[] = [];
   writes = 0;

@@ -11,15 +11,17 @@ import { Forwarders } from "./forwarders.ts";
 const LOG_TAIL_CHARACTERS = 6_000;
 
 export interface TestClusterOptions extends Omit<ProcessClusterOptions, "data" | "runner"> {
-  /** Parent of the data directories, instead of a new temporary directory. */
+  /** The parent of the data directories. The default is inside the cluster's temporary directory. */
   readonly data?: string;
-  /** How this process speaks TLS with the nodes, whose `args` make them do so. */
+  /**
+   * The TLS options with which this process connects to the nodes. The caller must enable TLS on the nodes in `args`.
+   */
   readonly tls?: SecureContextOptions;
 }
 
 /**
- * A cluster of real processes made inside a test: at its end every process is gone and the directory removed, and when
- * it failed, the ends of the nodes' logs are printed.
+ * A process cluster that belongs to a test. When the test finishes, the processes are killed and the temporary
+ * directory is removed. If the test failed, the tail of each node's diagnostic log is printed first.
  */
 export class TestCluster extends ProcessCluster {
   readonly data: string;
@@ -43,7 +45,7 @@ export class TestCluster extends ProcessCluster {
     return cluster;
   }
 
-  /** For several tests: whoever asks disposes of it. */
+  /** Starts a cluster that several tests share. The caller must call `dispose`. */
   static async shared(options: TestClusterOptions = {}): Promise<TestCluster> {
     const { data: _, ...places } = options;
     const cluster = new TestCluster(
@@ -54,14 +56,14 @@ export class TestCluster extends ProcessCluster {
     return cluster;
   }
 
-  /** As `create`, started and ready. */
+  /** Creates a cluster for the current test, and resolves when all nodes are ready. */
   static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
     const cluster = await TestCluster.create(options);
     await cluster.startAll();
     return cluster;
   }
 
-  /** As `sherd status` sees it, asked at a node that runs. */
+  /** Returns the status that `sherd status` would show, queried through the first running node. */
   status(): Promise<ClusterStatus> {
     const name = this.names.find((candidate) => this.isRunning(candidate));
     if (name === undefined) throw new Error("no node runs");
@@ -69,7 +71,7 @@ export class TestCluster extends ProcessCluster {
     return askCluster(node.host, node.httpPort, { tls: this.#tls });
   }
 
-  /** Names of the nodes that lead a shard (not the meta group), by shard. */
+  /** Returns the name of each shard's leader. The meta group and shards without a leader are omitted. */
   async leaders(): Promise<Map<number, string>> {
     const { groups } = await this.status();
     const leaders = new Map<number, string>();
@@ -79,7 +81,7 @@ export class TestCluster extends ProcessCluster {
     return leaders;
   }
 
-  /** Clients that follow redirections, closed at the end of the test. */
+  /** Returns a client that follows redirections. It is closed when the test finishes. */
   connect(): ClusterConnections {
     const seeds = this.file.nodes.map((node) => ({ host: node.host, port: node.clusterPort }));
     const connections = new ClusterConnections({ seeds, connection: { tls: this.#tls } });
@@ -87,7 +89,7 @@ export class TestCluster extends ProcessCluster {
     return connections;
   }
 
-  /** Clients of the forwarding ports, closed at the end of the test. */
+  /** Returns a client of the forwarding ports. It is closed when the test finishes. */
   forwarders(): Forwarders {
     const forwarders = new Forwarders(() => this.file.nodes, this.#tls);
     onTestFinished(() => forwarders.destroy());

@@ -4,17 +4,17 @@ import { keysOfShards } from "./load.ts";
 
 const PER_SHARD = 4;
 
-/** A value as it was stored; anything else as people can read it. */
+/** Returns a stored value as text, and any other reply in a readable form. */
 export function textOf(reply: RespValue): string {
   if (reply instanceof Uint8Array) return new TextDecoder().decode(reply);
   return reply instanceof RespError ? reply.message : JSON.stringify(reply);
 }
 
-/** Incremented without a pause; the reply must always be one more than the last that was told. */
+/** A key that is incremented continuously. Each reply must be one more than the last acknowledged value. */
 class Counter {
   readonly key: string;
   count = 0;
-  /** Definite errors: the increment has not happened and will not. */
+  /** The number of definite failures, after which the increment has not been applied and never will be. */
   refused = 0;
   readonly wrong: string[] = [];
 
@@ -32,8 +32,8 @@ class Counter {
 }
 
 /**
- * Keys of all shards that are incremented through one node at a time. As long as that one runs, it has to tell what became
- * of each increment, whatever happens to the others.
+ * Increments keys of all shards through one node at a time. While that node runs, it must report the definite outcome
+ * of each increment, whatever happens to the other nodes.
  */
 export class Counters {
   readonly #cluster: TestCluster;
@@ -56,12 +56,12 @@ export class Counters {
     return this.#counters.reduce((sum, { refused }) => sum + refused, 0);
   }
 
-  /** Must stay empty. */
+  /** Descriptions of unexpected replies. The test must check that there are none. */
   get wrong(): string[] {
     return this.#counters.flatMap(({ wrong }) => wrong);
   }
 
-  /** Goes on through this node, when what was under way has its answers. */
+  /** Waits for the replies to the increments in flight, and then continues through the named node. */
   async through(name: string): Promise<void> {
     await this.stop();
     const { host, respPort: port } = this.#cluster.node(name);
@@ -79,7 +79,7 @@ export class Counters {
     }
   }
 
-  /** Resolves when so many increments more were told. */
+  /** Resolves when `count` more increments have been acknowledged. */
   more(count: number): Promise<void> {
     return new Promise((resolve) => {
       const target = this.told + count;
@@ -98,7 +98,7 @@ export class Counters {
     for (const connection of this.#connections) connection.destroy();
   }
 
-  /** Keys whose value is not what was counted. */
+  /** Describes each key whose stored value differs from the number of its acknowledged increments. */
   async differences(reader: ClusterConnections): Promise<string[]> {
     const found = await Promise.all(
       this.#counters.map(async ({ key, count }) => {

@@ -2,12 +2,12 @@ import { expect } from "vitest";
 import { TestCluster } from "./cluster.ts";
 import { Counters } from "./counters.ts";
 
-/** Acknowledged increments between two kills. */
+/** The number of acknowledged increments before each kill and before each restart. */
 const BETWEEN = 300;
 
 /**
- * INCR through a node that stays, while the others are killed one after the other: every reply is the next number. Each
- * step waits for counted increments, however slow the disk is.
+ * Sends INCR through one node while the other nodes are killed in turn, and checks that each increment is applied
+ * exactly once. Each step waits for a number of increments instead of a time, so a slow disk does not weaken the test.
  */
 export async function countOnce(kills: number): Promise<void> {
   const cluster = await TestCluster.start();

@@ -2,10 +2,13 @@ import { expect } from "vitest";
 import { TestCluster } from "./cluster.ts";
 import { Load } from "./load.ts";
 
-/** The promise: after a node is gone, its shards take writes again within this. */
+/** The failover guarantee: after a node dies, the shards that it led accept writes again within this time. */
 const WRITES_AGAIN_MS_MAX = 1_500;
 
-/** kill -9 of one node after the other, under load: its shards take writes again in time, nothing is lost or stale. */
+/**
+ * Kills one node after another with SIGKILL under load. Checks that each failover finishes in time, that no
+ * acknowledged write is lost, and that no read is stale.
+ */
 export async function failOver(kills: number): Promise<void> {
   const cluster = await TestCluster.start();
   const load = new Load(cluster);
@@ -13,7 +16,7 @@ export async function failOver(kills: number): Promise<void> {
   const gapsMs: number[] = [];
   for (let kill = 0; kill < kills; kill += 1) {
     await load.acknowledge(200);
-    // A node that leads something: else nothing would have to fail over.
+    // The victim must lead a shard, or there would be no failover.
     const leaders = await cluster.leaders();
     const victims = [...new Set(leaders.values())].sort();
     const victim = victims[kill % victims.length] as string;

@@ -2,7 +2,7 @@ import { RespConnection } from "@sherd/client";
 import { beforeAll, beforeEach, expect } from "vitest";
 import { TestCluster } from "./cluster.ts";
 
-/** To be called by a file of tests, outside of them: one cluster for all of them, without keys before each. */
+/** Starts one cluster for all tests of a file, and deletes all keys before each test. Call it outside of any test. */
 export function clusterForFile(): () => TestCluster {
   let cluster: TestCluster;
   beforeAll(async () => {

@@ -4,11 +4,11 @@ const INSTALL_MS = 240_000;
 
 export interface Run {
   readonly code: number | null;
-  /** Of both streams. */
+  /** The combined standard output and standard error. */
   readonly output: string;
 }
 
-/** Runs a program to its end, which comes within four minutes or `timeoutMs`. */
+/** Runs a program until it exits. The program is terminated after `timeoutMs`, which is four minutes by default. */
 export function run(
   program: string,
   args: readonly string[],
@@ -30,7 +30,7 @@ export function run(
   });
 }
 
-/** What is missing for a Python program with packages, if anything: for `skip`. */
+/** Returns a reason to skip the test if Python or its venv module is unavailable. */
 export async function pythonMissing(): Promise<string | undefined> {
   const python = await run("python3", ["-c", "import sys, venv, ensurepip; assert sys.version_info >= (3, 10)"]);
   return python.code === 0
@@ -38,18 +38,18 @@ export async function pythonMissing(): Promise<string | undefined> {
     : `python3 (3.10 or newer) with venv: ${python.output.trim().split("\n").at(-1)}`;
 }
 
-/** What pip says when there is no way to PyPI; any other failure is one of what was asked for. */
+/** Matches pip's output when PyPI is unreachable. Any other failure of pip must fail the test. */
 export const NO_PYPI: RegExp =
   /No matching distribution|ConnectionError|NewConnectionError|Temporary failure in name resolution/;
 
-/** As `pythonMissing`. */
+/** Returns a reason to skip the test if Go is unavailable. */
 export async function goMissing(): Promise<string | undefined> {
   const go = await run("go", ["version"]);
   return go.code === 0 ? undefined : `go: ${go.output.trim()}`;
 }
 
-/** What go says when modules cannot be fetched. */
+/** Matches Go's output when modules cannot be downloaded. */
 export const NO_MODULES: RegExp = /dial tcp|no such host|connection refused|toolchain not available|403 Forbidden/;
 
-/** What npm says when there is no way to its registry; any other failure is one of what was installed. */
+/** Matches npm's output when the registry is unreachable. Any other failure of npm must fail the test. */
 export const NO_REGISTRY: RegExp = /ENOTFOUND|ECONNREFUSED|EAI_AGAIN|ENETUNREACH/;

@@ -2,7 +2,10 @@ import type { SecureContextOptions } from "node:tls";
 import { RespConnection, type RespValue } from "@sherd/client";
 import type { ClusterFileNode } from "../../packages/server/src/daemon/index.ts";
 
-/** Sends each command to the next node's forwarding port, whoever leads; a connection that ended is made again. */
+/**
+ * Sends commands to the nodes' forwarding ports in round-robin order, regardless of which node leads. A closed
+ * connection is reopened on its next use.
+ */
 export class Forwarders {
   readonly #nodes: () => readonly ClusterFileNode[];
   readonly #connections = new Map<string, RespConnection>();

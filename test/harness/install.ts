@@ -9,7 +9,7 @@ import { NO_REGISTRY, run } from "./foreign.ts";
 
 const PROGRAM = fileURLToPath(new URL("../e2e/programs/installed.mjs", import.meta.url));
 const README = fileURLToPath(new URL("../../README.md", import.meta.url));
-/** From the repository, npm installs what the build needs first. */
+/** The timeout is long because npm must install the build dependencies when it installs from a git repository. */
 const INSTALL_MS = 900_000;
 export const TIMEOUT: { readonly timeout: number } = { timeout: INSTALL_MS + 120_000 };
 
@@ -19,14 +19,17 @@ export function newDirectory(): string {
   return directory;
 }
 
-/** The README's program that uses sherd's own client. */
+/** Extracts the example program that uses sherd's own client from the README. */
 function readmeProgram(): string {
   const program = /^import \{ connect \} .*?(?=^END$)/ms.exec(readFileSync(README, "utf8"))?.[0];
   if (program === undefined) throw new Error("The README has no program that imports connect.");
   return program;
 }
 
-/** Installs `source` in a directory of its own and runs a program there; returns why that cannot be done here, if so. */
+/**
+ * Installs the npm package `source` in a temporary directory and runs the example programs there. Returns a reason to
+ * skip the test if npm cannot reach a registry.
+ */
 export async function installAndUse(source: string, ...flags: string[]): Promise<string | undefined> {
   const cwd = newDirectory();
   writeFileSync(join(cwd, "package.json"), '{ "private": true }');

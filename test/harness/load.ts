@@ -5,21 +5,23 @@ import type { TestCluster } from "./cluster.ts";
 import type { Forwarders } from "./forwarders.ts";
 
 const VALUE_FILLER = "x".repeat(60);
-/** Errors of the server after which a write may still have taken effect. All others say that it did not. */
+/**
+ * The server errors after which a write may still take effect. All other errors mean that the write was not applied.
+ */
 const UNKNOWN_KINDS = new Set(["INDETERMINATE"]);
 
-/** One key, written and read by one loop, so that what a read may return is known exactly. */
+/** The history of one key. A single loop writes and reads the key, so the valid results of a read are known exactly. */
 interface KeyHistory {
   readonly key: string;
   readonly shard: number;
   attempted: number;
   acknowledged: number;
-  /** Writes that may have taken effect and may yet: their value is legal whenever it is seen. */
+  /** The writes with an unknown outcome. Each may take effect at any time, so a read may always return its value. */
   readonly unknown: Set<number>;
   acknowledgedAtMs: number;
 }
 
-/** `perShard` keys of each shard. */
+/** Returns `perShard` keys for each shard, based on the slot assignment at bootstrap. */
 export function keysOfShards(file: ClusterFile, perShard: number): { key: string; shard: number }[] {
   const { shards } = bootstrapPlan(file);
   const keys: { key: string; shard: number }[] = [];
@@ -37,9 +39,11 @@ export function keysOfShards(file: ClusterFile, perShard: number): { key: string
 }
 
 /**
- * Writes numbered values to every key and reads each back, until stopped. Writes follow redirections
- * to the leader; every second read goes to any node, which forwards it. A read must return the last acknowledged write,
- * or one of unknown outcome: anything older is a lost write or a stale read, anything else was "certainly not done".
+ * A workload that writes sequence numbers to its keys and reads each back until it is stopped. Writes follow
+ * redirections to the leader. Every second read goes to an arbitrary node, which forwards it.
+ *
+ * A read must return the last acknowledged write or a write with an unknown outcome. An older value means a lost write
+ * or a stale read. Any other value comes from a write that was reported as definitely failed.
  */
 export class Load {
   readonly #connections: ClusterConnections;
@@ -49,12 +53,12 @@ export class Load {
   readonly #listeners = new Set<(history: KeyHistory, invokedAtMs: number) => void>();
   #loops: Promise<void>[] = [];
   #stopped = false;
-  /** Each names the key and the values. Must stay empty. */
+  /** Descriptions of invalid reads, each with its key and values. The test must check that there are none. */
   readonly violations: string[] = [];
-  /** What clients were told, by first word. */
+  /** The number of errors that the clients received, by error code. */
   readonly errors: Map<string, number> = new Map();
 
-  /** `pauseMs`: what each key rests between two turns, for tests that run for minutes. */
+  /** `pauseMs` is the pause after each write and read of a key. It limits the load in tests that run for minutes. */
   constructor(cluster: Pick<TestCluster, "file" | "connect" | "forwarders">, perShard = 4, pauseMs = 0) {
     this.#pauseMs = pauseMs;
     this.#connections = cluster.connect();
@@ -81,7 +85,7 @@ export class Load {
     await Promise.all(this.#loops);
   }
 
-  /** As `stop`, without waiting for the answers of nodes that are gone. */
+  /** Stops the workload without waiting for replies. Use it instead of `stop` when nodes are down. */
   async abandon(): Promise<void> {
     this.#stopped = true;
     this.#connections.destroy();
@@ -89,7 +93,7 @@ export class Load {
     await Promise.all(this.#loops);
   }
 
-  /** Resolves when so many writes more were acknowledged. */
+  /** Resolves when `count` more writes have been acknowledged. */
   async acknowledge(count: number): Promise<void> {
     let left = count;
     await this.#until(() => {
@@ -98,7 +102,7 @@ export class Load {
     });
   }
 
-  /** Resolves when every one of the shards has acknowledged a write that was sent after this call. */
+  /** Resolves when each of the shards has acknowledged a write that was sent after this call. */
   async everyShardWrites(shards: readonly number[]): Promise<void> {
     const since = performance.now();
     const waiting = new Set(shards);
@@ -109,7 +113,7 @@ export class Load {
     });
   }
 
-  /** Reads every key through `connections` and compares. */
+  /** Reads every key through `connections`, and adds errors and invalid values to `violations`. */
   async verify(connections: ClusterConnections): Promise<void> {
     await Promise.all(
       this.#keys.map(async (history) => {
@@ -171,7 +175,7 @@ export class Load {
       else this.#judge(history, acknowledged, value);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      // A node that is down forwards nothing; who follows the map should not notice.
+      // A forwarded read is expected to fail if its node is down. Only the errors of the routing client are counted.
       if (!forwarded) this.#count(error.code);
     }
   }

@@ -1,11 +1,14 @@
 import type { TestCluster } from "./cluster.ts";
 
-/** Between the restart of one leader and the end of the next. */
+/** The pause between the restart of one leader and the kill of the next. */
 const PAUSE_MS = 3_000;
 
-/** kill -9 of the node that leads the cluster map, again and again: each is started again, and the next one goes when it is ready. */
+/**
+ * Repeatedly kills the leader of the meta group with SIGKILL. Each killed node is restarted, and is ready before the
+ * next kill.
+ */
 export class MapLeaderKills {
-  /** Names of those that were killed. */
+  /** The names of the killed nodes, in order. */
   readonly killed: string[] = [];
   readonly #cluster: TestCluster;
   readonly #running: Promise<void>;
@@ -29,13 +32,13 @@ export class MapLeaderKills {
       await this.#cluster.kill(name);
       this.killed.push(name);
       const { ready, ended } = this.#cluster.begin(name);
-      // One that was removed meanwhile ends instead.
+      // A node that was removed from the cluster in the meantime exits instead of becoming ready.
       await Promise.race([ready, ended]).catch(() => {});
     }
   }
 
   async #leader(): Promise<string | undefined> {
-    // Nobody answers for a moment where a node has ended since it was chosen to be asked.
+    // The query fails if its node exits just after being selected. The next round then tries again.
     const status = await this.#cluster.status().catch(() => undefined);
     return status?.groups.find(({ slots }) => slots.length === 0)?.leader;
   }

@@ -4,14 +4,19 @@ import type { TestCluster } from "./cluster.ts";
 import { run } from "./foreign.ts";
 import { eventually } from "./wait.ts";
 
-/** Replicas of a shard in these tests. */
+/** The replication factor in the membership tests. */
 export const COPIES = 3;
-/** For replicas to move, and for a cluster to take a change: minutes on a busy machine. */
+/**
+ * The timeout for a cluster to accept a membership change or to move replicas. Either can take minutes on a busy host.
+ */
 export const SETTLE_MS = 300_000;
 /** A `sherd cluster` command that takes longer than this is stopped and retried. */
 const ATTEMPT_MS_MAX = 60_000;
 
-/** These nodes are the members, and every shard has three replicas that run. The map has more on more nodes. */
+/**
+ * Returns whether exactly the named nodes are members and ready, every group has a leader, and every shard has three
+ * healthy replicas. The meta group may have more replicas in a larger cluster.
+ */
 export function isWhole({ groups, nodes }: ClusterStatus, names: readonly string[]): boolean {
   const members = nodes.filter(({ state }) => state === "ready").map(({ name }) => name);
   return (
@@ -26,22 +31,22 @@ export function isWhole({ groups, nodes }: ClusterStatus, names: readonly string
   );
 }
 
-/** Waits until the cluster is these nodes, and whole. */
+/** Waits until the cluster is healthy and consists of exactly the named nodes. */
 export async function becomesWhole(cluster: TestCluster, names: readonly string[] = cluster.names): Promise<void> {
   await eventually(`${names.join(", ")} to be a whole cluster`, SETTLE_MS, async () =>
     isWhole(await cluster.status(), names) ? true : undefined,
   );
 }
 
-/** `sherd cluster WORDS`, until it is taken. Resolves with what it printed. */
+/** Runs `sherd cluster` with the given arguments, and retries until the command succeeds. Resolves with its output. */
 export async function say(cluster: TestCluster, ...words: readonly string[]): Promise<string> {
   let before = "";
   return await eventually(`"${words.join(" ")}" to be taken`, SETTLE_MS, async () => {
-    // Not the one that leaves.
+    // The command goes to the last running node, because the tests remove nodes from the start of the list.
     const name = cluster.names.findLast((candidate) => cluster.isRunning(candidate)) as string;
     const args = [SHERD_CLI, "cluster", ...words, "--http-port", `${cluster.node(name).httpPort}`];
     const { code, output } = await run(process.execPath, args, { timeoutMs: ATTEMPT_MS_MAX });
-    // It was taken the last time, though the answer was late, and the node has left meanwhile.
+    // An earlier attempt took effect although its reply was late, and the node has left since then.
     const isGone = words[0] === "remove" && before !== "" && output.includes("no node of the cluster is called");
     if (code !== 0 && !isGone) {
       before = output;

@@ -11,7 +11,9 @@ export interface RedisServer {
   readonly connection: RespConnection;
 }
 
-/** An empty Redis of the test's own on a loopback port, without persistence; it ends with the test. */
+/**
+ * Starts an empty Redis server without persistence on a loopback port. The server is stopped when the test finishes.
+ */
 export async function startRedis(program = "redis-server"): Promise<RedisServer> {
   const [port] = (await freePorts(1)) as [number];
   const directory = mkdtempSync(join(tmpdir(), "sherd-redis-"));

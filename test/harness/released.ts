@@ -3,23 +3,23 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { run } from "./foreign.ts";
 
-/** The commit of each release (docs/formats/README.md). A cluster of any of them can be upgraded node by node. */
+/** The commit of each release (docs/formats/README.md). Each of these releases supports a rolling upgrade. */
 const COMMITS = { "0.1.0": "8043f34", "0.2.0": "e6fd413f" } as const;
 export type Release = keyof typeof COMMITS;
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const INSTALL = 'import("./scripts/prepare.mjs").then(({ prepare }) => prepare())';
 
-/** A shallow clone, as machines for tests may have one, cannot build it. */
+/** Returns whether the git history contains the releases. A shallow clone, which is common in CI, does not. */
 export async function historyHasRelease(): Promise<boolean> {
   return (await run("git", ["cat-file", "-e", `${COMMITS["0.1.0"]}^{commit}`], { cwd: ROOT })).code === 0;
 }
 
-/** The `sherd` of the release, built from this repository's history the first time. */
+/** Returns the path of a release's `sherd` executable. The first call builds it from the git history and caches it. */
 export async function releasedSherd(release: Release = "0.1.0"): Promise<string> {
   const cache = join(ROOT, "node_modules", ".cache", `sherd-${release}`);
   const program = join("packages", "server", "bin", "sherd.cjs");
   if (existsSync(cache)) return join(cache, program);
-  // Test files run beside each other, and each may find it missing.
+  // Test files run in parallel and may all miss the cache, so each builds in its own directory and then renames it.
   const beside = `${cache}.${process.pid}`;
   rmSync(beside, { recursive: true, force: true });
   mkdirSync(beside, { recursive: true });

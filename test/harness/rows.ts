@@ -4,10 +4,10 @@ import { textOf } from "./counters.ts";
 
 const COUNT = 1_500;
 const FILLER = "0123456789abcdef".repeat(512);
-/** Written, or asked for, at once. */
+/** The number of requests in flight. */
 const AT_ONCE = 100;
 
-/** So many bytes that the storage engine compacts tables while they are written again and again, by both versions. */
+/** A data set for the upgrade tests. It is large enough that rewriting it causes compactions in both versions. */
 export class Rows {
   readonly #cluster: TestCluster;
   #generation = 0;
@@ -18,7 +18,7 @@ export class Rows {
 
   #valueOf = (at: number): string => `${this.#generation}:${at}:${FILLER}`;
 
-  /** New values for all. */
+  /** Overwrites every key with a new value. */
   async write(): Promise<void> {
     this.#generation += 1;
     const clients = this.#cluster.connect();
@@ -28,7 +28,7 @@ export class Rows {
     });
   }
 
-  /** Keys whose value is another one in the node's own replicas. */
+  /** Reads every key from the node's local replicas, and describes each value that differs from the last write. */
   async differences(name: string): Promise<string[]> {
     const { host, clusterPort: port } = this.#cluster.node(name);
     const connection = await RespConnection.open({ host, port });

@@ -1,7 +1,11 @@
-/** Between two looks at a state of another process that sends no event. */
+/** The polling interval. */
 const LOOK_MS = 20;
 
-/** Looks until `look` returns something, and fails by saying what was waited for. */
+/**
+ * Polls until `look` returns a value other than undefined. It is meant for state in another process that emits no
+ * event. If `look` throws, polling continues. After `ms`, the function throws an error that names `what`, with the last
+ * error as its cause.
+ */
 export async function eventually<T>(
   what: string,
   ms: number,
