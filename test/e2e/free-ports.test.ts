@@ -45,6 +45,6 @@ test("sherd node picks a free port for 0, and announces it", async () => {
 });
 
 test("sherd machine picks a free port for 0", async () => {
-  const port = await portOf(["machine", "--storage", newDirectory(), "--port", "0"], /Listens on 127\.0\.0\.1:(\d+)/);
+  const port = await portOf(["machine", "--storage", newDirectory(), "--port", "0"], /Listening on 127\.0\.0\.1:(\d+)/);
   expect(await sherd("machine", "list", "--machines", `127.0.0.1:${port}`)).toMatchObject({ code: 0 });
 });

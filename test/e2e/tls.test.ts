@@ -185,7 +185,7 @@ test("a node that strangers could reach refuses to start, and says what to do; s
   );
   const expired = await authority.issue("expired", { notAfterMs: Date.now() - 1_000 });
   expect(await refused(...flagsOf(expired))).toMatch(
-    /SHERD_TLS_CERTIFICATE: .*expired\.pem: the certificate has expired/,
+    /SHERD_TLS_CERTIFICATE: .*expired\.pem: the certificate expired on/,
   );
   expect(await refused("--tls-cert", cert)).toMatch(/SHERD_CONFIG_INVALID: tlsCert is set, but not tlsKey/);
 });

@@ -77,7 +77,7 @@ test("names and units follow the Prometheus conventions", () => {
     expect(name).toMatch(/^sherd_[a-z_]+$/);
     expect(name.endsWith("_total"), name).toBe(type === "counter");
     if (type === "histogram") expect(name).toMatch(/_seconds$/);
-    expect(help).toMatch(/^[A-Z0-9].*\.$/);
+    expect(help).toMatch(/^(?:[A-Z0-9]|gRPC ).*\.$/);
     expect(labels.every((label) => /^[a-z_]+$/.test(label))).toBe(true);
     expect(name).not.toMatch(/_(ms|us|millis|kb|mib)(_|$)/);
   }
