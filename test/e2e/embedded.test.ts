@@ -1,19 +1,13 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { execPath } from "node:process";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "@sherd/testkit";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
+import { newDirectory } from "../harness/directory.ts";
 import { run } from "../harness/foreign.ts";
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
-
-function newDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), "sherd-embedded-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
 
 test("the example counts its runs and ends by itself", async () => {
   const data = join(newDirectory(), "data");

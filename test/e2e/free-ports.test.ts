@@ -1,21 +1,14 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { execPath } from "node:process";
 import { fileURLToPath } from "node:url";
 import { SherdProcess, sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
+import { newDirectory } from "../harness/directory.ts";
 import { run } from "../harness/foreign.ts";
 import { eventually } from "../harness/wait.ts";
 
 const PROGRAM = fileURLToPath(new URL("programs/free-ports.mjs", import.meta.url));
-
-function newDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), "sherd-ports-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
 
 /** Starts `sherd` and returns the port that `pattern` finds in its output. */
 function portOf(args: readonly string[], pattern: RegExp): Promise<string> {

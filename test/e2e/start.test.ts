@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { credentials, loadPackageDefinition, type ServiceClientConstructor } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { freePorts, SherdProcess, sherd } from "@sherd/testkit";
+import { freePortRange, SherdProcess, sherd } from "@sherd/testkit";
 import { Cluster, Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { eventually } from "../harness/wait.ts";
@@ -34,12 +34,7 @@ const NODES_MAX = 6;
 
 async function bases(): Promise<number[]> {
   const found: number[] = [];
-  while (found.length < FLAGS.length) {
-    const ports = await freePorts(NODES_MAX);
-    const [first, last] = [ports[0] as number, ports.at(-1) as number];
-    // Else one between them was not free.
-    if (last - first === NODES_MAX - 1) found.push(first);
-  }
+  while (found.length < FLAGS.length) found.push(await freePortRange(NODES_MAX));
   return found;
 }
 

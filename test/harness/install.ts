@@ -1,10 +1,10 @@
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { execPath } from "node:process";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "@sherd/testkit";
-import { expect, onTestFinished } from "vitest";
+import { expect } from "vitest";
+import { newDirectory } from "./directory.ts";
 import { NO_REGISTRY, run } from "./foreign.ts";
 
 const PROGRAM = fileURLToPath(new URL("../e2e/programs/installed.mjs", import.meta.url));
@@ -12,12 +12,6 @@ const README = fileURLToPath(new URL("../../README.md", import.meta.url));
 /** The timeout is long because npm must install the build dependencies when it installs from a git repository. */
 const INSTALL_MS = 900_000;
 export const TIMEOUT: { readonly timeout: number } = { timeout: INSTALL_MS + 120_000 };
-
-export function newDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), "sherd-install-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
 
 /** Extracts the example program that uses sherd's own client from the README. */
 function readmeProgram(): string {

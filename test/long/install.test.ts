@@ -1,9 +1,11 @@
 /** sherd as whoever installs it gets it: all of it in one package. */
+
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { newDirectory } from "../harness/directory.ts";
 import { run } from "../harness/foreign.ts";
-import { installAndUse, newDirectory, TIMEOUT } from "../harness/install.ts";
+import { installAndUse, TIMEOUT } from "../harness/install.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 

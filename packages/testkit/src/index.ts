@@ -9,7 +9,7 @@
  * This package does not depend on a test runner, so the caller must stop each cluster that it starts.
  */
 export { LauncherCluster, withCluster } from "./launcher-cluster.ts";
-export { freePorts } from "./ports.ts";
+export { freePortRange, freePorts } from "./ports.ts";
 export { type ClusterSpec, type NodeSpec, ProcessCluster, type ProcessClusterOptions } from "./process-cluster.ts";
 export { cpuSecondsOf, mainThreadCpuSeconds, memoryMib, resetPeakMemory, StealTime } from "./procfs.ts";
 export { SHERD_CLI, SherdProcess, sherd } from "./sherd-process.ts";

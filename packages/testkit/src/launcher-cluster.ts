@@ -10,6 +10,8 @@ const PORT_NAMES = ["resp", "cluster", "grpc", "peer", "http"] as const;
 type Ports = Record<(typeof PORT_NAMES)[number], number>;
 
 interface LauncherClusterOptions {
+  /** The parent of the cluster's data. The default is a temporary directory, which `stop` removes. */
+  readonly data?: string | undefined;
   /** The number of nodes. The default is 3. */
   readonly nodes?: number;
   /** The path of another build's `bin/sherd.cjs`. */
@@ -25,36 +27,42 @@ interface LauncherClusterOptions {
 export class LauncherCluster {
   readonly clusterPort: number;
   readonly respPort: number;
-  readonly readyMs: number;
+  /** The parent of the cluster's data. The caller may create files in it. */
+  readonly data: string;
+  /** The time from the start of the launcher until the cluster was ready. */
+  readyMs = 0;
   readonly #httpPort: number;
   readonly #launcher: SherdProcess;
-  readonly #data: string;
+  readonly #isTemporary: boolean;
   readonly #nodes: number;
 
-  private constructor(launcher: SherdProcess, data: string, nodes: number, ports: Ports, readyMs: number) {
+  private constructor(nodes: number, ports: Ports, { data, cli, extraArgs = [] }: LauncherClusterOptions) {
     this.clusterPort = ports.cluster;
     this.respPort = ports.resp;
+    this.data = data ?? mkdtempSync(join(tmpdir(), "sherd-cluster-"));
     this.#httpPort = ports.http;
-    this.#launcher = launcher;
-    this.#data = data;
+    this.#isTemporary = data === undefined;
     this.#nodes = nodes;
-    this.readyMs = readyMs;
+    const portFlags = PORT_NAMES.flatMap((name) => [`--${name}-port`, `${ports[name]}`]);
+    const args = ["start", "--data", join(this.data, "cluster"), "--nodes", `${nodes}`, ...portFlags, ...extraArgs];
+    this.#launcher = new SherdProcess(args, [], cli);
+    this.#launcher.forwardStderr();
   }
 
-  static async start(data: string, options: LauncherClusterOptions = {}): Promise<LauncherCluster> {
-    const { nodes = 3, cli, extraArgs = [] } = options;
+  static async start(options: LauncherClusterOptions = {}): Promise<LauncherCluster> {
+    const nodes = options.nodes ?? 3;
     const ports = {} as Ports;
     for (const name of PORT_NAMES) ports[name] = await freePortRange(nodes);
-    const flags = PORT_NAMES.flatMap((name) => [`--${name}-port`, `${ports[name]}`]);
     const startedMs = performance.now();
-    const launcher = new SherdProcess(
-      ["start", "--data", data, "--nodes", `${nodes}`, ...flags, ...extraArgs],
-      [],
-      cli,
-    );
-    launcher.forwardStderr();
-    await launcher.printed("Ready after");
-    return new LauncherCluster(launcher, data, nodes, ports, Math.round(performance.now() - startedMs));
+    const cluster = new LauncherCluster(nodes, ports, options);
+    try {
+      await cluster.#launcher.printed("Ready after");
+    } catch (error) {
+      await cluster.stop();
+      throw error;
+    }
+    cluster.readyMs = Math.round(performance.now() - startedMs);
+    return cluster;
   }
 
   /** Returns the process id of a node's latest start. Nodes are numbered from 1. */
@@ -83,7 +91,7 @@ export class LauncherCluster {
   }
 
   directory(node: number): string {
-    return join(this.#data, `node-${node}`);
+    return join(this.data, "cluster", `node-${node}`);
   }
 
   /** Returns the total CPU time of all nodes since they started, in seconds. */
@@ -93,23 +101,19 @@ export class LauncherCluster {
 
   async stop(): Promise<void> {
     await this.#launcher.signal("SIGINT");
+    if (this.#isTemporary) rmSync(this.data, { recursive: true });
   }
 }
 
 /** Runs `use` with a three-node cluster in a temporary directory. `extraArgs` are passed to `sherd start`. */
 export async function withCluster(
   extraArgs: readonly string[],
-  use: (cluster: LauncherCluster, data: string) => Promise<void>,
+  use: (cluster: LauncherCluster) => Promise<void>,
 ): Promise<void> {
-  const data = mkdtempSync(join(tmpdir(), "sherd-bench-"));
+  const cluster = await LauncherCluster.start({ extraArgs });
   try {
-    const cluster = await LauncherCluster.start(join(data, "sherd"), { extraArgs });
-    try {
-      await use(cluster, data);
-    } finally {
-      await cluster.stop();
-    }
+    await use(cluster);
   } finally {
-    rmSync(data, { recursive: true });
+    await cluster.stop();
   }
 }

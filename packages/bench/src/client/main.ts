@@ -10,9 +10,7 @@
  */
 
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { LauncherCluster, median } from "@sherd/testkit";
@@ -103,8 +101,7 @@ function packageSize(): { readonly size: number; readonly unpackedSize: number }
   return { size: packed.size, unpackedSize: packed.unpackedSize };
 }
 
-const data = mkdtempSync(join(tmpdir(), "sherd-bench-"));
-const cluster = await LauncherCluster.start(data);
+const cluster = await LauncherCluster.start();
 try {
   const speed = values.only === "kills" ? [] : speeds(cluster);
   const kills: KillsResult[] = [];
@@ -119,5 +116,4 @@ try {
   if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
 } finally {
   await cluster.stop();
-  rmSync(data, { recursive: true });
 }

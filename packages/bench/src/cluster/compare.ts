@@ -8,12 +8,11 @@
  * DIR is another checkout, installed and built. Ratios are this build's value divided by the other's.
  */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { LauncherCluster, median } from "@sherd/testkit";
 import { machine } from "../machine.ts";
+import { wholeNumber } from "../options.ts";
 import { type Measured, redisBenchmark, type Series } from "./redis-benchmark.ts";
 
 const { values } = parseArgs({
@@ -27,9 +26,9 @@ const { values } = parseArgs({
 });
 if (values.against === undefined) throw new RangeError("--against must be the directory of another build");
 const against = values.against;
-const rounds = count("rounds");
-const pairs = count("pairs");
-const nodes = count("nodes");
+const rounds = wholeNumber("rounds", values.rounds, 1);
+const pairs = wholeNumber("pairs", values.pairs, 1);
+const nodes = wholeNumber("nodes", values.nodes, 1);
 
 const ALL: readonly Series[] = [
   { command: "set", connections: 64, pipeline: 1, operations: 60_000 },
@@ -53,10 +52,9 @@ process.stdout.write(`CPU steal ${machine().stolenPercent ?? "?"} %\n`);
  * another cluster of the same build.
  */
 async function measureRound(round: number): Promise<void> {
-  const data = mkdtempSync(join(tmpdir(), "sherd-compare-"));
   const cli = join(against, "packages/server/bin/sherd.cjs");
-  const startOurs = (): Promise<LauncherCluster> => LauncherCluster.start(join(data, "ours"), { nodes });
-  const startOther = (): Promise<LauncherCluster> => LauncherCluster.start(join(data, "other"), { nodes, cli });
+  const startOurs = (): Promise<LauncherCluster> => LauncherCluster.start({ nodes });
+  const startOther = (): Promise<LauncherCluster> => LauncherCluster.start({ nodes, cli });
   const [ours, other] = await alternate(round, startOurs, startOther);
   try {
     for (const [series, found] of measured) {
@@ -69,7 +67,6 @@ async function measureRound(round: number): Promise<void> {
     }
   } finally {
     await Promise.all([ours.stop(), other.stop()]);
-    rmSync(data, { recursive: true });
   }
 }
 
@@ -81,12 +78,6 @@ async function alternate<T>(turn: number, ours: () => Promise<T>, other: () => P
   }
   const first = await other();
   return [await ours(), first];
-}
-
-function count(name: "rounds" | "pairs" | "nodes"): number {
-  const number = Number(values[name]);
-  if (!Number.isSafeInteger(number) || number < 1) throw new RangeError(`--${name} must be a positive integer`);
-  return number;
 }
 
 function nameOf(series: Series): string {

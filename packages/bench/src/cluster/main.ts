@@ -7,9 +7,7 @@
  * The load generator and the nodes share the CPUs, so the rates are those of the whole host. The nodes' CPU time is
  * also reported, because it is more stable than the rates on a shared host.
  */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { LauncherCluster } from "@sherd/testkit";
 import { machine } from "../machine.ts";
@@ -38,14 +36,13 @@ const SERIES: readonly Series[] = [
   { command: "get", connections: 64, pipeline: 16, operations: many(3_000_000) },
 ];
 
-const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-"));
-const cluster = await LauncherCluster.start(join(data, "cluster"));
+const cluster = await LauncherCluster.start({ data: values.data });
 try {
   // Warm up. These runs include JIT compilation and are not counted.
   for (const command of ["set", "get"] as const) {
     await redisBenchmark(cluster, { command, connections: 64, pipeline: 1, operations: many(200_000) }, "one per slot");
   }
-  const before = await syncLatency(data);
+  const before = await syncLatency(cluster.data);
   const measured: Measured[] = [];
   for (const keys of ["one per slot", "100,000 random"] as const) {
     for (const series of SERIES) {
@@ -54,7 +51,7 @@ try {
       process.stdout.write(`${row(one)}\n`);
     }
   }
-  const after = await syncLatency(data);
+  const after = await syncLatency(cluster.data);
   const report = {
     when: new Date().toISOString(),
     machine: machine(),
@@ -67,7 +64,6 @@ try {
   if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
 } finally {
   await cluster.stop();
-  if (values.data === undefined) rmSync(data, { recursive: true });
 }
 
 function row(one: Measured): string {

@@ -6,14 +6,14 @@
  *
  * `--load-minutes` is the time allowed for loading; the keys expire shortly after it. By default it is estimated.
  */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+
+import { writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { RespConnection } from "@sherd/client";
 import { LauncherCluster } from "@sherd/testkit";
 import { syncLatency } from "../cluster/disk.ts";
 import { machine } from "../machine.ts";
+import { wholeNumber } from "../options.ts";
 import { pipeline } from "../pipeline.ts";
 import { KEYS as BYSTANDER_KEYS, Bystander } from "./bystander.ts";
 import { NodeDelays } from "./node-delays.ts";
@@ -41,18 +41,14 @@ const { values } = parseArgs({
     data: { type: "string" },
   },
 });
-const keys = Number(values.keys);
-if (!Number.isSafeInteger(keys) || keys < 1) throw new RangeError("--keys must be a positive integer");
-const nodes = Number(values.nodes);
-if (!Number.isSafeInteger(nodes) || nodes < 1) throw new RangeError("--nodes must be a positive integer");
-const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-"));
-const cluster = await LauncherCluster.start(join(data, "cluster"), { nodes });
+const keys = wholeNumber("keys", values.keys, 1);
+const nodes = wholeNumber("nodes", values.nodes, 1);
+const cluster = await LauncherCluster.start({ data: values.data, nodes });
 try {
   const report = await measure();
   if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
 } finally {
   await cluster.stop();
-  if (values.data === undefined) rmSync(data, { recursive: true });
 }
 
 async function measure(): Promise<Record<string, unknown>> {
@@ -80,7 +76,7 @@ async function measure(): Promise<Record<string, unknown>> {
   return {
     when: new Date().toISOString(),
     machine: machine(),
-    fdatasyncMs: await syncLatency(data),
+    fdatasyncMs: await syncLatency(cluster.data),
     nodes,
     keys,
     load: { perSecond },

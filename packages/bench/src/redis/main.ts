@@ -66,8 +66,8 @@ interface Result extends Measured {
 type Round = readonly [sherd: Result, redis: Result];
 
 const bystander = values.bystander ? new Worker(new URL("bystander.js", import.meta.url)) : undefined;
-await withCluster([], async (sherd, data) => {
-  const redis = await RedisCluster.start(join(data, "redis"));
+await withCluster([], async (sherd) => {
+  const redis = await RedisCluster.start(join(sherd.data, "redis"));
   const targets = [sherd, redis].map((one): Target => ({ port: one.clusterPort, processIds: one.processIds() }));
   try {
     await compare(targets);

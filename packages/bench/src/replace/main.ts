@@ -5,15 +5,14 @@
  *   npm run bench -- replace [--megabytes 1000] [--clients 16] [--record FILE] [--data DIR]
  */
 
-import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { renameSync, writeFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { type LatencySummary, LauncherCluster, StealTime } from "@sherd/testkit";
 import { syncLatency } from "../cluster/disk.ts";
 import { Bystander } from "../expiry/bystander.ts";
 import { machine } from "../machine.ts";
+import { wholeNumber } from "../options.ts";
 import { pipeline } from "../pipeline.ts";
 import { isFullyReplicated } from "./replication-status.ts";
 
@@ -33,12 +32,8 @@ const { values } = parseArgs({
     data: { type: "string" },
   },
 });
-const positive = (name: "megabytes" | "clients"): number => {
-  const number = Number(values[name]);
-  if (!Number.isSafeInteger(number) || number < 1) throw new RangeError(`--${name} must be a positive integer`);
-  return number;
-};
-const [megabytes, clients] = [positive("megabytes"), positive("clients")];
+const megabytes = wholeNumber("megabytes", values.megabytes, 1);
+const clients = wholeNumber("clients", values.clients, 1);
 const keys = (megabytes * 1e6) / VALUE_BYTES;
 /** Values are slices of this random data, so they are incompressible. */
 const noise = crypto.getRandomValues(new Uint8Array(65_536));
@@ -47,14 +42,12 @@ const valueOf = (at: number): Uint8Array => {
   return noise.subarray(from, from + VALUE_BYTES);
 };
 
-const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-"));
-const cluster = await LauncherCluster.start(join(data, "cluster"));
+const cluster = await LauncherCluster.start({ data: values.data });
 try {
   const report = await measure();
   if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
 } finally {
   await cluster.stop();
-  if (values.data === undefined) rmSync(data, { recursive: true });
 }
 
 async function measure(): Promise<Record<string, unknown>> {
@@ -113,7 +106,7 @@ async function measure(): Promise<Record<string, unknown>> {
   return {
     when: new Date().toISOString(),
     machine: machine(),
-    fdatasyncMs: await syncLatency(data),
+    fdatasyncMs: await syncLatency(cluster.data),
     megabytes,
     clients,
     load: { perSecond },

@@ -5,14 +5,14 @@
  *   npm run bench -- restart [--keys 5000000] [--record FILE] [--data DIR]
  */
 
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { parseArgs } from "node:util";
 import { LauncherCluster, memoryMib } from "@sherd/testkit";
 import { syncLatency } from "../cluster/disk.ts";
 import { machine } from "../machine.ts";
+import { wholeNumber } from "../options.ts";
 import { DataSet } from "./data-set.ts";
 import { firstReplies, load, readRandomly } from "./pipeline.ts";
 
@@ -35,16 +35,13 @@ interface Memory {
   readonly peakMiB: number;
 }
 
-const keys = Number(values.keys);
-if (!Number.isSafeInteger(keys) || keys < 1) throw new RangeError("--keys must be a positive integer");
-const data = values.data ?? mkdtempSync(join(tmpdir(), "sherd-bench-"));
-const cluster = await LauncherCluster.start(join(data, "cluster"), { nodes: 1 });
+const keys = wholeNumber("keys", values.keys, 1);
+const cluster = await LauncherCluster.start({ data: values.data, nodes: 1 });
 try {
   const report = await measure(new DataSet(keys));
   if (values.record !== undefined) writeFileSync(values.record, `${JSON.stringify(report, undefined, 2)}\n`);
 } finally {
   await cluster.stop();
-  if (values.data === undefined) rmSync(data, { recursive: true });
 }
 
 async function measure(set: DataSet): Promise<Record<string, unknown>> {
@@ -70,7 +67,7 @@ async function measure(set: DataSet): Promise<Record<string, unknown>> {
   return {
     when: new Date().toISOString(),
     machine: machine(),
-    fdatasyncMs: await syncLatency(data),
+    fdatasyncMs: await syncLatency(cluster.data),
     keys,
     load: { perSecond: loadedPerSecond, storeMiB: mebibytes(sizeOf(join(cluster.directory(1), "store"))) },
     restart: { firstWriteMs: first.writeMs, firstReadMs: first.readMs, readyAfterMs },
