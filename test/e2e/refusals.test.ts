@@ -170,24 +170,27 @@ function middleOfRecords(content: Uint8Array): number {
   return at;
 }
 
-test("what the store's own log has lost in its middle, the node's log writes again", async () => {
+test("batches that the engine's WAL has lost in its middle are replayed from the node's WAL", async () => {
   const cluster = await TestCluster.start({ nodes: 1 });
   const store = join(cluster.dataOf("node-1"), "store");
-  const log = (): string => join(store, readdirSync(store).find((name) => name.endsWith(".log")) as string);
+  const log = (): string => join(store, readdirSync(store).findLast((name) => name.endsWith(".log")) as string);
   const values = new Map<string, Buffer>();
   const connections = cluster.connect();
-  // One before the damage, one with it, one behind it.
-  for (let batch = 1; batch <= 3; batch += 1) {
-    const before = statSync(log()).size;
+  const batchBytes = 50 * 4_096;
+  // The file needs a batch before the corruption, one with it and one after it. The engine starts a new file when it
+  // reclaims the garbage in its first table, so that can take more than three batches.
+  for (let batch = 1; statSync(log()).size < 3 * batchBytes; batch += 1) {
+    expect(batch).toBeLessThan(10);
+    const [file, before] = [log(), statSync(log()).size];
     for (let n = 0; n < 50; n += 1) {
       const key = `batch-${batch}-${n}`;
       values.set(key, randomBytes(4_096));
       expect(await connections.call(bytes(key), ["SET", key, values.get(key) as Buffer])).toBe("OK");
     }
-    // What has ended is looked for in what was flushed, so that comes soon.
-    await connections.call(bytes("ends"), ["SET", "ends", "", "PX", "1"]);
+    // An expired key makes the store flush within seconds.
+    await connections.call(bytes("expires"), ["SET", "expires", "", "PX", "1"]);
     await eventually("the batch to be flushed", 60_000, () =>
-      statSync(log()).size > before + 50 * 4_096 ? true : undefined,
+      statSync(log()).size > (log() === file ? before : 0) + batchBytes ? true : undefined,
     );
   }
   await cluster.kill("node-1");
