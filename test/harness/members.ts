@@ -17,7 +17,7 @@ const ATTEMPT_MS_MAX = 60_000;
  * Returns whether exactly the named nodes are members and ready, every group has a leader, and every shard has three
  * healthy replicas. The meta group may have more replicas in a larger cluster.
  */
-export function isWhole({ groups, nodes }: ClusterStatus, names: readonly string[]): boolean {
+function isWhole({ groups, nodes }: ClusterStatus, names: readonly string[]): boolean {
   const members = nodes.filter(({ state }) => state === "ready").map(({ name }) => name);
   return (
     String(members.sort()) === String([...names].sort()) &&
