@@ -2,8 +2,8 @@ import { Violation } from "../world/index.ts";
 import { describe, isRead, type Operation } from "./history.ts";
 
 /**
- * EXEC gives up only when something watched may have changed: else a store that never runs a transaction would break no
- * promise. Somebody's write of a watched key may have taken effect between WATCH and EXEC.
+ * Checks that EXEC aborts only if a write to a watched key may have taken effect between WATCH and EXEC. Without this
+ * check, a store that aborted every transaction would pass.
  */
 export function checkAborts(history: readonly Operation[]): void {
   for (const exec of history) {

@@ -31,8 +31,8 @@ interface Said {
 }
 
 /**
- * What all nodes must agree on, checked the moment one of them says it: one leader a term, one entry an index, the same
- * effects of the same entry; and what each must find again after its process ended.
+ * Checks the invariants that span nodes as soon as a node reports an event: one leader per term, one entry per index,
+ * and identical effects for each entry. Its watchers also check what each node recovers after a restart.
  */
 export class Agreement {
   readonly #world: World;
@@ -56,7 +56,10 @@ export class Agreement {
     this.sessions = new SessionTable(limits.sessions, limits.clientSessions);
   }
 
-  /** `unsound`: whether the node's disk may have lost what it took; then nothing is expected of it. */
+  /**
+   * Returns the watcher for one node. While `unsound` returns true, the node's disk may have lost durable data, and its
+   * durability is not checked.
+   */
   watch(name: string, unsound: () => boolean = () => false): NodeWatcher {
     return new Watcher(name, unsound, this.#world, this, this.#shardOf);
   }
@@ -104,13 +107,13 @@ class Watcher implements NodeWatcher {
   readonly #configurations: NodeConfigurations;
   readonly #rebuilt: RebuiltState;
   #boots = 1;
-  /** The newest that was looked at. */
+  /** The cluster map that was checked last. */
   #map: ClusterMap | undefined;
-  /** What was applied last in each group, by the process that runs. */
+  /** The position that the current process applied last in each group. */
   readonly #last: Map<GroupId, Place> = new Map();
-  /** Groups that may go on elsewhere than where they were, because a snapshot came. */
+  /** The groups whose applied position may jump, because they received a snapshot. */
   readonly #jumping: Set<GroupId> = new Set();
-  /** Effects of the step that is being applied: a command, or at level 1 an entry. */
+  /** The effects of the step that is being applied. A step is one command, or a whole entry at format level 1. */
   #applying:
     | {
         readonly group: GroupId;
@@ -263,7 +266,7 @@ class Watcher implements NodeWatcher {
   }
 }
 
-/** Position of a replica's state and a digest of its rows. */
+/** A replica's applied index and a checksum of its rows. */
 export interface ReplicaState {
   readonly node: string;
   readonly group: GroupId;
@@ -271,7 +274,7 @@ export interface ReplicaState {
   readonly digest: number;
 }
 
-/** Replicas that stand at the same index hold the same rows. */
+/** Checks that replicas with the same applied index have the same rows. */
 export function compareStates(states: readonly ReplicaState[]): void {
   const first = new Map<string, ReplicaState>();
   for (const state of states) {

@@ -1,12 +1,12 @@
 import { Violation } from "../world/index.ts";
 import { describe, type Operation } from "./history.ts";
 
-/** A cluster that begins elects its leaders first. */
+/** The time that a new cluster is given to elect its leaders. */
 const BEGINNING_MS = 5_000;
-/** Far more than a slow disk and a full queue take; far less than the time after which what is lost is sent again. */
+/** Well above the delay of a slow disk and a full queue, and well below the timeout for resending a lost message. */
 const ANSWER_MS_MAX = 1_500;
 
-/** Where nothing goes wrong, clients learn what became of each command, and soon. */
+/** Checks that, in a run without faults, every command gets a definite outcome promptly. */
 export function checkCalm(operations: readonly Operation[]): void {
   for (const operation of operations) {
     const { outcome, beganMs, endedMs } = operation;

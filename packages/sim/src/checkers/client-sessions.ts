@@ -5,11 +5,11 @@ interface ClientSession {
   readonly base: number;
   ackedBelow: number;
   usedMs: number;
-  /** Numbers that took effect, none below `ackedBelow`. */
+  /** The sequence numbers from `ackedBelow` on that have taken effect. */
   readonly done: Set<number>;
 }
 
-/** A model of clients' own sessions of one group: which of their commands take effect. */
+/** A model of one group's client sessions, which decides which of their commands take effect. */
 export class ClientSessionModel {
   readonly #limits: ClientSessionLimits;
   readonly #sessions: Map<number, ClientSession> = new Map();
@@ -24,7 +24,7 @@ export class ClientSessionModel {
     return this.#sessions.has(id);
   }
 
-  /** Sessions grow old by log time, but only a little from one entry to the next. */
+  /** Expires idle sessions at the start of an entry. Sessions age by log time, but by a bounded step per entry. */
   begin(logTimeMs: number): void {
     this.#nowMs += Math.min(logTimeMs - this.#seenMs, SESSION_STEP_MS_MAX);
     this.#seenMs = logTimeMs;

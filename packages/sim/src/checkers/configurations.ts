@@ -10,10 +10,10 @@ interface Configuration {
   readonly confState: ConfState;
 }
 
-/** Every pass compares configurations, and they rarely change. */
+/** Caches `textOf`, because configurations are compared in every event-loop iteration and rarely change. */
 const texts = new WeakMap<ConfState, string>();
 
-/** The order of members has no meaning. */
+/** Returns a canonical text, which is independent of the order of the members. */
 function textOf(confState: ConfState): string {
   let text = texts.get(confState);
   if (text === undefined) {
@@ -26,13 +26,16 @@ function textOf(confState: ConfState): string {
   return text;
 }
 
-/** The indexes from one membership entry up to the next, and the first report of their configuration. */
+/** The index range from one membership entry to the next, with the first configuration that was reported for it. */
 interface Epoch {
   readonly from: number;
   reported?: { readonly by: string; readonly text: string };
 }
 
-/** Between two committed membership entries a group has one configuration, in every Raft core and in every store. */
+/**
+ * Checks that all Raft cores and stores of a group have the same configuration between two committed membership
+ * entries.
+ */
 export class ConfigurationHistory {
   readonly #epochs: Map<GroupId, Epoch[]> = new Map();
 
@@ -63,18 +66,18 @@ export class ConfigurationHistory {
   }
 }
 
-/** What a Raft core has of one group. */
+/** The state of one group in a Raft core. */
 interface Core {
-  /** The index is that of the start, of the last snapshot or of the last membership entry, whichever is highest. */
+  /** The index of the initial state, the last snapshot or the last membership entry, whichever is highest. */
   index: Index;
   confState: ConfState;
-  /** The membership entry that the core has yet to answer for. */
+  /** The membership entry for which the Raft core has not yet reported the resulting configuration. */
   changing: Index | undefined;
-  /** The last membership entry that the core handed over as committed; 0: none. */
+  /** The index of the last membership entry that the Raft core delivered as committed, or 0. */
   committedChange: number;
 }
 
-/** Follows the configurations in one node's Raft core and compares them with those that its replicas store. */
+/** Tracks the configurations in one node's Raft core and compares them with those that its replicas store. */
 export class NodeConfigurations {
   readonly #coreName: string;
   readonly #storeName: string;
@@ -108,7 +111,7 @@ export class NodeConfigurations {
     core.confState = confState;
   }
 
-  /** The core has accepted a snapshot. */
+  /** Records that the Raft core has accepted a snapshot. */
   restored(group: GroupId, index: Index, confState: ConfState): void {
     const core = this.#coreOf(group);
     if (core.committedChange > core.index) this.#coverage.count("snapshot accepted while a membership entry is queued");
@@ -116,15 +119,15 @@ export class NodeConfigurations {
     core.confState = confState;
   }
 
-  /** Called after each pass. */
+  /** Called after each event-loop iteration. */
   check(group: GroupId, stored: Configuration, isDamaged: boolean): void {
     const core = this.#coreOf(group);
-    // A damaged replica may have skipped membership entries. It never campaigns, so its configuration decides nothing.
+    // A corrupt replica may have skipped membership entries. It never campaigns, so its configuration has no effect.
     if (!isDamaged) {
       this.#history.check(group, stored, this.#storeName);
       this.#history.check(group, core, this.#coreName);
     }
-    // The core is ahead while a snapshot is being installed.
+    // The Raft core is ahead of the store while a snapshot is being installed.
     if (core.index > stored.index || textOf(core.confState) === textOf(stored.confState)) return;
     const both = `${this.#coreName} has ${textOf(core.confState)}; ${this.#storeName} has ${textOf(stored.confState)}`;
     throw new Violation(PROMISE, `group ${group}, index ${stored.index}: ${both}`);

@@ -5,23 +5,24 @@ import { replaceMethods } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 import { claimOf } from "./raft-messages.ts";
 
-/** What the log of one node has said of one group. */
+/** What one node's WAL has reported as durable for one group. */
 interface Group {
   /** Terms of the entries that were reported durable, by index. */
   readonly terms: Map<number, number>;
-  /** The newest term, and the vote in it, that were reported durable. */
+  /** The newest term and vote that were reported durable. */
   term: number;
   vote: number;
-  /** From this index on, writes under way may have replaced or dropped what was durable. */
+  /** From this index on, writes in flight may have replaced or dropped durable entries. */
   unsureFrom: number;
   underway: number;
-  /** The last entry that is durable. */
+  /** The index of the last durable entry. */
   last: number;
 }
 
 /**
- * Durable means durable: what a node's log has reported is in it when the next process opens it, in its term, unless it
- * was released since; and term and vote do not go back. Compared with what production code made of the simulated disk.
+ * Checks the durability of one node's WAL. Every entry that was reported durable and has not been released must be
+ * recovered with the same term after a restart, and the term and vote must never regress. Recovery is done by the
+ * production code from the simulated disk.
  */
 export class Durability {
   readonly #name: string;
@@ -31,12 +32,12 @@ export class Durability {
     this.#name = name;
   }
 
-  /** The disk did not keep what it took: nothing is expected of it from now on. */
+  /** Drops all expectations, because the disk has lost durable data. */
   forget(): void {
     this.#groups.clear();
   }
 
-  /** A process has opened the log: `log` with its reports heard. */
+  /** Checks a newly opened WAL, and returns a wrapper that records its completed writes. */
   watch(log: Log): Log {
     this.#compare(log);
     for (const [group, found] of log.recovered) this.#found(group, found);
@@ -69,7 +70,7 @@ export class Durability {
     return replaceMethods(log, watched);
   }
 
-  /** A message leaves for another node. What it says to have kept is durable here. */
+  /** Checks that whatever an outgoing message acknowledges is durable on this node. */
   sent(message: Uint8Array): void {
     const claim = claimOf(message);
     const state = claim && this.#groups.get(claim.group);
@@ -84,7 +85,7 @@ export class Durability {
     }
   }
 
-  /** What a process builds on was found in the log: whatever had been reported of it. */
+  /** Treats the recovered state as durable, whether or not it was reported as such before the restart. */
   #found(group: GroupId, { last, hardState }: RecoveredGroup): void {
     const state = this.#group(group);
     state.last = last;
@@ -105,7 +106,7 @@ export class Durability {
       const found = log.recovered.get(group);
       if (found === undefined) {
         if (state.term > 0 || state.terms.size > 0) this.#lost(`group ${group} is not in the log any more`);
-        // Its first write had not ended.
+        // The group's first write had not completed.
         this.#groups.delete(group);
         continue;
       }
@@ -115,7 +116,7 @@ export class Durability {
         const there = index > found.last ? undefined : log.term(group, index as Index);
         if (there !== term) this.#lost(`group ${group}, index ${index} of term ${term}: there is term ${there}`);
       }
-      // What is there now is what counts; what was under way has ended one way or the other.
+      // The recovered state is the new baseline. Writes that were in flight have either completed or been lost.
       for (const index of state.terms.keys()) {
         if (index <= found.truncated.index || index >= state.unsureFrom) state.terms.delete(index);
       }

@@ -1,8 +1,8 @@
 import type { Base, Command, ExecOperation, Operation, Outcome, Watched } from "./history.ts";
 
-/** What an operation is to do. Values are made from its number, so that none is ever written twice. */
+/** A planned operation. Its values are derived from the operation's id, so no value is ever written twice. */
 export interface Wanted extends WantedCommand {
-  /** Of EXEC. */
+  /** The commands of a transaction. */
   readonly commands?: readonly (WantedCommand & { readonly kind: Command["kind"] })[] | undefined;
   readonly watched?: readonly Watched[] | undefined;
   readonly kind: Operation["kind"];
@@ -10,18 +10,18 @@ export interface Wanted extends WantedCommand {
 
 interface WantedCommand {
   readonly kind: Operation["kind"];
-  /** All of one slot. */
+  /** All keys are in one slot. */
   readonly keys: readonly string[];
   readonly only?: "nx" | "xx" | undefined;
   readonly expiresMs?: number | undefined;
-  /** Length of the value of a SET, at least. */
+  /** The minimum length of a SET's value. */
   readonly valueBytes?: number | undefined;
 }
 
-/** Of the pieces that APPEND adds, which are numbers: all have the same length. */
+/** The fixed length of the pieces that APPEND adds, which are zero-padded operation ids. */
 const PIECE_BYTES = 8;
 
-/** Operations from their beginning to their end, by the history that each belongs to. */
+/** Records the invocation and completion of operations, grouped into histories. */
 export class Histories {
   readonly #nowMs: () => number;
   readonly #moment: () => number;
@@ -30,7 +30,7 @@ export class Histories {
   readonly #flushes: Operation[] = [];
   readonly #open: Set<Operation> = new Set();
 
-  /** `moment`: larger each time. */
+  /** `moment` is a logical clock, which must return a larger value on every call. */
   constructor(nowMs: () => number, moment: () => number) {
     this.#nowMs = nowMs;
     this.#moment = moment;
@@ -44,24 +44,27 @@ export class Histories {
     return this.#open;
   }
 
-  /** Names of the histories, in the order in which they began. */
+  /** The names of the histories, in the order of their first operations. */
   get keys(): readonly string[] {
     return [...this.#byKey.keys()];
   }
 
-  /** In the order of their beginnings; what concerns all keys is in each history. */
+  /** Returns a history in invocation order. Every history includes all FLUSHALL operations. */
   of(key: string): readonly Operation[] {
     const own = this.#byKey.get(key) ?? [];
     if (this.#flushes.length === 0) return own;
     return [...own, ...this.#flushes].sort((left, right) => left.began - right.began);
   }
 
-  /** The operation whose number a value begins with. */
+  /** Returns the operation that wrote a value. Each value starts with its writer's id. */
   writerOf(value: string): Operation | undefined {
     return this.#all[Number.parseInt(value, 10) - 1];
   }
 
-  /** Before the command is sent. `key`: name of the history. `behind`: those before it that happen first. */
+  /**
+   * Records an invocation. Call it before sending the command. `key` names the history, and `behind` lists the
+   * operations that must take effect earlier.
+   */
   begin(client: string, key: string, wanted: Wanted, behind: readonly Operation[] = []): Operation {
     const operation = this.#begin(client, key, wanted, behind);
     const history = this.#byKey.get(key);
@@ -70,7 +73,7 @@ export class Histories {
     return operation;
   }
 
-  /** The same, of FLUSHALL. */
+  /** Records the invocation of a FLUSHALL. */
   beginFlush(client: string): Operation {
     const operation = this.#begin(client, "", { kind: "flush", keys: [] }, []);
     this.#flushes.push(operation);
@@ -98,7 +101,7 @@ export class Histories {
     return operation;
   }
 
-  /** After the answer has come, and its result was set; or when none will come. */
+  /** Records a completion. Call it after storing the result in the operation, or when no reply will come. */
   end(operation: Operation, outcome: Exclude<Outcome, "open">): void {
     operation.outcome = outcome;
     operation.endedMs = this.#nowMs();

@@ -1,7 +1,7 @@
-/** What a client did and saw. One attempt is one operation: a retry is another, with another value. */
+/** One attempt of a client and its observed result. A retry is a separate operation with a different value. */
 export type Operation = (Base & Command) | ExecOperation;
 
-/** What is done and answered, without where and when: alone, or as a part of a transaction. */
+/** A command and its result, without client or times. It is an operation by itself or part of a transaction. */
 export type Command =
   | SetCommand
   | GetCommand
@@ -16,93 +16,94 @@ export type Command =
 export interface Base {
   readonly id: number;
   readonly client: string;
-  /** The history that it belongs to: its key, or the hash tag of keys that are used together. */
+  /** The name of the operation's history: its key, or the hash tag of keys that are used together. */
   readonly key: string;
-  /** The keys that it names, all of one slot. */
+  /** The keys of the operation, which are all in one slot. */
   readonly keys: readonly string[];
-  /** Moments of the world: what ended before another began has a smaller one. */
+  /** The logical time of the invocation. An operation that ended before another began has smaller times. */
   readonly began: number;
   readonly beganMs: number;
-  /** Infinity while it is open, and for ever when nobody learned how it ended. */
+  /** The logical time of the completion. It is Infinity while the operation is open, or if its outcome is unknown. */
   ended: number;
   endedMs: number;
   outcome: Outcome;
-  /** The one before it on the same key and connection, if they were sent together: it happens first. */
+  /** The preceding operation of the same pipeline and key, if any, which must take effect first. */
   readonly behind: readonly Operation[];
 }
 
 /**
+ * - `open`: in flight.
  * - `done`: acknowledged.
- * - `refused`: the store said that it certainly had no effect.
- * - `unknown`: INDETERMINATE, or the connection broke: it may have an effect, now or later, or never.
+ * - `refused`: rejected with an error that guarantees that it had no effect.
+ * - `unknown`: the reply was INDETERMINATE or the connection broke. It may take effect at any time, or never.
  */
 export type Outcome = "open" | "done" | "refused" | "unknown";
 
 interface OnKeys {
-  /** Of an operation: all that it names, of one slot. */
+  /** The keys of the command, which are all in one slot. */
   readonly keys: readonly string[];
 }
 
 export interface SetCommand extends OnKeys {
   readonly kind: "set";
-  /** Never written by another operation. */
+  /** Unique to this operation. */
   readonly value: string;
-  /** NX: only if there is no such key. XX: only if there is. */
+  /** The NX or XX option. */
   readonly only?: "nx" | "xx";
-  /** Set so that it ends after this time (PX). */
+  /** The TTL, which is sent as PX. */
   readonly expiresMs?: number;
-  /** 1: it was set; 0: its condition did not hold. Once done. */
+  /** Once done: 1 if the key was set, 0 if the condition failed. */
   result: number;
 }
 
 export interface GetCommand extends OnKeys {
   readonly kind: "get";
-  /** What was read; null: nothing. Once done. */
+  /** Once done: the value, or null if the key did not exist. */
   result: string | null;
 }
 
 export interface DeleteCommand extends OnKeys {
   readonly kind: "del";
-  /** How many of the keys there were. Once done. */
+  /** Once done: the number of deleted keys. */
   result: number;
 }
 
 export interface ExistsCommand extends OnKeys {
   readonly kind: "exists";
-  /** How many of the keys there are. Once done. */
+  /** Once done: the number of existing keys. */
   result: number;
 }
 
-/** Of several keys of one slot at once, all to the same value. */
+/** An MSET that sets several keys of one slot to the same value. */
 export interface MultiSetCommand extends OnKeys {
   readonly kind: "mset";
-  /** Never written by another operation. */
+  /** Unique to this operation. */
   readonly value: string;
   result: number;
 }
 
 export interface MultiGetCommand extends OnKeys {
   readonly kind: "mget";
-  /** What was read, in the order of the keys; null: nothing. Once done. */
+  /** Once done: the values in the order of the keys, with null for a missing key. */
   result: readonly (string | null)[];
 }
 
-/** By one. */
+/** An INCR. */
 export interface IncrementCommand extends OnKeys {
   readonly kind: "incr";
-  /** The count behind it. Once done. */
+  /** Once done: the incremented value. */
   result: number;
 }
 
 export interface AppendCommand extends OnKeys {
   readonly kind: "append";
-  /** Never appended by another operation; all of a history have the same length. */
+  /** Unique to this operation. All appended pieces of a history have the same length. */
   readonly value: string;
-  /** Length of the whole behind it. Once done. */
+  /** Once done: the length of the string after the append. */
   result: number;
 }
 
-/** FLUSHALL: the end of all keys. Each shard's keys end at one moment, so it stands in every history. */
+/** A FLUSHALL. It deletes each shard's keys atomically, so it is part of every history. */
 export interface FlushCommand extends OnKeys {
   readonly kind: "flush";
   result: number;
@@ -111,21 +112,21 @@ export interface FlushCommand extends OnKeys {
 export type IncrementOperation = Base & IncrementCommand;
 export type AppendOperation = Base & AppendCommand;
 
-/** MULTI and EXEC: all of its commands at once, or none. */
+/** A MULTI/EXEC transaction, which applies all its commands atomically or none of them. */
 export interface ExecOperation extends Base {
   readonly kind: "exec";
-  /** In their order, with what each was answered, once done. */
+  /** The commands in order. They hold their results once the transaction is done. */
   readonly commands: readonly Command[];
-  /** What was read of each watched key, behind its WATCH. */
+  /** The value that was read from each watched key after its WATCH. */
   readonly watched: readonly Watched[];
-  /** 1: done; 0: nothing was done, for something watched had changed. Once done. */
+  /** Once done: 1 if the transaction committed, 0 if it aborted because a watched key had changed. */
   result: number;
 }
 
 export interface Watched {
   readonly key: string;
   readonly value: string | null;
-  /** The moment before its WATCH was sent. */
+  /** The logical time just before the WATCH was sent. */
   readonly since: number;
 }
 
@@ -147,7 +148,7 @@ function what(operation: Operation): string {
   return `exec ${watched}[${commands}]${done && operation.result === 0 ? " = nothing done" : ""}`;
 }
 
-/** `key`: the name that need not be said. */
+/** Formats a command. Its key is omitted if it equals `key`. */
 function told(command: Command, key: string, done: boolean): string {
   const { kind, keys } = command;
   const named = keys.length === 1 && keys[0] === key ? "" : ` ${keys.join(" ")}`;

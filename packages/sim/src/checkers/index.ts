@@ -1,12 +1,11 @@
 /**
- * checkers: whether what was seen keeps the store's promises.
+ * The checkers, which decide whether the observed behaviour satisfies the store's invariants. They only observe, and
+ * never influence a run.
  *
  * Invariants
- * - A checker never guesses: what it cannot decide within its bound is counted as undecided and said in the summary.
- * - What happens at one moment is checked at that moment, so that the trace ends where the promise broke.
- * - Every checker is itself tested with histories that it must refuse; the searching ones also against Porcupine.
- *
- * It does not: make anything happen.
+ * - A checker never guesses. A history that exceeds its search limit is reported as undecided in the summary.
+ * - An event is checked when it happens if possible, so that the trace ends at the violation.
+ * - Every checker is tested with histories that it must reject. The searching ones are also compared with Porcupine.
  */
 
 export { checkAborts } from "./aborts.ts";

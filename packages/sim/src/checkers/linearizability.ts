@@ -7,30 +7,30 @@ export type Verdict =
   | { readonly linearizable: true }
   | {
       readonly linearizable: false;
-      /** The longest order that explains a part of the history, and ... */
+      /** The longest valid order of a part of the history. */
       readonly explained: readonly Operation[];
-      /** ... the operations of which one had to come next, none of which it explains. */
+      /** The operations of which one had to come next, although none is consistent with `explained`. */
       readonly stuck: readonly Operation[];
     }
-  /** The search was given up: too many orders were possible. */
+  /** The search exceeded its limit, so the history is undecided. */
   | { readonly linearizable: undefined };
 
-/** What may come next in an order. */
+/** A candidate for the next position in the order. */
 interface Choice<State> {
   readonly operation: Placed;
-  /** Took effect directly before it, although nobody learned its end. */
+  /** An operation with an unknown outcome that is assumed to take effect immediately before `operation`. */
   readonly unseen: Placed | undefined;
   readonly after: State;
 }
 
-/** One place of an order: what was chosen there, and what else might have been. */
+/** A frame of the backtracking stack: the candidates for one position, and the next one to try. */
 interface Place<State> {
   readonly choices: readonly Choice<State>[];
   next: number;
   readonly before: State;
 }
 
-/** What may come next, and until when something must. */
+/** The operations that may come next, and the earliest completion time among them. */
 interface Open {
   readonly operations: readonly Placed[];
   readonly endMs: number;
@@ -38,16 +38,16 @@ interface Open {
 
 interface Placed {
   readonly operation: Step;
-  /** Its bit. */
+  /** The operation's index in the bit set of linearized operations. */
   readonly at: number;
 }
 
-/** Orders looked at before a search is given up. */
+/** The number of search steps after which a history counts as undecided. */
 const SEARCH_MAX = 500_000;
 
 /**
- * Whether what happened to one key (or to keys of one slot that are used together) can be explained by one operation at
- * a time taking effect between its beginning and its end. The operations themselves say by which model.
+ * Checks whether the history of one key, or of keys of one slot that are used together, is linearizable. The kinds of
+ * its operations determine which model is used.
  */
 export function checkKey(history: readonly Operation[], searchMax: number = SEARCH_MAX): Verdict {
   if (history.some(({ kind }) => kind === "incr" || kind === "append")) return checkSequence(history);
@@ -63,18 +63,19 @@ export function checkKey(history: readonly Operation[], searchMax: number = SEAR
 }
 
 /**
- * Wing & Gong's search with Lowe's memory of (operations done, state), as Porcupine does it, for one history.
+ * The linearizability search of Wing and Gong, with Lowe's memoization of (linearized operations, state), as in
+ * Porcupine.
  *
- * Refused operations never take effect. Those whose end is unknown may at any later time, or never. Where writes
- * overwrite, one that takes effect and is not seen by the very next operation in the order might as well never have: so
- * they are not placed by themselves, but only before an operation that is explained by them. Elsewhere they are placed
- * by themselves, but only where they change something.
+ * Rejected operations never take effect. Operations with an unknown outcome may take effect at any later time, or
+ * never. In a model whose writes overwrite the state, such a write matters only if the very next operation observes it,
+ * so it is placed only directly before an operation that needs it. In other models it is placed on its own, but only
+ * where it changes the state.
  *
- * An outage leaves dozens of operations that all overlap, more than can be tried in every order. So of orders that can be
- * turned into each other, only one is tried:
- * - What changes nothing and may come next, does: whatever follows sees the same state without it.
- * - Of writes whose end is unknown and which leave the same behind, the first is taken: the others can stand for it later.
- * - A write that nobody can have seen comes directly before another write, as soon as it may (`unobservedWrites`).
+ * An outage leaves dozens of overlapping operations, too many to try in every order. The search therefore tries only
+ * one of each set of equivalent orders:
+ * - An operation that is valid now and changes nothing is taken at once, because it cannot affect later ones.
+ * - Among unknown writes with the same effect, the first is taken. The others can take its role later.
+ * - An unobserved write is placed as early as possible, directly before another write (`unobservedWrites`).
  */
 function search<State>(model: Model<State>, history: readonly Operation[], searchMax: number): Verdict {
   return new Search(model, history, searchMax).run();
@@ -86,16 +87,19 @@ const endsOneValue = ({ operation }: Placed): boolean => operation.kind === "exp
 class Search<State> {
   readonly #model: Model<State>;
   readonly #searchMax: number;
-  /** In the order of their beginnings. */
+  /** The acknowledged operations, in invocation order. */
   readonly #definite: readonly Placed[];
-  /** What ends one value only comes first: everything that it can explain, others can explain in its place. */
+  /**
+   * The steps with an unknown outcome. Expiries of a specific value come first, because the other steps can substitute
+   * for them, but not the reverse.
+   */
   readonly #unknown: readonly Placed[];
   readonly #unobserved: ReadonlySet<Step>;
   readonly #placedOf: Map<Step, Placed> = new Map();
   readonly #done: Uint32Array;
   readonly #seen: Set<string> = new Set();
   readonly #places: Place<State>[] = [];
-  /** All before it are done. */
+  /** All operations in `#definite` before this index are linearized. */
   #firstOpen = 0;
   #doneCount = 0;
   #state: State;
@@ -157,7 +161,7 @@ class Search<State> {
     this.#enter();
   }
 
-  /** Undoes the choice that was made last at this place. */
+  /** Undoes the last choice at this position. */
   #takeBack(place: Place<State>): void {
     const { operation, unseen } = place.choices[place.next - 1] as Choice<State>;
     this.#mark(operation, false);
@@ -195,7 +199,7 @@ class Search<State> {
     return choices;
   }
 
-  /** Definite operations that may come next: those that began before any of the open ones ended. */
+  /** Returns the acknowledged operations that may come next: those invoked before any remaining one completed. */
   #open(): Open {
     const operations: Placed[] = [];
     let endMs = Number.POSITIVE_INFINITY;
@@ -243,7 +247,7 @@ class Search<State> {
     }
   }
 
-  /** What one connection sent before has happened before, if it certainly happened. */
+  /** Whether all acknowledged predecessors of the step on its connection are linearized. */
   #mayFollow({ behind }: Step): boolean {
     return behind.every((before) => {
       if (before.outcome !== "done") return this.#mayFollow(before);

@@ -1,13 +1,14 @@
 import type { Command, ExecOperation, Operation } from "./history.ts";
 
 /**
- * The end of a value that was set with a time to live: it may come at any moment after its SET, or never. (When exactly is
- * not judged: log time follows the leaders' clocks, which jump here. That it never comes back is.)
+ * The expiry of a value with a TTL, which may happen at any time after its SET, or never. The exact time is not
+ * checked, because log time follows the leaders' clocks, which jump in the simulation. An expired value must never
+ * reappear.
  */
 export interface Expiry {
   readonly kind: "expiry";
   readonly outcome: "unknown";
-  /** The value that ends; null: whatever there is, by a SET whose own outcome is not known. */
+  /** The value that expires. Null matches any value, and is used for a SET whose own outcome is unknown. */
   readonly value: string | null;
   readonly began: number;
   readonly ended: number;
@@ -16,7 +17,7 @@ export interface Expiry {
 
 export type Step = Operation | Expiry;
 
-/** What may end by itself, of a history. */
+/** Returns the expiries that may occur in a history. */
 export function expiriesOf(history: readonly Operation[]): Expiry[] {
   return history.flatMap((operation): Expiry[] => {
     if (operation.kind !== "set" || operation.expiresMs === undefined || operation.outcome === "refused") return [];
@@ -33,21 +34,21 @@ export function expiriesOf(history: readonly Operation[]): Expiry[] {
   });
 }
 
-/** How the operations of one history change a state and what they answer. States are never changed in place. */
+/** A sequential specification: how operations change a state and what they return. States are immutable. */
 export interface Model<State> {
   readonly initial: State;
-  /** The state after it, or undefined when it could not have answered as it did. */
+  /** Returns the state after the operation, or undefined if the operation's result is impossible in `state`. */
   step(state: State, operation: Step): State | undefined;
-  /** The same for equal states, and no other. */
+  /** Returns a string that is equal for two states exactly if the states are equal. */
   nameOf(state: State): string;
   /**
-   * Whether a write makes the state what it is by itself, whatever was before, or not at all when its own condition does
-   * not hold. Then an unseen write matters only to the operation directly behind it. False: any may matter at any place.
+   * Whether every successful write determines the new state regardless of the old one. If so, a write with an unknown
+   * outcome matters only to the operation directly after it. Otherwise it may matter at any position.
    */
   readonly overwrites: boolean;
 }
 
-/** The key's value; null: there is none. */
+/** A single register. The state is the key's value, or null if the key does not exist. */
 export const register: Model<string | null> = {
   initial: null,
   nameOf: (state) => (state === null ? "" : `=${state}`),
@@ -74,7 +75,9 @@ export const register: Model<string | null> = {
 
 type Values = ReadonlyMap<string, string>;
 
-/** Keys of one slot that are used together, writes with conditions, and transactions. The state has the keys that exist. */
+/**
+ * Several keys of one slot, with conditional writes and transactions. The state maps the existing keys to their values.
+ */
 export const values: Model<Values> = {
   initial: new Map(),
   nameOf: (state) => JSON.stringify([...state].sort(([left], [right]) => (left < right ? -1 : 1))),
@@ -86,7 +89,7 @@ export const values: Model<Values> = {
   },
 };
 
-/** `answered`: its answer is known, and must be the one that it has in this state. */
+/** Applies one command. If `answered` is true, the recorded result must match the result in this state. */
 function stepValues(state: Values, command: Command, answered: boolean): Values | undefined {
   const key = command.keys[0] as string;
   switch (command.kind) {
@@ -120,11 +123,11 @@ function stepValues(state: Values, command: Command, answered: boolean): Values 
   }
 }
 
-/** All of it at one moment, at which nothing watched has changed; or, then, nothing. */
+/** Applies all commands of a transaction atomically if no watched key has changed, and none otherwise. */
 function stepExec(state: Values, { commands, watched, result }: ExecOperation, answered: boolean): Values | undefined {
   if (answered && result === 0) return state;
-  // A key that is absent counts as unchanged since it was absent before (docs/use/redis.md), what was read meanwhile
-  // notwithstanding.
+  // A missing key counts as unchanged if it was also missing at WATCH (docs/use/redis.md), whatever was read in
+  // between.
   const unchanged = watched.every(({ key, value }) => !state.has(key) || state.get(key) === value);
   if (!unchanged) return answered ? undefined : state;
   let after: Values | undefined = state;

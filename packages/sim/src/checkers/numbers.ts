@@ -1,12 +1,12 @@
 import { Violation } from "../world/index.ts";
 
 /**
- * Peers may still answer what an earlier process of a node asked: what a process asks has numbers that no other process of
- * the node has given.
+ * Checks that no two processes of a node use the same request id or ReadIndex context. Peers may still reply to the
+ * requests of an earlier process.
  */
 export class Numbers {
   readonly #name: string;
-  /** The process that gave each, by kind and number. */
+  /** The boot counter of the process that used each id, by kind and id. */
   readonly #givenBy: Map<string, number> = new Map();
 
   constructor(name: string) {

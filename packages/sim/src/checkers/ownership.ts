@@ -3,14 +3,14 @@ import type { ClusterMap } from "sherd/core/cluster";
 import { Violation } from "../world/index.ts";
 
 /**
- * In every cluster map that a node holds, each slot belongs to one shard and each replica to one place; and maps of one
- * version are the same everywhere, but for what nodes heard of each other's addresses.
+ * Checks every cluster map that a node holds: each slot belongs to one shard, and each replica id is placed once. Maps
+ * with the same version must be identical on all nodes, except for the node addresses.
  */
 export class Ownership {
   readonly #owners: Map<number, { readonly node: string; readonly shards: string }> = new Map();
 
   check(node: string, { version, shards, metaReplicas }: ClusterMap): void {
-    // Of a node that was let in and has not met the others yet.
+    // A joining node has an empty map until it has contacted the cluster.
     if (shards.length === 0) return;
     const owners = new Array<number | undefined>(SLOT_COUNT);
     const replicas = new Set<number>(metaReplicas.map(({ replica }) => replica));

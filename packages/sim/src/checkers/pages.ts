@@ -7,7 +7,7 @@ const ITEM_NAME_BYTES = 8;
 /** A flag of the head row (docs/formats/values.md). */
 const HAS_EXCLUSIVE_ID = 8;
 
-/** The rows of one replica that have to do with pages, as an engine holds them. */
+/** The page rows of one replica in an engine image, and the rows that reference them. */
 export class StoredPages {
   /** By slot, value id and page number. */
   readonly #pages: Map<string, Uint8Array> = new Map();
@@ -16,7 +16,7 @@ export class StoredPages {
   readonly #keysById: Map<number, string[]> = new Map();
   /** From the system row `values`. */
   nextId = 1;
-  /** From the system row `exclusive-ids`. Level 2 is known to give lower ids out twice, so they are not checked. */
+  /** From the system row `exclusive-ids`. Format level 2 may allocate lower ids twice, so they are not checked. */
   firstExclusiveId: number = Number.POSITIVE_INFINITY;
 
   addHeadRow(slot: number, key: string, payload: Uint8Array): void {
@@ -43,7 +43,10 @@ export class StoredPages {
     this.#owners.push({ name: "the garbage collection queue", slot, id, roots });
   }
 
-  /** Every page is reachable exactly once, from a key or from the garbage collection queue, and no id can be given out twice. */
+  /**
+   * Checks that every page is reachable exactly once, from a key or from the garbage collection queue, and that no
+   * value id can be allocated twice.
+   */
   check(where: string): void {
     const broken = (detail: string): Violation =>
       new Violation("every page belongs to exactly one value", `${where}: ${detail}`);

@@ -36,9 +36,9 @@ function* successors(possibility: Possibility): Generator<Possibility> {
 }
 
 /**
- * All states that the keys of one client can be in, given the replies that it got. There is one, until the outcome of a request
- * is unknown: such a request may take effect at any later time, or never. Their number grows with the factorial of the pending
- * requests, so the client calls `fence` before it sends more.
+ * All states that one client's keys can be in, given the replies that the client got. There is a single state until a
+ * request has an unknown outcome, since that request may take effect at any later time, or never. The number of states
+ * grows factorially with the pending requests, so the client must call `fence` before it sends more.
  */
 export class PossibleStates {
   readonly #client: string;
@@ -72,7 +72,7 @@ export class PossibleStates {
     this.#recent = [...this.#recent.slice(1 - REQUESTS_SHOWN), request];
   }
 
-  /** `request` has taken effect, and since then no pending request can. */
+  /** Records that `request` has taken effect, and that no pending request can take effect after it. */
   fence(request: Request): void {
     const states = this.#all.flatMap((possibility) => [...successors(possibility)]);
     for (const { keys } of states) execute(keys, request);

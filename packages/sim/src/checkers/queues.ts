@@ -9,15 +9,15 @@ export interface Push {
 
 /** A blocking command. */
 export interface Take {
-  /** The most elements that it takes. */
+  /** The maximum number of elements that the command pops. */
   readonly most: number;
-  /** It moves its element to the target list. */
+  /** Whether the command moves its element to the target list. */
   readonly moves: boolean;
-  /** Undefined: the outcome is unknown. */
+  /** The popped elements, or undefined if the outcome is unknown. */
   readonly elements: readonly string[] | undefined;
 }
 
-/** What happened to a queue that was empty at first, and what was read at one moment in the end. */
+/** The operations on an initially empty queue, and its final contents, which were read atomically. */
 export interface QueueHistory {
   readonly key: string;
   readonly pushes: readonly Push[];
@@ -59,7 +59,9 @@ export interface Served {
   readonly reply: Seen;
 }
 
-/** After `writes`, clients get what Redis gives them. `clients`: from the one that has waited longest. */
+/**
+ * Checks that the clients got the replies that Redis gives after `writes`. `clients` starts with the longest-waiting.
+ */
 export function checkServingOrder(writes: readonly Words[], clients: readonly Served[]): void {
   const keys = new Keyspace(0);
   execute(keys, writes);

@@ -1,24 +1,24 @@
 import type { GroupId } from "sherd/core/base";
 
-/** What a message of Raft says of the node that sends it. */
+/** What a Raft message claims to be durable on its sender. */
 export interface Claim {
   readonly group: GroupId;
   readonly kind: "appended" | "voted";
   readonly to: number;
   readonly term: number;
-  /** Of the last entry that is acknowledged. */
+  /** The index of the last acknowledged entry. */
   readonly index: number;
 }
 
-/** docs/formats/messages.md: u8 kind, u32 group, eraftpb.Message. */
+/** The message tag. The layout is u8 tag, u32 group, eraftpb.Message (docs/formats/messages.md). */
 const RAFT = 1;
 const MESSAGE_AT = 5;
-/** Of eraftpb.proto: types of messages, and numbers of their fields. */
+/** Message types and, in `FIELD`, field numbers from eraftpb.proto. */
 const CLAIMS: Readonly<Record<number, Claim["kind"]>> = { 4: "appended", 6: "voted" };
 const FIELD = { type: 1, to: 2, term: 4, index: 6, reject: 10 } as const;
 const BYTES = 2;
 
-/** Undefined: it acknowledges nothing. */
+/** Returns undefined if the message neither acknowledges entries nor grants a vote. */
 export function claimOf(message: Uint8Array): Claim | undefined {
   if (message[0] !== RAFT) return undefined;
   const fields = numbersOf(message.subarray(MESSAGE_AT));
@@ -29,7 +29,7 @@ export function claimOf(message: Uint8Array): Claim | undefined {
   return { group, kind, to: field("to"), term: field("term"), index: field("index") };
 }
 
-/** The numbers among the fields of a protobuf message, by field. */
+/** Decodes the varint fields of a protobuf message, indexed by field number. */
 function numbersOf(bytes: Uint8Array): number[] {
   const fields: number[] = [];
   let at = 0;

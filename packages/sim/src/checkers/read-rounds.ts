@@ -2,15 +2,15 @@ import type { GroupId } from "sherd/core/base";
 import { Violation } from "../world/index.ts";
 
 /**
- * A read shows what was there after it came, so the round in which a leader made sure that it leads began after that
- * (thesis 6.4). Whoever answers a read: some round of its group that began later has been confirmed by then.
+ * Checks the ReadIndex protocol (Raft thesis, section 6.4). Before any node replies to a read, the group's leader must
+ * have confirmed its leadership in a round that started after the read arrived.
  */
 export class ReadRounds {
-  /** Counts what is told here: it orders what happens at one virtual time. */
+  /** A logical clock, which orders events that have the same virtual time. */
   #moment = 0;
-  /** When rounds began that are not confirmed, by node, group and context. */
+  /** The start time of each round, by group, node and context. */
   readonly #begun: Map<string, number> = new Map();
-  /** When the youngest of the confirmed ones began. */
+  /** The start time of each group's newest confirmed round. */
   readonly #confirmed: Map<GroupId, number> = new Map();
 
   began(group: GroupId, round: string): void {
@@ -23,7 +23,7 @@ export class ReadRounds {
     this.#confirmed.set(group, Math.max(began, this.#confirmed.get(group) ?? 0));
   }
 
-  /** A read comes. The moment is to be given back with its reply. */
+  /** Records the arrival of a read. The caller must pass the returned time to `answered`. */
   came(): number {
     return this.#next();
   }

@@ -11,8 +11,9 @@ interface Restarted {
 }
 
 /**
- * Counts how often a shard's state that one node loaded at its start decides something. A follower's state is compared with the
- * others' only where entries touch it; a leader's also answers reads and retries, expires keys, and is copied by snapshots.
+ * Counts how often shard state that a node loaded at startup affects a result. A follower's state is compared with that
+ * of other replicas only where entries touch it. A leader's state also serves reads and retries, expires keys, and is
+ * copied by snapshots.
  */
 export class RebuiltState {
   readonly #coverage: Coverage;
@@ -47,7 +48,7 @@ export class RebuiltState {
     }
   }
 
-  /** `count`: since the replica was opened. */
+  /** `count` is the total since the replica was opened. */
   sentSnapshots(group: GroupId, count: number): void {
     const replica = this.#restarted.get(group);
     if (replica === undefined || count === replica.snapshotsSent) return;

@@ -1,7 +1,7 @@
 import { isRead, type Operation } from "./history.ts";
 import type { Model, Step } from "./models.ts";
 
-/** Whether it leaves every state as it is in which it can have answered what it did. */
+/** Whether the operation leaves unchanged every state in which its result is possible. */
 export function changesNothing(operation: Step): boolean {
   if (operation.kind === "expiry" || operation.outcome !== "done") return false;
   if (isRead(operation)) return true;
@@ -16,18 +16,18 @@ export function changesNothing(operation: Step): boolean {
   }
 }
 
-/** Whether it was done, and leaves the same behind whatever was there before. */
+/** Whether the operation was acknowledged and determines the new state regardless of the old one. */
 export const overwrites = (operation: Step): boolean =>
   operation.outcome === "done" &&
   (operation.kind === "flush" || (operation.kind === "set" && operation.only === undefined));
 
 /**
- * Writes of a register that nobody can have seen: nothing that could have answered as it did directly behind one of them
- * happened before another write certainly covered it.
+ * Returns the writes to a register that no operation can have observed: no result that is consistent with the write was
+ * produced before another write had certainly overwritten it.
  *
- * When such a write may come next and so may another write, an order in which that other one comes next and this one later
- * is none worse with this one directly before the other: there it is covered at once, and where it was, it was covered
- * before anybody looked. (A value that ends by itself is seen by its end.)
+ * If such a write and another write may both come next, the search can safely put the unobserved write first. It is
+ * overwritten at once there, and at any later position it would also be overwritten before being read. A write with a
+ * TTL never qualifies, because its expiry can be observed.
  */
 export function unobservedWrites<State>(model: Model<State>, history: readonly Operation[]): ReadonlySet<Operation> {
   const done = history.filter(({ outcome }) => outcome === "done");

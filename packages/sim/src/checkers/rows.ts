@@ -9,7 +9,7 @@ interface Version {
   readonly row: RowChange["row"];
 }
 
-/** docs/formats/store.md: classes of rows, and the fate of a space that serves. */
+/** The row classes, and the lifecycle state of a live keyspace (docs/formats/store.md). */
 const PRIMARY = 0x01;
 const PAGE = 0x02;
 const SYSTEM = 0x40;
@@ -21,39 +21,42 @@ const LIVE = 1;
 const PREFIX_BYTES = 7;
 const CRC_BYTES = 4;
 const HEADER_BYTES = 10;
-/** Of a space's record, with its checksum. That of another database than 0 has its number before that. */
+/** The size of a keyspace record with its checksum. Databases other than 0 add their number before the checksum. */
 const RECORD_BYTES = 17;
 const EXPIRES = 0x01;
-/** The end of a row that never ends, and whose value has pages. */
+/** The expiry time that marks a row without a TTL whose value has pages. */
 const NEVER_MS = 2 ** 53 - 1;
-/** The system row that says how many keys end: u64. */
+/** The system row that stores the number of keys with a TTL, as u64. */
 const EXPIRING = "expiring";
-/** ... and how many have values with members that end. */
+/** The system row that stores the number of keys with expiring fields, as u64. */
 const WITH_ENDS = "with-ends";
-/** docs/formats/values.md: flags of a value, where its kind is no string. */
+/** The kind of string values, and the header flags of all other kinds (docs/formats/values.md). */
 const STRING = 1;
 const HAS_ID = 1;
 const HAS_ENDS = 4;
 const ID_BYTES = 12;
-/** Those that say how many keys each slot of some has: u32 each. */
+/** The system rows that store the key counts of a range of slots, as one u32 per slot. */
 const COUNTS = /^count:(\d+)$/;
-/** The one that says where the state stands. In its second format it ends with the commands that are done of the next entry: u16. */
+/**
+ * The system row that stores the applied position. Its second format ends with a u16: the number of commands of the
+ * next entry that are applied.
+ */
 const POSITION = "applied";
 const WITHIN_ENTRY = 2;
 
 interface FoundSpace {
   group: GroupId | undefined;
   applied: number | undefined;
-  /** Commands that are done of the entry behind it. */
+  /** The number of applied commands of the entry after `applied`. */
   done: number;
   readonly rows: Map<string, FoundRow>;
-  /** By slot, where there are any. */
+  /** The key count of each non-empty slot. */
   readonly counts: Map<number, number>;
-  /** What the index of keys that end says: when, and the name of which row. */
+  /** The entries of the expiry index, each as expiry time and row name. */
   readonly endings: Set<string>;
-  /** How many keys it says that end. */
+  /** The stored count of keys with a TTL. */
   expiring: number;
-  /** The same of the next members that end of keys' values. */
+  /** The entries of the field expiry index, which holds the earliest field expiry of each key. */
   readonly memberEndings: Set<string>;
   withEnds: number;
   readonly pages: StoredPages;
@@ -63,34 +66,37 @@ interface FoundRow {
   readonly slot: number;
   readonly version: number;
   readonly payload: Uint8Array;
-  /** It ends, or its value has pages: the index says so of both. */
+  /** Whether the row belongs in the expiry index, which lists rows that have a TTL or pages. */
   readonly isIndexed: boolean;
   readonly expires: boolean;
   readonly expiresAtMs: number;
-  /** When the next member of its value ends; 0: none does. */
+  /** The earliest expiry time of the value's fields, or 0 if no field has a TTL. */
   readonly nextEndMs: number;
 }
 
 const endingOf = (expiresAtMs: number, name: string): string => `${expiresAtMs} ${name}`;
 
 /**
- * The applied position is atomic with its data: the rows that a crash leaves in an engine are exactly those that the commands
- * up to the position beside them make; so are the counts of keys and the index of endings. Reads the bytes on its
- * own, by the format's description.
+ * Checks that the applied position is atomic with the data. After a crash, the rows in the engine must be exactly those
+ * that the commands up to the stored position produce, and the key counts and expiry indexes must match the rows. The
+ * checker decodes the bytes independently of the store, from the format documentation.
  */
 export class AppliedRows {
   readonly #checksum: (bytes: Uint8Array) => number;
-  /** By group and key: what each command, or entry of level 1, made of it, in their order. */
+  /**
+   * The successive versions of each row, by group and key. A version comes from a command, or from an entry at format
+   * level 1.
+   */
   readonly #versions: Map<GroupId, Map<string, Version[]>> = new Map();
   readonly #highest: Map<GroupId, number> = new Map();
-  /** Commands that removed all keys. */
+  /** The FLUSHALL and FLUSHDB commands of each group. */
   readonly #flushes: Map<GroupId, Flush[]> = new Map();
 
   constructor(checksum: (bytes: Uint8Array) => number) {
     this.#checksum = checksum;
   }
 
-  /** Of what some replica applied; later ones do the same, which others check. */
+  /** Records the changes from the first replica that applies a position. `Agreement` checks that the others match. */
   applied(group: GroupId, place: Place, changes: readonly RowChange[]): void {
     if (place <= (this.#highest.get(group) ?? 0)) return;
     this.#highest.set(group, place);
@@ -113,7 +119,7 @@ export class AppliedRows {
     else flushes.push(flush);
   }
 
-  /** When the keys of the row's database were last removed before this place. */
+  /** Returns the position of the last FLUSHALL or FLUSHDB of the row's database before `end`, or 0. */
   #flushedBefore(end: Place, group: GroupId, name: string): Place {
     const own = databaseOf(Number.parseInt(name, 10) as Slot);
     const isOf = ({ place, database = own }: Flush): boolean => place < end && database === own;
@@ -138,9 +144,9 @@ export class AppliedRows {
         const expected = last === undefined || last.place < flushed ? undefined : last.row;
         const found = rows.get(name);
         rows.delete(name);
-        // At level 1 nothing tells whether it was written before or behind the flush of its entry.
+        // At format level 1, it is unknown whether the row was written before or after a FLUSHALL in the same entry.
         if (last !== undefined && last.place === flushed - (flushed % PLACES)) continue;
-        // What expires goes when log time says so, which no command does.
+        // A key with a TTL is deleted when log time passes its expiry, not by a recorded command.
         if (expected !== undefined && expected.expiresAtMs !== 0) continue;
         if (expected === undefined ? found === undefined || found.expires : found?.version === expected.version) {
           if (found === undefined || expected === undefined) continue;
@@ -153,7 +159,7 @@ export class AppliedRows {
   }
 }
 
-/** What is kept beside the rows so that nobody has to look through them says what they say. */
+/** Checks that the key counts and the expiry indexes match the rows. */
 function checkDerived(where: string, space: FoundSpace): void {
   const { rows, counts, endings, expiring } = space;
   checkMemberEndings(where, space);
@@ -199,7 +205,7 @@ const said = (row: { readonly version: number } | undefined): string =>
   row === undefined ? "missing" : `of version ${row.version}`;
 const broken = (detail: string): Violation => new Violation("the applied index is atomic with its data", detail);
 
-/** Those that serve have a group. */
+/** Decodes the keyspaces of an engine image. Only live keyspaces have `group` set. */
 function readSpaces(image: ReadonlyMap<string, Uint8Array>): Map<number, FoundSpace> {
   const spaces = new Map<number, FoundSpace>();
   const spaceAt = (id: number): FoundSpace => {
@@ -279,7 +285,7 @@ function readSystemRow(name: string, value: DataView, space: FoundSpace): void {
   else readCounts(name, value, space.counts);
 }
 
-/** The spaces of other databases than 0: their rows belong to the replica whose space is that of database 0. */
+/** Maps the keyspace ids of databases other than 0 to their database and to their replica's keyspace of database 0. */
 function homesOf(image: ReadonlyMap<string, Uint8Array>): Map<number, { space: number; database: number }> {
   const firsts = new Map<number, number>();
   const others: { readonly id: number; readonly group: number; readonly database: number }[] = [];
@@ -293,7 +299,7 @@ function homesOf(image: ReadonlyMap<string, Uint8Array>): Map<number, { space: n
   return new Map(others.map(({ id, group, database }) => [id, { space: firsts.get(group) ?? id, database }]));
 }
 
-/** Numbered on through all databases. */
+/** Key counts are numbered consecutively across all databases. */
 const slotOfCount = (number: number): number =>
   inDatabase(Math.floor(number / SLOT_COUNT), (number % SLOT_COUNT) as Slot);
 

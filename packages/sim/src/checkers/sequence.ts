@@ -3,7 +3,10 @@ import type { Verdict } from "./linearizability.ts";
 
 type Addition = IncrementOperation | AppendOperation;
 
-/** Where an operation stands: an addition at an odd place of its own, reads of the same state together behind it. */
+/**
+ * An operation's position in the order. Each addition has its own odd position, and the reads that see its result share
+ * the following even one.
+ */
 interface Standing {
   readonly operation: Operation;
   readonly place: number;
@@ -24,11 +27,11 @@ class Unexplained extends Error {
 }
 
 /**
- * Whether a history of additions (INCR; APPEND of unique pieces of one length) and GETs is linearizable, which for these
- * says: each acknowledged one counts exactly once, each unknown one at most once, the refused ones never.
+ * Checks whether a history of GETs and additions (INCR, or APPEND of unique pieces of equal length) is linearizable.
+ * Each acknowledged addition must count exactly once, each unknown one at most once, and a rejected one never.
  *
- * No search: each answer names the place of its operation in the only possible order, so it remains to be seen that the
- * order keeps to time, and that unknown additions can fill the places that nobody was told of.
+ * No search is needed, because each reply reveals its operation's position in the only possible order. It remains to
+ * check that this order respects real time, and that unknown additions can fill the gaps.
  */
 export function checkSequence(history: readonly Operation[]): Verdict {
   try {
@@ -62,7 +65,7 @@ function own(owners: Map<number, Operation>, place: number, operation: Operation
   owners.set(place, operation);
 }
 
-/** How many additions there were when it had been made. */
+/** Returns the number of additions up to and including this one. */
 function countOf(operation: Addition): number {
   const count = operation.kind === "incr" ? operation.result : operation.result / operation.value.length;
   if (!Number.isInteger(count) || count < 1) throw new Unexplained(operation);
@@ -78,7 +81,7 @@ function readCount(operation: Operation, matter: readonly Operation[]): number {
   return count;
 }
 
-/** A read of appended pieces shows whose they are. */
+/** Assigns positions to APPENDs whose pieces a read has seen. */
 function nameBySight(
   matter: readonly Operation[],
   owners: Map<number, Operation>,
@@ -99,7 +102,7 @@ function nameBySight(
       const before = owners.get(place);
       if (before !== undefined && before !== append) throw new Unexplained(before, append, operation);
       if (before === append) continue;
-      // Seen at two places, or elsewhere than it was told.
+      // The piece was seen at two positions, or at a position that contradicts its reply.
       if (!unplaced.delete(append)) throw new Unexplained(append, operation);
       owners.set(place, append);
       known.push({ operation: append, place });
@@ -108,8 +111,9 @@ function nameBySight(
 }
 
 /**
- * Places below the highest that nobody owns were taken by unknown additions. Each must have begun before anything behind
- * its place had ended; that bound never falls from place to place, so the ones that began first take the first places.
+ * Assigns unknown additions to the unclaimed positions below the highest one. Each must have been invoked before any
+ * operation at a later position completed. This bound never decreases with the position, so a greedy assignment in
+ * invocation order is optimal.
  */
 function fillGaps(known: Standing[], owners: ReadonlyMap<number, Operation>, unplaced: Addition[]): void {
   unplaced.sort((left, right) => left.began - right.began);
@@ -131,7 +135,7 @@ function fillGaps(known: Standing[], owners: ReadonlyMap<number, Operation>, unp
   known.push(...filled);
 }
 
-/** Of each position, what ended first there or behind it. */
+/** Returns, for each index, the operation that completed first among those at or after that index. */
 function suffixes(known: readonly Standing[], of: (standing: Standing) => Operation): Operation[] {
   const first = new Array<Operation>(known.length);
   for (let at = known.length - 1; at >= 0; at -= 1) {
@@ -142,13 +146,13 @@ function suffixes(known: readonly Standing[], of: (standing: Standing) => Operat
   return first;
 }
 
-/** Nothing stands behind what began only after it had ended. */
+/** Checks real-time order: an operation must not follow one that was invoked after it completed. */
 function checkTimes(known: Standing[]): void {
   known.sort((left, right) => left.place - right.place);
   let begunLast: Standing | undefined;
   let group: Standing | undefined;
   for (const standing of known) {
-    // Reads of one state may stand in any order.
+    // Reads of the same state may be in any order.
     if (group !== undefined && group.place < standing.place) {
       if (begunLast === undefined || group.operation.began > begunLast.operation.began) begunLast = group;
       group = undefined;
@@ -160,7 +164,7 @@ function checkTimes(known: Standing[]): void {
   }
 }
 
-/** What one connection sent first stands first. */
+/** Checks that the operations of one pipeline take effect in the order in which they were sent. */
 function checkConnections(known: readonly Standing[]): void {
   const placeOf = new Map(known.map(({ operation, place }) => [operation, place]));
   for (const { operation, place } of known) {

@@ -17,9 +17,9 @@ import { PLACES, type Place } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 import { ClientSessionModel } from "./client-sessions.ts";
 
-/** What the state has to know of a session, said as simply as it can be: no bytes, no rows, no order of use. */
+/** A minimal model of a node's session, without encoded replies, rows or an LRU list. */
 interface Session {
-  /** Sequences of which the sender may still ask for the reply. */
+  /** The sequence numbers whose replies the sender may still ask for. */
   readonly kept: Set<number>;
   last: number;
   ackedBelow: number;
@@ -34,9 +34,9 @@ interface Effective {
 /** A command that had taken effect and was committed again, because its sender did not get the reply. */
 export interface Retry {
   readonly sender: "node" | "client";
-  /** The index of the entry in which it took effect. */
+  /** The index of the entry in which the command took effect. */
   readonly firstIndex: number;
-  /** An earlier command of its session was unanswered, too. */
+  /** Whether an earlier command of the session was also unanswered. */
   readonly isPipelined: boolean;
 }
 
@@ -44,22 +44,22 @@ interface Group {
   readonly limits: SessionLimits;
   readonly sessions: Map<number, Session>;
   readonly clients: ClientSessionModel;
-  /** By index: the commands of the entry that take effect, in their order. */
+  /** The commands of each entry that take effect, in order, by entry index. */
   readonly effective: Map<number, readonly Effective[]>;
-  /** By session and sequence: the index at which a command took effect. */
+  /** The index at which each command took effect, by session and sequence number. */
   readonly firstIndexes: Map<string, number>;
-  /** By index. */
+  /** The retries in each entry, by entry index. */
   readonly retries: Map<number, readonly Retry[]>;
-  /** By the number that clients know: under which one the rows lie. */
+  /** Maps logical database numbers, which clients use, to physical ones. */
   readonly databases: number[];
   next: number;
   logTimeMs: number;
 }
 
 /**
- * Exactly once in sessions: which commands of each entry take effect, by a model of the sessions that sees the entries
- * alone; and that every replica runs these and no others, at whatever time it comes to the entry, from the log or behind
- * a snapshot. So no (session, sequence) has two effects, and all replicas agree on the one.
+ * Checks exactly-once execution in sessions. A model of the sessions derives from the log entries alone which commands
+ * take effect. Every replica must run exactly those, whenever it applies the entry, and also after a restart or a
+ * snapshot. So no (session, sequence) pair takes effect twice, and all replicas agree on where it does.
  */
 export class SessionTable {
   readonly #groups: Map<GroupId, Group> = new Map();
@@ -72,8 +72,8 @@ export class SessionTable {
   }
 
   /**
-   * An entry that some replica has committed. What is not the next of its group was seen before. Answers with the commands in it
-   * that remove all keys.
+   * Records a committed entry and returns its FLUSHALL and FLUSHDB commands. Any entry other than the group's next one
+   * was already reported by another replica, and is ignored.
    */
   committed(group: GroupId, entry: Entry): readonly Flush[] {
     const state = this.#groupOf(group);
@@ -90,7 +90,7 @@ export class SessionTable {
     return this.#groupOf(group).retries.get(index) ?? [];
   }
 
-  /** What a replica ran while it applied an entry of level 1, in that order. */
+  /** Checks the commands that a replica ran, in order, for an entry of format level 1. */
   appliedEntry(group: GroupId, index: number, commands: readonly string[], by: string): void {
     const due = this.#groupOf(group).effective.get(index);
     if (due !== undefined && due.map(({ name }) => name).join() !== commands.join()) {
@@ -98,7 +98,7 @@ export class SessionTable {
     }
   }
 
-  /** The command that a replica ran. `before`: the place of the one that its process ran before, if there is one. */
+  /** Checks one command that a replica ran. `before` is the position of the previous command of its process, if any. */
   applied(group: GroupId, place: Place, command: string, by: string, before?: Place): void {
     const index = Math.floor(place / PLACES);
     const due = this.#groupOf(group).effective.get(index);
@@ -137,7 +137,7 @@ function broken(group: GroupId, index: number, by: string, ran: string, due: rea
   return new Violation("each command of a session takes effect once", detail);
 }
 
-/** Removes the keys of a database, which is numbered as its rows are; undefined: of all. */
+/** A FLUSHDB of a physical database, or a FLUSHALL if `database` is undefined. */
 export interface Flush {
   readonly place: Place;
   readonly database: number | undefined;
@@ -156,7 +156,7 @@ function effective(group: Group, entry: Entry): { readonly commands: Effective[]
   for (let position = 0; decoder.next(); position += 1) {
     const { opcode, slot, session, sequence, ackedBelow, args } = decoder.command;
     if (session !== NO_SESSION) {
-      // A session that a client has named is never one of a node.
+      // A session id that comes from a client never refers to a node's session.
       if (decoder.command.isFromClient && !group.clients.has(session)) continue;
       noteRetry(group, entry.index, decoder.command);
       if (!isDue(group, session, sequence, ackedBelow)) continue;
@@ -191,7 +191,7 @@ function swap(databases: number[], one: number, other: number): void {
   [databases[one], databases[other]] = [databases[other] as number, databases[one] as number];
 }
 
-/** Where there is no room, the one that was not used for the longest time makes some; of several, that of the lowest id. */
+/** Opens a session. A full table evicts the least recently used session, with the lowest id breaking ties. */
 function openSession({ sessions, logTimeMs, limits }: Group, id: number): void {
   if (sessions.size >= limits.sessionsMax) {
     const byUse = [...sessions].sort(([left, { usedMs }], [right, other]) => usedMs - other.usedMs || left - right);
@@ -200,7 +200,10 @@ function openSession({ sessions, logTimeMs, limits }: Group, id: number): void {
   sessions.set(id, { kept: new Set(), last: 0, ackedBelow: 1, usedMs: logTimeMs });
 }
 
-/** The next of its session, unless that keeps too many replies. */
+/**
+ * Whether a command takes effect. In a node's session, it must have the next sequence number, and the session must have
+ * room for its reply.
+ */
 function isDue(group: Group, id: number, sequence: number, ackedBelow: number): boolean {
   if (group.clients.has(id)) return group.clients.isDue(id, sequence, ackedBelow);
   const { sessions, logTimeMs, limits } = group;

@@ -1,9 +1,9 @@
 import { Violation } from "../world/index.ts";
 import type { Operation } from "./history.ts";
 
-/** A read of a READONLY connection: of the replica on its node, however old. */
+/** A read on a READONLY connection, which the local replica serves however far it lags. */
 export interface StaleRead {
-  /** One connection to one process. */
+  /** Identifies one connection to one process. */
   readonly connection: string;
   readonly key: string;
   readonly value: string | null;
@@ -12,9 +12,9 @@ export interface StaleRead {
 }
 
 /**
- * What READONLY connections are promised, and no more: a value that somebody wrote before the read ended and that was
- * not refused; and time that does not go back within a connection. That holds for reads one behind the other: of a value
- * that was certainly overwritten before the one seen earlier was written nothing comes back.
+ * Checks the guarantees of READONLY connections. A read returns a value whose write was invoked before the read
+ * completed and was not rejected. Consecutive reads on one connection are monotonic: a read never returns a value whose
+ * write completed before the write of an earlier read's value was invoked.
  */
 export function checkStaleReads(key: string, history: readonly Operation[], reads: readonly StaleRead[]): void {
   const writes = new Map<string, Operation>();

@@ -1,11 +1,11 @@
 import { Violation } from "../world/index.ts";
 
-/** An XADD; its values are unique. */
+/** An XADD with a unique value. */
 export interface Addition {
   readonly value: string;
   readonly began: number;
   ended: number;
-  /** What it was answered; undefined: nobody knows whether it took effect. */
+  /** The entry id from the reply. Undefined if it is not known that the XADD took effect. */
   id: string | undefined;
   refused: boolean;
 }
@@ -15,20 +15,20 @@ export interface SeenEntry {
   readonly value: string;
 }
 
-/** What one read was answered. */
+/** The result of one XREAD or XREADGROUP. */
 export interface StreamRead {
   readonly reader: string;
-  /** Consumers of a group share its entries; others get all. */
+  /** True for the consumers of a group, which share the entries. Other readers get all entries. */
   readonly isShared: boolean;
   readonly began: number;
   readonly ended: number;
   readonly entries: readonly SeenEntry[];
 }
 
-/** What clients did with a stream from which nobody removes anything. */
+/** The client operations on a stream whose entries are never removed. */
 export class StreamHistory {
   readonly additions: Addition[] = [];
-  /** Of each reader in order: each goes on behind what it got. */
+  /** Each reader's reads are in order, and each read continues after the last entry that the reader got. */
   readonly reads: StreamRead[] = [];
 }
 
@@ -38,15 +38,16 @@ const broken = (detail: string): never => {
   throw new Violation("a stream gives each entry once, in order", detail);
 };
 
-/** Ids as numbers that sort: of a run's time, and of few entries in a millisecond. */
+/** Converts an id to a sortable number. This relies on the time range of a run and on few entries per millisecond. */
 const placeOf = (id: string): number => {
   const [ms, number] = id.split("-").map(Number);
   return (ms as number) * 10_000 + (number as number);
 };
 
 /**
- * Entries are in the order in which they were added, who reads all gets each of them once, and of a group one consumer does. What was
- * refused is never there, and what was acknowledged before a read began is.
+ * Checks that entries are in insertion order, that each XREAD client gets every entry once, and that a group delivers
+ * an entry to at most one consumer. A rejected entry must never appear, and an entry that was acknowledged before a
+ * read started must be visible to that read.
  */
 export function checkStream({ additions, reads }: StreamHistory): void {
   const byValue = new Map(additions.map((addition) => [addition.value, addition]));
@@ -72,7 +73,7 @@ export function checkStream({ additions, reads }: StreamHistory): void {
   }
 }
 
-/** Whoever sees an entry tells the id of an addition whose answer was lost. */
+/** Matches a read entry with its XADD. This also reveals the id of an XADD whose reply was lost. */
 function identify({ id, value }: SeenEntry, { reader, ended }: StreamRead, addition: Addition | undefined): void {
   if (addition === undefined) return broken(`${reader} saw ${value}, which nobody added`);
   if (addition.refused) broken(`${reader} saw ${value}, which was refused`);
@@ -85,7 +86,7 @@ function identify({ id, value }: SeenEntry, { reader, ended }: StreamRead, addit
 
 type Known = Addition & { readonly place: number };
 
-/** Entries that come up to a place, and those that were acknowledged before the read began, are in what a reader of all has got. */
+/** Checks that XREAD clients skip no entry, and get an empty reply only if they have all acknowledged entries. */
 function checkReaders(reads: readonly StreamRead[], known: readonly Known[]): void {
   const got = new Map<string, number>();
   for (const { reader, isShared, began, entries } of reads) {
@@ -96,7 +97,7 @@ function checkReaders(reads: readonly StreamRead[], known: readonly Known[]): vo
       next += 1;
     }
     const missed = known[next];
-    // It asked for all that there is.
+    // An empty reply claims that there are no further entries.
     if (entries.length === 0 && missed !== undefined && missed.ended < began)
       broken(`${reader} got nothing, but ${missed.id} was there`);
     got.set(reader, next);

@@ -1,32 +1,33 @@
 import { Violation } from "../world/index.ts";
 import { type Command, isRead, type Operation } from "./history.ts";
 
-/** What commands about all keys showed. */
+/** The result of a complete SCAN or of a DBSIZE. */
 export interface Survey {
   readonly client: string;
   readonly began: number;
   readonly ended: number;
-  /** The keys that a SCAN gave from its first call to its last; or how many DBSIZE counted. */
+  /** The keys that a SCAN returned over all its calls, or the count that DBSIZE returned. */
   readonly seen: ReadonlySet<string> | number;
 }
 
-/** What an operation says of one key. */
+/** What an operation implies about the existence of one key. */
 interface Event {
   readonly began: number;
   readonly ended: number;
-  /** Whether the key is there when it has taken effect; undefined: nobody can tell. */
+  /** Whether the key exists after the operation takes effect. Undefined if that is unknown. */
   readonly there: boolean | undefined;
-  /** It took effect, and nothing but `there` follows from it. Otherwise it may have. */
+  /** Whether the operation certainly took effect and had the result `there`. */
   readonly certain: boolean;
 }
 
-/** Before the first of its operations no key is there. */
+/** The initial state: a key does not exist before its first operation. */
 const NEVER: Event = { began: 0, ended: 0, there: false, certain: true };
 
 /**
- * A SCAN gives every key that is there from its first call to its last, and none that is not there all the while; DBSIZE
- * counts at least the former and at most all but the latter. Which keys those are is said by operations that ended before
- * and by those that may have taken effect since then. Of `others` nobody knows when they are there.
+ * Checks SCAN and DBSIZE. A SCAN must return every key that exists throughout the scan, and no key that is absent
+ * throughout. DBSIZE must count at least the former keys, and at most all but the latter. A key's state is derived from
+ * the operations that completed earlier and those that may have taken effect since. The keys in `others` have no
+ * history, and may exist at any time.
  */
 export function checkSurveys(
   histories: readonly (readonly Operation[])[],
@@ -59,7 +60,9 @@ export function checkSurveys(
 const broken = (detail: string, where?: Violation["where"]): Violation =>
   new Violation("SCAN and DBSIZE see the keys that are there", detail, { where });
 
-/** Whether the key is there at every moment between these; undefined: that is not certain. */
+/**
+ * Returns true if the key exists throughout the interval, false if it is absent throughout, and undefined otherwise.
+ */
 function stateDuring(events: readonly Event[], from: number, to: number): boolean | undefined {
   let last = NEVER;
   for (const event of events) if (event.certain && event.ended < from && event.began > last.began) last = event;
@@ -67,7 +70,7 @@ function stateDuring(events: readonly Event[], from: number, to: number): boolea
   return sure ? last.there : undefined;
 }
 
-/** A key is in one history. */
+/** Groups the events by key. Each key belongs to exactly one history. */
 function eventsByKey(histories: readonly (readonly Operation[])[]): Map<string, { history: string; events: Event[] }> {
   const keys = new Map<string, { history: string; events: Event[] }>();
   for (const operations of histories) {
@@ -94,7 +97,7 @@ function eventsOf(operation: Operation, key: string): Event[] {
   }
   if (operation.kind === "set") {
     if (done && operation.result === 0) return [];
-    // It ends at any time from then on.
+    // The key may expire at any later time.
     if (operation.expiresMs !== undefined) return [{ began, ended: Infinity, there: undefined, certain: false }];
   }
   const there = operation.kind !== "del" && operation.kind !== "flush";

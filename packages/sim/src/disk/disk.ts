@@ -4,7 +4,7 @@ import { SECTOR_BYTES, SimFile } from "./file.ts";
 import { Misdirection, type WritePlace } from "./misdirection.ts";
 import { Mount } from "./mount.ts";
 
-/** Where virtual time and randomness come from. */
+/** The source of virtual time and randomness. */
 export interface SimWorld {
   random32(): number;
   schedule(delayMs: number, event: () => void): void;
@@ -12,22 +12,22 @@ export interface SimWorld {
 
 export interface SimDiskOptions {
   readonly capacityBytes?: number;
-  /** Shortest and longest time of a request. */
+  /** The minimum and maximum latency of a request. */
   readonly writeMs?: readonly [number, number];
   readonly readMs?: readonly [number, number];
   readonly createMs?: readonly [number, number];
 }
 
-/** An engine in memory takes up no room here, but a real one would with every batch. */
+/** The free space that a batch of the in-memory engine needs. That engine uses no disk space, but a real one would. */
 const ENGINE_ROOM_BYTES = 16 * 1024;
-/** A device that is slower than this hangs. */
+/** The maximum latency of a slowed request. Anything longer is a hang, which is a separate fault. */
 const SLOW_MS_MAX = 12_000;
-/** Random places are tried so often until one holds something. */
+/** How many random positions are tried to find one that holds data. */
 const FLIP_ATTEMPTS = 50;
 
 export type SimRequest = "write" | "read" | "createZeroed" | "writeFile" | "removeFile" | "sync";
 
-/** Thrown at a process that goes on using its disk after `crash`: its code must not run any more. */
+/** Thrown if a process uses its disk after `crash`, in order to stop its code. */
 export class SimCrashed extends Error {
   override readonly name = "SimCrashed";
 }
@@ -40,18 +40,18 @@ interface InFlight {
   readonly bytes: Uint8Array;
 }
 
-/** The device of one simulated machine. It outlives processes: each incarnation gets its own view from `mount`. */
+/** The disk of one simulated host. It outlives processes, and each process gets its own view from `mount`. */
 export class SimDisk {
   readonly world: SimWorld;
-  /** May be lowered and raised at any time. */
+  /** May be changed at any time. */
   capacityBytes: number;
-  /** Called before a request takes effect; it may call `crash`, which throws `SimCrashed` out of the request. */
+  /** Called before a request takes effect. If the hook calls `crash`, the request throws `SimCrashed`. */
   beforeRequest: ((request: SimRequest, path: string) => void) | undefined;
-  /** The next write, or read, fails, whoever asks for it. */
+  /** Makes the next write or read fail, whichever component issues it. */
   failNext: { write: boolean; read: boolean } = { write: false, read: false };
-  /** Told of each error that the device gives, before it is given. */
+  /** Called before the disk reports an error. */
   onError: ((code: "SHERD_DISK_WRITE_FAILED" | "SHERD_DISK_READ_FAILED" | "SHERD_DISK_FULL") => void) | undefined;
-  /** Room that the engine's files take. */
+  /** Returns the size of the engine's files. */
   engineBytes: () => number = () => 0;
   #slowFactor = 1;
   readonly #slowRequests: Set<() => void> = new Set();
@@ -61,7 +61,7 @@ export class SimDisk {
   readonly #inFlight = new Set<InFlight>();
   readonly #creating = new Map<string, number>();
   #withheld: (() => void)[] | undefined;
-  /** The last write of a file that was completed: whatever lies before it in the log is old. */
+  /** The last completed write. Everything before it in the WAL counts as old. */
   #lastWrite: WritePlace | undefined;
   #misdirectNext: (() => number) | undefined;
   #misdirection: Misdirection | undefined;
@@ -77,16 +77,16 @@ export class SimDisk {
     };
   }
 
-  /** The disk as the next process sees it. `fatal` ends that process. One process at a time: crash the one before. */
+  /** Returns the disk of a new process, which `fatal` terminates. The caller must crash the previous process first. */
   mount(fatal: (error: SherdError) => never): Disk {
     this.#incarnation += 1;
     return new Mount(this, this.#incarnation, fatal);
   }
 
   /**
-   * Ends the mounted process; none of its requests completes any more.
-   * "power": of the writes under way any sectors may be on the device; what was never synced is partly lost.
-   * "process": the page cache survives. What was under way can be seen but is not durable until someone syncs it.
+   * Crashes the mounted process, so that none of its requests completes.
+   * - "power": any sectors of the writes in flight may reach the disk, and unsynced data is partly lost.
+   * - "process": the page cache survives. Writes in flight may be visible, but are not durable until they are synced.
    */
   crash(kind: "power" | "process" = "power"): void {
     this.#incarnation += 1;
@@ -108,7 +108,7 @@ export class SimDisk {
     if (kind === "power") this.#losePower();
   }
 
-  /** Requests under way and those to come do not complete until `resume`. */
+  /** Withholds the completion of current and future requests until `resume`. */
   hang(): void {
     this.#withheld ??= [];
   }
@@ -119,18 +119,18 @@ export class SimDisk {
     for (const event of withheld) event();
   }
 
-  /** Requests hang, or were slowed down and are still under way. */
+  /** Whether the disk hangs, or slowed requests are still in flight. */
   get late(): boolean {
     return this.#withheld !== undefined || this.#slowRequests.size > 0;
   }
 
-  /** Every request takes so many times as long from now on. At 1 also those under way come to an end. */
+  /** Multiplies the latency of future requests. Setting it to 1 also completes the slowed requests in flight. */
   set slowFactor(times: number) {
     this.#slowFactor = times;
     if (times === 1) for (const complete of this.#slowRequests) this.world.schedule(0, complete);
   }
 
-  /** A request, also of another part of the device (the engine): takes its time, and longer when the device is slow. */
+  /** Schedules the completion of a request, subject to slowdowns and hangs. The engine uses this too. */
   request(delayMs: number, event: () => void): void {
     const answer = (): void => {
       if (this.#withheld === undefined) event();
@@ -144,7 +144,7 @@ export class SimDisk {
     this.world.schedule(Math.min(delayMs * this.#slowFactor, SLOW_MS_MAX), complete);
   }
 
-  /** Whether this request, of any part of the device, is the one that fails. */
+  /** Consumes a pending `failNext`. Returns whether the current request must fail. */
   takeFailure(what: "write" | "read"): boolean {
     if (!this.failNext[what]) return false;
     this.failNext[what] = false;
@@ -152,7 +152,7 @@ export class SimDisk {
     return true;
   }
 
-  /** What a write of an engine in memory meets, if it can not be made. */
+  /** Returns the error with which a write of the in-memory engine fails, if any. */
   takeEngineFailure(): "SHERD_DISK_FULL" | "SHERD_DISK_WRITE_FAILED" | undefined {
     if (this.takeFailure("write")) return "SHERD_DISK_WRITE_FAILED";
     if (this.freeBytes >= ENGINE_ROOM_BYTES) return undefined;
@@ -164,11 +164,11 @@ export class SimDisk {
     return Math.max(0, this.capacityBytes - this.usedBytes());
   }
 
-  // --- damage: what makes a disk unsound
+  // --- Corruption
 
   /**
-   * One bit of what was written long ago. Never of the last completed write of a file: nothing behind it would tell that
-   * from a write that was torn, which no log can (docs/formats/log.md, seal frames). False: nothing is that old.
+   * Flips one bit of old data, and returns false if it finds none. The last completed write is exempt, because no WAL
+   * can tell corruption there from a torn write (docs/formats/log.md, seal frames).
    */
   flipOldBit(directory: string, random32: () => number): boolean {
     const last = this.#lastWrite;
@@ -179,7 +179,7 @@ export class SimDisk {
       const { bytes } = this.file(path);
       const end: number = path === last.path ? last.position : bytes.length;
       const position = end === 0 ? 0 : random32() % end;
-      // What was never written is not missed.
+      // Skip bytes that may never have been written.
       if (position >= end || bytes[position] === 0) continue;
       this.flipBit(path, position, random32() % 8);
       return true;
@@ -187,12 +187,12 @@ export class SimDisk {
     return false;
   }
 
-  /** The next write of a file goes to another place. Is taken back if the process ends before its next write is done. */
+  /** Misdirects the next write. This is undone if the process exits before the following write completes. */
   misdirectNextWrite(random32: () => number): void {
     this.#misdirectNext = random32;
   }
 
-  /** Another, empty device. Between two processes only. */
+  /** Replaces the disk with an empty one. No process may be running. */
   replace(): void {
     this.#files.clear();
     this.#directories.clear();
@@ -200,13 +200,13 @@ export class SimDisk {
     this.#misdirectNext = undefined;
   }
 
-  // --- for tests and faults: at the device, behind the process's back
+  // --- Direct access for tests and faults, which bypasses the process
 
   paths(): string[] {
     return [...this.#files.keys()].sort();
   }
 
-  /** The file's bytes as they are: changing them changes the file. */
+  /** Returns the file's own buffer. Modifying it modifies the file. */
   bytes(path: string): Uint8Array {
     return this.file(path).bytes;
   }
@@ -231,7 +231,7 @@ export class SimDisk {
     return bytes;
   }
 
-  // --- for Mount
+  // --- For Mount
 
   enter(incarnation: number, request: SimRequest, path: string): void {
     this.check(incarnation);
@@ -350,11 +350,11 @@ export class SimDisk {
     this.#later(incarnation, this.#times.createMs, () => {
       this.#creating.delete(path);
       if (made < bytes) {
-        // As much as there was room for; the process is about to end.
+        // Leave a file as large as the free space allowed. The process is about to exit.
         this.#files.set(path, new SimFile(new Uint8Array(made), false));
         return full();
       }
-      // Stopped on its way, it has got half as far.
+      // A cancelled creation leaves a file of half the size.
       this.#files.set(path, new SimFile(new Uint8Array(wanted ? bytes : bytes >>> 1), wanted));
       done(wanted);
     });

@@ -1,14 +1,14 @@
 import type { SimWorld } from "./disk.ts";
 
-/** What a device writes whole or not at all. */
+/** The unit that the disk writes atomically. */
 export const SECTOR_BYTES = 512;
 
-/** One file: what a process sees, and what of it a power failure would take back. */
+/** One file: its visible contents, and the old contents that a power failure may restore. */
 export class SimFile {
   bytes: Uint8Array;
-  /** The name is in a synced directory. */
+  /** Whether the file's directory entry is synced. */
   nameDurable: boolean;
-  /** Sectors seen but not durable, with what the device still holds there. */
+  /** The durable contents of the sectors whose visible contents are not yet durable. */
   readonly #unsynced = new Map<number, Uint8Array>();
   writing = false;
 
@@ -22,7 +22,7 @@ export class SimFile {
     for (const sector of sectors(position, bytes.length)) this.#unsynced.delete(sector);
   }
 
-  /** A write whose process was killed: all of it or the sectors of its beginning are seen, none of it is durable. */
+  /** Applies the write of a killed process: all sectors or a prefix of them become visible, and none is durable. */
   writeUnsynced(position: number, bytes: Uint8Array, world: SimWorld): void {
     const touched = sectors(position, bytes.length);
     const written = world.random32() % 2 === 0 ? touched.length : world.random32() % (touched.length + 1);
@@ -32,7 +32,7 @@ export class SimFile {
     }
   }
 
-  /** A write that a power failure cut short: any of its sectors may have reached the device. */
+  /** Applies a write that a power failure interrupted: any subset of its sectors reaches the disk. */
   writeTorn(position: number, bytes: Uint8Array, world: SimWorld): void {
     for (const sector of sectors(position, bytes.length)) {
       if (world.random32() % 2 === 0) this.#writeSector(sector, position, bytes);

@@ -1,20 +1,19 @@
 /**
- * disk: the device of a simulated machine, and its faults.
+ * The disk of a simulated host, and its faults. Directories are modelled only as names. Writes to one file are never
+ * reordered, because the WAL has only one in flight. `faults/` decides when a disk fails.
  *
  * Fault model
- * - A write whose completion was delivered is durable. Of one under way, a power failure leaves any subset of its 512-byte
- *   sectors; a sector is written whole or not at all, and the other bytes of a sector that is written again survive.
- * - A process that is killed leaves its page cache: what was under way may be seen by the next process and still be
- *   lost to a later power failure, unless that process syncs it. The same holds for the name of a file.
- * - A file being made may be absent, or shorter than it should be.
- * - On demand: reads and writes fail (a failed write leaves any part of itself), the disk fills up, hangs or is slow, bits
- *   of old records flip, a write goes to another place. The last two never hit the last completed write: nothing behind it
- *   would tell that from a torn one.
+ * - A completed write is durable. A power failure leaves any subset of the 512-byte sectors of a write in flight. A
+ *   sector is written atomically, and a partial write preserves the sector's other bytes.
+ * - The page cache survives a killed process. The next process may see its writes, but a later power failure can still
+ *   lose them unless they are synced. The same holds for directory entries.
+ * - A file that was being created may be missing or too short.
+ * - On demand, reads and writes fail (a failed write may leave any part of its data), the disk fills up, hangs or slows
+ *   down, bits of old records flip, or a write is misdirected. The last two never affect the last completed write,
+ *   where they could not be told from a torn write.
  *
  * Invariants
- * - Everything comes from the world's seed and its virtual time.
- * - After `crash` nothing of the old incarnation completes, and its code that goes on is stopped by `SimCrashed`.
- *
- * It does not: model directories beyond names, decide when it is unsound, or reorder writes of one file (the log never has two under way).
+ * - All behaviour derives from the seed and virtual time.
+ * - After `crash`, no request of the old process completes, and `SimCrashed` stops any of its code that still runs.
  */
 export { SimCrashed, SimDisk, type SimDiskOptions, type SimRequest, type SimWorld } from "./disk.ts";

@@ -5,7 +5,7 @@ export interface WritePlace {
   readonly position: number;
 }
 
-/** A write that the device put somewhere else, and told that all was well. Can be taken back. */
+/** A write that the disk stored at the wrong position and reported as successful. It can be undone. */
 export class Misdirection {
   readonly #file: SimFile;
   readonly #position: number;
@@ -14,7 +14,9 @@ export class Misdirection {
   readonly #at: number;
   readonly #overwritten: Uint8Array;
 
-  /** `where`: a random number. Whole sectors, as far as the target has room. */
+  /**
+   * `where` is a random number that selects the target sector. The write is truncated at the end of the target file.
+   */
   constructor(place: WritePlace, file: SimFile, bytes: Uint8Array, target: SimFile, where: number) {
     this.#file = file;
     this.#position = place.position;
@@ -27,7 +29,7 @@ export class Misdirection {
     target.bytes.set(fitting, this.#at);
   }
 
-  /** Both places as if the write had gone where it belongs. */
+  /** Restores the overwritten bytes and performs the write at its correct position. */
   withdraw(): void {
     this.#target.bytes.set(this.#overwritten, this.#at);
     this.#file.writeDurably(this.#position, this.#bytes);

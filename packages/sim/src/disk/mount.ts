@@ -2,7 +2,7 @@ import { assert, SherdError } from "sherd/core/base";
 import type { Disk, DiskFile } from "sherd/core/env";
 import type { SimDisk } from "./disk.ts";
 
-/** The disk of one incarnation of a process. */
+/** One process's view of the disk. */
 export class Mount implements Disk {
   readonly #disk: SimDisk;
   readonly #incarnation: number;
@@ -87,7 +87,7 @@ export class Mount implements Disk {
     this.#disk.later(this.#incarnation, () => done(this.#disk.freeBytes));
   }
 
-  /** At a start, where reads answer at once and failures are thrown. */
+  /** Checks a synchronous read during startup, which reports failure by throwing. */
   #read(path: string): void {
     this.#disk.check(this.#incarnation);
     if (!this.#disk.takeFailure("read")) return;

@@ -1,6 +1,6 @@
 const FIRST_BYTES = 4096;
 
-/** The bytes of a file that only grows. */
+/** The contents of an append-only file. */
 export class Content {
   #bytes: Uint8Array;
   size: number;
@@ -21,12 +21,12 @@ export class Content {
     this.size = end;
   }
 
-  /** As they are: changing them changes the file. */
+  /** A view of the file's own buffer. Modifying it modifies the file. */
   get bytes(): Uint8Array {
     return this.#bytes.subarray(0, this.size);
   }
 
-  /** Another file with the first of its bytes. */
+  /** Returns a copy of the first `size` bytes. */
   copy(size: number): Content {
     return new Content(this.#bytes.slice(0, size), size);
   }

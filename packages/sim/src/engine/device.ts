@@ -5,13 +5,13 @@ import type { Random } from "../world/index.ts";
 export interface Device {
   readonly disk: SimDisk;
   readonly random: Random;
-  /** Called with each request to the device before it takes effect; what it throws ends the process. */
+  /** Called before each I/O request takes effect. It throws if the process crashes at this request. */
   readonly request: (what: string) => void;
 }
 
-/** The files on a device that fills up and refuses. */
+/** Wraps the files so that they are subject to the disk's capacity and I/O errors. */
 export function onDevice(files: Files, { disk, random, request }: Device): Files {
-  /** What cannot be written any more, or made durable. */
+  /** Announces a request that modifies the disk, and throws if a write error is pending. */
   const attempt = (what: string): void => {
     request(`engine file ${what}`);
     if (disk.takeFailure("write")) throw refusal("EIO", what);
@@ -25,7 +25,8 @@ export function onDevice(files: Files, { disk, random, request }: Device): Files
     },
     read(file, to, at, bytes, offset) {
       request("engine file read");
-      // All reads fail. Bytes that cannot be read while others can are damage, which is another fault.
+      // ENODEV means that the whole device fails. Unreadable bytes among readable ones are corruption, a separate
+      // fault.
       if (disk.takeFailure("read")) throw refusal("ENODEV", "read");
       return files.read(file, to, at, bytes, offset);
     },

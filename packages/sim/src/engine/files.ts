@@ -2,16 +2,16 @@ import type { Files } from "sherd/platform/leveldb";
 import type { Random } from "../world/index.ts";
 import { Content } from "./content.ts";
 
-/** What a device loses as a whole. */
+/** The unit in which the disk loses data. */
 const PAGE_BYTES = 4096;
 
 /** One file at one moment. */
 interface FileState {
   readonly content: Content;
   readonly size: number;
-  /** So many of its bytes are on the device. */
+  /** The number of durable bytes. */
   readonly synced: number;
-  /** Its name is in a synced directory. */
+  /** Whether the file's directory entry is synced. */
   readonly named: boolean;
 }
 
@@ -25,26 +25,26 @@ interface State {
 
 const EMPTY: State = { files: new Map(), removed: new Map() };
 
-/** What a power failure makes of bytes that were not synced. */
+/** What a power failure may do to unsynced bytes. */
 const HARMS = ["kept", "cut", "dropped", "pages zeroed", "rubbish"] as const;
 
 /**
- * The directory of a database on a simulated device. All of a turn of the engine happens at one moment of virtual time,
- * but a crash may come anywhere in it: every state since the last one that somebody has learned of is kept, and the
- * crash chooses one.
+ * The directory of a database on a simulated disk. A whole step of the engine runs at one instant of virtual time, but
+ * a crash may interrupt it anywhere. The class therefore keeps every state since the last delivered reply, and a crash
+ * picks one of them.
  */
 export class EngineFiles {
-  /** The last is the one that processes see. */
+  /** The states that a crash may leave. The last one is the current state. */
   #states: State[] = [EMPTY];
-  /** How many came before them. */
+  /** The number of earlier states that were discarded. */
   #forgotten = 0;
 
-  /** Grows with each change. */
+  /** The number of the current state, which increases with every change. */
   get position(): number {
     return this.#forgotten + this.#states.length - 1;
   }
 
-  /** Somebody has learned of what was done until then: no crash undoes it any more. */
+  /** Marks the changes up to `position` as observed, so that a crash can no longer pick an earlier state. */
   certain(position: number): void {
     const count = position - this.#forgotten;
     if (count <= 0) return;
@@ -66,20 +66,23 @@ export class EngineFiles {
     this.#restart(EMPTY);
   }
 
-  /** Another directory with the same files. */
+  /** Returns an independent directory with the same files. */
   copy(): EngineFiles {
     const copy = new EngineFiles();
     copy.#restart({ files: ownContents(this.#now.files), removed: new Map() });
     return copy;
   }
 
-  /** The process ends. What it wrote is seen by the next one, and what was not synced may still be lost later. */
+  /** Simulates a killed process. The next process sees its writes, but unsynced data may still be lost later. */
   kill(random: Random): void {
     const { files, removed } = this.#choose(random);
     this.#restart({ files: ownContents(files), removed });
   }
 
-  /** What was not synced is there, or lost, or spoilt; so are new names, and removed ones may be there again. */
+  /**
+   * Simulates a power failure. Unsynced data is kept, lost or corrupted, unsynced new files may vanish, and deleted
+   * files may reappear.
+   */
   losePower(random: Random): void {
     const { files, removed } = this.#choose(random);
     const after = new Map<string, FileState>();
@@ -94,7 +97,7 @@ export class EngineFiles {
     this.#restart({ files: ownContents(after), removed: new Map() });
   }
 
-  /** Damage: of files whose names end so. False: they have no bytes. */
+  /** Flips one bit in a file whose name has the given suffix. Returns false if all such files are empty. */
   flipBit(random: Random, ending = ""): boolean {
     const files = [...this.#now.files].filter(([name, { size }]) => name.endsWith(ending) && size > 0);
     if (files.length === 0) return false;
@@ -104,7 +107,7 @@ export class EngineFiles {
     return true;
   }
 
-  /** As LevelDB uses them, in one process: paths are names in this directory. */
+  /** Returns the file interface that LevelDB uses in one process. Only the last component of a path matters. */
   mount(): Files {
     const handles = new Map<number, { readonly name: string; readonly content: Content }>();
     let last = 0;
@@ -183,7 +186,7 @@ export class EngineFiles {
     this.#states.push({ files: new Map(files), removed: new Map() });
   }
 
-  /** Half of the time everything has happened that the process asked for. */
+  /** Picks the state at the time of a crash, which is the current state at least half of the time. */
   #choose(random: Random): State {
     return random.chance(0.5) ? this.#now : random.pick(this.#states);
   }
@@ -196,7 +199,7 @@ export class EngineFiles {
 
 const nameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
-/** Nobody else writes to them. */
+/** Copies the files' contents, so that no other state shares them. */
 function ownContents(files: Names): Names {
   return new Map([...files].map(([name, file]) => [name, { ...file, content: file.content.copy(file.size) }]));
 }

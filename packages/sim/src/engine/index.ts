@@ -1,16 +1,15 @@
 /**
- * engine: what keeps the rows of a simulated machine, from one process to the next: the engine of real nodes on a
- * simulated disk, or one in memory, which is quicker.
+ * The storage engine of a simulated host, which keeps the rows across processes. It is either the production engine on
+ * a simulated disk, or a faster in-memory engine. This folder knows nothing about nodes or the meaning of rows.
  *
  * Fault model of LevelDB's files
- * - Its work is done in turns at one moment of virtual time. A crash finds any state of the files since the last answer
- *   that somebody has had.
- * - What was not synced a power failure leaves as it is, cuts, drops, zeroes by pages or fills with rubbish; names that were
- *   not synced vanish, or come back.
- * - Of damage in LevelDB's log nobody is told: less of it counts. The engine in memory loses its last batches likewise.
- * - The device fills up, and fails reads and writes.
- *
- * It does not: know nodes, or what rows mean.
+ * - LevelDB works in steps, each at one instant of virtual time. A crash leaves any state of the files since the last
+ *   delivered reply.
+ * - A power failure keeps, truncates or drops unsynced data, zeroes pages of it, or fills it with garbage. Unsynced new
+ *   files may vanish, and deleted files may reappear.
+ * - Corruption in LevelDB's log silently loses the tail of the log. The in-memory engine loses its last batches in the
+ *   same way.
+ * - The disk fills up, and reads and writes fail.
  */
 export { LevelStorage } from "./level-storage.ts";
 export { MemoryStorage } from "./memory-storage.ts";

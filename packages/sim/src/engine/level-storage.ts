@@ -19,8 +19,8 @@ import { SimTransport } from "./transport.ts";
 const KIB = 1024;
 
 /**
- * The smallest that LevelDB takes, so that runs of seconds compact tables and read them. Each process of a run has a database
- * of its own, and V8 collects garbage the more often the larger they are.
+ * The smallest sizes that LevelDB accepts, so that runs of a few seconds compact and read tables. Small sizes also
+ * reduce V8's garbage collection, since each simulated process has its own database.
  */
 const DATABASE: DatabaseOptions = {
   ...DATABASE_DEFAULTS,
@@ -32,13 +32,13 @@ const DATABASE: DatabaseOptions = {
   otherBytes: 256 * KIB,
 };
 
-/** The engine of real nodes, on files of the simulated disk. */
+/** The production engine, on files of the simulated disk. */
 export class LevelStorage implements Storage {
   readonly #disk: SimDisk;
   readonly #options: DatabaseOptions;
   readonly #random: Random;
   readonly #files: EngineFiles = new EngineFiles();
-  /** The process that runs. */
+  /** The running process. */
   #host: EngineHost | undefined;
 
   constructor(disk: SimDisk, random: Random, options: Partial<DatabaseOptions> = {}) {
@@ -94,7 +94,7 @@ export class LevelStorage implements Storage {
   }
 }
 
-/** All rows, read by a process that nothing happens to. */
+/** Reads all rows, without faults or delays. */
 function readRows(files: EngineFiles): Rows {
   const database = new Database(
     levelModule(),

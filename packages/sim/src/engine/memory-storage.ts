@@ -4,12 +4,12 @@ import type { SimDisk } from "../disk/index.ts";
 import type { Random } from "../world/index.ts";
 import type { EngineHost, Rows, Storage } from "./storage.ts";
 
-/** Batches until the engine moves them from its log into tables by itself. LevelDB may keep thousands of small ones there. */
+/** The number of batches after which the engine flushes its log to tables. LevelDB may keep thousands of small ones. */
 const BATCHES_PER_LOG = [4, 1_000] as const;
-/** About a block of a table. */
+/** Roughly the rows of one SSTable block. */
 const LOST_ROWS_MAX = 50;
 
-/** Rows in memory: quick. */
+/** A fast engine that keeps its rows in memory. */
 export class MemoryStorage implements Storage {
   readonly #disk: SimDisk;
   readonly #random: Random;
@@ -30,7 +30,7 @@ export class MemoryStorage implements Storage {
   }
 
   crash(_kind: "process" | "power", logDamaged: boolean): void {
-    // Wherever the damage is, all behind it is gone.
+    // Everything after the corrupt record is lost.
     const lost = logDamaged ? 1 + this.#random.below(this.#batchesPerLog) : 0;
     this.#image = this.#engine?.crash(lost) ?? this.#image;
     this.#engine = undefined;
@@ -40,7 +40,7 @@ export class MemoryStorage implements Storage {
     return this.#image?.rows ?? new Map();
   }
 
-  /** For deliberate bugs: what the next process finds instead. */
+  /** Replaces the rows that the next process finds. Used by deliberate bugs. */
   replace(rows: Rows): void {
     this.#image = { ...this.#image, rows };
   }

@@ -8,34 +8,45 @@ export type EngineKind = (typeof ENGINE_KINDS)[number];
 /** Rows by key, in latin1. */
 export type Rows = ReadonlyMap<string, Uint8Array>;
 
-/** One process of the machine, as its engine knows it. */
+/** What the engine needs from its process. */
 export interface EngineHost extends Pick<Env, "fatal"> {
-  /** Of this process alone. */
+  /** A random stream that only this process uses. */
   readonly random: Random;
-  /** Shortest and longest time of a request to the engine. */
+  /** The minimum and maximum latency of an engine request. */
   readonly engineMs: readonly [number, number];
-  /** Any request to the device may be the process's last: then this throws. */
+  /** Announces an I/O request. It throws if the process crashes at this request. */
   readonly request: (what: string) => void;
   readonly count: (what: string) => void;
   /** For a deliberate bug in LevelDB. */
   readonly spoilDatabase?: ((database: Database) => void) | undefined;
 }
 
-/** What a machine keeps of its engine from one process to the next. */
+/** The state of a host's engine that survives its processes. */
 export interface Storage {
-  /** For the next process. @throws SherdError when the engine refuses what it finds */
+  /**
+   * Opens the engine for a new process.
+   *
+   * @throws SherdError if the engine refuses the stored data
+   */
   open(host: EngineHost): Engine;
   /**
-   * The process, if there is one, has ended. `logDamaged`: with damage where the engine keeps what is in no table yet. Less
-   * of that counts then, and nobody is told.
+   * Handles the exit of the process, if there is one. With `logDamaged`, the engine's own log is corrupted, and the
+   * engine silently loses its tail.
    */
   crash(kind: "process" | "power", logDamaged: boolean): void;
-  /** What the next process will find. Between two of them only. @throws SherdError like `open` */
+  /**
+   * Returns the rows that the next process will find. No process may be running.
+   *
+   * @throws SherdError like `open`
+   */
   rows(): Rows;
-  /** Damage: one bit on the disk is another. False: there is nothing yet. */
+  /** Flips one stored bit. Returns false if nothing is stored yet. */
   flipBit(random: Random): boolean;
-  /** Damage that the engine itself finds: it cannot read some rows any more. False: a process has to be there, and rows. */
+  /**
+   * Causes corruption that the engine detects, so that some rows become unreadable. Returns false if there are no rows,
+   * or if the engine needs a running process for this and has none.
+   */
   loseRows(random: Random): boolean;
-  /** Another, empty disk. Between two processes only. */
+  /** Discards all data, as with a new disk. No process may be running. */
   clear(): void;
 }

@@ -5,51 +5,56 @@ import type { EngineFiles } from "./files.ts";
 
 export interface SimTransportOptions {
   readonly files: EngineFiles;
-  /** The same, as the process reaches them. */
+  /** The process's view of `files`. */
   readonly mounted: Files;
   readonly database: DatabaseOptions;
   readonly spoil?: ((database: Database) => void) | undefined;
   readonly random: Random;
-  /** Of the disk. */
+  /** Returns the free space of the disk. */
   readonly freeBytes: () => number;
-  /** Calls it when some time has passed, unless the process has ended. */
+  /** Calls `event` after a delay, unless the process has exited. */
   readonly later: (event: () => void) => void;
   readonly onReply: (reply: Reply) => void;
-  /** Told of background work, and of each request that was let in while something else was being done. */
+  /** Counts background work, and each request that was served in the middle of other work. */
   readonly count: (what: string) => void;
 }
 
 interface InFlight {
   readonly reply: Reply;
-  /** Of the files when it was given. */
+  /** The position of the files when the reply was produced. */
   readonly position: number;
 }
 
-/** How often somebody is let in when there is an occasion: it depends on the turn. A small compaction has a hundred of them. */
+/**
+ * The probabilities of serving requests at a yield point. Each step picks one. A small compaction has about a hundred
+ * yield points.
+ */
 const LET_IN = [0.5, 0.1, 0.02] as const;
-/** How often background work waits for somebody to meet it. */
+/** The probability that background work is postponed while no request is waiting to interleave with it. */
 const ALONE = 0.9;
-/** LevelDB begins a table when it has 64 KiB of rows. Runs of seconds write less. */
+/** The probability of a forced memtable flush after a write. LevelDB flushes at 64 KiB, more than short runs write. */
 const SETTLE = 0.1;
-/** How often a turn goes on to reclaim space. A real node waits for a pause in writes, which runs of seconds do not have. */
+/**
+ * The probability that a step reclaims space. A real node waits for a pause in writes, which short runs do not have.
+ */
 const RECLAIM = 0.1;
-/** How tables are compacted changes after so many turns, as with the room on a real disk. */
+/** The compaction policy changes after this many steps, as it does with the free space of a real disk. */
 const POLICY_TURNS = 200;
 const ROOMY = { tables: 4, tablesMax: 12, firstLevelBytes: 512 * 1024 };
 const SCARCE = { tables: 2, tablesMax: 3, firstLevelBytes: 32 * 1024 };
-/** Of requests that nobody has made. */
+/** The id of requests that the transport issues itself. */
 const OWN_ID = 0;
 
 /**
- * What is a thread in a real node: LevelDB does its work in turns, each at one moment of virtual time. Requests that have
- * arrived until then come in before, behind or in the middle of what it does there; the random numbers say when.
+ * Simulates LevelDB's worker thread. LevelDB works in steps, each at one instant of virtual time. The seed decides
+ * whether the requests that have arrived are served before, after or in the middle of a step's background work.
  */
 export class SimTransport implements Transport {
   readonly #options: SimTransportOptions;
   readonly #database: Database;
   readonly #service: Service;
   #turns = 0;
-  /** What the logs had lost, for people. */
+  /** A description of what recovery lost from LevelDB's logs. */
   readonly lost: string;
   readonly #arrived: Request[] = [];
   readonly #replies: InFlight[] = [];
@@ -57,7 +62,11 @@ export class SimTransport implements Transport {
   #letIn = 0;
   #doing = "";
 
-  /** Opens the database. @throws SherdError as the database does */
+  /**
+   * Opens the database.
+   *
+   * @throws SherdError if the database cannot be opened
+   */
   constructor(options: SimTransportOptions) {
     this.#options = options;
     const meet = (): void => this.#meet();
@@ -70,7 +79,7 @@ export class SimTransport implements Transport {
   }
 
   send(request: Request): void {
-    // Nothing follows from a piece, so it makes no difference when it arrives.
+    // A piece of a batch has no effect by itself, so its arrival time does not matter.
     if (request.kind === "piece") return this.#service.take(structuredClone(request));
     if (request.kind === "write") {
       this.#arrived.push(structuredClone(request));
@@ -100,7 +109,7 @@ export class SimTransport implements Transport {
     this.#database.setCompactionPolicy(Math.floor(this.#turns / POLICY_TURNS) % 2 === 0 ? ROOMY : SCARCE);
     this.#letIn = random.pick(LET_IN);
     if (this.#service.hasWork && !random.chance(this.#arrived.length === 0 ? ALONE : 0.3)) {
-      // Who is not served before it can meet it.
+      // Requests that are not served first can interleave with the background work.
       if (random.chance(0.3)) this.#serveAll();
       this.#options.count("background work");
       this.#during("background work", () => this.#service.work());
@@ -110,7 +119,7 @@ export class SimTransport implements Transport {
     if (this.#service.hasWork) this.#wake();
   }
 
-  /** Goes on until a table has been rewritten, so that the requests which have arrived can meet that. */
+  /** Reclaims space until a table has been rewritten, so that waiting requests can interleave with a rewrite. */
   #reclaim(): void {
     this.#during("reclamation", () => {
       while (this.#service.canReclaim) {
@@ -125,7 +134,7 @@ export class SimTransport implements Transport {
     while (this.#arrived.length > 0);
   }
 
-  /** Those that are left can meet the ones that are served. */
+  /** Serves one or all waiting requests. The remaining ones can interleave with those being served. */
   #serveSome(): void {
     const count = this.#options.random.chance(0.5) ? 1 : this.#arrived.length;
     for (const request of this.#arrived.splice(0, count)) this.#service.take(request);
@@ -139,16 +148,16 @@ export class SimTransport implements Transport {
     this.#doing = outer;
   }
 
-  /** An occasion to let others in. */
+  /** A yield point, at which waiting requests may be served. */
   #meet(): void {
     const first = this.#arrived[0];
-    // While it opens there is no service yet.
+    // No request has arrived while the database opens, when there is no service yet.
     if (first === undefined || !this.#options.random.chance(this.#letIn)) return;
     this.#options.count(`${first.kind} during ${this.#doing}`);
     this.#serveSome();
   }
 
-  /** Replies come in their order, each some time after its turn. */
+  /** Delivers replies in order, each some time after its step. */
   #reply(reply: Reply): void {
     if (reply.kind === "done" && reply.id === OWN_ID) return;
     this.#replies.push({ reply, position: this.#options.files.position });

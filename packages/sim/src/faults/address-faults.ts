@@ -2,7 +2,10 @@ import type { CrashKind, Machine } from "../node/index.ts";
 import { drawAwayMs, drawTwo, type Fault, fault, makeUnsound } from "./fault.ts";
 import { crash } from "./process-faults.ts";
 
-/** Nodes that come back elsewhere, or with nothing. Nodes are known by their ids and directories, not by addresses. */
+/**
+ * Nodes restart at other addresses or with an empty disk. Their identity is their id and data directory, not an
+ * address.
+ */
 export const addressFaults: Readonly<Record<string, Fault>> = {
   readdress: fault<{ node: string; how: CrashKind; awayMs: number }>({
     draw: (random, cast) => ({
@@ -18,7 +21,7 @@ export const addressFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** No node is where any other, or the cluster map, believes it to be. They find each other by their seeds. */
+  /** Every known address becomes stale, including those in the cluster map. The nodes must use their seed addresses. */
   "readdress all": fault<{ awayMs: readonly number[] }>({
     draw: (random, cast) => ({ awayMs: cast.nodes.map(() => drawAwayMs(random, cast)) }),
     inject(stage, { awayMs }) {
@@ -30,7 +33,7 @@ export const addressFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** Each is where the other was: what is meant for one reaches the other. */
+  /** Two nodes swap addresses, so connections that are meant for one reach the other. */
   "swap addresses": fault<{ from: string; to: string; awayMs: number; otherAwayMs: number }>({
     draw(random, cast) {
       const two = drawTwo(random, cast);
@@ -48,12 +51,14 @@ export const addressFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** The disk is lost and replaced. Its node must be refused under its old name: it could vote a second time. */
+  /**
+   * The disk is replaced with an empty one. The node must be refused under its old identity, or it could vote twice.
+   */
   "empty disk": fault<{ node: string; awayMs: number }>({
     draw: (random, cast) => ({ node: random.pick(cast.nodes), awayMs: drawAwayMs(random, cast) }),
     inject(stage, { node, awayMs }) {
       const machine = stage.machine(node);
-      // Beyond the budget, too: a majority of new directories is a new cluster, and nobody is there to know better.
+      // Wipe only a minority, even beyond the budget: a majority of empty directories looks like a new cluster.
       if (!makeUnsound(stage, machine, "minority")) return false;
       crash(stage, machine, "power", awayMs);
       machine.emptyDisk();

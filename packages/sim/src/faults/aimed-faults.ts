@@ -4,20 +4,25 @@ import type { Machine } from "../node/index.ts";
 import { type Fault, fault, type Stage } from "./fault.ts";
 import { crash } from "./process-faults.ts";
 
-/** How often a fault looks whether its moment has come, ... */
+/** The interval at which a fault polls for its trigger. */
 const LOOK_MS = 10;
-/** ... and for how long. */
+/** How long a fault waits for its trigger. */
 const WAIT_MS_MAX = 3_000;
-/** A straggler is away at most this long. */
+/** The maximum downtime of a straggler. */
 const AWAY_MS_MAX = 5_000;
-/** A straggler's reads wait at most this long for a snapshot, ... */
+/** The maximum time that a straggler's reads are delayed while it waits for a snapshot. */
 const READS_WAIT_MS_MAX = 4_000;
-/** ... and the write that installs it takes this long. */
+/** The duration of the write that installs the snapshot. */
 const INSTALL_MS = 1_000;
 
-/** Faults of several steps, each timed by what the cluster does. They reach states that blind faults reach too rarely. */
+/**
+ * Targeted faults, whose stages are triggered by the cluster's state. They reach states that random faults rarely do.
+ */
 export const aimedFaults: Readonly<Record<string, Fault>> = {
-  /** The node's forwarded commands take effect, and their answers are lost. With `cuts`, it notices at the end and retries at once. */
+  /**
+   * The node's forwarded commands take effect, but their replies are lost. With `cuts`, its connections break at the
+   * end, so that it retries at once.
+   */
   "answers lost": fault<{ node: string; forMs: number; cuts: boolean }>({
     draw: (random, { nodes }) => ({
       node: random.pick(nodes),
@@ -37,7 +42,9 @@ export const aimedFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** The node flushes, restarts, and is made the leader of its groups: it decides by state that it loaded from its store. */
+  /**
+   * The node flushes, restarts and becomes the leader of its groups, so that state loaded from its store is put to use.
+   */
   "restart to lead": fault<{ node: string; awayMs: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), awayMs: random.between(10, 200) }),
     inject(stage, { node, awayMs }) {
@@ -58,14 +65,14 @@ export const aimedFaults: Readonly<Record<string, Fault>> = {
   }),
 
   /**
-   * A follower crashes just after it has learnt of a new learner, and is away until it needs a snapshot. Then it replays its log so
-   * slowly that the membership entry is still queued when the snapshot arrives.
+   * A follower crashes just after it has learned of a new learner, and stays down until it needs a snapshot. Then it
+   * replays its log so slowly that the membership entry is still queued when the snapshot arrives.
    */
   straggler: fault<{ entries: number }>({
-    // The log gets the commit index of the membership entry with the entries that follow it.
+    // The commit index that covers the membership entry reaches the WAL only with the following entries.
     draw: (random) => ({ entries: 3 + random.below(3) }),
     inject(stage, { entries }, random) {
-      // A replica that restarts reads its configuration again; that is no change.
+      // Ignore restarted replicas. They reload their configuration, which would look like a change.
       const running = stage.machines
         .filter(({ node }) => node !== undefined)
         .map((machine) => ({ machine, process: machine.process }));
@@ -95,12 +102,12 @@ function repeatUntil(stage: Stage, isDone: () => boolean, leftMs = WAIT_MS_MAX):
   if (!isDone() && leftMs > 0) stage.after(LOOK_MS, () => repeatUntil(stage, isDone, leftMs - LOOK_MS));
 }
 
-/** Asks the leaders of the node's groups to hand over to it. True: it leads all of them. */
+/** Asks the leaders of the node's groups to transfer leadership to it. Returns whether it already leads all of them. */
 function transferTo({ machines }: Stage, heir: Machine): boolean {
   if (heir.node === undefined) return false;
   const following = [...heir.node.replicas()].filter(({ leads, serves }) => serves && !leads);
   for (const { group, id, leader } of following) {
-    // Once it knows its leader, the leader can reach it.
+    // Once the follower knows its leader, the leader can reach it.
     const from = machines.find(({ node }) => node?.replicaOf(group)?.id === leader);
     from?.process?.run(() => {
       from.node?.raft.transferLeader(group, id);
@@ -116,9 +123,9 @@ interface Follower {
   readonly confState: ConfState;
 }
 
-/** The node's voting followers of shards that have a learner. */
+/** Returns the node's voting followers in shards that have a learner. */
 function followersWithLearner(machine: Machine): Follower[] {
-  // The learner is about to replace the replicas of a node that leaves, and these get no snapshot.
+  // Skip a leaving node. The learner is about to replace its replicas, which get no snapshot.
   if (machine.node?.map.membership?.leaving.some(({ node }) => node === machine.info.id)) return [];
   const replicas = [...(machine.node?.replicas() ?? [])].filter((replica) => {
     const { voters, learners } = replica.machine.applied.confState;
@@ -130,7 +137,7 @@ function followersWithLearner(machine: Machine): Follower[] {
 function straggle(stage: Stage, follower: Follower): void {
   const { machines, launcher, world } = stage;
   const { machine, group } = follower;
-  // The others need a quorum to get ahead of it.
+  // The other nodes need a quorum to get ahead of the straggler.
   if (machines.some(({ installed, alive, refusal }) => installed && !alive && refusal === undefined)) return;
   if (machine.node?.replicaOf(group) === undefined) return;
   const last = machine.node.log.last(group);
@@ -146,14 +153,16 @@ function straggle(stage: Stage, follower: Follower): void {
   repeatUntil(stage, returns, AWAY_MS_MAX);
 }
 
-/** The node leads the group, which has no learner any more, and its log lacks the entry after `last`. */
+/** Whether the node leads the group, the group has no learner any more, and the entry after `last` is truncated. */
 function hasMovedOn({ node }: Machine, group: GroupId, last: number): boolean {
   const replica = node?.replicaOf(group);
   if (node === undefined || replica?.leads !== true) return false;
   return replica.machine.applied.confState.learners.length === 0 && node.log.first(group) > last + 1;
 }
 
-/** Reads of rows wait until the group's snapshot is being installed, and then the install waits for them. */
+/**
+ * Delays row reads until the group's snapshot is being installed, and then delays the install while the reads complete.
+ */
 function delayReplay({ world }: Stage, { machine, group }: Follower): void {
   const { process } = machine;
   if (process === undefined) return;

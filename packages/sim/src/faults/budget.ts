@@ -1,25 +1,25 @@
 import type { GroupId, NodeId } from "sherd/core/base";
 import type { ClusterMap } from "sherd/core/cluster";
 
-/** What checkers have to know about the faults of a run. */
+/** What the checkers need to know about the disk corruption in a run. */
 export interface Soundness {
   /**
-   * Nodes whose disk did not keep what it acknowledged. Such a node may refuse to start, end itself with a code of
-   * damage, or stop a replica, at any time and for ever; it never serves or spreads a wrong value.
+   * The nodes whose disk may have lost or corrupted acknowledged data. Such a node may refuse to start, exit with a
+   * corruption error, or stop a replica, at any time and permanently. It must never serve or replicate a wrong value.
    */
   readonly unsoundNodes: ReadonlySet<NodeId>;
-  /** Groups that have a replica on an unsound node. */
+  /** The groups that have a replica on such a node. */
   readonly unsoundGroups: ReadonlySet<GroupId>;
   /**
-   * Some group has lost the majority of its disks. What it acknowledged may be unavailable for ever, so nothing about
-   * serving is promised; that nothing wrong is served and that nothing acknowledged is silently missing is.
+   * Whether some group has no majority of intact disks. Its data may then be unavailable forever. It must still never
+   * serve wrong data or silently omit acknowledged writes.
    */
   readonly budgetExceeded: boolean;
 }
 
 /**
- * Which disks a run may make unsound. Within the budget they are a minority of every group, chosen once: a disk that was
- * ever unsound stays one that may not be relied on.
+ * Limits which disks a run may corrupt. Within the budget, they are a minority of every group. A disk that was
+ * corrupted once counts as unreliable for the rest of the run.
  */
 export class Budget implements Soundness {
   readonly unsoundNodes: Set<NodeId> = new Set();
@@ -27,7 +27,7 @@ export class Budget implements Soundness {
   readonly #groups: ReadonlyMap<GroupId, readonly NodeId[]>;
   readonly #unlimited: boolean;
 
-  /** `unlimited`: a run beyond the budget. */
+  /** `unlimited` allows a run to exceed the budget. */
   constructor(plan: ClusterMap, unlimited: boolean) {
     this.#groups = membersByGroup(plan);
     this.#unlimited = unlimited;
@@ -37,7 +37,10 @@ export class Budget implements Soundness {
     return [...this.#groups.values()].some((members) => this.#unsoundAmong(members) * 2 >= members.length);
   }
 
-  /** Whether the node's disk may be made unsound; then it is from now on. `minority`: also in runs beyond the budget. */
+  /**
+   * Marks the node's disk as unreliable if the budget allows it, and returns whether it does. With "minority", the
+   * limit applies even to an unlimited run.
+   */
   spend(node: NodeId, limit?: "minority"): boolean {
     if (this.unsoundNodes.has(node)) return true;
     for (const members of this.#groups.values()) {

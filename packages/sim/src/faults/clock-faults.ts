@@ -2,12 +2,12 @@ import { type Fault, fault } from "./fault.ts";
 
 const JUMP_MS = 20_000;
 const FAR_MS = 3_600_000;
-/** Worse than any oscillator, as good as some virtual machines. */
+/** The range of clock rates. It is worse than any oscillator, but realistic for some virtual machines. */
 const RATE = [0.7, 1.4] as const;
 
-/** Clocks of machines. */
+/** Faults of the hosts' clocks. */
 export const clockFaults: Readonly<Record<string, Fault>> = {
-  /** What says the date; the steady clock never jumps. */
+  /** The wall clock jumps. The monotonic clock never does. */
   "clock jumps": fault<{ node: string; byMs: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), byMs: random.between(-JUMP_MS, JUMP_MS) }),
     inject(stage, { node, byMs }) {
@@ -16,7 +16,7 @@ export const clockFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** As when somebody corrects the time zone or a battery is empty. */
+  /** The wall clock jumps by up to an hour, as after a time zone correction or with a dead battery. */
   "clock jumps far": fault<{ node: string; byMs: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), byMs: random.between(-FAR_MS, FAR_MS) }),
     inject(stage, { node, byMs }) {
@@ -25,7 +25,7 @@ export const clockFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** Both clocks run too fast or too slow from now on, and with them everything that the node counts in ticks. */
+  /** Both clocks run fast or slow from now on, which also changes the rate of the node's ticks. */
   "clock drifts": fault<{ node: string; rate: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), rate: random.between(...RATE) }),
     inject(stage, { node, rate }) {

@@ -1,19 +1,19 @@
 import type { Machine } from "../node/index.ts";
 import { drawAwayMs, type Fault, fault, makeUnsound, type Stage } from "./fault.ts";
 
-/** Shorter and longer than an election, and longer than what a node takes for a disk that will never answer (10 s). */
+/** Hangs range from less than an election timeout to more than the 10 s after which a node gives up on its disk. */
 const HANG_MS = [50, 4_000] as const;
 const LONG_HANG_MS = [4_000, 14_000] as const;
 const SLOW_MS = [500, 10_000] as const;
 const FULL_MS = [500, 8_000] as const;
 const KIB = 1024;
-/** Less than the reserve at which a node stops taking data, more than it needs to go on. */
+/** This is below the reserve at which a node stops accepting data, but enough for the node to keep running. */
 const NEARLY_FULL_BYTES = 100 * KIB * KIB;
 const NO_ROOM_BYTES = 64 * KIB;
-/** Directory of the log on a simulated disk. */
+/** The WAL's directory on a simulated disk. */
 const LOG = "log";
 
-/** Disks that are slow, full, refuse, or do not keep what they took. */
+/** Disks that are slow, fill up, return errors or corrupt data. */
 export const diskFaults: Readonly<Record<string, Fault>> = {
   "disk hangs": fault<{ node: string; forMs: number }>({
     draw: (random, { nodes }) => ({
@@ -44,7 +44,7 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** `bytes`: the room that is left. */
+  /** `bytes` is the remaining free space. */
   "disk full": fault<{ node: string; bytes: number; forMs: number }>({
     draw: (random, { nodes }) => ({
       node: random.pick(nodes),
@@ -80,7 +80,7 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
       damage(stage, node, (machine) => {
         let flipped = false;
         for (let bit = 0; bit < bits; bit += 1) {
-          // An engine finds most of them by itself, and then cannot read the block around.
+          // A real engine detects most bit flips itself, and then cannot read the surrounding block.
           flipped = (random.chance(0.5) ? machine.loseRows(random) : machine.flipRowBit(random)) || flipped;
         }
         return flipped;
@@ -97,7 +97,7 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
   }),
 };
 
-/** The next request of that kind fails, of the log or of the engine. */
+/** Makes the next read or write fail, whether the WAL or the engine issues it. */
 function failure(what: "read" | "write"): Fault {
   return fault<{ node: string; awayMs: number }>({
     draw: (random, cast) => ({ node: random.pick(cast.nodes), awayMs: drawAwayMs(random, cast) }),
@@ -110,7 +110,7 @@ function failure(what: "read" | "write"): Fault {
   });
 }
 
-/** Breaks a disk that the budget allows to break. */
+/** Corrupts a node's disk if the budget allows it. */
 function damage(stage: Stage, node: string, break_: (machine: Machine) => boolean): boolean {
   const machine = stage.machine(node);
   return makeUnsound(stage, machine) && break_(machine);

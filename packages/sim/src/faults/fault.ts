@@ -5,28 +5,31 @@ import type { Budget } from "./budget.ts";
 import type { Launcher } from "./launcher.ts";
 import type { FaultStep } from "./step.ts";
 
-/** Faults that follow each other. */
+/** The parameters of a sequence of faults. */
 export interface FaultSeries {
-  /** How often each kind of fault comes, relative to the others. Kinds that are not named never come. */
+  /** The relative frequency of each fault kind. Kinds that are not listed never occur. */
   readonly weights: Readonly<Record<string, number>>;
-  /** Shortest and longest time between two faults. */
+  /** The minimum and maximum time between two faults. */
   readonly everyMs: readonly [number, number];
 }
 
-/** How a run draws its faults. */
+/** The parameters from which a run's fault schedule is drawn. */
 export interface FaultPlan extends FaultSeries {
-  /** A second series, of `aimed-faults.ts`. It runs beside the first, which it leaves as it is. */
+  /** A second series, of targeted faults (`aimed-faults.ts`). It does not affect the first series. */
   readonly aimed?: FaultSeries;
-  /** How long a node that ended is away: mostly short; sometimes long enough for others to drop what it lacks. */
+  /**
+   * The usual downtime of a crashed node. With `longAwayProbability`, the node instead stays down until the others may
+   * have truncated the entries that it lacks.
+   */
   readonly awayMs: readonly [number, number];
   readonly longAwayProbability: number;
-  /** Disks of majorities may become unsound: all that is promised then is that nothing wrong is served. */
+  /** Whether a majority of disks may be corrupted. Only safety is checked then, not availability. */
   readonly beyondBudget: boolean;
 }
 
-/** What a fault can be drawn from. */
+/** The inputs for drawing a fault. */
 export interface Cast {
-  /** Names, at least one. */
+  /** The names of the nodes. There is at least one. */
   readonly nodes: readonly string[];
   readonly plan: FaultPlan;
 }
@@ -39,19 +42,21 @@ export interface Stage {
   readonly launcher: Launcher;
   readonly budget: Budget;
   machine(name: string): Machine;
-  /** The end of a fault that lasts. */
+  /** Schedules the end of a lasting fault. The event is skipped if fault injection has stopped by then. */
   after(delayMs: number, event: () => void): void;
 }
 
-/** One kind of fault. Both sides are given a stream of random numbers that belongs to the step alone. */
+/** One kind of fault. Each method gets a random stream that belongs to this step alone. */
 export interface Fault<P extends FaultStep["parameters"] = FaultStep["parameters"]> {
-  /** Undefined: not in such a cluster. */
+  /** Draws the parameters. Returns undefined if the fault is impossible in this cluster. */
   draw(random: Random, cast: Cast): P | undefined;
-  /** `random`: for what depends on what is there when the fault comes. False: there was nothing to break. */
+  /**
+   * Injects the fault, and returns false if it had no target. `random` is for choices that depend on the current state.
+   */
   inject(stage: Stage, parameters: P, random: Random): boolean;
 }
 
-/** Of a list of faults with parameters of their own: in the list they are plain data. */
+/** Erases a fault's parameter type, so that different kinds fit into one table. */
 export function fault<P extends FaultStep["parameters"]>(kind: Fault<P>): Fault {
   return kind as unknown as Fault;
 }
@@ -62,14 +67,17 @@ export function drawAwayMs(random: Random, { plan }: Cast): number {
   return random.chance(plan.longAwayProbability) ? random.between(...LONG_AWAY_MS) : random.between(...plan.awayMs);
 }
 
-/** One of the nodes, and another. */
+/** Draws two different nodes, or returns undefined if there is only one. */
 export function drawTwo(random: Random, { nodes }: Cast): { from: string; to: string } | undefined {
   const from = random.pick(nodes);
   const others = nodes.filter((name) => name !== from);
   return others.length === 0 ? undefined : { from, to: random.pick(others) };
 }
 
-/** False: the budget does not allow it, or a cluster is still beginning: without a disk of its first nodes it never does. */
+/**
+ * Marks a host's disk as unreliable. Returns false if the budget forbids it, or if the cluster is still bootstrapping,
+ * which needs the disks of all initial nodes.
+ */
 export function makeUnsound({ machines, budget }: Stage, machine: Machine, limit?: "minority"): boolean {
   if (!machines.every(({ begun }) => begun) || !budget.spend(machine.info.id, limit)) return false;
   machine.unsound = true;

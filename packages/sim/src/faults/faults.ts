@@ -15,19 +15,19 @@ export interface FaultsOptions {
   readonly network: SimNetwork;
   readonly map: ClusterMap;
   readonly plan: FaultPlan;
-  /** No fault comes later than this. */
+  /** No fault is scheduled after this time. */
   readonly untilMs: number;
-  /** Ordinals of the only steps that come. Those left out change nothing about what the others are. */
+  /** If set, only the steps with these ordinals are injected. Omitting a step does not change the others. */
   readonly only?: ReadonlySet<number> | undefined;
 }
 
-/** Injects the faults of a schedule until it is stopped, then puts everything in order again. */
+/** Injects the faults of a schedule until it is stopped, and then heals the cluster. */
 export class Faults {
-  /** What was drawn for this seed, in order, also what is left out. */
+  /** The seed's whole schedule in time order, including omitted steps. */
   readonly schedule: readonly FaultStep[];
-  /** What was injected so far. */
+  /** The steps that were injected so far. */
   readonly injected: FaultStep[] = [];
-  /** Which disks the run has made unsound, and what may be promised then. */
+  /** Tracks the corrupted disks, and with them the guarantees that still apply. */
   readonly budget: Budget;
   readonly #options: FaultsOptions;
   readonly #random: Random;
@@ -62,7 +62,7 @@ export class Faults {
     }
   }
 
-  /** No more faults: heals, wakes and starts everything. */
+  /** Stops injecting faults, heals the network and the hosts, and starts all nodes. */
   stop(): void {
     const { world, network, machines } = this.#options;
     this.#stopped = true;

@@ -1,15 +1,12 @@
 /**
- * faults: what goes wrong, and when.
+ * The fault schedule: what goes wrong, and when. The mechanisms are in `disk/`, `network/` and `node/`.
  *
  * Invariants
- * - A run's faults are a list of steps, drawn from its seed before it begins. Each has random numbers of its own, so that
- *   one that is left out changes nothing about the others.
- * - The budget: disks of a minority of each group may become unsound; all others keep what they acknowledged. Everything
- *   else may fail as often as it likes, on all nodes at once. Runs beyond the budget say so.
- * - After `stop` nothing is wrong any more, but for disks that are unsound: all nodes are started, all links can be made,
- *   all disks answer.
- *
- * It does not: know how a fault is made (disk, network and node do).
+ * - A run's faults are a list of steps that is drawn from the seed before the run starts. Each step has its own random
+ *   stream, so omitting one does not change the others.
+ * - Only the disks of a minority of each group are corrupted, unless the run is marked as beyond the budget. Everything
+ *   else may fail any number of times, on all nodes at once.
+ * - After `stop`, only disk corruption remains: all nodes are started, all links work, and all disks respond.
  */
 export { Budget, type Soundness } from "./budget.ts";
 export type { FaultPlan } from "./fault.ts";

@@ -1,12 +1,12 @@
 import type { Machine } from "../node/index.ts";
 import type { World } from "../world/index.ts";
 
-/** A node that ended without a fault that says for how long. */
+/** The downtime of a node whose exit was not caused by a fault with its own downtime. */
 const AWAY_MS = 300;
-/** A node that refuses its directory does so again; the launcher tries all the same. */
+/** The delay before restarting a node that refused its data directory. It will refuse again, but is retried anyway. */
 const REFUSED_MS = 5_000;
 
-/** Starts nodes again that have ended, as `sherd machine` does. */
+/** Restarts nodes that have exited, as the host agent (`sherd machine`) does. */
 export class Launcher {
   readonly #world: World;
   readonly #machines: readonly Machine[];
@@ -19,12 +19,12 @@ export class Launcher {
     for (const machine of machines) machine.onEnded = () => this.#ended(machine);
   }
 
-  /** How long the node is away when it ends next. */
+  /** Sets the downtime that follows the node's next exit. */
   stayAway(machine: Machine, awayMs: number): void {
     this.#awayMs.set(machine, awayMs);
   }
 
-  /** Everything is started now. What refuses its directory after that stays down. */
+  /** Starts all nodes now. A node that refuses its data directory after this stays down. */
   endFaults(): void {
     this.#faultsOver = true;
     for (const machine of this.#machines) this.start(machine);
@@ -37,7 +37,7 @@ export class Launcher {
     this.#world.after(machine.refusal === undefined ? asked : Math.max(asked, REFUSED_MS), () => this.start(machine));
   }
 
-  /** Whoever moves a node writes it into the cluster's file: a start passes where the others are then. */
+  /** Starts a node with the current addresses of the others as seeds, as an updated cluster file would provide them. */
   start(machine: Machine): void {
     if (machine.alive || !machine.installed) return;
     const others = this.#machines.filter((other) => other !== machine);

@@ -3,20 +3,20 @@ import type { Random } from "../world/index.ts";
 import { drawTwo, type Fault, fault, type Stage } from "./fault.ts";
 
 const PARTITION_MS = [50, 5_000] as const;
-/** Longer than peers wait for a silent connection. */
+/** Longer than the timeout of a silent peer connection. */
 const LONG_PARTITION_MS = [5_000, 15_000] as const;
 
 const drawPartitionMs = (random: Random): number =>
   random.chance(0.2) ? random.between(...LONG_PARTITION_MS) : random.between(...PARTITION_MS);
 
-/** Links that carry nothing, in one direction or both, and connections that break. */
+/** Partitions in one or both directions, slow links and broken connections. */
 export const networkFaults: Readonly<Record<string, Fault>> = {
   isolate: fault<{ node: string; forMs: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), forMs: drawPartitionMs(random) }),
     inject: (stage, { node, forMs }) => separate(stage, [node], forMs),
   }),
 
-  /** Two sides, of any sizes: the larger has a majority of most groups. */
+  /** Partitions the nodes into two sides of any size. */
   split: fault<{ side: readonly string[]; forMs: number }>({
     draw(random, { nodes }) {
       const side = nodes.filter(() => random.chance(0.5));
@@ -25,7 +25,7 @@ export const networkFaults: Readonly<Record<string, Fault>> = {
     inject: (stage, { side, forMs }) => separate(stage, side, forMs),
   }),
 
-  /** Every node is alone. */
+  /** Isolates every node. */
   "partition all": fault<{ forMs: number }>({
     draw: (random) => ({ forMs: drawPartitionMs(random) }),
     inject(stage, { forMs }) {
@@ -34,7 +34,7 @@ export const networkFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** Everything takes longer, and more so the more there is. */
+  /** Adds latency and limits the bandwidth in one direction. */
   "slow link": fault<{ from: string; to: string; addedMs: number; bytesPerMs: number; forMs: number }>({
     draw(random, cast) {
       const two = drawTwo(random, cast);
@@ -63,14 +63,14 @@ export const networkFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** A connection breaks and may be made again at once. */
+  /** Breaks the connections between two nodes, which may reconnect at once. */
   cut: fault<{ from: string; to: string }>({
     draw: drawTwo,
     inject: (stage, { from, to }) => stage.network.cut(stage.machine(from).info.id, stage.machine(to).info.id),
   }),
 };
 
-/** These nodes reach each other and no others, and are reached by no others. */
+/** Partitions the nodes of `side` from all others, in both directions. */
 function separate({ network, machines, after }: Stage, side: readonly string[], forMs: number): boolean {
   const ways: (readonly [NodeId, NodeId])[] = [];
   for (const here of machines.filter(({ name }) => side.includes(name))) {

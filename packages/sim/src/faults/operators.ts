@@ -4,11 +4,11 @@ import { crash } from "./process-faults.ts";
 const SHUTDOWN_MS = [1, 800] as const;
 
 /**
- * What people do to a cluster that runs. Not faults, but they must be as harmless at any moment; they are drawn and left
- * out as faults are. The place for moved slots; members change in `members.ts`.
+ * Operator actions on a running cluster. They are not faults, but must be equally safe at any moment, so they are
+ * scheduled like faults. Membership changes are in `members.ts`.
  */
 export const operatorActions: Readonly<Record<string, Fault>> = {
-  /** The node gives away what it leads. `heir`: the how manieth of the other members, as far as there are. */
+  /** The node transfers all its leaderships. `heir` indexes the other members of each group, modulo their number. */
   "transfer leader": fault<{ node: string; heir: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), heir: random.below(nodes.length) }),
     inject(stage, { node: name, heir }) {
@@ -27,7 +27,7 @@ export const operatorActions: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** As by SIGTERM: hands over what it leads, then ends. */
+  /** A graceful shutdown, as on SIGTERM: the node transfers its leaderships and then exits. */
   shutdown: fault<{ node: string; withinMs: number; awayMs: number }>({
     draw: (random, cast) => ({
       node: random.pick(cast.nodes),

@@ -3,17 +3,17 @@ import type { Random } from "../world/index.ts";
 import { drawAwayMs, type Fault, fault, type Stage } from "./fault.ts";
 
 const PAUSE_MS = [50, 4_000] as const;
-/** Longer than elections, than what peers take for silence, and than the limits of what waits. */
+/** Longer than the election timeout, the peer timeout and the timeouts of waiting requests. */
 const LONG_PAUSE_MS = [4_000, 16_000] as const;
-/** A node gets through its start in some hundreds of requests to env. */
+/** For scale, a node's startup makes a few hundred calls to `env`. */
 const REQUESTS_MAX = 1_500;
-/** Kinds of requests (beginnings of their names), and after how many of them a node is ended there, at most. */
+/** The name prefixes of rare calls. A crash happens within `RARE_REQUESTS_MAX` calls of the chosen kind. */
 const RARE_REQUESTS = ["disk write", "disk", "engine write", "engine", "links send", "deflate", "inflate"] as const;
 const RARE_REQUESTS_MAX = 60;
 
 const drawKind = (random: Random): CrashKind => (random.chance(0.5) ? "process" : "power");
 
-/** Ends of processes, and processes that stand still. */
+/** Process crashes and pauses. */
 export const processFaults: Readonly<Record<string, Fault>> = {
   crash: fault<{ node: string; how: CrashKind; awayMs: number }>({
     draw: (random, cast) => ({
@@ -24,7 +24,7 @@ export const processFaults: Readonly<Record<string, Fault>> = {
     inject: (stage, { node, how, awayMs }) => crash(stage, stage.machine(node), how, awayMs),
   }),
 
-  /** Half of the time at any request; else at one of a kind, for most requests are of the same few kinds. */
+  /** Crashes at a call to `env`. Half of these faults count only one kind of call, because a few kinds dominate. */
   "crash at a request": fault<{ node: string; how: CrashKind; at: string; count: number; awayMs: number }>({
     draw: (random, cast) => {
       const any = random.chance(0.5);
@@ -45,7 +45,7 @@ export const processFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** The power of the house: what is on no disk is nowhere. */
+  /** All hosts lose power at once, so only durable data survives. */
   "crash all": fault<{ awayMs: readonly number[] }>({
     draw: (random, cast) => ({ awayMs: cast.nodes.map(() => drawAwayMs(random, cast)) }),
     inject(stage, { awayMs }) {
@@ -54,7 +54,7 @@ export const processFaults: Readonly<Record<string, Fault>> = {
     },
   }),
 
-  /** As by SIGSTOP. */
+  /** Pauses the process, like SIGSTOP. */
   pause: fault<{ node: string; forMs: number }>({
     draw: (random, cast) => ({
       node: random.pick(cast.nodes),
@@ -70,7 +70,7 @@ export const processFaults: Readonly<Record<string, Fault>> = {
   }),
 };
 
-/** Ends the node's process, if it has one, and says when the next comes. */
+/** Crashes the node's process and sets its downtime. Returns false if no process is running. */
 export function crash(stage: Stage, machine: Machine, how: CrashKind, awayMs: number): boolean {
   const { process } = machine;
   if (process === undefined) return false;

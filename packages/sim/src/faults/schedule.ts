@@ -10,7 +10,7 @@ import { operatorActions } from "./operators.ts";
 import { processFaults } from "./process-faults.ts";
 import type { FaultStep } from "./step.ts";
 
-/** Faults that come whatever the cluster is doing. */
+/** The faults that are injected regardless of the cluster's state. */
 const blindFaults: Readonly<Record<string, Fault>> = {
   ...processFaults,
   ...networkFaults,
@@ -20,10 +20,10 @@ const blindFaults: Readonly<Record<string, Fault>> = {
   ...operatorActions,
 };
 
-/** Everything that can go wrong, by kind. */
+/** All faults, by kind. */
 export const FAULTS: Readonly<Record<string, Fault>> = { ...blindFaults, ...aimedFaults };
 
-/** All kinds but the aimed ones. */
+/** All kinds except the targeted ones. */
 export const FAULT_KINDS: readonly string[] = Object.keys(blindFaults);
 export const PROCESS_FAULTS: readonly string[] = Object.keys(processFaults);
 export const NETWORK_FAULTS: readonly string[] = Object.keys(networkFaults);
@@ -31,14 +31,14 @@ export const DISK_FAULTS: readonly string[] = Object.keys(diskFaults);
 export const CLOCK_FAULTS: readonly string[] = Object.keys(clockFaults);
 export const ADDRESS_FAULTS: readonly string[] = Object.keys(addressFaults);
 
-/** The random numbers of one step, for its parameters or for its effect. */
+/** Returns the random stream of one step, for its parameters or for its effect. */
 export const streamOf = (random: Random, ordinal: number, what: "parameters" | "effect"): Random =>
   random.stream(`fault ${ordinal}`).stream(what);
 
-/** The ordinal of the first aimed fault. No run has as many others. */
+/** The ordinal of the first targeted fault. No run has this many other faults. */
 const FIRST_AIMED = 10_000;
 
-/** All faults of a run, up to a time. Each is drawn from a stream of its own, so that none depends on another. */
+/** Draws a run's faults up to `untilMs`. Each comes from its own random stream, so none depends on another. */
 export function drawSchedule(random: Random, cast: Cast, untilMs: number): FaultStep[] {
   const drawSeries = ({ weights, everyMs }: FaultSeries, times: Random, firstOrdinal: number): FaultStep[] => {
     for (const kind of Object.keys(weights)) assert(kind in FAULTS, `there is a fault "${kind}"`);

@@ -1,11 +1,11 @@
-/** A fault as it was drawn: everything that decides what it does, but for what it finds when it comes. */
+/** A scheduled fault. Its effect depends only on these fields and on the cluster's state when it is injected. */
 export interface FaultStep {
-  /** Its place in the schedule: the same in every run of the seed, whichever steps are left out. */
+  /** The step's number, which is the same in every run of the seed, even if other steps are omitted. */
   readonly ordinal: number;
   /** Virtual time. */
   readonly atMs: number;
   readonly kind: string;
-  /** Nodes by name, durations in milliseconds: plain JSON. */
+  /** Plain JSON, with nodes given by name and durations in milliseconds. */
   readonly parameters: Readonly<Record<string, FaultParameter>>;
 }
 

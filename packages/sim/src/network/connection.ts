@@ -4,35 +4,35 @@ import type { Random, World } from "../world/index.ts";
 import type { Host } from "./host.ts";
 import type { Way } from "./way.ts";
 
-/** What a connection takes in before the other end has read it. */
+/** The send buffer: how many bytes a connection accepts before the peer has read them. */
 const BUFFER_BYTES = 256 * 1024;
 const WHOLE_PROBABILITY = 0.8;
 
-/** On its way to the other end: bytes, or the end of the stream. */
+/** An item in flight to the peer: bytes, or the end of the stream. */
 type Parcel = { readonly bytes: Uint8Array } | { readonly end: CloseReason };
 
 /**
- * One end of a stream between two processes: in order, cut into pieces anywhere, whole unless the connection ends, and
- * then cut anywhere.
+ * One end of a TCP-like stream between two processes. Bytes arrive in order, in arbitrary chunks. They all arrive
+ * unless the connection breaks, which may truncate the stream at any byte.
  */
 export class SimConnection implements Connection {
   readonly remote: string;
   readonly host: Host;
   handler: ConnectionHandler | undefined;
   other: SimConnection | undefined;
-  /** The handler hears nothing more. */
+  /** Whether this end is closed, so that the handler gets no more events. */
   closed = false;
   readonly #world: World;
   readonly #random: Random;
-  /** To the other end. */
+  /** The link to the peer. */
   readonly way: Way;
-  /** In order; the first of them arrives next. */
+  /** The items in flight. The first one arrives next. */
   readonly #parcels: Parcel[] = [];
   #underWayBytes = 0;
   #full = false;
-  /** Nothing gets out or in any more. */
+  /** Whether the connection is broken, so that no data is sent or received. */
   #broken = false;
-  /** Nothing is taken in any more: the end of the stream is under way, or has arrived. */
+  /** Whether the end of the stream has been sent or suppressed. */
   #finished = false;
 
   constructor(world: World, random: Random, host: Host, way: Way, remote: string) {
@@ -44,7 +44,7 @@ export class SimConnection implements Connection {
     host.connections.add(this);
   }
 
-  // --- for the process
+  // --- For the process
 
   write(bytes: Uint8Array): boolean {
     assert(this.other !== undefined, "a connection is written to when it is open");
@@ -52,7 +52,8 @@ export class SimConnection implements Connection {
     if (this.#broken) return true;
     this.#underWayBytes += bytes.length;
     this.#full = this.#underWayBytes > BUFFER_BYTES;
-    // Bytes that belong to the connection are taken as they are: whoever changes them is found out by a checksum.
+    // The connection owns the bytes until the drain, so they are not copied. A checksum exposes a caller that changes
+    // them.
     this.#send({ bytes: this.#full ? bytes : bytes.slice() });
     return !this.#full;
   }
@@ -64,16 +65,16 @@ export class SimConnection implements Connection {
     this.#finish();
   }
 
-  // --- for the network
+  // --- For the network
 
-  /** The process is gone, or a router has forgotten the connection: what is under way arrives in part, then the end. */
+  /** Closes this end abruptly. A prefix of the data in flight arrives, followed by the end of the stream. */
   cut(): void {
     this.#leave();
     this.#truncate();
     if (this.other !== undefined) this.#finish();
   }
 
-  /** The same, while the process lives: it hears of it when it runs, and until then what it writes is lost. */
+  /** Like `cut`, but the process is alive. It is notified when it next runs, and its writes until then are lost. */
   break(): void {
     if (this.closed || this.#broken) return;
     this.#broken = true;
@@ -82,14 +83,14 @@ export class SimConnection implements Connection {
     this.end("ended");
   }
 
-  /** The host is gone without a word: what is under way may arrive, the end never. */
+  /** The host vanishes silently. Data in flight may arrive, but the end of the stream never does. */
   fallSilent(): void {
     this.#leave();
     this.#truncate();
     this.#finished = true;
   }
 
-  /** The host is back and knows nothing of the connection. */
+  /** The host has restarted and resets the connection, which it no longer knows. */
   reset(): void {
     this.way.carry(0, () => this.other?.end("ended"));
   }
@@ -114,7 +115,7 @@ export class SimConnection implements Connection {
     this.#send({ end: "ended" });
   }
 
-  /** Everything behind some byte of what is under way is lost. */
+  /** Drops the data in flight after a random byte. */
   #truncate(): void {
     const kept = this.#random.below(this.#parcels.length + 1);
     const last = this.#parcels[kept];
@@ -123,7 +124,7 @@ export class SimConnection implements Connection {
     this.#parcels.push({ bytes: last.bytes.slice(0, this.#random.below(last.bytes.length + 1)) });
   }
 
-  /** Each parcel arrives by itself, and whichever arrives is the next in order. */
+  /** Schedules one arrival per item. Each arrival delivers the oldest item, which keeps the stream in order. */
   #send(parcel: Parcel): void {
     this.#parcels.push(parcel);
     this.way.carry("bytes" in parcel ? parcel.bytes.length : 0, () => {
@@ -147,12 +148,12 @@ export class SimConnection implements Connection {
       if (this.closed) return;
       (this.other as SimConnection).#taken(piece.length);
       this.handler?.onData(piece);
-      // Valid during the call only: whoever kept a view of it has a view of rubbish.
+      // The chunk is valid only during the call. Overwriting it exposes code that keeps a view of it.
       piece.fill(0xdd);
     });
   }
 
-  /** The other end has read so much. */
+  /** Records that the peer has read this many bytes. */
   #taken(bytes: number): void {
     this.#underWayBytes -= bytes;
     if (!this.#full || this.#underWayBytes > 0) return;

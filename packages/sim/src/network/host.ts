@@ -2,22 +2,22 @@ import { assert, type NodeId } from "sherd/core/base";
 import type { Connection, ConnectionHandler, Network } from "sherd/core/env";
 import type { SimConnection } from "./connection.ts";
 
-/** What the network does for a process. */
+/** Opens connections on behalf of a process. */
 export interface Dialer {
   dial(from: Host, host: string, port: number, handler: ConnectionHandler): Connection;
 }
 
-/** The network as one process of a node sees it: bound to the node's peer address before core starts. */
+/** One process's view of the network. It is bound to the node's peer address before the node starts. */
 export class Host implements Network {
   readonly node: NodeId;
   readonly address: string;
   readonly connections: Set<SimConnection> = new Set();
   alive = true;
-  /** Runs an event on the process, if it lives. */
+  /** Runs an event in the process, if the process is alive. */
   readonly run: (body: () => void) => void;
   readonly #dialer: Dialer;
   #accept: ((connection: Connection) => ConnectionHandler) | undefined;
-  /** Made by the kernel before the process asked for them. */
+  /** The listen backlog: connections that the kernel accepted before the process called `listen`. */
   #early: SimConnection[] = [];
 
   constructor(dialer: Dialer, node: NodeId, address: string, run: (body: () => void) => void) {
@@ -39,7 +39,7 @@ export class Host implements Network {
     return this.#dialer.dial(this, host, port, handler);
   }
 
-  // --- for the network
+  // --- For the network
 
   take(connection: SimConnection): void {
     this.run(() => {

@@ -1,19 +1,18 @@
 /**
- * network: byte streams between simulated nodes, under production's `core/peer`.
+ * Byte streams between simulated nodes, on which the production `core/peer` runs. This folder does not parse frames,
+ * and reads only the first byte of a message.
  *
  * Fault model
- * - Streams are delayed, cut into pieces, and broken anywhere, also within a frame; their bytes are never altered.
- * - Each direction between two nodes can be blocked by itself: what was sent arrives when it is free again, if the
- *   connection lasts; connections cannot be made. A direction can be slow, and narrow.
- * - A killed process refuses connections at once; one whose host lost power is only silent until it is back.
- * - Nodes move to other addresses. At an address that somebody left nobody answers, or another node does.
- * - Whole messages are lost; those of the Raft core also come twice or late.
+ * - Streams are delayed, split into chunks, and broken at any byte, even within a frame. Their bytes are never altered.
+ * - Each direction between two nodes can be blocked separately. No connection can be opened then, and sent data arrives
+ *   after the block if the connection survives. A direction can also have high latency and low bandwidth.
+ * - The host of a killed process refuses connections at once. A host without power is silent until it returns.
+ * - Nodes move to other addresses. A vacated address is silent, or belongs to another node.
+ * - Whole messages are lost. Raft messages are also duplicated and reordered.
  *
  * Invariants
- * - Nothing is called inside a call of the process.
- * - Nothing reaches a process that was sent to an earlier one of the same node.
- *
- * It does not: know what a frame or a message is, but for its first byte.
+ * - No callback runs synchronously inside a call from the process.
+ * - A process never receives data that was sent to an earlier process of its node.
  */
 export { faultyLinks } from "./messages.ts";
 export { type NetworkOptions, SimNetwork } from "./network.ts";

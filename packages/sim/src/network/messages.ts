@@ -4,12 +4,12 @@ import { MessageTag } from "sherd/core/messages";
 import type { Random, World } from "../world/index.ts";
 import type { SimNetwork } from "./network.ts";
 
-/** How much later than its turn a message may come that others overtake. */
+/** The maximum extra delay of a reordered message. */
 const REORDER_MS_MAX = 60;
 
 /**
- * Links that lose whole messages, as full queues do, and worse than any link would, repeat and reorder those of the Raft
- * core, which has to survive it.
+ * Wraps links so that they drop whole messages, as full queues do. They also duplicate and reorder Raft messages, which
+ * real links never do but Raft must tolerate.
  */
 export function faultyLinks(
   links: PeerLinks,
@@ -44,7 +44,7 @@ export function faultyLinks(
         links.send(to, message);
       }
     },
-    // Entries of runs are small.
+    // No faults here, because the entries of simulated runs are too small to be sent in parts.
     sendParts: (to, parts) => links.sendParts(to, parts),
     flush: () => links.flush(),
     queuedBytes: (node) => links.queuedBytes(node),

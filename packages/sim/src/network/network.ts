@@ -6,40 +6,40 @@ import { Host } from "./host.ts";
 import { Way } from "./way.ts";
 
 export interface NetworkOptions {
-  /** One way, shortest and longest. */
+  /** The minimum and maximum one-way latency. */
   readonly latencyMs: readonly [number, number];
-  /** Per message. Real links lose whole messages when a queue is full. */
+  /** The probability that a message is lost. Real links drop whole messages when a queue is full. */
   readonly lossProbability: number;
-  /** Per message of the Raft core: others overtake it. Links never do it, and only Raft has to survive it. */
+  /** The probability that a Raft message is reordered. Real links never do this, and only Raft must tolerate it. */
   readonly reorderProbability: number;
-  /** The same: it comes twice. */
+  /** The probability that a Raft message is duplicated. */
   readonly duplicateProbability: number;
-  /** Per connection whose process ends: what it had sent still arrives whole. Else it is cut anywhere. */
+  /** The probability that a connection's data in flight still arrives completely after its process is killed. */
   readonly lateProbability: number;
 }
 
-/** Where nobody is: whether that is said at all. */
+/** The probability that dialling an unused address fails with an error instead of silence. */
 const NO_ROUTE_PROBABILITY = 0.5;
 
-/** Whose process was at an address last, and whether its machine answers whoever dials. */
+/** The node that last used an address, and whether its host still refuses connections. */
 interface Gone {
   readonly node: NodeId;
   readonly refuses: boolean;
 }
 
-/** Streams between all nodes. Nodes are where their processes bound themselves; faults are between nodes, not addresses. */
+/** The network between all nodes. Processes bind addresses, but faults apply to pairs of nodes, not of addresses. */
 export class SimNetwork {
   readonly #world: World;
   readonly #random: Random;
   readonly #latencyMs: readonly [number, number];
-  /** For messages, before they get into streams. */
+  /** The options, whose message faults apply before a message enters a stream. */
   options: NetworkOptions;
-  /** Nodes that get no answers to what they forward. */
+  /** The nodes that get no replies to the commands that they forward. */
   readonly answersLostTo: Set<NodeId> = new Set();
   readonly #ways: Map<string, Way> = new Map();
   readonly #hosts: Map<string, Host> = new Map();
   readonly #gone: Map<string, Gone> = new Map();
-  /** Ends of connections whose host lost its power: their other ends do not know. */
+  /** Connection ends whose host lost power. Their peers have not noticed. */
   #orphans: { readonly node: NodeId; readonly connection: SimConnection }[] = [];
 
   constructor(world: World, nodes: readonly NodeId[], options: NetworkOptions) {
@@ -54,9 +54,9 @@ export class SimNetwork {
     }
   }
 
-  // --- processes
+  // --- Processes
 
-  /** A process of the node binds its peer address. `run`: an event on that process. */
+  /** Binds a node's peer address for a new process. `run` runs an event in that process. */
   bind(node: NodeId, address: string, run: (body: () => void) => void): Network {
     assert(!this.#hosts.has(address), `nobody else is at ${address}`);
     const host = new Host(
@@ -72,7 +72,7 @@ export class SimNetwork {
     return host;
   }
 
-  /** The node's process is gone. `refuses`: its machine still answers, so that others learn it at once. */
+  /** Unbinds a process that has exited. With `refuses`, its host is still up, so peers notice at once. */
   unbind(node: NodeId, refuses: boolean): void {
     const host = [...this.#hosts.values()].find((candidate) => candidate.node === node);
     if (host === undefined) return;
@@ -92,12 +92,12 @@ export class SimNetwork {
     }
   }
 
-  /** The machine at the address moved away: nobody answers there. */
+  /** Records that the host has moved away from this address, which no longer responds. */
   vacate(address: string): void {
     this.#gone.delete(address);
   }
 
-  // --- faults
+  // --- Faults
 
   block(from: NodeId, to: NodeId): void {
     this.#way(from, to).block();
@@ -107,12 +107,12 @@ export class SimNetwork {
     this.#way(from, to).unblock();
   }
 
-  /** From one node to the other everything takes longer, the more the larger it is. */
+  /** Adds latency and limits the bandwidth in one direction. */
   slow(from: NodeId, to: NodeId, addedMs: number, bytesPerMs: number): void {
     this.#way(from, to).slow(addedMs, bytesPerMs);
   }
 
-  /** Nothing is blocked, slow, lost or overtaken any more. */
+  /** Ends all network faults. */
   heal(): void {
     this.options = { ...this.options, lossProbability: 0, reorderProbability: 0, duplicateProbability: 0 };
     this.answersLostTo.clear();
@@ -123,8 +123,8 @@ export class SimNetwork {
   }
 
   /**
-   * All connections between two nodes break: `left` hears of it at once, `right` gets a part of what was under way first.
-   * False: there was none.
+   * Breaks all connections between two nodes. `left` notices at once, and `right` first receives a prefix of the data
+   * in flight. Returns false if there was no connection.
    */
   cut(left: NodeId, right: NodeId): boolean {
     let broken = false;
@@ -139,7 +139,7 @@ export class SimNetwork {
     return broken;
   }
 
-  // --- connections
+  // --- Connections
 
   #dial(from: Host, address: string, handler: ConnectionHandler): Connection {
     const node = this.#hosts.get(address)?.node ?? this.#gone.get(address)?.node;
@@ -151,7 +151,7 @@ export class SimNetwork {
     return here;
   }
 
-  /** The first packet of a connection reaches the machine at the address. */
+  /** Handles the arrival of a connection's first packet (SYN) at the address. */
   #knock(here: SimConnection, address: string): void {
     if (here.closed) return;
     const back = this.#way(here.way.to, here.way.from);

@@ -1,7 +1,7 @@
 import type { NodeId } from "sherd/core/base";
 import type { Random, World } from "../world/index.ts";
 
-/** From one node to another: how long it takes, and whether anything gets through. */
+/** A one-directional link between two nodes, with its latency, bandwidth and partition state. */
 export class Way {
   readonly from: NodeId;
   readonly to: NodeId;
@@ -23,11 +23,11 @@ export class Way {
     this.#latencyMs = latencyMs;
   }
 
-  /** A slow link: everything takes so much longer, and so many bytes are carried in a millisecond. */
+  /** Sets the additional latency and the bandwidth. */
   slow(addedMs: number, bytesPerMs: number): void {
     this.#addedMs = addedMs;
     this.#bytesPerMs = bytesPerMs;
-    // What queues up for the old speed goes on at the new one.
+    // Reschedule the data that was queued at the old speed.
     this.#freeMs = 0;
     for (const event of this.#underWay) this.#world.after(this.#random.between(...this.#latencyMs), event);
   }
@@ -36,7 +36,7 @@ export class Way {
     return this.#blocked;
   }
 
-  /** What is under way, or comes, waits: hosts send again what is not confirmed. */
+  /** Blocks the link. Data in flight and new data wait, because TCP retransmits unacknowledged data. */
   block(): void {
     this.#blocked = true;
   }
@@ -49,7 +49,7 @@ export class Way {
     for (const arrive of waiting) this.#later(0, arrive);
   }
 
-  /** It arrives for certain, unless the way is blocked for ever. What comes earlier may arrive later. */
+  /** Delivers reliably, unless the link stays blocked forever. Deliveries may be reordered. */
   carry(bytes: number, arrive: () => void): void {
     this.#later(bytes, () => {
       if (this.#blocked) this.#waiting.push(arrive);
@@ -57,14 +57,14 @@ export class Way {
     });
   }
 
-  /** The same for a packet that nobody sends again. */
+  /** Delivers a packet that is not retransmitted, so a blocked link loses it. */
   attempt(arrive: () => void): void {
     this.#later(0, () => this.#blocked || arrive());
   }
 
   #later(bytes: number, event: () => void): void {
     const { nowMs } = this.#world;
-    // Parcels of all connections share what the link can carry.
+    // All connections share the link's bandwidth.
     this.#freeMs = Math.max(this.#freeMs, nowMs) + bytes / this.#bytesPerMs;
     const delayMs = this.#freeMs - nowMs + this.#addedMs + this.#random.between(...this.#latencyMs);
     const arrive = (): void => {

@@ -28,32 +28,32 @@ import { observeRaft } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";
 import type { Sabotaged } from "./sabotage.ts";
 
-/** A new directory asks others for its place, as the daemon's does. */
+/** Makes a node with a new data directory send join requests before it bootstraps, as the daemon does. */
 export interface Knocks {
-  /** What the machine knows beside its directory: the cluster has had other members since it began. */
+  /** Whether the membership has changed since the bootstrap. The host stores this outside the data directory. */
   changed: boolean;
 }
 
-/** What one process is made of. */
+/** The dependencies of one process. */
 export interface BootOptions extends MachineOptions {
   readonly process: SimProcess;
-  /** Of this process alone. */
+  /** A random stream that only this process uses. */
   readonly random: Random;
   readonly clocks: Clocks;
   readonly disk: Disk;
   readonly engine: ObservedEngine;
-  /** The highest level that this version speaks. */
+  /** The highest format level that this release supports. */
   readonly speaks: Level;
-  /** Where the node is now. */
+  /** The node with its current addresses. */
   readonly self: NodeInfo;
-  /** Peer addresses of others, as `start` passes them. */
+  /** The peer addresses of other nodes, as `sherd start` passes them. */
   readonly seeds: readonly string[];
-  /** Undefined: a new directory begins as the plan says, and asks nobody. */
+  /** If undefined, a new data directory bootstraps from the plan without sending join requests. */
   readonly knocks: Knocks | undefined;
   readonly serves: (node: Node, store: Store) => void;
 }
 
-/** File of a node whose replicas have begun, as the daemon writes it. */
+/** The marker file of a node that has bootstrapped, as in the daemon. */
 export const BOOTSTRAPPED = "bootstrapped";
 const IDENTITY = "identity";
 const KNOCK_AGAIN_MS = 1_000;
@@ -68,7 +68,7 @@ interface Parts {
   readonly events: LateEvents;
 }
 
-/** Builds a node as `daemon/compose.ts` does, on simulated env. */
+/** Builds a node on the simulated `env`, as `daemon/compose.ts` does on the real one. */
 export class Boot {
   readonly #options: BootOptions;
   readonly #at: Sabotaged;
@@ -94,7 +94,7 @@ export class Boot {
     });
   }
 
-  /** The directory's identity, counted up for this start; a directory without one is new. */
+  /** Loads the data directory's identity and increments its boot counter. A new directory gets a new identity. */
   #identify(): Pick<Parts, "self" | "levels"> {
     const { disk, self, random, newMarks, speaks, sabotage } = this.#options;
     const found = disk.readFile(IDENTITY);
@@ -111,7 +111,7 @@ export class Boot {
     write(marks);
     return {
       self: { ...self, directory, bootCounter: bootCounter(boots + 1) },
-      // An older version refuses a directory that is marked; then the operator starts the newer one.
+      // An older release would refuse a directory with a higher marker, so assume that the operator starts a newer one.
       levels: new DirectoryLevels(marks, sabotage?.marks?.(write) ?? write, Math.max(speaks, marks.marked)),
     };
   }
@@ -128,7 +128,10 @@ export class Boot {
     else this.#findPlace(parts, bound, knocks, open);
   }
 
-  /** As `daemon/join.ts` does it; but nobody lets a simulated directory in by this way. */
+  /**
+   * Sends join requests as `daemon/join.ts` does, but only to decide whether to bootstrap. Simulated nodes never join
+   * this way.
+   */
   #findPlace(at: Pick<Parts, "env" | "self">, network: Network, knocks: Knocks, begin: () => void): void {
     const { plan, seeds } = this.#options;
     const { env, self } = at;
@@ -234,13 +237,13 @@ export class Boot {
     env.requestPass();
   }
 
-  /** A timer of the process: on its own clock. */
+  /** Sets a timer that follows the process's own clock. */
   #after(ms: number, turn: () => void): void {
     const { world, process, clocks } = this.#options;
     world.after(ms / clocks.steadyRate, () => process.run(turn));
   }
 
-  /** As the daemon does. */
+  /** Checks the free disk space periodically, as the daemon does. */
   #checkSpaces(node: Node): void {
     this.#checkSpace(node);
     this.#after(DISK_CHECK_MS, () => this.#checkSpaces(node));
@@ -257,7 +260,9 @@ export class Boot {
   }
 }
 
-/** Of an older version, which would stop there, or misread what follows. */
+/**
+ * Fails the run if a node has a format level that its release does not support. A real one would stop or misread data.
+ */
 function checkLevels(node: Node): void {
   const { newest, inForce } = node.components.upgrade.levels;
   if (inForce <= newest) return;
@@ -267,7 +272,10 @@ function checkLevels(node: Node): void {
   );
 }
 
-/** Log and links are opened before the node that they report to. What comes earlier, the node asks for itself. */
+/**
+ * Forwards events of the WAL and the peer links, which are opened before the node exists. Earlier events are dropped,
+ * and the node queries that state itself.
+ */
 class LateEvents implements LogHandler, PeersHandler {
   readonly #options: BootOptions;
   #components: Node["components"] | undefined;

@@ -6,14 +6,14 @@ import type { Random, World } from "../world/index.ts";
 import { PassingTime } from "./passing-time.ts";
 import type { SimProcess } from "./process.ts";
 
-/** A machine's clocks. Steady: runs too fast or too slow. Wall: the same, and it jumps. */
+/** A host's clocks. The monotonic ("steady") clock may drift. The wall clock drifts equally, and may also jump. */
 export interface Clocks {
   steadyRate: number;
   steadyOffsetMs: number;
   wallOffsetMs: number;
 }
 
-/** Until a requested pass runs, and until a compression is done: shortest and longest. */
+/** The range of the delay before a requested event-loop iteration runs. `COMPRESS_MS` is that of a compression. */
 const PASS_MS = [0.01, 0.4] as const;
 const COMPRESS_MS = [0.05, 2] as const;
 
@@ -24,10 +24,13 @@ export class SimEnv implements Env {
   readonly #random: Random;
   readonly #passing: PassingTime;
   #passWanted = false;
-  /** What a requested pass is: the store's while the node is being opened, then the node's. */
+  /** Runs one event-loop iteration: the store's while the node is opening, and the node's afterwards. */
   pass: () => void = () => {};
 
-  /** `random`: of this process alone; a later one that drew the same numbers would take old records for its own. */
+  /**
+   * `random` must be unique to this process. A later process with the same numbers would mistake old records for its
+   * own.
+   */
   constructor(world: World, process: SimProcess, clocks: Clocks, random: Random) {
     this.#world = world;
     this.#process = process;
@@ -40,7 +43,7 @@ export class SimEnv implements Env {
     return this.#passing.look(this.#world.nowMs, this.timerMs());
   }
 
-  /** What timers go by. */
+  /** The monotonic time that timers follow, without the time that passes within an event. */
   timerMs(): number {
     return this.#clocks.steadyOffsetMs + this.#world.nowMs * this.#clocks.steadyRate;
   }
@@ -108,8 +111,8 @@ function inflateOrUndefined(bytes: Uint8Array, bytesMax: number): Uint8Array | u
 }
 
 /**
- * The engine as one process sees it: any request may be its last, and the device below it may fail. Without a device the
- * engine has files of its own there, and meets its failures itself.
+ * Wraps the engine of one process so that the process may crash at any request, and the disk may fail. `device` is
+ * undefined for LevelDB, which sees disk errors through its own files.
  */
 export class ObservedEngine implements Engine {
   readonly #engine: Engine;
@@ -151,7 +154,7 @@ export class ObservedEngine implements Engine {
       write: (done) => {
         process.request("engine write");
         const failure = this.#device?.takeEngineFailure();
-        // Nothing of a batch that fails is kept: its record in the engine's log is not whole.
+        // A failed batch leaves nothing, because its record in the engine's log is incomplete.
         if (failure === undefined) process.askEngine("write", () => batch.write(done));
         else this.#engine.sizeBytes(() => this.#failed(failure));
       },

@@ -1,13 +1,12 @@
 /**
- * node: production nodes (`core/node`, log, store, Raft core) as processes of simulated machines.
+ * Production nodes (`core/node`, WAL, store, Raft core) as processes on simulated hosts. `faults/` decides when they
+ * fail, and `checkers/` checks what is observed here.
  *
  * Invariants
- * - A process may end at any request to env: the code that made the request is unwound and nothing of that process runs
- *   again. Its machine keeps the disk and the rows that were durable in the engine, nothing else.
- * - A process that ends without a reason that the fault plan gave it, or throws, fails the run.
- * - What stands between core and env only watches; deliberate bugs (`Sabotage`) are wrapped around it from outside.
- *
- * It does not: decide when faults happen, or judge what it watches.
+ * - A process may crash at any call to `env`. The calling code is unwound, and nothing of that process runs again. The
+ *   host keeps only the disk and the engine's durable rows.
+ * - The run fails if a process throws or exits without an injected fault that explains it.
+ * - The wrappers between the node and `env` only observe. Deliberate bugs (`Sabotage`) are separate wrappers.
  */
 export type { Clocks } from "./env.ts";
 export { Machine, type MachineOptions, type Sizes } from "./machine.ts";

@@ -22,19 +22,22 @@ import type { Sabotage } from "./sabotage.ts";
 import { withSmallPages } from "./small-pages.ts";
 import type { NodeWatcher } from "./watcher.ts";
 
-/** Limits of the log, the store and the core: so small that a run of seconds meets recycled segments, snapshots and misses. */
+/**
+ * The limits of the WAL, the store and the node. They are so small that a run of a few seconds reaches segment
+ * recycling, snapshots and cache misses.
+ */
 export interface Sizes {
   readonly log: LogOptions;
   readonly store: StoreOptions;
-  /** In place of the limits of production. */
+  /** This and the following fields override the production limits. */
   readonly raft?: Partial<RaftCoreOptions>;
   readonly sessions?: SessionLimits;
   readonly clientSessions?: ClientSessionLimits;
   readonly gate?: GateLimits;
   readonly command?: CommandLimits;
-  /** After how much work a replica that applies an entry looks whether others should have their turn. */
+  /** The amount of work after which a replica that applies an entry checks whether its time slice is over. */
   readonly lookBytes?: number;
-  /** Rows that a snapshot of the engine gives at once, at most. */
+  /** The maximum number of rows that one read of an engine snapshot returns. */
   readonly pageRowsMax?: number;
 }
 
@@ -42,7 +45,7 @@ export interface MachineOptions {
   readonly world: World;
   readonly network: SimNetwork;
   readonly plan: ClusterMap;
-  /** What a new directory is marked with: the first level, if an older version made it. */
+  /** The format level markers of a new data directory. They are lower if an older release is to have created it. */
   readonly newMarks: LevelMarks;
   readonly info: NodeInfo;
   readonly wasm: Uint8Array;
@@ -56,7 +59,7 @@ export interface MachineOptions {
   readonly sabotage: Sabotage | undefined;
 }
 
-/** What INFO would tell: nothing that a simulated client asks. */
+/** Placeholder values for INFO, which simulated clients never send. */
 const FACTS: ServerFacts = {
   version: "0.0.0",
   processId: 1,
@@ -76,11 +79,11 @@ const FACTS: ServerFacts = {
   },
 };
 /**
- * How often a power failure damages the engine's own log. The disk is as good as sound: what is lost there, the node's log
- * writes again.
+ * The probability that a power failure corrupts the engine's own log. The disk still counts as intact, because the node
+ * replays the lost writes from its WAL.
  */
 const ENGINE_LOG_DAMAGED = 0.5;
-/** How a node may end over a disk that is unsound. */
+/** The error codes with which a node may exit if its disk is corrupt. */
 const REFUSALS: ReadonlySet<string> = new Set([
   "SHERD_LOG_DAMAGED",
   "SHERD_LOG_GAP",
@@ -89,30 +92,30 @@ const REFUSALS: ReadonlySet<string> = new Set([
   "SHERD_DATA_OLDER_COPY",
 ]);
 
-/** A node's machine: what outlives its processes, and the process that runs, if one does. */
+/** A simulated host: the state that outlives its node's processes, and the running process, if any. */
 export class Machine {
   readonly name: string;
-  /** Peer addresses that the next process is given, as the file of a cluster and `--seeds` would. */
+  /** The peer addresses that the next process gets, as from a cluster file or `--seeds`. */
   seeds: readonly string[] = [];
-  /** Given: a new directory asks others for its place. */
+  /** If set, a node with a new data directory sends join requests before it bootstraps. */
   knocks: Knocks | undefined;
   readonly disk: SimDisk;
   readonly clocks: Clocks = { steadyRate: 1, steadyOffsetMs: 0, wallOffsetMs: 0 };
-  /** Errors that the device gave to the process that runs: it has to end itself with one of these codes. */
+  /** The codes of the disk errors that the running process has seen. It may exit with one of them. */
   readonly #errors: Set<string> = new Set();
-  /** Its disk did not keep what it acknowledged: the node may refuse it, and then it is of no more use. */
+  /** Whether the disk may have lost acknowledged data. The node may then refuse to start for good. */
   unsound = false;
-  /** False: nobody starts it, because it is no member yet, or will never be one again. */
+  /** False if the node must not be started, because it is not yet a member or has failed permanently. */
   installed = true;
-  /** The name by which the cluster knows it. */
+  /** The name by which the cluster knows the node. */
   label: string;
-  /** What its directory was made from. */
+  /** The cluster map from which the data directory was created. */
   plan: ClusterMap;
-  /** The highest level that the version speaks which is started next. */
+  /** The highest format level of the release that is started next. */
   speaks: Level = LEVEL_NEWEST;
-  /** Why the last process refused what it found on the disk, if it did. */
+  /** The error with which the last process refused its data directory, if any. */
   refusal: SherdError | undefined;
-  /** After each end of a process. */
+  /** Called after each exit of a process. */
   onEnded: (() => void) | undefined;
   readonly #options: MachineOptions;
   readonly #world: World;
@@ -120,7 +123,7 @@ export class Machine {
   readonly #storage: Storage;
   readonly #engineRandom: Random;
   #info: NodeInfo;
-  /** All hosts where it ever was. */
+  /** All host names that this host has ever had. */
   readonly #hosts: Set<string> = new Set();
   #moves = 0;
   #starts = 0;
@@ -167,7 +170,7 @@ export class Machine {
     return this.alive ? this.#process : undefined;
   }
 
-  /** Undefined while the process is being opened or is not there. */
+  /** Undefined while the process is starting or is not running. */
   get node(): Node | undefined {
     return this.alive ? this.#node : undefined;
   }
@@ -176,7 +179,7 @@ export class Machine {
     return this.alive ? this.#store : undefined;
   }
 
-  /** Takes clients. Undefined while the node does not serve. */
+  /** Accepts client connections. Undefined while the node is not serving. */
   get connections(): Connections | undefined {
     return this.alive ? this.#connections : undefined;
   }
@@ -196,22 +199,22 @@ export class Machine {
     process.run(() => this.#boot(process));
   }
 
-  /** Who and where the node is. */
+  /** The node's identity and current addresses. */
   get info(): NodeInfo {
     return this.#info;
   }
 
-  /** Whether clients may have been told of this host. */
+  /** Whether the node has ever had this host name, so that clients may have been redirected to it. */
   wasAt(host: string): boolean {
     return this.#hosts.has(host);
   }
 
-  /** How often it was moved. */
+  /** The number of address changes. */
   get moves(): number {
     return this.#moves;
   }
 
-  /** The machine has another address from now on. Between two processes only. */
+  /** Changes the host's address. No process may be running. */
   moveTo(host: string): void {
     assert(!this.alive, "a process keeps its address");
     const { host: before, peerPort } = this.#info.addresses;
@@ -221,19 +224,19 @@ export class Machine {
     this.#moves += 1;
   }
 
-  /** Its replicas were met by others and took part once. */
+  /** Whether the node has bootstrapped. */
   get begun(): boolean {
     return this.unsound || this.disk.paths().includes(BOOTSTRAPPED);
   }
 
-  /** A new disk, under the old name of the node. Between two processes only. */
+  /** Replaces the disk with an empty one, and keeps the node's name. No process may be running. */
   emptyDisk(): void {
     assert(!this.alive, "a process keeps its disk");
     this.disk.replace();
     this.#storage.clear();
   }
 
-  /** Neither clock jumps. */
+  /** Changes the rate of both clocks without making either jump. */
   setClockRate(rate: number): void {
     const { clocks } = this;
     const passedMs = this.#world.nowMs * (clocks.steadyRate - rate);
@@ -242,7 +245,7 @@ export class Machine {
     clocks.steadyRate = rate;
   }
 
-  /** Nothing is wrong with the machine any more, but for what its disk has lost. */
+  /** Ends all faults of the host. Lost data stays lost. */
   heal(): void {
     const { disk } = this;
     disk.failNext = { write: false, read: false };
@@ -254,19 +257,19 @@ export class Machine {
   }
 
   /**
-   * One bit of what the engine keeps flips, on the disk: what the process holds in memory stays as it is. False: there is
-   * nothing. Call it for a machine whose disk may be unsound only.
+   * Flips one bit of the engine's stored data, without affecting the process's memory. Returns false if nothing is
+   * stored. The host must be marked `unsound`.
    */
   flipRowBit(random: Random): boolean {
     return this.#storage.flipBit(random);
   }
 
-  /** The engine cannot read some rows any more. False: there are none. Call it for a machine whose disk may be unsound only. */
+  /** Makes some of the engine's rows unreadable. Returns false if there are none. The host must be marked `unsound`. */
   loseRows(random: Random): boolean {
     return this.#storage.loseRows(random);
   }
 
-  /** What a disk that hung completes now is an event of the process. */
+  /** Resumes a hanging disk. The withheld completions run as an event of the process. */
   resumeDisk(): void {
     const { process } = this;
     if (process === undefined) this.disk.resume();
@@ -281,12 +284,12 @@ export class Machine {
     }
     const isTooOld = error.code === "SHERD_DATA_OLDER_COPY" || error.code === "SHERD_LEVEL_TOO_LOW";
     if (isTooOld && this.speaks < LEVEL_NEWEST) {
-      // It was told to start the version that the others run.
+      // The error tells the operator to start the release that the other nodes run.
       this.speaks = LEVEL_NEWEST;
       return true;
     }
     if (error.code === "SHERD_DISK_HANGS") return this.disk.late;
-    // What the real engine says of any error of the device but that it is full.
+    // LevelDB reports every disk error other than a full disk with this code.
     if (error.code === "SHERD_ENGINE_FAILED") return this.#errors.size > 0;
     if (!this.unsound || !REFUSALS.has(error.code)) return false;
     this.refusal = error;

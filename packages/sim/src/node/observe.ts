@@ -20,7 +20,7 @@ import { type NodeWatcher, PLACES, type RowChange } from "./watcher.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
 
-/** The command table with every write's rows and reply shown to the watcher. */
+/** Wraps the command table so that the watcher sees the rows and the reply of every write. */
 export function observeCommands(commandOf: CommandOf, watcher: NodeWatcher): CommandOf {
   const observed = new Map<number, CommandSpec>();
   return (opcode) => {
@@ -35,7 +35,7 @@ export function observeCommands(commandOf: CommandOf, watcher: NodeWatcher): Com
   };
 }
 
-/** JSON has neither. */
+/** A JSON replacer for byte arrays and bigints. */
 function asText(_name: string, value: unknown): unknown {
   if (value instanceof Uint8Array) return latin1(value);
   return typeof value === "bigint" ? String(value) : value;
@@ -46,11 +46,14 @@ interface Wanting {
   readonly keysWanted?: number | undefined;
 }
 
-/** It lacks neither rows nor keys, so it has met the limits of a command: the state machine answers with an error in its place. */
+/**
+ * Whether a NOT_RESIDENT result means that the command exceeded its limits, since no rows or keys are missing. The
+ * state machine then replies with an error.
+ */
 const isRefused = ({ missing, keysWanted }: CommandContext & Wanting): boolean =>
   missing?.length === 0 && keysWanted === undefined;
 
-/** What a command does to its rows, as it is seen. */
+/** The recorded effects of a command on its rows. */
 interface Watched {
   readonly context: CommandContext;
   readonly rows: readonly string[];
@@ -64,7 +67,7 @@ function watched(context: CommandContext): Watched {
 }
 
 function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
-  /** Transactions within which others have their turn. */
+  /** The recordings of transactions that are suspended between two time slices. */
   const begun = new WeakMap<TransactionParts, Watched>();
   return (context, slot, args) => {
     const { parts } = context;
@@ -85,7 +88,7 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
   };
 }
 
-/** Replicas must agree on each page, too. */
+/** Records page writes, because replicas must agree on every page too. */
 function watchValues(values: ValueRows, rows: string[]): ValueRows {
   return {
     page: (...place) => values.page(...place),
@@ -114,14 +117,14 @@ function watchValues(values: ValueRows, rows: string[]): ValueRows {
 
 function watchContext(context: CommandContext, rows: string[], changes: RowChange[]): CommandContext {
   const notePut = (slot: Slot, key: string, row: Row): void => {
-    // WATCH goes by it.
+    // WATCH relies on the version.
     if (row.version !== context.version) {
       const versions = `version ${row.version}, not ${context.version}`;
       throw new Violation("what changes a row changes its version", `slot ${slot}, key ${key}: ${versions}`);
     }
     const checksum = crc32(row.payload);
     rows.push(`put ${slot} ${key} ${row.kind} ${row.expiresAtMs} ${row.version} ${checksum}`);
-    // What ends changes without a command, whether it is the key or a member of its value.
+    // Record the earliest expiry of the key or its fields, because expiry changes the row without a command.
     const nextEndMs = row.kind === RowKind.string ? 0 : nextEndOf(row.payload);
     changes.push({ slot, key, row: { version: row.version, checksum, expiresAtMs: row.expiresAtMs || nextEndMs } });
   };
@@ -129,7 +132,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     rows.push(`delete ${slot} ${key} ${deleted}`);
     changes.push({ slot, key, row: undefined });
   };
-  /** What was looked for last: the row that `editRow` changes. */
+  /** The row that was read last, which is the one that `editRow` changes. */
   let found: Row | null | undefined;
   const editRow = (slot: Slot, keyBytes: Uint8Array, edit: RowEdit): void => {
     const { before, after, bytes } = edit;
@@ -186,20 +189,20 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
   };
 }
 
-/** First bytes of messages between nodes: docs/formats/messages.md. */
+/** The message kinds, by the first byte of the message (docs/formats/messages.md). */
 const MESSAGE_KINDS = ["", "raft", "transfer", "forward", "answer", "hints", "map wanted", "map", "published"];
 
 const FORWARD = 3;
 const REQUEST_AT = 1;
 const SESSION_AT = 17;
 
-/** Session and sequence of a forwarded write. */
+/** Returns the session id and sequence number of a forwarded write. */
 function numberOf(view: DataView): string | undefined {
   const session = view.getBigUint64(SESSION_AT, true);
   return session === 0n ? undefined : `${session} ${view.getBigUint64(SESSION_AT + 8, true)}`;
 }
 
-/** Links of which any use may be the process's last. */
+/** Wraps links so that the watcher sees sent messages, and the process may crash at any send or flush. */
 export function observeLinks(
   links: PeerLinks,
   process: SimProcess,
@@ -229,7 +232,7 @@ export function observeLinks(
   };
 }
 
-/** A node as clients' connections see it, with their reads shown to the watcher. */
+/** Wraps the node that client connections use, so that the watcher sees their reads. */
 export function observeReads(node: Node, watcher: NodeWatcher): Node {
   return replaceMethods(node, {
     execute(request) {

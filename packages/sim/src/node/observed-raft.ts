@@ -11,22 +11,22 @@ import type {
   Role,
 } from "sherd/core/raft";
 
-/** What the checkers want to hear of a node's Raft core. */
+/** The events of a node's Raft core that the checkers observe. */
 export interface RaftWatcher {
   onOpen(start: GroupStart): void;
-  /** The core is told to apply this membership entry, and answers with `onConfState`. */
+  /** The Raft core is told to apply this membership entry. It responds with `onConfState`. */
   onConfChange(group: GroupId, entry: Entry): void;
   onConfState(group: GroupId, confState: ConfState): void;
   onRole(group: GroupId, role: Role, leader: ReplicaId, term: Term): void;
   onCommitted(group: GroupId, entries: readonly Entry[]): void;
   onReady(ready: Ready): void;
   onDropped(group: GroupId): void;
-  /** The leader asks whether it leads: `context` is the number that it gives to that. */
+  /** A ReadIndex round starts, identified by `context`. */
   onRoundBegun(group: GroupId, context: number): void;
   onRoundConfirmed(group: GroupId, context: number): void;
 }
 
-/** The production core, watched. Changes nothing. */
+/** Reports the Raft core's events to the watcher and forwards them unchanged. */
 class ObservedEvents implements RaftEvents {
   readonly #events: RaftEvents;
   readonly #watcher: RaftWatcher;
@@ -87,7 +87,7 @@ class ObservedEvents implements RaftEvents {
   }
 }
 
-/** `core` with its events shown to the watcher first. */
+/** Wraps `core` so that the watcher sees its events first. */
 export function observeRaft(core: RaftCore, watcher: RaftWatcher): RaftCore {
   return replaceMethods(core, {
     exec: (events) => core.exec(new ObservedEvents(events, watcher)),
@@ -106,7 +106,7 @@ export function observeRaft(core: RaftCore, watcher: RaftWatcher): RaftCore {
   });
 }
 
-/** An object that does what `target` does, but for the methods given. */
+/** Returns a proxy of `target` in which the given members are overridden. */
 export function replaceMethods<T extends object>(target: T, methods: Partial<T>): T {
   return new Proxy(target, {
     get(object, name) {

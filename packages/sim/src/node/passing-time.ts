@@ -1,16 +1,16 @@
 import type { Random } from "../world/index.ts";
 
-/** Others have the processor, or the collector of garbage has: of how many looks at the clock, and how long at most. */
+/** The probability per clock read, and the maximum length, of a stall by the scheduler or the garbage collector. */
 const STALL_PROBABILITY = 0.003;
 const STALL_MS_MAX = 150;
 
 /**
- * What a process does takes time. Virtual time stands still during an event, so in some processes the clock goes on by a
- * little when it is looked at: what a pass allows itself may be over in the middle of it.
+ * Simulates CPU time. Virtual time stands still during an event, so in some processes the clock advances a little when
+ * it is read. A time slice can therefore run out in the middle of an event-loop iteration.
  */
 export class PassingTime {
   readonly #random: Random;
-  /** The most that passes between two looks; 0: this process is too fast to notice. */
+  /** The maximum advance between two reads, apart from stalls. 0 disables the simulation for this process. */
   readonly #lookMs: number;
   #eventMs = -1;
   #spentMs = 0;
@@ -21,7 +21,7 @@ export class PassingTime {
     this.#lookMs = random.chance(0.5) ? random.between(0.1, 12) : 0;
   }
 
-  /** What a clock shows at `clockMs`, in an event at `eventMs`. It never goes back. */
+  /** Returns the monotonic clock's reading, given its base value `clockMs`, in the event at virtual time `eventMs`. */
   look(eventMs: number, clockMs: number): number {
     if (this.#lookMs === 0) return clockMs;
     if (eventMs !== this.#eventMs) this.#spentMs = 0;

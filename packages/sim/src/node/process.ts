@@ -2,40 +2,40 @@ import { SherdError } from "sherd/core/base";
 import { SimCrashed } from "../disk/index.ts";
 import { Violation, type World } from "../world/index.ts";
 
-/** "process": killed, the machine goes on. "power": the machine went down with it. */
+/** "process" kills only the process. "power" takes the whole host down. */
 export type CrashKind = "process" | "power";
 
 type EngineRequest = "read" | "write";
 
-/** How often a delayed request to the engine is tried again. */
+/** The interval at which a delayed engine request is retried. */
 const ENGINE_RETRY_MS = 5;
 
-/** Unwinds the code of a process that has just been ended. */
+/** Unwinds the stack of a process that has just crashed. */
 class Crash extends Error {
   override readonly name = "Crash";
 }
 
 export interface ProcessHost {
-  /** Ends what outlives no process: its links, its requests to disk and engine. */
+  /** Releases the resources of the process: its links, and its disk and engine requests. */
   ended(kind: CrashKind): void;
-  /** Whether the fault plan has given this process a reason to end itself so. */
+  /** Whether an injected fault justifies an exit with this error. */
   mayEnd(error: SherdError | Error): boolean;
 }
 
-/** One run of a node: from its start to its end nothing else of the node runs, and after its end nothing of it. */
+/** One process of a node. A node has at most one process at a time, and no code of a process runs after its exit. */
 export class SimProcess {
   readonly name: string;
-  /** A fault: a request to the engine waits for as long as this answers true. */
+  /** A fault hook. An engine request is delayed for as long as it returns true. */
   delaysEngine: ((request: EngineRequest) => boolean) | undefined;
   readonly #world: World;
   readonly #host: ProcessHost;
   #alive = true;
   #deferred: (() => void)[] | undefined;
   readonly #onEnd: (() => void)[] = [];
-  /** Requests to env until it is ended; undefined: it is not. */
+  /** The number of calls to `env` until the process crashes, or undefined if no crash is planned. */
   #requestsLeft: number | undefined;
   #crashKind: CrashKind = "process";
-  /** Requests that count. */
+  /** The name prefix of the calls that count towards the crash. */
   #crashAt = "";
 
   constructor(name: string, world: World, host: ProcessHost) {
@@ -52,7 +52,7 @@ export class SimProcess {
     return this.#deferred !== undefined;
   }
 
-  /** Everything that the process does is done in here. */
+  /** Runs an event in this process. All code of the process must run through this method. */
   run(body: () => void): void {
     if (!this.#alive) return;
     if (this.#deferred !== undefined) {
@@ -64,7 +64,7 @@ export class SimProcess {
     } catch (error) {
       if (error instanceof Violation) throw error;
       if (!this.#alive && (error instanceof Crash || error instanceof SimCrashed)) return;
-      // Where nobody catches it, it ends a real process, too.
+      // An uncaught error terminates a real process too.
       if (error instanceof SherdError && this.#host.mayEnd(error)) return this.#endItself(error);
       throw new Violation("a node goes on running", `${this.name}: ${String(error)}`, { cause: error });
     }
@@ -74,11 +74,11 @@ export class SimProcess {
     this.#onEnd.push(listener);
   }
 
-  // --- faults
+  // --- Faults
 
   /**
-   * It is ended at that many more requests to env, inside whatever it is doing then. `at`: how the names of requests
-   * that count begin; all names begin with "".
+   * Crashes the process in the middle of its `count`th next call to `env`. Only calls whose names start with `at`
+   * count.
    */
   crashAtRequest(count: number, kind: CrashKind, at: string): void {
     this.#requestsLeft = count;
@@ -86,12 +86,12 @@ export class SimProcess {
     this.#crashAt = at;
   }
 
-  /** Between two events. */
+  /** Crashes the process between two events. */
   crash(kind: CrashKind): void {
     if (this.#alive) this.#end(kind, "killed");
   }
 
-  /** As by SIGSTOP: events wait. */
+  /** Defers all events, like SIGSTOP. */
   pause(): void {
     this.#deferred ??= [];
   }
@@ -102,9 +102,9 @@ export class SimProcess {
     for (const body of deferred) this.run(body);
   }
 
-  // --- for the interfaces that it sees
+  // --- For the interfaces that the process uses
 
-  /** Every request to env passes here: any may be the last. */
+  /** Announces a call to `env`, and throws if the process crashes at this call. */
   request(what: string): void {
     if (!this.#alive) throw new Crash(`${this.name} has ended`);
     if (this.#requestsLeft === undefined) return;
@@ -116,7 +116,7 @@ export class SimProcess {
     throw new Crash(`${this.name} ends inside ${what}`);
   }
 
-  /** Gives a request to the engine, at once unless a fault delays it. */
+  /** Issues an engine request, immediately unless a fault delays it. */
   askEngine(request: EngineRequest, ask: () => void): void {
     if (this.delaysEngine?.(request) !== true) ask();
     else this.#world.after(ENGINE_RETRY_MS, () => this.run(() => this.askEngine(request, ask)));

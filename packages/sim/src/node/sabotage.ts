@@ -9,7 +9,7 @@ import type { Database } from "sherd/platform/leveldb";
 import type { World } from "../world/index.ts";
 import type { SimProcess } from "./process.ts";
 
-/** What a deliberate bug may get its hands on. One object lives as long as its node. */
+/** The context that a deliberate bug's hooks get for one process. */
 export interface Sabotaged {
   readonly world: World;
   readonly process: SimProcess;
@@ -17,22 +17,22 @@ export interface Sabotaged {
 
 export type CommandOf = (opcode: number) => CommandSpec | undefined;
 
-/** A deliberate bug: what it wraps behaves wrongly. Production code is never changed for it. */
+/** A deliberate bug, as hooks that wrap interfaces with faulty behaviour. Production code is never changed for it. */
 export interface Sabotage {
   disk?(disk: Disk, at: Sabotaged): Disk;
   engine?(engine: Engine, at: Sabotaged): Engine;
-  /** Of runs on LevelDB only. */
+  /** Applies only to runs on LevelDB. */
   readonly database?: (database: Database) => void;
-  /** How the marks of the directory are made durable. */
+  /** Wraps the function that persists the data directory's format level markers. */
   marks?(save: (marks: LevelMarks) => void): (marks: LevelMarks) => void;
   log?(log: Log, at: Sabotaged): Log;
   store?(store: Store, at: Sabotaged): Store;
   raft?(raft: RaftCore, at: Sabotaged): RaftCore;
   links?(links: PeerLinks, at: Sabotaged): PeerLinks;
-  /** What runs on the rows when an entry is applied, or a read is served. `wallMs`: the machine's clock. */
+  /** Wraps the commands that apply entries and serve reads. `wallMs` is the host's wall clock. */
   commands?(commandOf: CommandOf, wallMs: () => number): CommandOf;
-  /** What clients' connections speak to. */
+  /** Wraps the node that client connections use. */
   node?(node: Node, at: Sabotaged): Node;
-  /** The rows as the next process of the machine finds them. Of the engine in memory only. */
+  /** Changes the rows that the host's next process finds. Applies only to the in-memory engine. */
   image?(rows: ReadonlyMap<string, Uint8Array>, machine: string): ReadonlyMap<string, Uint8Array>;
 }

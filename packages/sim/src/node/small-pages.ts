@@ -1,7 +1,7 @@
 import type { Engine } from "sherd/core/env";
 import { replaceMethods } from "./observed-raft.ts";
 
-/** An engine whose snapshots give no more than a few rows at once: what is copied from them takes many pages. */
+/** Wraps an engine so that its snapshots return only a few rows per read, and copying one takes many pages. */
 export const withSmallPages = (engine: Engine, rowsMax: number): Engine =>
   replaceMethods(engine, {
     snapshot() {

@@ -3,23 +3,26 @@ import type { Log } from "sherd/core/log";
 import type { Node } from "sherd/core/node";
 import type { RaftWatcher } from "./observed-raft.ts";
 
-/** docs/formats/entry.md: versions and ids of sessions are entry index × this + position. */
+/** Row versions and session ids are entry index × `PLACES` + position in the entry (docs/formats/entry.md). */
 export const PLACES = 8192;
 
-/** Of a command in the log: entry index × PLACES + position; at level 1, where an entry is one step, that of its first. */
+/**
+ * A command's log position: entry index × `PLACES` + position in the entry. At format level 1, a whole entry is one
+ * step and has the position of its first command.
+ */
 export type Place = number;
 
 /** What one command did to one key. */
 export interface RowChange {
   readonly slot: Slot;
   readonly key: string;
-  /** Undefined: deleted. */
+  /** Undefined if the key was deleted. */
   readonly row: { readonly version: number; readonly checksum: number; readonly expiresAtMs: number } | undefined;
 }
 
-/** What the checkers hear of one node. */
+/** The events of one node that the checkers observe. */
 export interface NodeWatcher extends RaftWatcher {
-  /** A command took effect: the one at `place`, or at level 1 one of the entry at `place`. */
+  /** The command at `place` took effect. At format level 1, it is any command of the entry at `place`. */
   onEffect(
     place: Place,
     level: Level,
@@ -28,14 +31,14 @@ export interface NodeWatcher extends RaftWatcher {
     effect: string,
     changes: readonly RowChange[],
   ): void;
-  /** A client's read, which is to see what was there when it came. To be called with its reply. */
+  /** A linearizable read has arrived. The caller must call the returned function when the read is served. */
   onRead(slot: Slot, what: string): () => void;
-  /** To another node. `request`: the number by which its answer will be known, if it asks for one. */
+  /** A message is sent to another node. `request` is its request id, if it expects a reply. */
   onSent(message: Uint8Array, request: bigint | undefined): void;
   onPassEnd(node: Node): void;
   onProcessEnd(): void;
   /** The rows that the next process will find in the engine. */
   onImage(rows: ReadonlyMap<string, Uint8Array>): void;
-  /** A process has opened its log: the log as its node uses it. */
+  /** A process has opened its WAL. Returns the wrapper that the node must use. */
   watchLog(log: Log): Log;
 }

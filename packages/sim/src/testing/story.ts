@@ -9,13 +9,13 @@ import { World } from "../world/index.ts";
 
 const KIB = 1024;
 
-/** One shard on three nodes, in which nothing happens by itself but what production code does. */
+/** A cluster of one shard on three nodes for scripted scenarios. It has no workload and no faults of its own. */
 export class Story {
   readonly world: World;
   readonly cluster: Cluster;
   readonly group: GroupId = groupId(1);
 
-  /** `log`: limits other than the usual ones, which are so wide that a story does not meet them. */
+  /** `log` overrides the WAL's default limits, which are too large for a scenario to reach. */
   constructor(seed: bigint, sabotage?: Sabotage, log: LogOptions = {}, spares = 0, newMarks: LevelMarks = NEW_MARKS) {
     this.world = new World(seed);
     this.cluster = new Cluster(this.world, {
@@ -47,7 +47,7 @@ export class Story {
     this.world.run(this.world.nowMs + ms);
   }
 
-  /** Throws when it takes longer than ten seconds. */
+  /** Throws if the condition is not reached within ten seconds of virtual time. */
   waitUntil(what: string, reached: () => boolean): void {
     this.world.run(this.world.nowMs + 10_000, reached);
     if (!reached()) throw new Error(`${what}: not within ten seconds`);
@@ -57,7 +57,7 @@ export class Story {
     return this.cluster.machines.filter(({ node }) => node?.replicaOf(this.group)?.leads === true);
   }
 
-  /** The only one. */
+  /** Returns the leader. Throws unless there is exactly one. */
   leader(): Machine {
     const [leader, ...more] = this.leaders();
     if (leader === undefined || more.length > 0) throw new Error("there is not exactly one leader");

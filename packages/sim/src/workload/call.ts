@@ -14,7 +14,7 @@ function command(name: string): CommandSpec {
   return spec;
 }
 
-/** The arguments behind the command's name, which is its kind. */
+/** Returns the arguments that follow the command name. */
 export function argsOf(command: Command): Uint8Array[] {
   if (command.kind === "mset") return command.keys.flatMap((key) => [latin1Bytes(key), latin1Bytes(command.value)]);
   const args = command.keys.map(latin1Bytes);
@@ -26,7 +26,7 @@ export function argsOf(command: Command): Uint8Array[] {
   return args;
 }
 
-/** Gives an operation (no transaction) to a node, as a client connection would. `answered` is called at most once. */
+/** Submits an operation other than a transaction directly to a node. `answered` is called at most once. */
 export function call(
   machine: Machine,
   operation: Operation,
@@ -45,7 +45,8 @@ export function call(
     complete: (reply) => {
       if (completed) throw new Violation("a request is answered once", `#${operation.id} got a second reply`);
       completed = true;
-      // They were views of a socket's buffer, and are the node's until here: whoever wants them longer has copied them.
+      // In production the arguments are views of a socket buffer that is reused after the reply. Overwriting them
+      // exposes code that keeps them without copying.
       for (const arg of args) arg.fill(0xcc);
       answered(reply);
     },
@@ -53,7 +54,7 @@ export function call(
   machine.node?.execute(request);
 }
 
-/** What a reply says about its operation; sets the operation's result. */
+/** Derives an operation's outcome from its reply, and stores the result in the operation. */
 export function judge(operation: Operation, reply: Reply): "done" | "refused" | "unknown" {
   if (reply.type === "error") {
     switch (reply.kind) {

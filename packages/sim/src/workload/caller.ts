@@ -10,8 +10,8 @@ const AGAIN_MS = [20, 400] as const;
 const MOVE_PROBABILITY = 0.03;
 
 /**
- * A client of the forwarding port that sends a few commands at once, thinks when it has all replies, and begins anew: now and then, or when its
- * connection breaks, at another node.
+ * A client of the forwarding port that repeatedly sends a short pipeline, waits for all replies, and pauses. It
+ * switches to another node occasionally, and whenever its connection breaks.
  */
 export abstract class Caller {
   readonly name: string;
@@ -21,11 +21,11 @@ export abstract class Caller {
   readonly #machines: readonly Machine[];
   readonly #recorder: Recorder;
   #connection: ClientConnection | undefined;
-  /** Replies to come. */
+  /** The number of outstanding replies. */
   #open = 0;
   #stopped = false;
 
-  /** `kind` and the name together choose its random numbers. */
+  /** `kind` and `name` together name the client's random stream. */
   constructor(
     kind: string,
     name: string,
@@ -43,7 +43,7 @@ export abstract class Caller {
   }
 
   protected abstract choose(): readonly (readonly [string, ...string[]])[];
-  /** Throws a `Violation` for a reply that must not be. */
+  /** Throws a `Violation` if the reply is invalid. */
   protected abstract judge(reply: Reply, isLast: boolean): void;
 
   start(): void {

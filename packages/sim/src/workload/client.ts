@@ -9,22 +9,22 @@ import { Transmission } from "./transmission.ts";
 import { chooseDependent, chooseOperation, type Mixture, type Wanted } from "./wanted.ts";
 
 export interface Habits {
-  /** True: the port that answers MOVED, which it follows; false: the one that forwards. */
+  /** Whether the client uses the cluster port and follows MOVED, instead of using the forwarding port. */
   readonly redirect: boolean;
-  /** Commands sent at once, at most. */
+  /** The maximum number of commands in a pipeline. */
   readonly pipelineMax: number;
   readonly thinkMs: readonly [number, number];
   readonly mixture: Mixture;
 }
 
-/** Every request is answered within this time while its node runs: the longest limits of the nodes, and some. */
+/** A running node must reply within this time, which is the nodes' longest timeout plus a margin. */
 const ANSWER_MS_MAX = 40_000;
 const WATCH_MS = 1_000;
 const RECONNECT_MS = [5, 200] as const;
-/** It tries another node now and then. */
+/** The probability of switching to a random node before a pipeline. */
 const MOVE_PROBABILITY = 0.02;
 
-/** One client: sends a few commands on its connection, waits for all answers, thinks, goes on. */
+/** A client that repeatedly sends a short pipeline, waits for all replies, and pauses. Its history is recorded. */
 export class Client {
   readonly name: string;
   readonly #world: World;
@@ -35,11 +35,11 @@ export class Client {
   #machine: Machine;
   #connection: ClientConnection | undefined;
   #stopped = false;
-  /** In the order of their replies. */
+  /** The operations in flight, in the order of their replies. */
   #open: Transmission[] = [];
-  /** What is sent again where MOVED said. */
+  /** The operations to resend after a MOVED. */
   #again: Wanted[] = [];
-  /** The transaction that depends on what was read of keys that this connection watches. */
+  /** The next transaction, which depends on values that were read after WATCH on this connection. */
   #dependent: { readonly wanted: Wanted; readonly connection: ClientConnection } | undefined;
 
   constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder, habits: Habits) {
@@ -112,7 +112,7 @@ export class Client {
         : Array.from({ length: 1 + this.#random.below(this.#habits.pipelineMax) }, () =>
             chooseOperation(this.#random, this.#habits.mixture),
           );
-    // Alone: the next EXEC of the connection would be judged by what is watched.
+    // Send a WATCH alone, because it would affect any other EXEC in the pipeline.
     const watching = chosen.find(({ watch }) => watch === true);
     return watching === undefined ? chosen : [watching];
   }
@@ -141,20 +141,20 @@ export class Client {
       this.#dependent = { wanted: chooseDependent(this.#random, sent.operation.key, watched), connection };
       return;
     }
-    // Nobody knows what is watched now: a connection that watches nothing takes its place.
+    // It is unknown which keys are watched now, so start over with a new connection.
     connection?.close();
     this.#connection = undefined;
   }
 
   #moved({ operation, watches }: Transmission, text: string): void {
     const host = text.split(" ")[1]?.split(":")[0] ?? "";
-    // Where nobody is any more, a client tries whoever else it knows.
+    // If no node has that address any more, use a node that had it before.
     const there = this.#machines.filter((machine) => machine.wasAt(host));
     const target = there.find(({ info }) => info.addresses.host === host) ?? there[0];
     if (target === undefined) throw new Violation("replies fit their commands", `MOVED ${text}`);
-    // What another connection watches helps a transaction nowhere else.
+    // A transaction with watched keys cannot be retried on another connection.
     if (operation.kind !== "exec" || operation.watched.length === 0) this.#again.push({ ...operation, watch: watches });
-    // Other replies may still be to come on this connection.
+    // Switch only if no other replies are outstanding on this connection.
     if (this.#open.length === 0) this.#moveTo(target);
   }
 
@@ -166,7 +166,7 @@ export class Client {
     if (waited) this.#later(RECONNECT_MS);
   }
 
-  /** Nothing stays unanswered for ever while its node runs. */
+  /** Fails the run if a request stays unanswered for too long. Time during which the node is paused does not count. */
   #watch(connection: ClientConnection, sent: readonly Transmission[], waitedMs: number): void {
     if (this.#open !== sent || this.#open.length === 0 || connection.broken) return;
     if (waitedMs > ANSWER_MS_MAX) {
@@ -178,10 +178,7 @@ export class Client {
   }
 }
 
-/**
- * The one before it on the key, if any: it happens first. Of operations on several keys of one slot nothing is said: they
- * are judged by their times alone.
- */
+/** Returns the preceding operation of the pipeline in the same history, if any, which must take effect first. */
 function behind(sent: readonly Operation[], { key }: Wanted): Operation[] {
   return sent.filter((operation) => operation.key === key).slice(-1);
 }

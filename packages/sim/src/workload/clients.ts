@@ -12,7 +12,7 @@ import { type Mixture, WORKLOADS, type Workload } from "./wanted.ts";
 import { WholeUser } from "./whole-user.ts";
 import { drawWords, vocabularyOf } from "./words.ts";
 
-/** How many clients there are and how large what they do is. */
+/** The number of clients and the size of their data. */
 export interface Load {
   readonly clients: number;
   readonly repeaters: number;
@@ -20,7 +20,9 @@ export interface Load {
   readonly wideKeys: number;
   readonly longValueBytes: number;
   readonly longValueProbability: number;
-  /** Names of the commands that are improvised, by one client at least; drawn when not given. */
+  /**
+   * The commands for the fuzzing clients. If set, the run has at least one such client. Drawn from the seed by default.
+   */
   readonly words?: readonly string[] | undefined;
 }
 
@@ -35,21 +37,23 @@ type SimClient =
   | Surveyor
   | WholeUser;
 
-/** Each kind of data by its own random numbers, so that one more changes nothing about the others. */
+/** Each workload's weight comes from its own random stream, so adding a workload does not affect the others. */
 const drawWeight = (random: Random): number => (random.chance(0.6) ? random.fraction() : 0);
 
-/** Half of all runs have clients of a stream; of those with words of their own, those that add entries. */
+/** Half of the runs have stream clients. A run with a fixed command list has them if the list includes XADD. */
 const hasStream = (random: Random, words: Load["words"]): boolean =>
   words === undefined ? random.chance(0.5) : words.includes("xadd");
 
-/** Some runs have clients that read several keys at one moment; of those with words of their own, those that get them. */
+/**
+ * Some runs have clients that check atomic reads. A run with a fixed command list has them if the list includes GET.
+ */
 const hasWhole = (random: Random, words: Load["words"]): boolean =>
   words === undefined ? random.chance(0.3) : words.includes("get");
 
-/** A run that names one of these commands gets a client for it. They cannot be sent with random arguments. */
+/** These commands cannot be sent with random arguments. A run that lists one gets a dedicated client for it. */
 const OWN_CLIENTS: readonly string[] = ["sherd.once", "watch"];
 
-/** The clients of one run, of habits drawn from its seed. */
+/** Creates the clients of one run, with behaviour that is drawn from the seed. */
 export function makeClients(world: World, machines: readonly Machine[], recorder: Recorder, load: Load): SimClient[] {
   const random = world.random.stream("clients");
   const weights = Object.fromEntries(
@@ -58,7 +62,7 @@ export function makeClients(world: World, machines: readonly Machine[], recorder
   weights.registers = Math.max(weights.registers, 0.3);
   const surveys = random.chance(0.6);
   const flushes = surveys && random.chance(0.4);
-  // Each of their answers says how many there were before it, since the beginning.
+  // The checker of counters and appends assumes that their values are never reset.
   if (flushes) weights.counters = weights.lists = 0;
   const crowded = random.chance(0.3);
   const { hotKeys, wideKeys, longValueBytes, longValueProbability } = load;

@@ -10,7 +10,7 @@ import {
 import type { Random } from "../world/index.ts";
 import { type Parts, REPERTOIRES } from "./collection-words.ts";
 
-/** No other clients use these databases, so SCAN, DBSIZE, FLUSHDB and SWAPDB do not meet the model's keys. */
+/** No other clients use these databases, so their SCAN, DBSIZE, FLUSHDB and SWAPDB do not touch the model's keys. */
 export const HOME_DATABASE = 4;
 export const AWAY_DATABASE = 5;
 
@@ -21,20 +21,20 @@ const FILLING: Readonly<Record<Kind, readonly string[]>> = {
   set: ["sadd"],
   zset: ["zadd"],
 };
-/** Bytes before a member's number. A leaf holds 4,000 bytes of a list and 1,024 of other types. */
+/** The padding before a member's number, in bytes. A leaf holds 4,000 bytes of a list and 1,024 of other types. */
 const PADDINGS = [10, 90, 220] as const;
-/** Members of this length have the rest of their bytes in a page of their own. */
+/** Members of this length need an overflow page. */
 const LONG_PADDING = 1_050;
-/** Of the arguments of one command: all requests in flight must fit into the smallest frame of the log. */
+/** The size limit of one command's arguments. All requests in flight must fit into the smallest WAL frame. */
 const ARGUMENT_BYTES_MAX = 2_000;
 const PHASE_CHANGE_PROBABILITY = 0.04;
 const WRONG_TYPE_PROBABILITY = 0.03;
 
 /** The keys of one client, all in one shard. */
 export interface KeyNames {
-  /** In one slot. The first one is also used in the other database. */
+  /** Keys in one slot. The first one is also used in the other database. */
   readonly near: readonly [string, ...string[]];
-  /** In another slot. */
+  /** A key in another slot. */
   readonly far: string;
 }
 
@@ -42,7 +42,7 @@ export interface KeyNames {
 export interface Situation {
   readonly state: Keyspace;
   readonly names: KeyNames;
-  /** Commands may copy the pages of a value: COPY, MOVE, and RENAME between slots. */
+  /** Whether commands that copy a value's pages are allowed: COPY, MOVE, and RENAME between slots. */
   readonly mayCopy: boolean;
 }
 
@@ -56,12 +56,12 @@ export class CollectionRequests {
   readonly #longProbability: number;
   /** With few distinct scores, sorted sets are ordered by their long members, and their trees get a third level. */
   readonly #scores: number;
-  /** Members that one command or script adds, and that a key grows to. */
+  /** The maximum number of members that one command adds. `#sizeMax` is the size to which a key grows. */
   readonly #bulkMax: number;
   readonly #sizeMax: number;
   #isGrowing = true;
 
-  /** `isLimited`: commands may only look at a few pages. */
+  /** `isLimited` means that a command may read only a few pages. */
   constructor(random: Random, isLimited: boolean) {
     this.#random = random;
     this.#kind = random.pick([...KINDS, "list", "zset"]);
@@ -96,7 +96,7 @@ export class CollectionRequests {
     return [this.#command(situation)];
   }
 
-  /** For a transaction or a script. Often one of them fails, after others have written. */
+  /** Draws the commands of a transaction or a script. Often one of them fails after others have written. */
   #commands(situation: Situation): Words[] {
     const random = this.#random;
     const commands = Array.from({ length: 2 + random.below(3) }, () => this.#command(situation));
@@ -129,7 +129,7 @@ export class CollectionRequests {
     const { parts, kind, size } = this.#drawKey(situation);
     const { add, remove, read, store } = REPERTOIRES[kind];
     const choice = random.fraction();
-    // A key that has become another type would block commands on several keys for long.
+    // Delete a key that has changed its type, because it would make multi-key commands fail for a long time.
     if (kind !== this.#kind && choice < 0.15) return ["del", parts.key];
     if (choice < 0.3) return random.pick(read)(parts);
     if (choice < 0.38) return this.#onKeys(parts, situation);
@@ -196,7 +196,7 @@ export class CollectionRequests {
     };
   }
 
-  /** Half of the time one item, because the product changes a single member by another code path. */
+  /** Returns one item half of the time, because the product has a separate code path for changing a single member. */
   #several(item: () => string | Words): Words {
     const words = [item()].flat();
     const more = this.#random.chance(0.5) ? 0 : this.#random.below(this.#bulkMax);

@@ -18,7 +18,7 @@ const AGAIN_MS = [20, 200] as const;
 const PIPELINE_MAX = 3;
 const AUDIT_PROBABILITY = 0.02;
 
-/** Renames KEYS[2] to KEYS[3] and so on, once for each generation: KEYS[1] holds the last one. */
+/** Renames KEYS[2] to KEYS[3] and so on, once per generation. KEYS[1] stores the last generation. */
 const FENCE = `if tonumber(redis.call('get', KEYS[1]) or 0) >= tonumber(ARGV[1]) then return 0 end
   redis.call('set', KEYS[1], ARGV[1])
   for at = 2, #KEYS, 2 do redis.pcall('rename', KEYS[at], KEYS[at + 1]) end
@@ -26,30 +26,31 @@ const FENCE = `if tonumber(redis.call('get', KEYS[1]) or 0) >= tonumber(ARGV[1])
   redis.pcall('rename', KEYS[2], KEYS[3])
   return 1`;
 
-/** What a user of collections needs to know about the run. */
+/** What a collection client needs to know about the run. */
 export interface CollectionOptions {
   /** Hash tags of two slots in one shard. */
   readonly tags: readonly [string, string];
-  /** Whether it may send new requests now, and whether they may copy values. */
+  /** Whether the client may send new requests now. `mayCopy` says whether those may copy values. */
   readonly maySend: () => boolean;
   readonly mayCopy: () => boolean;
-  /** Somebody has sent SCRIPT FLUSH. */
+  /** Whether any client has sent SCRIPT FLUSH. */
   readonly mayLoseScripts: () => boolean;
 }
 
 const inAway = (words: Words): Request => [["select", `${AWAY_DATABASE}`], words, ["select", `${HOME_DATABASE}`]];
 
 /**
- * The only client of a few collections, so the model predicts each of its replies.
+ * The only client of a few collections, so the model can predict each of its replies.
  *
- * A request with an unknown outcome may take effect at any later time. The client then renames all its keys in one step, so that a
- * late request only meets the old names, and reads them until one possible state is left. The values keep their pages.
+ * A request with an unknown outcome may take effect at any later time. The client fences such requests by renaming all
+ * its keys atomically, so that a late request can affect only the old names. Then it reads the keys until one possible
+ * state is left. The values keep their pages.
  */
 export class CollectionUser {
   readonly name: string;
-  /** Requests that it has drawn. */
+  /** The number of requests drawn so far. */
   drawn = 0;
-  /** When a request of it last got a reply. */
+  /** The time of the last reply. */
   heardMs = 0;
   readonly #site: Site;
   readonly #options: CollectionOptions;
@@ -60,9 +61,9 @@ export class CollectionUser {
   /** The SHA-1 of each script that the shard has acknowledged, by its text. */
   readonly #cached: Map<string, string> = new Map();
   #generation = 0;
-  /** An attempt at the current fence has an unknown outcome. */
+  /** Whether an attempt at the current fence had an unknown outcome. */
   #mayBeFenced = false;
-  /** Reads that are due before anything else. */
+  /** Reads that must be sent before any other request. */
   #reads: readonly Request[] = [];
   #phase: "runs" | "stopped" | "finishing" | "last reads" | "finished" = "runs";
 
@@ -84,7 +85,7 @@ export class CollectionUser {
     this.#phase = "stopped";
   }
 
-  /** Sends the requests that it still may (level 1 has no collections), and then reads all that its keys hold. */
+  /** Sends the remaining quota of requests (format level 1 has no collections), and then reads all keys completely. */
   finish(): void {
     this.#phase = "finishing";
   }
@@ -143,7 +144,7 @@ export class CollectionUser {
     });
   }
 
-  /** A script that was acknowledged once is mostly called by EVALSHA, whatever has restarted since. */
+  /** Usually replaces EVAL with EVALSHA once the script has been acknowledged, regardless of restarts since then. */
   #bySha(request: Request): Request {
     const [name, lua = "", ...args] = request[0] as Words;
     const sha = request.length === 1 && name === "eval" ? this.#cached.get(lua) : undefined;
@@ -174,7 +175,7 @@ export class CollectionUser {
     });
   }
 
-  /** Reads whose replies, together, fit no other contents of these keys than those in one of the possible states. */
+  /** Returns reads that together determine the full contents of these keys, given one of the possible states. */
   #readsOf(places: readonly Place[]): Request[] {
     const partSize = this.#site.isLimited ? 3 : 100;
     return places.flatMap(({ key, database }) =>
@@ -209,7 +210,9 @@ export class CollectionUser {
 
 const SIZE_COMMANDS = { list: "llen", hash: "hlen", set: "scard", zset: "zcard" } as const;
 
-/** The size of a value, and all its members in parts. A sorted set is read through both of its trees. */
+/**
+ * Returns reads of a value's size and of all its members, in batches. A sorted set is read through both its B+trees.
+ */
 function readsOf(key: string, value: Collection | undefined, partSize: number): Words[] {
   if (value === undefined) return [["exists", key]];
   const members = membersOf(value);

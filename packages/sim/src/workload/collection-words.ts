@@ -1,31 +1,31 @@
 import type { Kind, Words } from "../checkers/model/index.ts";
 
-/** Draws the parts of a command on one key, so that most of them hit what the key holds. */
+/** Draws the arguments of a command on one key, so that most of them match the key's contents. */
 export interface Parts {
   readonly key: string;
-  /** Any key of the client, perhaps the same. */
+  /** Any key of the client, possibly the same one. */
   other(): string;
-  /** Probably one that the key does not have. */
+  /** A member that the key probably does not have. */
   fresh(): string;
-  /** Probably one that the key has. */
+  /** A member that the key probably has. */
   member(): string;
-  /** Of a hash field. */
+  /** The value of a hash field. */
   value(): string;
   score(): string;
-  /** Of ZADD and the like: one item or several. */
+  /** One or several items for a variadic command such as ZADD. */
   several(item: () => string | Words): Words;
-  /** Positive or negative, and now and then beyond the ends. */
+  /** A positive or negative index, occasionally out of range. */
   index(): string;
-  /** From 1 to a large part of the key's size. */
+  /** A count from 1 to a large part of the key's size. */
   count(): string;
-  /** Of indexes. */
+  /** A range of indexes. */
   range(): Words;
-  /** Of indexes that leave out some members at both ends, or all but a few. */
+  /** A range of indexes that excludes some members at both ends, or nearly all of them. */
   keptRange(): Words;
   scoreRange(): Words;
   /** `numkeys key [key ...]`. */
   numberedKeys(): Words;
-  /** One of the texts, split into words. */
+  /** One of the texts, split into arguments. */
   oneOf(...texts: string[]): Words;
   /** A call of one of the model's scripts. */
   script(
@@ -37,12 +37,12 @@ export interface Parts {
 
 type Draw = (parts: Parts) => Words;
 
-/** The commands on one type, by what they do to the size of the key. */
+/** The commands of one data type, grouped by their effect on the size of the key. */
 export interface Repertoire {
   readonly add: readonly Draw[];
   readonly remove: readonly Draw[];
   readonly read: readonly Draw[];
-  /** They replace a whole key. */
+  /** Commands that replace a whole key. */
   readonly store: readonly Draw[];
   readonly scripts: readonly Draw[];
 }

@@ -8,11 +8,13 @@ const LATENCY_MS = [0.05, 0.6] as const;
 
 export interface ConnectionHandler {
   onReply(reply: Reply): void;
-  /** The node has ended. Replies that were under way are lost. */
+  /** The node's process has exited. Replies in flight are lost. */
   onBroken(): void;
 }
 
-/** A client's TCP connection to one process of a node: bytes in order, in pieces, until the process ends. */
+/**
+ * A client's TCP connection to one process. It delivers bytes in order, in arbitrary chunks, until the process exits.
+ */
 export class ClientConnection {
   readonly process: SimProcess;
   readonly #world: World;
@@ -21,11 +23,11 @@ export class ClientConnection {
   readonly #replies: RespReplyParser = new RespReplyParser();
   #served: Connection | undefined;
   #broken = false;
-  /** When the last piece arrives, each way: later ones do not overtake it. */
+  /** The arrival time of the last chunk in each direction. Later chunks must not overtake it. */
   #toServerMs = 0;
   #toClientMs = 0;
 
-  /** Undefined: the machine's node does not run. `redirect`: to the port that answers MOVED. */
+  /** Connects, with `redirect` to the port that replies with MOVED. Returns undefined if the node is not running. */
   static open(
     world: World,
     random: Random,
@@ -64,7 +66,7 @@ export class ClientConnection {
     for (let from = 0; from < bytes.length; ) {
       const whole = this.#random.chance(0.8);
       const to = whole ? bytes.length : from + 1 + this.#random.below(bytes.length - from);
-      // The served connection takes the chunk over.
+      // Copy the chunk, because the server takes ownership of it.
       const piece = bytes.slice(from, to);
       this.#toServer(() => this.#served?.onData(piece));
       from = to;

@@ -8,20 +8,20 @@ import { type Vocabulary, Words } from "./words.ts";
 const TOGETHER_MAX = 4;
 const TRANSACTION_PROBABILITY = 0.15;
 const SCRIPT_PROBABILITY = 0.03;
-/** Scripts call all other commands, so they come more often than those. */
+/** Scripts call all other commands, so they are sent more often than any single command. */
 const RUN_PROBABILITY = 0.1;
 const RUNS = ["eval", "evalsha"] as const;
 const DATABASE_PROBABILITY = 0.25;
 const SWAP_PROBABILITY = 0.08;
-/** The first ones: the command does not fit what is there. */
+/** The expected error codes. Those of the first line mean that the command does not fit the data. */
 const ERRORS = new Set([
   ..."ERR WRONGTYPE NOGROUP BUSYGROUP NOSCRIPT CROSSSLOT EXECABORT".split(" "),
   ..."CLUSTERDOWN TRYAGAIN MISCONF LOADING INDETERMINATE".split(" "),
 ]);
 
 /**
- * Sends every command of its vocabulary, to keys of its own kind. No model says what is right; but whatever the commands do, replicas must agree
- * about it, and so must rows, counts and indexes.
+ * A fuzzing client, which sends every command of its vocabulary to keys that only fuzzing clients use. No model
+ * predicts the replies, but all replicas must agree on them, and the rows must match the counts and indexes.
  */
 export class Improviser extends Caller {
   readonly #vocabulary: Vocabulary;
@@ -31,7 +31,7 @@ export class Improviser extends Caller {
     this.#vocabulary = vocabulary;
   }
 
-  /** Some are in a database that no other clients have keys in, which may be emptied. */
+  /** Draws a pipeline. Some pipelines use a database that other clients do not use, which may therefore be flushed. */
   protected choose(): (readonly [string, ...string[]])[] {
     const commands = this.#chooseInOne();
     if (this.random.chance(SWAP_PROBABILITY)) {

@@ -1,13 +1,12 @@
 /**
- * workload: clients of the simulated cluster, and the record of what they did and saw.
+ * The clients of the simulated cluster, and the record of their operations. The checkers decide whether the record is
+ * valid.
  *
  * Invariants
- * - Values are unique. A retry is an operation of its own, with a value of its own.
- * - A refusal is taken at its word: the operation had no effect and never will.
- * - The bytes given with a request are overwritten when the call returns.
- * - Clients speak RESP to production connections (`core/client`), over streams that come in pieces.
- *
- * It does not: decide what is right. It hands what it sees to the checkers.
+ * - Written values are unique. A retry is a separate operation with its own value.
+ * - A rejection is trusted: the operation had no effect and never will.
+ * - The arguments of a request are overwritten when the request completes.
+ * - Clients speak RESP to production connections (`core/client`), over streams that arrive in arbitrary chunks.
  */
 export { call, judge, slotOf } from "./call.ts";
 export { type Load, makeClients } from "./clients.ts";

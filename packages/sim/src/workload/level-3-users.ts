@@ -9,7 +9,7 @@ import type { Recorder } from "./recorder.ts";
 
 type Commands = readonly (readonly [string, ...string[]])[];
 
-/** A client that checks a promise which holds from level 3 on. It only pings until the shard of its key has that level. */
+/** A client that checks a guarantee of format level 3. It sends only PING until its key's shard has that level. */
 abstract class Level3User extends Caller {
   protected readonly key: string;
   readonly #machines: readonly Machine[];
@@ -21,7 +21,7 @@ abstract class Level3User extends Caller {
     this.#machines = machines;
   }
 
-  /** `sessionIds` are those of the sessions in which nodes forward writes to the shard. */
+  /** `sessionIds` are the ids of the sessions in which nodes forward writes to the shard. */
   protected abstract commands(sessionIds: readonly string[]): Commands;
   protected abstract check(reply: Reply, isLast: boolean): void;
 
@@ -44,7 +44,7 @@ abstract class Level3User extends Caller {
   }
 }
 
-/** Sends SHERD.ONCE with the id of a node's session. It must be told that there is no such session. */
+/** Sends SHERD.ONCE with the id of a node's session, and expects the reply that there is no such session. */
 export class SessionIntruder extends Level3User {
   constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder) {
     super("intruder", name, world, machines, recorder);

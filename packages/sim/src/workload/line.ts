@@ -4,15 +4,15 @@ import type { Machine } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
 
-/** It tries another node now and then. */
+/** The probability of switching to a random node before a pipeline. */
 const MOVE_PROBABILITY = 0.2;
-/** Without all replies after so long it gives the connection up. */
+/** The client closes the connection if replies are still missing after this time. */
 const PATIENCE_MS = [200, 12_000] as const;
-/** Between two pipelines. */
+/** The delay between two pipelines. */
 const GATHER_MS = [20, 400] as const;
 /** The share of pipelines whose connection breaks when a reply arrives, so that most of their commands have taken effect. */
 const BREAK_PROBABILITY = 0.35;
-/** In half of these cases the client is away for so long that the shard may be flushed and restarted before the retry. */
+/** In half of those cases the client stays away so long that the shard may flush and restart before the retry. */
 const AWAY_MS = [500, 3_000] as const;
 
 interface Asked {
@@ -21,7 +21,10 @@ interface Asked {
   readonly take: (reply: Reply) => boolean;
 }
 
-/** The connection of a client that retries, to any node. It sends the next commands when the last ones are answered or lost. */
+/**
+ * The connection of a retrying client to a random node. It sends the next commands when all previous ones are answered
+ * or lost.
+ */
 export class Line {
   readonly #name: string;
   readonly #world: World;
@@ -31,14 +34,14 @@ export class Line {
   #losesReplies: boolean;
   #connection: ClientConnection | undefined;
   #queued: Asked[] = [];
-  /** In the order of their replies. */
+  /** The commands in flight, in the order of their replies. */
   #inFlight: Asked[] = [];
-  /** Commands are in flight, or the time to send the next ones is set. */
+  /** Whether commands are in flight or the next send is scheduled. */
   #busy = false;
-  /** The connection breaks when a reply arrives while this many commands are in flight; 0: it does not. */
+  /** The connection breaks when a reply arrives while this many commands are in flight. 0 disables this. */
   #breaksAt = 0;
 
-  /** `pipelines`: it gathers commands and sends them together, and it loses replies on purpose. */
+  /** With `pipelines`, commands are collected and sent together, and replies are lost on purpose. */
   constructor(name: string, world: World, random: Random, machines: readonly Machine[], pipelines: boolean) {
     this.#name = name;
     this.#world = world;
@@ -48,7 +51,10 @@ export class Line {
     this.#losesReplies = pipelines;
   }
 
-  /** `lost`: there is no node, or it does not answer. `take`: says whether the reply was the command's last. */
+  /**
+   * Queues a command. `lost` is called if the node is down or does not reply. `take` receives each reply and returns
+   * whether it was the command's last.
+   */
   ask(bytes: Uint8Array, lost: () => void, take: (reply: Reply) => boolean): void {
     this.#queued.push({ bytes, lost, take });
     if (!this.#busy) this.#sendNext(GATHER_MS);
@@ -107,7 +113,7 @@ export class Line {
     const redirect = this.#random.chance(0.3);
     const machine = this.#random.pick(this.#machines);
     const connection = ClientConnection.open(this.#world, this.#random, machine, redirect, {
-      // Several replies may arrive together, of which the first one ends the connection.
+      // Several replies may arrive together, and the first may already have closed the connection.
       onReply: (reply) => {
         if (this.#connection === connection) this.#onReply(reply);
       },

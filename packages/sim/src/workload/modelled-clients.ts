@@ -9,36 +9,43 @@ import type { Site } from "./requester.ts";
 import { Surveyor } from "./surveyor.ts";
 
 const COLLECTION_USERS = 2;
-/** Requests that a user of collections may draw for each operation of the other clients: this bounds the cost of the model. */
+/** The requests that a collection client may send per operation of the other clients. This bounds the model's cost. */
 const REQUESTS_PER_OPERATION = 0.07;
 const NEXT_ROUND_MS = 300;
 const QUIET_ROUNDS = 4;
 const CLOCK_DRIFT_MAX = 0.03;
-/** After the faults, clients get their next reply, and a round ends, within this time. */
+/** After the faults, a client must get its next reply, and a round must finish, within this time. */
 const LIVENESS_MS = 30_000;
 
 export interface ModelledOptions {
   readonly machines: readonly Machine[];
   readonly recorder: Recorder;
   readonly shardOf: (slot: Slot) => GroupId;
-  /** Commands have tiny limits. */
+  /** Whether the run has tiny limits for commands. */
   readonly isLimited: boolean;
   /** See `Load`. */
   readonly words: readonly string[] | undefined;
-  /** The other clients. If one of them sends FLUSHALL, which the model does not know, there are no modelled ones. */
+  /**
+   * The other clients. If one of them sends FLUSHALL, which the model does not support, the run has no modelled
+   * clients.
+   */
   readonly others: readonly object[];
 }
 
 /**
- * The clients whose replies are checked against the model of `checkers/model`. Their requests do not count as steps of the run.
- * A run with words of its own has users of collections if these include LMOVE, and blocked clients if they include BLPOP.
+ * The clients whose replies are checked against `checkers/model`. Their requests do not count as steps of the run. A
+ * run with a fixed command list has collection clients if the list includes LMOVE, and blocked clients if it includes
+ * BLPOP.
  */
 export class ModelledClients {
   readonly #site: Site;
   readonly #options: ModelledOptions;
   readonly #users: readonly CollectionUser[];
   readonly #hasQueues: boolean;
-  /** The highest that any replica has reached, by shard: later commands are applied at this level or above. */
+  /**
+   * The highest format level that any replica of each shard has reached. Later commands are applied at this level or
+   * above.
+   */
   readonly #levels: Map<GroupId, Level> = new Map();
   #rounds = 0;
   #round: QueueRound | undefined;
@@ -66,7 +73,7 @@ export class ModelledClients {
     const user: CollectionUser = new CollectionUser(name, this.#site, {
       tags: [near, far],
       maySend: () => user.drawn < recorder.operations * REQUESTS_PER_OPERATION && this.#hasLevel(near, LEVEL_2),
-      // At level 2 the copy of a collection that has shrunk may share its pages with another one.
+      // At format level 2, the copy of a collection that has shrunk may share its pages with another collection.
       mayCopy: () => this.#hasLevel(near, LEVEL_3),
       mayLoseScripts: () => recorder.hasScriptFlush,
     });
@@ -77,7 +84,7 @@ export class ModelledClients {
     return this.#options.shardOf(slotOf(key));
   }
 
-  /** Of the replicas that run. */
+  /** Returns the status of the running replicas of the key's shard. */
   #replicasOf(key: string): { readonly level: Level; readonly term: number }[] {
     const shard = this.#shardOf(key);
     return this.#options.machines.flatMap(
@@ -119,15 +126,15 @@ export class ModelledClients {
   }
 
   /**
-   * When the cluster serves again through the `sound` machines: reads all collections, lets the last round end, and checks the
-   * order of blocked clients in the idle cluster.
+   * Reads all collections, lets the last round finish, and checks the order of blocked clients in the idle cluster.
+   * Call it once the cluster serves requests again through the `sound` hosts.
    */
   finish(sound: readonly Machine[]): void {
     this.#site.machines = sound;
     this.#finishUsers();
     if (!this.#hasQueues) return;
     if (this.#round !== undefined) this.#await([this.#round]);
-    // Each node measures by its own clock how long its clients have waited.
+    // Each node measures its clients' waiting time with its own clock, so clock drift changes the order.
     if (sound.some(({ clocks }) => Math.abs(clocks.steadyRate - 1) > CLOCK_DRIFT_MAX)) return;
     this.#await(Array.from({ length: QUIET_ROUNDS }, () => this.#startQuietRound()));
   }

@@ -3,22 +3,25 @@ import { Failure, type Request, SCRIPTS, type Seen, show, showReply, type Words 
 import { type Random, Violation } from "../world/index.ts";
 import { type Outcome, Requester, type Site } from "./requester.ts";
 
-/** No other clients use it. */
+/** No other clients use this database. */
 const DATABASE = 6;
 const AGAIN_MS = [20, 300] as const;
 const POLL_MS = 20;
-/** Between the beginnings of two clients, and between two pushes, while faults come. */
+/** The delay between the starts of two clients, and between two pushes, while faults are injected. */
 const BUSY_GAP_MS = [0, 400] as const;
-/** Far more than nodes misjudge how long a client has waited, and about the second after which they ask the leader again. */
+/**
+ * The delay between two clients in a quiet round. It far exceeds the nodes' error in measuring waiting times, and is
+ * close to the one second after which a node renews a wait with the leader.
+ */
 const QUIET_GAP_MS = [850, 1_350] as const;
-/** In an idle cluster without faults, a node's question reaches the leader within this time, and so does the answer the node. */
+/** The maximum one-way delay between a node and the leader in an idle cluster without faults. */
 const DELIVERY_MS = 350;
-/** It looks no longer for a moment at which no node asks again. */
+/** How long the producer waits for a moment at which no node renews a wait. */
 const PATIENCE_MS = 2_500;
 
-/** What shows, in an idle cluster, whether the manual promises an order for a push. */
+/** The observations that decide whether the manual guarantees an order for a push in an idle cluster. */
 export interface Quiet {
-  /** When a node last asked the leader about the queue. */
+  /** When a node last registered or renewed a wait for the queue with the leader. */
   readonly askedMs: () => number;
   /** The queue's shard has had the same leader since the round began. */
   readonly hasSameLeader: () => boolean;
@@ -39,10 +42,11 @@ const elementsIn = (reply: Seen): string[] => {
 };
 
 /**
- * A few clients block on a new list or sorted set, and a producer pushes until there is enough for all of them. So each must get
- * a reply, or the round never ends. Then the producer reads what is left, and every element must be accounted for.
+ * One round of the test of blocking commands. A few clients block on a new list or sorted set, and a producer pushes
+ * enough elements for all of them, so each client must get a reply. Then the producer reads the remainder, and every
+ * element must be accounted for.
  *
- * In a quiet round the clients begin far apart and one request pushes all elements, so the order is checked too.
+ * In a quiet round the clients start far apart and one request pushes all elements, so the order is checked too.
  */
 export class QueueRound {
   readonly key: string;
@@ -55,10 +59,10 @@ export class QueueRound {
   readonly #consumers: readonly Consumer[];
   readonly #pushes: Push[] = [];
   #elements = 0;
-  /** Of a quiet round: its push, and when that was sent. */
+  /** The single push of a quiet round, and when it was sent. */
   #onlyPush: { readonly writes: readonly Words[]; readonly sentMs: number } | undefined;
 
-  /** `tag`: a hash tag that no other round has. */
+  /** `tag` must be a hash tag that no other round uses. */
   constructor(tag: string, site: Site, quiet?: Quiet) {
     this.key = `${tag}queue`;
     this.#site = site;
@@ -104,14 +108,14 @@ export class QueueRound {
     else world.after(delayMs + DELIVERY_MS, () => this.#pushAll(quiet, world.nowMs + PATIENCE_MS));
   }
 
-  /** Clients of nodes that may never serve again give up. */
+  /** Disconnects the clients of nodes that may never serve again. */
   leaveOtherMachines(): void {
     for (const { requester } of this.#consumers) {
       if (requester.machine !== undefined && !this.#site.machines.includes(requester.machine)) requester.close();
     }
   }
 
-  /** For a report. */
+  /** Describes the round for the report of a violation. */
   get situation(): string {
     const blocked = this.#consumers.filter(({ outcome }) => outcome === undefined);
     const clients = blocked.map(({ command, requester }) => `${show([command])} at ${requester.machine?.name}`);
@@ -145,7 +149,7 @@ export class QueueRound {
     return this.#pushes.flatMap(({ elements, outcome }) => (outcome === "done" ? elements : [])).length;
   }
 
-  /** Waits until all clients are known to the leader, and none is about to be replaced in its queue. */
+  /** Pushes all elements once every client is registered with the leader and no wait is being renewed. */
   #pushAll(quiet: Quiet, untilMs: number): void {
     const { world } = this.#site;
     if (world.nowMs - quiet.askedMs() <= DELIVERY_MS && world.nowMs < untilMs) {
@@ -162,7 +166,7 @@ export class QueueRound {
     else this.#judgeOrder(this.#quiet);
   }
 
-  /** By one command, a transaction or a script. Returns the commands. */
+  /** Pushes elements with one command, a transaction or a script. Returns the commands. */
   #push(count: number): readonly Words[] {
     const random = this.#random;
     const elements = Array.from({ length: count }, (_, at) => `e${this.#elements + at}`);
@@ -185,7 +189,7 @@ export class QueueRound {
     return writes;
   }
 
-  /** The manual promises no order while a node asks the leader again, or when the leader changes. */
+  /** Checks the order, unless a node renewed a wait or the leader changed. The manual guarantees no order then. */
   #judgeOrder(quiet: Quiet): void {
     const { writes = [], sentMs = 0 } = this.#onlyPush ?? {};
     const served = this.#consumers.flatMap(({ command, outcome }) =>
@@ -193,7 +197,7 @@ export class QueueRound {
     );
     const isUndisturbed =
       served.length === this.#consumers.length && this.#pushes.length === 1 && quiet.hasSameLeader();
-    // A client that was out of the leader's queue when it was due has asked again before it was served.
+    // A client that was missing from the leader's queue at its turn must have renewed its wait before it was served.
     const isPromised = isUndisturbed && quiet.askedMs() < sentMs - DELIVERY_MS;
     this.#site.world.coverage.count(`model: order of blocked clients ${isPromised ? "checked" : "not promised"}`);
     if (isPromised) checkServingOrder(writes, served);

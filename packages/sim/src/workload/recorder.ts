@@ -11,13 +11,13 @@ import {
 } from "../checkers/index.ts";
 import type { World } from "../world/index.ts";
 
-/** All that clients did, by key. */
+/** Records the operations of all clients, by key. */
 export class Recorder {
   readonly #world: World;
   readonly #histories: Histories;
   readonly #stale: Map<string, StaleRead[]> = new Map();
   readonly surveys: Survey[] = [];
-  /** Of the one stream that is judged. */
+  /** The history of the one stream that is checked. */
   readonly stream: StreamHistory = new StreamHistory();
   /** A client has sent SCRIPT FLUSH. */
   hasScriptFlush = false;
@@ -68,18 +68,20 @@ export class Recorder {
     if (outcome === "done" && isRead(operation)) this.#world.trace.mix(String(operation.result).length);
   }
 
-  /** Commands that no model knows: nothing of them is kept. */
+  /** Counts commands that have no model. They are not recorded. */
   addUnjudged(commands: number): void {
     this.#unjudged += commands;
     this.#world.coverage.count("commands without a model", commands);
   }
 
-  /** A node asks a shard's leader, for a blocked client, to tell when a key of this slot has an element. */
+  /**
+   * Records that a node asked the leader to notify it, for a blocked client, when a key of this slot has an element.
+   */
   addKeyWait(slot: Slot): void {
     this.#keyWaitsMs.set(hashSlotOf(slot), this.#world.nowMs);
   }
 
-  /** When that last happened; 0: never. */
+  /** Returns the time of the last `addKeyWait` for the slot, or 0. */
   keyWaitMs(slot: Slot): number {
     return this.#keyWaitsMs.get(slot) ?? 0;
   }

@@ -17,16 +17,16 @@ interface Pace {
 }
 
 const SEPARATE: Pace = { lanes: 3, thinkMs: [1, 60], againMs: [1, 400] };
-/** The shared line sets the pace, so that retries are sent together. */
+/** The shared connection sets the pace, so that retries are sent together. */
 const PIPELINED: Pace = { lanes: 6, thinkMs: [0, 0], againMs: [0, 0] };
-/** After these nothing has happened yet, or nobody knows: the command is sent again. */
+/** The errors after which a command is retried, because it had no effect or its outcome is unknown. */
 const REPEATED: ReadonlySet<string> = new Set(["MOVED", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "INDETERMINATE"]);
 
 interface Session {
   readonly id: number;
-  /** The number that was given last. */
+  /** The last sequence number that was assigned. */
   last: number;
-  /** Numbers without an answer. */
+  /** The sequence numbers that have no reply yet. */
   readonly open: Set<number>;
 }
 
@@ -43,9 +43,9 @@ interface Shared {
 }
 
 /**
- * One client with sessions of its own: each command is sent again until it is known what became of it, and counts once. A client
- * that is `pipelined` has one connection and a session for each shard. Any other has a connection for each command in flight and a
- * session for each slot, so that a shard has many sessions, which must not disturb each other.
+ * A client with its own sessions, which retries each command until the outcome is known. Each command must take effect
+ * once. A `pipelined` client has one connection, and one session per shard. Any other has one connection per command in
+ * flight and one session per slot, so that a shard has many sessions, which must not interfere with each other.
  */
 export class Repeater {
   readonly #lanes: readonly Lane[];
@@ -81,7 +81,7 @@ export class Repeater {
 
 type Outcome = "done" | "refused" | "unknown";
 
-/** One command after the other. */
+/** Sends one command at a time. */
 class Lane {
   readonly #name: string;
   readonly #random: Random;
@@ -121,7 +121,7 @@ class Lane {
     this.next();
   }
 
-  /** In the session of its scope, or in a new one. */
+  /** Sends the operation in the session of its scope, opening that session first if necessary. */
   #begin(operation: Operation): void {
     const scope = this.#shared.scopeOf(operation.keys[0] as string);
     const session = this.#shared.sessions.get(scope);
@@ -139,16 +139,16 @@ class Lane {
       if (reply.type === "error" && REPEATED.has(reply.kind)) again();
       else if (reply.type === "integer") {
         const id = Number(reply.value);
-        // Another lane may have opened one meanwhile: this one is left to end by itself.
+        // Another lane may have opened a session meanwhile. The redundant one is left to expire.
         if (!this.#shared.sessions.has(scope)) this.#shared.sessions.set(scope, { id, last: base, open: new Set() });
         this.#begin(operation);
-        // There is no room, or nodes of an older version do not know sessions of clients.
+        // The session table is full, or nodes of an older release do not support client sessions.
       } else this.#end(operation, "refused");
       return true;
     });
   }
 
-  /** `before`: it was sent under this number, and may have taken effect. */
+  /** `before` says that an earlier attempt with this sequence number may have taken effect. */
   #attempt(operation: Operation, session: Session, number: number, before: boolean): void {
     const once = ["SHERD.ONCE", ...[session.id, number, Math.min(...session.open)].map(String)];
     const transmission = new Transmission(operation, false, once);
@@ -171,7 +171,7 @@ class Lane {
         return true;
       }
       const outcome = transmission.take(reply);
-      // What stands before EXEC is answered first.
+      // This was the reply to MULTI or to a queued command, not yet to EXEC.
       if (outcome === undefined) return false;
       const error = transmission.errorIn(reply)?.kind ?? "";
       if (REPEATED.has(error)) again(error === "INDETERMINATE");

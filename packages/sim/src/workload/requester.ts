@@ -7,29 +7,29 @@ import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
 
 const MOVE_PROBABILITY = 0.03;
-/** A node that has just refused a request may be cut off for a long time. */
+/** A node that has just rejected a request may stay partitioned for a long time. */
 const MOVE_AFTER_REFUSAL_PROBABILITY = 0.5;
 const REFUSALS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "TRYAGAIN", "MISCONF", "LOADING"]);
-/** The simulator gives scripts few instructions. */
+/** Errors that any run may see. The simulator's instruction limit for scripts is low. */
 const REFUSED_IN_ANY_RUN = /SHERD_LEVEL_NOT_YET|instructions, and nothing was done/;
 const OVER_LIMITS = /SHERD_TRANSACTION_TOO_COSTLY|SHERD_VALUES_TOO_LARGE/;
 
 /** "refused": the request had no effect and never will. "unknown": it may take effect at any later time, or never. */
 export type Outcome = "refused" | "unknown" | { readonly reply: Seen };
 
-/** What the clients that are checked against the model have in common. */
+/** The dependencies of the clients that are checked against the model. */
 export interface Site {
   readonly world: World;
-  /** Those to which clients connect. */
+  /** The hosts to which clients connect. */
   machines: readonly Machine[];
-  /** The run has tiny limits for a command, so nodes may refuse one for its size. */
+  /** Whether the run has tiny limits, so that nodes may reject a command for its size. */
   readonly isLimited: boolean;
 }
 
 interface Batch {
   readonly requests: readonly Request[];
   readonly outcomes: Outcome[];
-  /** Of the request that is being answered. */
+  /** The replies so far to the current request. */
   replies: Seen[];
   isSent: boolean;
   readonly done: (outcomes: readonly Outcome[]) => void;
@@ -56,12 +56,12 @@ export class Requester {
     this.#database = database;
   }
 
-  /** The machine to which it last connected. */
+  /** The host of the most recent connection. */
   get machine(): Machine | undefined {
     return this.#machine;
   }
 
-  /** `done` is never called within this call. */
+  /** Sends a pipeline. `done` is always called asynchronously. */
   send(requests: readonly Request[], done: Batch["done"]): void {
     if (this.#random.chance(this.#wasRefused ? MOVE_AFTER_REFUSAL_PROBABILITY : MOVE_PROBABILITY)) this.close();
     const batch: Batch = { requests, outcomes: [], replies: [], isSent: false, done };
@@ -77,7 +77,7 @@ export class Requester {
     else this.#connection.send(encode(["select", `${this.#database}`]));
   }
 
-  /** Requests in flight get an unknown outcome. */
+  /** Closes the connection. Requests in flight get an unknown outcome. */
   close(): void {
     this.#connection?.close();
     this.#connection = undefined;
@@ -112,7 +112,7 @@ export class Requester {
     batch.done(batch.outcomes);
   }
 
-  /** `queued`: the replies to MULTI and to the commands that it queued. */
+  /** `queued` holds the replies to MULTI and to the queued commands. */
   #outcomeOf(request: Request, queued: readonly Seen[], reply: Seen): Outcome {
     const failure = queued.find((one) => one instanceof Failure);
     if (failure !== undefined) {
@@ -135,6 +135,6 @@ function seenOf(reply: Reply): Seen {
   if (reply.type === "bulk") return latin1(reply.bytes);
   if (reply.type === "integer") return Number(reply.value);
   if (reply.type === "error") return new Failure(reply.kind, reply.text);
-  // Connections speak RESP2, which has no other types but nil.
+  // Connections speak RESP2, whose only remaining type is nil.
   return reply.type === "array" ? reply.items.map(seenOf) : null;
 }

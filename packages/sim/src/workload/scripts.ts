@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 
 /**
- * Scripts of improvised clients. What they answer and write shows all that they may go by: the entry's time and random numbers, rows,
- * and commands, which come as arguments. Replicas must agree about it.
+ * The scripts of the fuzzing clients. Their replies and writes expose every input of a script: the entry's time, random
+ * numbers, rows, and the results of commands that are passed as arguments. All replicas must agree on them.
  */
 export const SCRIPTS: readonly string[] = [
   "return redis.pcall(unpack(ARGV))",

@@ -8,10 +8,10 @@ import type { Recorder } from "./recorder.ts";
 
 const THINK_MS = [1, 40] as const;
 const AGAIN_MS = [20, 400] as const;
-/** It goes to another node now and then. */
+/** The probability of switching to a random node before a read. */
 const MOVE_PROBABILITY = 0.03;
 
-/** A client of which READONLY is the first word: it reads replicas, one key after the other. */
+/** A client that sends READONLY and then reads from replicas, one key at a time. */
 export class StaleReader {
   readonly name: string;
   readonly #world: World;
@@ -22,7 +22,7 @@ export class StaleReader {
   #connection: ClientConnection | undefined;
   #connections = 0;
   #asked: { readonly key: string; readonly began: number } | undefined;
-  /** For a reply; otherwise its next turn is scheduled. */
+  /** Whether a reply is outstanding. Otherwise the next read is scheduled. */
   #waits = false;
   #stopped = false;
 

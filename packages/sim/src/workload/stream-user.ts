@@ -7,18 +7,18 @@ import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
 import type { Recorder } from "./recorder.ts";
 
-/** Nobody removes its entries. */
+/** The stream that is checked. No client removes its entries. */
 export const STREAM_KEY = "stream:all";
 const GROUP = "group";
 
 const THINK_MS = [1, 60] as const;
 const AGAIN_MS = [20, 400] as const;
-/** It goes to another node now and then. */
+/** The probability of switching to a random node before a command. */
 const MOVE_PROBABILITY = 0.03;
 
 export type StreamHabit = "adds" | "reads" | "consumes";
 
-/** What was asked, until it is answered. */
+/** The request in flight. */
 type Asked =
   | { readonly what: "add"; readonly addition: Addition }
   | { readonly what: "read"; readonly began: number }
@@ -37,9 +37,9 @@ export class StreamUser {
   #asked: Asked | undefined;
   #stopped = false;
   #added = 0;
-  /** The last entry that it got. */
+  /** The id of the last entry that the client got. */
   #last = "0";
-  /** What it was given and has not acknowledged. */
+  /** The ids that were delivered to the client and are not yet acknowledged. */
   #given: readonly string[] = [];
 
   constructor(name: string, habit: StreamHabit, world: World, machines: readonly Machine[], recorder: Recorder) {
@@ -116,9 +116,9 @@ export class StreamUser {
   }
 
   #refused(asked: Asked, kind: string): void {
-    // Nobody knows whether it was added.
+    // After INDETERMINATE, the entry may have been added.
     if (asked.what === "add" && kind !== "INDETERMINATE") asked.addition.refused = true;
-    // A second try may find less.
+    // Do not retry, because a second XACK may find fewer pending entries.
     if (asked.what === "acknowledge") this.#given = [];
     if (kind !== "NOGROUP" || this.#connection === undefined) return this.#later(AGAIN_MS);
     this.#asked = { what: "make group" };
@@ -151,7 +151,7 @@ export class StreamUser {
     const isOpen = this.#asked !== undefined;
     this.#connection = undefined;
     this.#asked = undefined;
-    // Whether they are pending still is not known.
+    // It is unknown whether these entries are still pending.
     this.#given = [];
     if (isOpen) this.#later(AGAIN_MS);
   }
@@ -160,7 +160,7 @@ export class StreamUser {
 const itemsOf = (reply: Reply | undefined): readonly Reply[] => (reply?.type === "array" ? reply.items : []);
 const textOf = (reply: Reply | undefined): string => (reply?.type === "bulk" ? latin1(reply.bytes) : "");
 
-/** Of one stream, each with one field. */
+/** Decodes a reply that covers one stream, whose entries have one field each. */
 function entriesOf(reply: Reply): SeenEntry[] {
   const [stream, ...others] = itemsOf(reply);
   const [key, entries] = itemsOf(stream);

@@ -2,7 +2,7 @@ import type { Words } from "./words.ts";
 
 type Arguments = (words: Words) => readonly string[];
 
-/** Later than all clocks of a run: from the first such entry on all ids of a stream can be guessed. */
+/** A time beyond all clocks of a run. Once a stream has such an entry, its later ids are predictable. */
 const THEN = "9000000000000";
 const ENTRIES = 200;
 
@@ -19,7 +19,7 @@ const consumer = (words: Words): string => words.one("c1", "c2", "c3");
 const keyAndGroup = (words: Words): string[] => [words.key(), group(words)];
 const keyAndConsumer: Arguments = (words) => [...keyAndGroup(words), consumer(words)];
 
-/** Keys, and an id for each. */
+/** Returns the STREAMS clause: the keys, and an id for each. */
 function streams(words: Words, ...behind: readonly string[]): string[] {
   const keys = words.keys();
   return ["streams", ...keys, ...keys.map(() => words.one(...behind, id(words)))];
@@ -31,7 +31,7 @@ const trimming = (words: Words): string[] =>
     ? ["maxlen", ...words.maybe(["~"]), words.one("0", "20", "150")]
     : ["minid", ...words.maybe(["~"]), id(words)];
 
-/** What commands on streams get. */
+/** The argument generators of the stream commands. */
 export const STREAM_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   xack: (words) => [...keyAndGroup(words), ...ids(words)],
   xadd: (words) => [

@@ -11,11 +11,11 @@ import type { Recorder } from "./recorder.ts";
 const THINK_MS = [2, 80] as const;
 const AGAIN_MS = [20, 400] as const;
 const COUNTS = ["1", "3", "20", "500"] as const;
-/** It goes to another node now and then, also in the middle of a SCAN. */
+/** The probability of switching to a random node before a command, even in the middle of a SCAN. */
 const MOVE_PROBABILITY = 0.03;
 const FLUSH_PROBABILITY = 0.06;
 
-/** Every call of a SCAN so far. */
+/** The state of a SCAN across its calls. */
 interface Walk {
   readonly began: number;
   readonly keys: Set<string>;
@@ -24,10 +24,10 @@ interface Walk {
 
 type Asked = { readonly scan: Walk } | { readonly sizeSince: number } | { readonly flush: Operation };
 
-/** A client of the forwarding port that is interested in all keys: SCAN, DBSIZE and, in some runs, FLUSHALL. */
+/** A client of the forwarding port that sends whole-keyspace commands: SCAN, DBSIZE and, in some runs, FLUSHALL. */
 export class Surveyor {
   readonly name: string;
-  /** It sends FLUSHALL now and then. */
+  /** Whether the client occasionally sends FLUSHALL. */
   readonly flushes: boolean;
   readonly #world: World;
   readonly #random: Random;
@@ -37,7 +37,7 @@ export class Surveyor {
   #walk: Walk | undefined;
   #asked: Asked | undefined;
   #stopped = false;
-  /** When it last had a reply that was no error, or began. */
+  /** The time of the last successful reply, or of the client's creation. */
   heardMs: number;
 
   constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder, flushes: boolean) {
@@ -129,7 +129,7 @@ export class Surveyor {
     this.#recorder.addSurvey({ client: this.name, began: walk.began, ended, seen: walk.keys });
   }
 
-  /** A SCAN goes on elsewhere: its cursor says all that a node has to know. */
+  /** A SCAN continues on another node, because its cursor holds all the state that a node needs. */
   #onBroken(): void {
     const asked = this.#asked;
     this.#connection = undefined;

@@ -6,19 +6,19 @@ import { Violation } from "../world/index.ts";
 import { argsOf, judge } from "./call.ts";
 
 /**
- * An operation on a connection. What belongs to it and comes before it (WATCH; MULTI and the commands that it queues) is
- * answered by itself, and by OK, QUEUED or an error.
+ * An operation in flight on a connection. Its preamble (WATCH, or MULTI and the queued commands) gets separate replies,
+ * each of which is OK, QUEUED or an error.
  */
 export class Transmission {
   readonly operation: Operation;
-  /** WATCH of its keys goes before it. */
+  /** Whether a WATCH of the operation's keys precedes it. */
   readonly watches: boolean;
   readonly bytes: Uint8Array;
   #before: number;
-  /** Of what came before it. */
+  /** The first error reply to the preamble. */
   #error: (Reply & { readonly type: "error" }) | undefined;
 
-  /** `once`: SHERD.ONCE with its numbers, if it has some. */
+  /** `once` is the SHERD.ONCE prefix with its arguments, if the operation is sent in a session. */
   constructor(operation: Operation, watches: boolean, once: readonly string[] = []) {
     this.operation = operation;
     this.watches = watches;
@@ -28,7 +28,7 @@ export class Transmission {
     this.bytes = concatBytes([...before, [...once, ...own]].map(encodeCommand));
   }
 
-  /** What became of it; undefined: its own reply is still to come. */
+  /** Consumes a reply. Returns the outcome, or undefined if the operation's own reply is still outstanding. */
   take(reply: Reply): ReturnType<typeof judge> | undefined {
     if (this.#before > 0) {
       this.#before -= 1;
@@ -37,18 +37,18 @@ export class Transmission {
       return undefined;
     }
     if (reply.type !== "error" || reply.kind !== "EXECABORT") return judge(this.operation, reply);
-    // It began before the node knew who may come in.
+    // The transaction started before the node had loaded its ACL.
     if (reply.text.includes("LOADING")) return judge(this.operation, { ...reply, kind: "LOADING" });
-    // Nothing of it is done where something could not be queued, and only there.
+    // Otherwise, EXECABORT is valid only if a command could not be queued.
     return this.#error === undefined ? this.#unfit(reply) : judge(this.operation, this.#error);
   }
 
-  /** Its error, or that of what came before it. */
+  /** Returns the error of the preamble or else of this reply, if there is one. */
   errorIn(reply: Reply): { readonly kind: string; readonly text: string } | undefined {
     return this.#error ?? (reply.type === "error" ? reply : undefined);
   }
 
-  /** What was read of its keys, if each was watched before. */
+  /** Returns the values that the operation read, if the WATCH of its keys succeeded. */
   watched(): Watched[] | undefined {
     const { operation } = this;
     if (!this.watches || this.#error !== undefined || operation.outcome !== "done") return undefined;

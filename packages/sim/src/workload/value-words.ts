@@ -2,13 +2,13 @@ import type { Words } from "./words.ts";
 
 type Arguments = (words: Words) => readonly string[];
 
-/** So many that values get several pages, and lose them again. */
+/** Enough distinct members for values to grow to several pages and shrink again. */
 const MEMBERS = 600;
 const AT_ONCE_MAX = 120;
 
 const member = (words: Words): string => `member-${words.below(MEMBERS)}`;
 
-/** One or two, or enough to fill a page. */
+/** Returns one or two items, or enough to fill a page. */
 function several(words: Words, make: (words: Words) => readonly string[]): string[] {
   const count = 1 + words.below(words.one("few", "many") === "few" ? 2 : AT_ONCE_MAX);
   return Array.from({ length: count }, () => make(words)).flat();
@@ -17,7 +17,7 @@ function several(words: Words, make: (words: Words) => readonly string[]): strin
 const members: Arguments = (words) => [words.key(), ...several(words, (each) => [member(each)])];
 const keyAndMember: Arguments = (words) => [words.key(), member(words)];
 const fields: Arguments = (words) => [words.key(), ...several(words, (each) => [member(each), each.value()])];
-/** `FIELDS`, how many follow, and they. */
+/** Returns a FIELDS clause: the keyword, the count and the fields. */
 const named = (words: Words, make: (words: Words) => readonly string[]): string[] => {
   const given = several(words, make);
   return ["fields", String(given.length / make(words).length), ...given];
@@ -50,10 +50,10 @@ const weights = [
   ["aggregate", "max"],
 ] as const;
 
-/** So long a client waits for an element, in seconds. */
+/** Returns the timeout of a blocking command, in seconds. */
 const soon = (words: Words): string => words.one("0.05", "0.4");
 
-/** What commands on hashes, lists, sets and sorted sets get. */
+/** The argument generators of the commands on hashes, lists, sets and sorted sets. */
 export const VALUE_ARGUMENTS: Readonly<Record<string, Arguments>> = {
   blmove: (words) => [...move(words), soon(words)],
   blmpop: (words) => [soon(words), ...counted(words), side(words)],

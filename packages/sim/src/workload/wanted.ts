@@ -1,28 +1,28 @@
 import type { Wanted as Recorded, Watched } from "../checkers/index.ts";
 import type { Random } from "../world/index.ts";
 
-/** What a client wants to do next. */
+/** The operation that a client plans to send next. */
 export interface Wanted extends Recorded {
-  /** Of its history. */
+  /** The name of the operation's history. */
   readonly key: string;
-  /** WATCH of what it reads goes before it; a transaction that depends on it comes next. */
+  /** Whether a WATCH precedes this read. A transaction that depends on the result follows it. */
   readonly watch?: boolean;
 }
 
-/** What kinds of data a client works with. A model of the checkers stands behind each. */
+/** The kinds of data that a client works with. The checkers have a model for each. */
 export const WORKLOADS = ["registers", "slots", "expiring", "counters", "lists", "transactions"] as const;
 export type Workload = (typeof WORKLOADS)[number];
 
 export interface Mixture {
-  /** Relative to the others; 0: never. */
+  /** The relative frequency of each workload. 0 disables it. */
   readonly weights: Readonly<Record<Workload, number>>;
-  /** Of a few registers rather than many. */
+  /** The probability of choosing one of the few hot registers instead of one of the many others. */
   readonly hotProbability: number;
   readonly hotKeys: number;
   readonly wideKeys: number;
-  /** The many registers are all in one slot. */
+  /** Whether all of those other registers are in one slot. */
   readonly crowded: boolean;
-  /** Of the longer values. */
+  /** The maximum size of a long value. */
   readonly longValueBytes: number;
   readonly longValueProbability: number;
 }
@@ -31,10 +31,13 @@ const COUNTERS = 4;
 const LISTS = 4;
 const EXPIRING = 6;
 const EXPIRES_MS_MAX = 2_000;
-/** Hash tags of transactions. */
+/** The number of hash tags that transactions use. */
 const TRANSACTION_TAGS = 24;
 const TRANSACTION_COMMANDS_MAX = 4;
-/** Hash tags, each with a few keys. Many, so that each is used little: unknown outcomes make their search expensive. */
+/**
+ * The number of hash tags for multi-key commands. Many tags keep each history short, because unknown outcomes make the
+ * search expensive.
+ */
 const TAGS = 24;
 const TAG_KEYS = ["a", "b", "c"] as const;
 
@@ -83,7 +86,7 @@ function chooseExpiring(random: Random): Wanted {
   return { ...single("set", key), ...expires };
 }
 
-/** Several keys of one slot: what is done to them together is seen together. */
+/** Chooses an operation on keys of one slot, to check that multi-key commands are atomic. */
 function chooseInSlot(random: Random): Wanted {
   const key = `{tag:${random.below(TAGS)}}`;
   const all = TAG_KEYS.map((name) => key + name);
@@ -109,7 +112,7 @@ function chooseInSlot(random: Random): Wanted {
 
 type Part = NonNullable<Recorded["commands"]>[number];
 
-/** Keys of one tag: two values and a counter, which only transactions change. */
+/** Chooses an operation on the keys of one tag: two values, and a counter that only transactions change. */
 function chooseTransaction(random: Random): Wanted {
   const key = `{txn:${random.below(TRANSACTION_TAGS)}}`;
   const [first, second, counter] = [`${key}a`, `${key}b`, `${key}n`];
@@ -164,7 +167,7 @@ function choosePart(random: Random, values: readonly string[], counter: string):
   }
 }
 
-/** What a client does with what it has read of the keys that it watches: compare, and set. */
+/** Chooses the compare-and-set transaction that follows a read of watched keys. */
 export function chooseDependent(random: Random, key: string, watched: readonly Watched[]): Wanted {
   const values = [`${key}a`, `${key}b`];
   const counter = `${key}n`;

@@ -5,14 +5,14 @@ import { Violation, type World } from "../world/index.ts";
 import { Caller } from "./caller.ts";
 import type { Recorder } from "./recorder.ts";
 
-/** They are always written together, and all with the same value. */
+/** These keys are always written together, with the same value. */
 export const WHOLE_KEYS: readonly string[] = Array.from({ length: 8 }, (_, at) => `{whole}${at}`);
 
 export type WholeHabit = "writes" | "reads";
 
 /**
- * Writes several keys at once, or reads each of them by a command of its own in one transaction, which a node with small limits does in
- * parts: whatever it reads is of one moment.
+ * Checks that transactions read atomically. Writers set all keys with one MSET. Readers GET each key in one
+ * transaction, which a node with small limits runs in several time slices, and must see equal values.
  */
 export class WholeUser extends Caller {
   readonly #habit: WholeHabit;

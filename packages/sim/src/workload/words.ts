@@ -7,9 +7,9 @@ import { VALUE_ARGUMENTS } from "./value-words.ts";
 const TAGS = 8;
 const ANY_SLOTS_PROBABILITY = 0.3;
 const NAMES = ["a", "b", "c"] as const;
-/** Most commands on values with members find one of their own kind. */
+/** Each collection type has its own keys, so that most commands find a value of the right type. */
 const FAMILIES = ["hash", "list", "set", "sorted-set", "stream"] as const;
-/** All that `Words` names. */
+/** All keys that `Words` can generate. */
 export const IMPROVISED_KEYS: ReadonlySet<string> = new Set(
   Array.from({ length: TAGS }, (_, tag) => [...NAMES, ...FAMILIES].map((name) => `{any:${tag}}${name}`)).flat(),
 );
@@ -17,20 +17,20 @@ const NUMBERS = ["0", "1", "-1", "7", "255", "9223372036854775807", "-9223372036
 const FIELD_TYPES = ["u1", "i5", "u8", "i16", "u63", "i64"] as const;
 const VALUE_BYTES_MAX = 600;
 
-/** The commands that improvisers know, by name. */
+/** The names of the commands that fuzzing clients send. */
 export interface Vocabulary {
   readonly commands: readonly string[];
-  /** Of those, what scripts call. */
+  /** The subset that scripts may call. */
   readonly called: readonly string[];
 }
 
-/** Draws what commands are made of. Most often all keys are of one slot. */
+/** Draws random command arguments. Usually all keys are in one slot. */
 export class Words {
   readonly #random: Random;
   readonly #vocabulary: Vocabulary;
-  /** Undefined: keys are of any slots. */
+  /** The hash tag of all keys, or undefined if the keys may be in any slot. */
   readonly #tag: string | undefined;
-  /** Of the command that is being made, if its values have members. */
+  /** The collection type of the command that is being generated, if any. */
   #family: string | undefined;
 
   constructor(random: Random, vocabulary: Vocabulary) {
@@ -39,12 +39,12 @@ export class Words {
     this.#tag = random.chance(ANY_SLOTS_PROBABILITY) ? undefined : this.#drawTag();
   }
 
-  /** Half of all go to a few keys, so that these come to hold something. */
+  /** Half of all draws use one tag, so that its keys accumulate data. */
   #drawTag(): string {
     return `{any:${this.#random.chance(0.5) ? 0 : this.#random.below(TAGS)}}`;
   }
 
-  /** A command of this name: one that runs on a shard. */
+  /** Generates the named command, which must be one that runs on a shard. */
   command(name: string): string[] {
     this.#family = familyOf.get(name);
     const args = ARGUMENTS[name]?.(this) ?? (SEVERAL_KEYS.has(name) ? this.keys() : [this.key()]);
@@ -73,7 +73,7 @@ export class Words {
     return this.#random.chance(0.8) ? String(this.#random.below(1_000)) : this.#random.pick(NUMBERS);
   }
 
-  /** Behind a script or its name: its keys, and a command of other names as its arguments. */
+  /** Returns the arguments that follow a script or its SHA-1: one key, and a command for the script to call. */
   scripted(): readonly string[] {
     return ["1", this.key(), ...this.command(this.#random.pick(this.#vocabulary.called))];
   }
@@ -90,22 +90,22 @@ export class Words {
     return this.#random.below(end);
   }
 
-  /** Of those that belong to improvisers alone. */
+  /** Returns one of the databases that only fuzzing clients use. */
   database(): string {
     return String(1 + this.#random.below(3));
   }
 
-  /** In a list or a sorted set. */
+  /** Returns an index into a list or a sorted set. */
   place(): string {
     return String(this.#random.below(40) - 20);
   }
 
-  /** Most keys that end do so while the run goes on. */
+  /** Returns a TTL. Most are short enough to expire during the run. */
   ms(): string {
     return String(1 + this.#random.below(this.#random.chance(0.7) ? 2_000 : 100_000));
   }
 
-  /** Long ago, or in a future that no clock of a run comes to. */
+  /** Returns a Unix time that is long past, or beyond all clocks of a run. */
   date(): string {
     return this.one("1", "5000000000");
   }
@@ -118,7 +118,7 @@ export class Words {
     return this.#random.pick(words);
   }
 
-  /** One of these, or none. */
+  /** Returns one of the options, or none. */
   maybe(...options: readonly (readonly string[])[]): readonly string[] {
     return this.#random.chance(0.5) ? [] : this.#random.pick(options);
   }
@@ -144,7 +144,7 @@ const fromTo: Arguments = (words) => [words.key(), words.offset(), words.offset(
 const twoKeys: Arguments = (words) => [words.key(), words.key()];
 const CONDITIONS = [["nx"], ["xx"], ["gt"], ["lt"]] as const;
 
-/** For each command that wants more than its keys, what it gets. Some of it is refused, as some of clients' commands is. */
+/** The argument generators of commands that need more than keys. Some arguments are invalid on purpose. */
 const ARGUMENTS: Readonly<Record<string, Arguments>> = {
   ...VALUE_ARGUMENTS,
   ...STREAM_ARGUMENTS,
@@ -204,12 +204,12 @@ const CALLED: ReadonlySet<string> = new Set(
   onShards.filter(({ flags }) => !flags.includes("noscript")).map(({ name }) => name),
 );
 
-/** Of what goes with all kinds of values. */
+/** The commands that apply to all data types. */
 const SHARED = ["copy", "del", "pexpire", "rename"] as const;
 
 /**
- * All commands; or, in half of the runs, those on one kind of values and a few others: where every command is a rare one, no value
- * comes to have many pages.
+ * Draws the commands of a run: all commands or, in half of the runs, those of one data type and a few generic ones.
+ * With all commands, each is too rare for any value to grow to many pages.
  */
 export function drawWords(random: Random): readonly string[] {
   if (random.chance(0.5)) return COMMANDS;

@@ -1,4 +1,4 @@
-/** How often something happened that a run should bring about: a run that never does it shows nothing about it. */
+/** Counts events that runs should trigger. A run shows nothing about an event that never happened. */
 export class Coverage {
   readonly #counts: Map<string, number> = new Map();
 

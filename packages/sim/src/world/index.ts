@@ -1,12 +1,11 @@
 /**
- * world: virtual time, seeded randomness, and what a run leaves behind (trace, coverage, violations).
+ * Virtual time, seeded randomness, and a run's results: trace, coverage and violations. This folder knows nothing about
+ * nodes, networks or clients.
  *
  * Invariants
- * - One queue holds everything that will happen. Events of one moment run in the order in which they were scheduled.
- * - All randomness comes from one 64-bit seed, by named streams.
- * - The trace hash covers every message, reply and change of state that passes the simulation's hands.
- *
- * It does not: know nodes, networks or clients.
+ * - One queue holds all future events. Events with the same time run in the order in which they were scheduled.
+ * - All randomness derives from one 64-bit seed, through named streams.
+ * - The trace hash covers every message, reply and state change that the simulator observes.
  */
 export { Coverage } from "./coverage.ts";
 export { Random } from "./random.ts";

@@ -1,6 +1,6 @@
 interface Scheduled {
   readonly atMs: number;
-  /** Order of scheduling: decides between events of one moment. */
+  /** The scheduling order, which breaks ties between events with the same time. */
   readonly order: number;
   readonly event: () => void;
 }
@@ -8,7 +8,7 @@ interface Scheduled {
 const earlier = (left: Scheduled, right: Scheduled): boolean =>
   left.atMs < right.atMs || (left.atMs === right.atMs && left.order < right.order);
 
-/** Events by time; those of one moment in the order in which they were scheduled. A binary heap. */
+/** A binary min-heap of events, ordered by time and then by scheduling order. */
 export class EventQueue {
   readonly #heap: Scheduled[] = [];
   #orders = 0;

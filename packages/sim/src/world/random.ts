@@ -2,7 +2,7 @@ import { assert } from "sherd/core/base";
 
 const MASK_64 = (1n << 64n) - 1n;
 
-/** FNV-1a, so that each named stream of a seed is another one. */
+/** Derives a stream's seed from its parent's seed and its name, with FNV-1a. */
 function mixName(seed: bigint, name: string): bigint {
   let hash = (seed ^ 0xcbf29ce484222325n) & MASK_64;
   for (let at = 0; at < name.length; at += 1) {
@@ -12,8 +12,8 @@ function mixName(seed: bigint, name: string): bigint {
 }
 
 /**
- * Random numbers (sfc32) of one purpose. Each purpose draws from a stream of its own, so that one more draw for, say,
- * a disk's delay does not change what the clients do.
+ * A stream of random numbers (sfc32). Each purpose has its own stream, so that an extra draw for, say, a disk delay
+ * does not change what the clients do.
  */
 export class Random {
   readonly #seed: bigint;
@@ -30,7 +30,7 @@ export class Random {
     for (let round = 0; round < 16; round += 1) this.u32();
   }
 
-  /** Depends on the seed and the name alone, not on what was drawn before. */
+  /** Returns a child stream, which depends only on the seed and the name, not on earlier draws. */
   stream(name: string): Random {
     return new Random(mixName(this.#seed, name));
   }
@@ -44,12 +44,12 @@ export class Random {
     return sum >>> 0;
   }
 
-  /** [0, 1) */
+  /** Returns a number in [0, 1). */
   fraction(): number {
     return this.u32() / 2 ** 32;
   }
 
-  /** 0 .. count - 1 */
+  /** Returns an integer in [0, count). */
   below(count: number): number {
     assert(count > 0, "one of nothing can not be chosen");
     return Math.floor(this.fraction() * count);

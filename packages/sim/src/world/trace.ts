@@ -1,9 +1,9 @@
-/** Events kept for the report of a failure: what a broken history is about may lie far before its discovery. */
+/** The number of events kept for a failure report. The cause of a violation may lie long before its detection. */
 const LAST_EVENTS = 10_000;
 
 /**
- * Everything that happens, as one hash: two runs of one seed that differ anywhere differ in it. The last events are kept
- * as text.
+ * A running hash of everything that happens, which reveals any difference between two runs of a seed. The most recent
+ * events are also kept as text.
  */
 export class Trace {
   #low = 0x811c_9dc5 | 0;
@@ -31,7 +31,7 @@ export class Trace {
     return this.#last.slice(-LAST_EVENTS);
   }
 
-  /** Something that a reader of a failure wants to see. */
+  /** Records an event that appears in failure reports. */
   event(text: string): void {
     const line = `${this.#nowMs().toFixed(3).padStart(11)} ${text}`;
     this.#mixText(line);
@@ -41,7 +41,7 @@ export class Trace {
     this.#print?.(line);
   }
 
-  /** Something too frequent to be shown: it counts for the hash. */
+  /** Adds a value to the hash only, for events that are too frequent to show. */
   mix(word: number): void {
     this.#low = Math.imul(this.#low ^ word, 0x0100_0193);
     this.#high = Math.imul(this.#high ^ word, 0x85eb_ca6b) ^ (this.#low >>> 15);

@@ -1,10 +1,10 @@
-/** A promise of the store was broken (or the simulation could not show that it was kept). Ends the run. */
+/** An invariant was violated, or the simulator could not show that it holds. This error ends the run. */
 export class Violation extends Error {
   override readonly name = "Violation";
-  /** Which promise, in a few words: runs of one bug share it. */
+  /** A short name of the invariant. Runs that fail from the same bug share it. */
   readonly promise: string;
   readonly detail: string;
-  /** The history that shows it, if one does, up to which moment. */
+  /** The history that shows the violation, if any, and the logical time up to which it is relevant. */
   readonly where: { readonly history: string; readonly moment: number } | undefined;
 
   constructor(promise: string, detail: string, options?: { cause?: unknown; where?: Violation["where"] }) {

@@ -5,10 +5,10 @@ import { Random } from "./random.ts";
 import { Trace } from "./trace.ts";
 import { Violation } from "./violation.ts";
 
-/** A run that makes more events than this turns in a circle. */
+/** A run with more events than this is considered to be in a livelock. */
 const EVENTS_MAX = 5_000_000;
 
-/** Virtual time, randomness and the order of everything. */
+/** The virtual clock, the event queue and the root random stream of a run. */
 export class World {
   readonly random: Random;
   readonly trace: Trace;
@@ -31,7 +31,7 @@ export class World {
     return this.#events;
   }
 
-  /** Larger than all before: orders what clients see, also within one virtual millisecond. */
+  /** Advances the logical clock, which orders the clients' observations even at the same virtual time. */
   moment(): number {
     this.#moments += 1;
     return this.#moments;
@@ -42,7 +42,7 @@ export class World {
     this.#queue.push(this.#nowMs + delayMs, event);
   }
 
-  /** Runs until the virtual time, or until `enough`. */
+  /** Runs events until virtual time reaches `untilMs`, or until `enough` returns true. */
   run(untilMs: number, enough: () => boolean = () => false): void {
     while (!enough()) {
       const nextMs = this.#queue.nextMs;

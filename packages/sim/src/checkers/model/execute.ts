@@ -15,7 +15,7 @@ export type Request = readonly Words[];
 const scriptOf = (textOrSha: string | undefined) =>
   Object.entries(SCRIPTS).find(([, { lua, sha }]) => textOrSha === lua || textOrSha === sha);
 
-/** What a script has written before an error stays. Its SELECT ends with it. */
+/** Runs a script. Writes before an error persist, and a SELECT lasts only until the script returns. */
 const evaluate: Command = (keys, textOrSha, _keyCount, ...args) => {
   const [, script] = scriptOf(textOrSha) ?? [];
   if (script === undefined) throw new RangeError(`The model does not know the script ${textOrSha}.`);

@@ -1,11 +1,10 @@
 /**
- * model: what Redis does with hashes, lists, sets and sorted sets, written with arrays, Maps and Sets.
+ * A reference model of Redis' hashes, lists, sets and sorted sets, written with arrays, Maps and Sets. It does not
+ * check syntax or expire keys, and supports commands with random replies only inside scripts.
  *
  * Invariants
- * - It imports nothing from the product, so a mistake that all replicas make alike is not repeated here.
- * - It is compared with `redis-server` on the requests that the simulated clients send (`workload/collection-requests.test.ts`).
- *
- * It does not: check syntax, expire keys, or know commands with random replies outside of scripts.
+ * - The model imports nothing from the product, so it cannot share a mistake that all replicas make.
+ * - `workload/collection-requests.test.ts` compares it with `redis-server` on the simulated clients' requests.
  */
 export { execute, type Request, show, type Words } from "./execute.ts";
 export { type Collection, Keyspace, type Kind, membersOf } from "./keyspace.ts";

@@ -8,11 +8,11 @@ interface Contents {
   zset: Map<string, number>;
 }
 
-/** As TYPE names it. */
+/** The type name that TYPE returns. */
 export type Kind = keyof Contents;
 export type Collection = { [K in Kind]: { readonly kind: K; readonly items: Contents[K] } }[Kind];
 
-/** Throws a `Failure` before it has changed anything. */
+/** A command must throw any `Failure` before it changes anything. */
 export type Command = (keys: Keyspace, ...args: string[]) => Expected;
 export type Commands = Readonly<Record<string, Command>>;
 
@@ -66,7 +66,7 @@ export class Keyspace {
     return copy;
   }
 
-  /** Equal for equal contents. */
+  /** Returns a canonical text of the key's contents. */
   describe(key: string, database: number): string {
     const value = this.get(key, database);
     if (value === undefined) return "none";
@@ -85,7 +85,7 @@ export function rangeOf(length: number, start: string, stop: string): [number, n
 export const pairsOf = (args: readonly string[]): [string, string][] =>
   Array.from({ length: args.length / 2 }, (_, at) => [args[2 * at] as string, args[2 * at + 1] as string]);
 
-/** How many of the items `step` is true for. */
+/** Calls `step` for each item and counts the true results. */
 export const count = <Item>(items: readonly Item[], step: (item: Item) => boolean): number => items.filter(step).length;
 
 /** Splits `numkeys key [key ...] option [option ...]`. */
@@ -94,6 +94,6 @@ export const numberedKeys = ([number, ...rest]: readonly string[]): [keys: strin
   rest.slice(Number(number)),
 ];
 
-/** The word that follows an option. */
+/** Returns the argument that follows an option. */
 export const optionOf = (options: readonly string[], name: string): string | undefined =>
   options.includes(name) ? options[options.indexOf(name) + 1] : undefined;

@@ -42,7 +42,7 @@ const lmove: Command = (keys, from, to, fromSide, toSide) => {
 const indexesOf = (list: readonly string[], element: string): number[] =>
   [...list.keys()].filter((at) => list[at] === element);
 
-/** The blocking commands are those of a client whose turn has come. */
+/** The blocking commands behave as they do at the moment when their client is served. */
 export const LIST_COMMANDS: Commands = {
   lpush: (keys, key, ...elements) => push(keys.open("list", key), "left", elements),
   rpush: (keys, key, ...elements) => push(keys.open("list", key), "right", elements),

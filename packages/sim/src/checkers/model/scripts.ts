@@ -20,7 +20,7 @@ const script = (lua: string, run: Script["run"]): Script => ({
   run,
 });
 
-/** Runs commands, each given as `call` or `pcall`, the number of its words, and the words. */
+/** Runs commands, each given as `call` or `pcall`, its argument count, and its arguments. */
 const sequence = script(
   `local replies, at = {}, 1
   while ARGV[at] do

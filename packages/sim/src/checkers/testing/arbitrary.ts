@@ -17,7 +17,7 @@ import {
   setIf,
 } from "./operations.ts";
 
-/** What a history is about: which operations it may have. */
+/** The data type of a history, which determines its possible operations. */
 export type Subject = "register" | "ending register" | "slot" | "counter" | "list";
 export const SUBJECTS: readonly Subject[] = ["register", "ending register", "slot", "counter", "list"];
 
@@ -29,7 +29,7 @@ interface Step {
   readonly before: number;
   readonly behind: number;
   readonly outcome: Outcome;
-  /** Whether one whose outcome is unknown takes effect. */
+  /** Whether the operation takes effect if its outcome is unknown. */
   readonly effective: boolean;
 }
 
@@ -44,12 +44,12 @@ const step: fc.Arbitrary<Step> = fc.record({
 
 const SLOT_KEYS = ["{tag}a", "{tag}b"] as const;
 const PIECE = 3;
-/** What values begin with that end by themselves. */
+/** The prefix of values that have a TTL. */
 const ENDING = "e";
 
 /**
- * Every operation takes effect at one moment within its bounds (unknown ones perhaps, refused ones not): linearizable by
- * construction.
+ * Generates histories that are linearizable by construction: each operation takes effect at one instant within its
+ * interval. Unknown operations may be skipped, and rejected ones always are.
  */
 export const explainable = (subject: Subject, lengthMax: number): fc.Arbitrary<Operation[]> =>
   fc.array(step, { maxLength: lengthMax, size: "max" }).map((steps) => {
@@ -59,7 +59,7 @@ export const explainable = (subject: Subject, lengthMax: number): fc.Arbitrary<O
 
 function operationOf(subject: Subject, state: Map<string, string>, one: Step, at: number): Operation {
   const moment = at * 10;
-  // Thousandths: no two bounds are at one moment.
+  // The thousandths make all invocation and completion times distinct.
   const began = moment - one.before + at / 1000;
   const reads = one.kind % 2 === 0;
   const outcome = reads ? "done" : one.outcome;
@@ -130,7 +130,7 @@ interface Times {
   readonly effective: boolean;
 }
 
-/** Sets one key and reads both; watches one of them or none, which has changed or not. */
+/** Builds a transaction that sets one key and reads both. It may watch a key, which may have changed. */
 function execOf(
   state: Map<string, string>,
   one: Step,
@@ -148,7 +148,7 @@ function execOf(
   return exec(began, ended, [parts.set(set, value), parts.mget(SLOT_KEYS, seen)], watched, changed ? 0 : 1, outcome);
 }
 
-/** One that may be wrong: something of an explainable one was changed. */
+/** Generates histories that may be invalid, by mutating linearizable ones. */
 export const mutated = (subject: Subject, lengthMax: number): fc.Arbitrary<Operation[]> =>
   fc
     .tuple(
@@ -169,26 +169,26 @@ function mutate(history: readonly Operation[], [which, how, other]: [number, num
 function mutateOne(operation: Operation, another: Operation, how: number, other: number): Operation[] {
   const span = operation.ended - operation.began;
   switch (how) {
-    // It is not there.
+    // Remove the operation.
     case 0:
       return [];
-    // It happened at another time.
+    // Shift the operation in time.
     case 1: {
       const began = operation.began + (other % 5) * 17.0001;
       return [{ ...operation, began, ended: began + span }];
     }
-    // It took no time.
+    // Shrink its interval to an instant.
     case 2:
       return [Number.isFinite(span) ? { ...operation, ended: operation.began + 0.0001 } : operation];
-    // It saw what another saw, or something near.
+    // Give it the result of another operation, or a slightly different result.
     case 3:
       if (operation.kind === "get") return [{ ...operation, result: another.kind === "get" ? another.result : null }];
-      // A SET without a condition has one answer only.
+      // An unconditional SET has only one possible reply.
       if (operation.kind === "mset" || (operation.kind === "set" && operation.only === undefined)) return [operation];
       if (operation.kind === "mget") return [{ ...operation, result: operation.result.toReversed() }];
       if (operation.kind === "exec") return [{ ...operation, result: 1 - operation.result }];
       return [{ ...operation, result: Math.max(0, operation.result + 1 - (other % 3)) }];
-    // It was not refused, or is not known not to be.
+    // Change the outcome: here from rejected to acknowledged, and in the default case from unknown to rejected.
     case 4:
       return [operation.outcome === "refused" ? { ...operation, outcome: "done" } : operation];
     default:

@@ -80,7 +80,7 @@ export function append(...[began, ended, value, result, outcome]: [...Begin, str
 
 type Watching = Readonly<Record<string, string | null>>;
 
-/** Of a transaction, its commands; `watched`: what was read of each key behind its WATCH, at moment 0. Result 0: nothing. */
+/** Builds a transaction. `watched` holds the values read after a WATCH at time 0. A `result` of 0 means aborted. */
 export function exec(
   ...[began, ended, commands, watched, result, outcome]: [...Begin, readonly Command[], Watching?, (0 | 1)?, Outcome?]
 ): Operation {

@@ -11,10 +11,10 @@ const KEYS = Array.from({ length: 40 }, (_, at) => `key${at}`);
 const slotOf = (key: string) => slot(key.length % 3);
 const TIME_MS = 100_000;
 
-/** What the rows are at one applied index. */
+/** The rows at one applied index. */
 type State = ReadonlyMap<string, string>;
 
-/** A store over LevelDB on a simulated disk, in which entries change rows, and what it should hold. */
+/** A store over LevelDB on a simulated disk, with a random workload and a record of the expected rows. */
 export class WorkingStore {
   readonly world: World;
   readonly random: Random;
@@ -25,13 +25,13 @@ export class WorkingStore {
   durable = 0;
   settled = 0;
   process!: SimProcess;
-  /** Why the last process ended itself, if it did. */
+  /** The error with which the last process exited, if any. */
   error: SherdError | Error | undefined;
   readonly #storage: LevelStorage;
   #store: Store | undefined;
   #space: Space | undefined;
 
-  /** `directTableBytesMin`: without it all batches go through the log. */
+  /** Without `directTableBytesMin`, all batches go through LevelDB's log. */
   constructor(seed: bigint, directTableBytesMin: number = Number.POSITIVE_INFINITY) {
     this.world = new World(seed);
     this.random = this.world.random.stream("test");
@@ -47,7 +47,7 @@ export class WorkingStore {
     return this.states.length - 1;
   }
 
-  /** The next process. It may end at once: then nothing is open. */
+  /** Starts a new process. It may exit at once, in which case nothing is open. */
   open(logDamaged: () => boolean = () => false): void {
     const { world, disk } = this;
     this.error = undefined;
@@ -87,7 +87,7 @@ export class WorkingStore {
     });
   }
 
-  /** The space, and which of the states it is in. A first process makes it, and all of it lies in tables then. */
+  /** Finds the keyspace. The first process creates it and flushes it to SSTables. */
   #find(): void {
     const store = this.#store;
     if (store === undefined) return;
@@ -113,7 +113,7 @@ export class WorkingStore {
     });
   }
 
-  /** Of the space that was found. Undefined: there is none, because its process has ended. */
+  /** The recovered state of the keyspace, or undefined if the process has exited. */
   get found(): { readonly applied: number; readonly at: string | undefined; readonly rows: State } | undefined {
     const space = this.#space;
     if (space === undefined) return undefined;
@@ -133,7 +133,7 @@ export class WorkingStore {
     return { applied: space.appliedIndex, at: at && latin1(at), rows };
   }
 
-  /** What was applied behind this state never was: the next entries follow it. */
+  /** Discards the expected states after `applied`, so that the next entries continue from there. */
   goOnFrom(applied: number): void {
     this.states.length = applied + 1;
     this.durable = applied;
@@ -167,14 +167,14 @@ export class WorkingStore {
     });
   }
 
-  /** Returns at once. */
+  /** Starts a flush without waiting for it. */
   flush(): { readonly done: boolean } {
     const flush = { done: false };
     this.process.run(() => this.#store?.flush(() => (flush.done = true)));
     return flush;
   }
 
-  /** Until then, or until the process has ended. */
+  /** Runs until `reached` returns true or the process exits. */
   wait(reached: () => boolean): void {
     const over = (): boolean => reached() || !this.process.alive;
     this.world.run(this.world.nowMs + TIME_MS, over);
