@@ -215,5 +215,5 @@ test("all first machines give way to others; emptied and by themselves, they fou
   for (const { disk } of first) expect(disk.paths()).not.toContain("bootstrapped");
   // If they forget it they are a second cluster under the first one's ids, which the checkers find.
   for (const machine of beside) machine.changed = false;
-  expect(beginAnew).toThrow("one leader a term");
+  expect(beginAnew).toThrow("at most one leader per term");
 });

@@ -208,10 +208,10 @@ export class Members {
   /** Describes the expected and the actual membership, for the report of a violation. */
   get situation(): string {
     const map = this.present.find(({ node }) => node !== undefined)?.node?.map;
-    if (map === undefined) return "nobody has a map";
+    if (map === undefined) return "no running node has a cluster map";
     const names = this.present.map(({ name }) => name);
     const groups = placementsOf(map).map(({ group, replicas }) => `${group}: ${JSON.stringify(replicas)}`);
-    return `${names.join(", ")} shall be there, ${this.#operator.open} wishes open; ${JSON.stringify(map.membership)} ${groups.join("; ")}`;
+    return `${names.join(", ")} should be members, ${this.#operator.open} changes are unacknowledged; ${JSON.stringify(map.membership)} ${groups.join("; ")}`;
   }
 
   /** Whether no change is in flight, and every group's replicas run where the map places them and are voters. */

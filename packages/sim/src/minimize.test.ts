@@ -20,7 +20,7 @@ test("the faults of a failing run are reduced to those that it needs, and the co
   timeout: 120_000,
 }, () => {
   const failed = runSeed(optionsOf(job));
-  expect(failed.violation?.promise).toBe("durable means durable");
+  expect(failed.violation?.promise).toBe("durable WAL writes survive a restart");
   const said: string[] = [];
   const least = minimize(job, failed, (line) => said.push(line));
   // Without any fault nothing ends, so nothing can be found missing; one end is enough.
@@ -32,7 +32,7 @@ test("the faults of a failing run are reduced to those that it needs, and the co
     `--seed 1 --steps 600 --nodes 3 --shards 2 --profile crashes --bug log-tail-lost --faults ${least.job.onlyFaults?.join()}`,
   );
   expect(failureReport(again, "npm run sim -- --seed 1")).toMatch(
-    /^Seed 1 violates an invariant: durable means durable\n.*there is term[^]*The last events:[^]*Repeat: {3}npm run sim -- --seed 1/,
+    /^Seed 1 violates an invariant: durable WAL writes survive a restart\n.*recovery found term[^]*The last events:[^]*Repeat: {3}npm run sim -- --seed 1/,
   );
 });
 

@@ -25,7 +25,7 @@ export function minimize(job: Job, failed: RunResult, log: (line: string) => voi
       runs += 1;
       if (result.violation?.promise !== failed.violation?.promise) continue;
       tried = { job: candidate, result };
-      // What came behind the end of the run, or had nothing to break, did nothing but leave its trace.
+      // Drop the faults that came after the end of the run or had no target. They affected only the trace.
       smaller = { job: { ...candidate, onlyFaults: result.faults.map(({ ordinal }) => ordinal) }, result };
     }
     if (smaller !== undefined) {

@@ -49,7 +49,7 @@ export class Operator {
   #countingConflicts(make: ChangeMembers): ChangeMembers {
     let isFirst = true;
     return (draft) => {
-      if (!isFirst) this.#world.coverage.count("members: change made again after a conflict");
+      if (!isFirst) this.#world.coverage.count("members: change retried after a conflict");
       isFirst = false;
       return make(draft);
     };

@@ -109,7 +109,7 @@ class Rival {
       const found = draft.membership.tokens.find(({ hash }) => hash === this.#name)?.untilMs ?? 0;
       if (found < number - 1) {
         const detail = `change ${number - 1} of ${this.#name} was acknowledged, and map ${draft.map.version} has change ${found}`;
-        throw new Violation("an acknowledged change of members is not lost", detail);
+        throw new Violation("an acknowledged membership change is not lost", detail);
       }
       if (found >= number) return;
       change(draft);

@@ -242,7 +242,7 @@ class Run {
     const sinceMs = this.#world.nowMs;
     this.#world.run(sinceMs + MEMBERS_MS, () => members.settled);
     if (members.settled) return;
-    const promise = "replicas come to be where the membership wants them";
+    const promise = "replicas converge to the planned placement";
     throw new Violation(promise, `not within ${MEMBERS_MS} ms. ${members.situation} ${this.#situation()}`);
   }
 
@@ -252,15 +252,18 @@ class Run {
     for (const machine of this.#sound) {
       for (const { group } of this.#plan.shards) {
         const key = this.#probeKey(group);
-        this.#until("the cluster serves again", since, `a write of shard ${group} at ${machine.name}`, () =>
-          this.#ask(machine, "set", key),
+        this.#until(
+          "the cluster recovers after the faults",
+          since,
+          `a write of shard ${group} at ${machine.name}`,
+          () => this.#ask(machine, "set", key),
         );
       }
     }
     this.#until(
-      "every request is answered",
+      "every request gets a reply",
       since,
-      "what clients had sent",
+      "the requests in flight",
       () => [...this.#recorder.open].length === 0,
     );
   }
@@ -269,7 +272,7 @@ class Run {
   #awaitNewestLevel(): void {
     const dead = this.#machines.filter(({ unsound }) => unsound);
     const operator = this.#upgrade ?? new RollingUpgrade(this.#world, this.#machines, false);
-    this.#until("the newest level is in force everywhere", this.#world.nowMs, "raising it", () => {
+    this.#until("the newest format level becomes active everywhere", this.#world.nowMs, "finishing the upgrade", () => {
       const levels = this.#sound.flatMap(
         ({ node }) => node?.status().groups.map(({ level }) => level) ?? [LEVEL_FIRST],
       );
@@ -285,12 +288,12 @@ class Run {
     const groups = () => this.#machines.flatMap(({ node }) => node?.status().groups ?? []);
     const isSound = (): boolean => groups().every(({ damaged }) => damaged === undefined);
     if (isSound()) return;
-    this.#world.coverage.count("damaged replicas made anew");
+    this.#world.coverage.count("corrupt replicas rebuilt");
     this.#world.run(this.#world.nowMs + MEMBERS_MS, isSound);
     if (isSound()) return;
     const map = this.#sound[0]?.node?.map;
     const members = JSON.stringify([map?.membership, map?.metaReplicas, map?.shards]);
-    const promise = "damaged replicas are made anew";
+    const promise = "corrupt replicas are rebuilt";
     throw new Violation(promise, `not within ${MEMBERS_MS} ms. ${members} ${this.#situation()}`);
   }
 
@@ -306,7 +309,7 @@ class Run {
     const since = this.#world.nowMs;
     this.#recorder.keys.forEach((key, at) => {
       const machine = this.#sound[at % this.#sound.length] as Machine;
-      this.#until("the cluster serves again", since, `a read of ${key} at ${machine.name}`, () =>
+      this.#until("the cluster recovers after the faults", since, `a read of ${key} at ${machine.name}`, () =>
         this.#askAll(machine, key),
       );
     });
@@ -321,7 +324,7 @@ class Run {
       surveyor.start();
       // A SCAN of many slots on a slow disk takes long, so the timeout applies to each call, not to the whole scan.
       this.#until(
-        "the cluster serves again",
+        "the cluster recovers after the faults",
         () => surveyor.heardMs,
         `SCAN and DBSIZE at ${machine.name}`,
         () => {
@@ -338,7 +341,7 @@ class Run {
     if (additions.length === 0) return;
     const reader = new StreamUser(FINAL, "reads", this.#world, this.#sound, this.#recorder);
     reader.start();
-    this.#until("the cluster serves again", this.#world.nowMs, "the end of a stream", () => {
+    this.#until("the cluster recovers after the faults", this.#world.nowMs, "the end of a stream", () => {
       const last = reads.at(-1);
       return last?.reader === FINAL && last.entries.length === 0;
     });
@@ -463,8 +466,8 @@ class Run {
       this.#history = this.#around(key, verdict.stuck);
       const stuck = verdict.stuck.map(describe).join("\n");
       const last = verdict.explained.slice(-3).map(describe).join("\n");
-      const promise = verdict.stuck.some(isFinal) ? "what was acknowledged is there at the end" : "linearizability";
-      throw new Violation(promise, `key ${key}: nothing explains\n${stuck}\nafter\n${last}`);
+      const promise = verdict.stuck.some(isFinal) ? "acknowledged writes survive" : "linearizability";
+      throw new Violation(promise, `key ${key}: no valid order continues with any of\n${stuck}\nafter\n${last}`);
     }
   }
 }

@@ -25,6 +25,6 @@ test("it may not without one", () => {
     set(1, 2, "elsewhere", "done", [], ["{tag}b"]),
     get(1, 2, null, [key]),
   ]) {
-    expect(() => checkAborts([other, aborted])).toThrow("EXEC gives up only what has changed");
+    expect(() => checkAborts([other, aborted])).toThrow("EXEC aborts only if a watched key may have changed");
   }
 });

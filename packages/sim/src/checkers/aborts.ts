@@ -20,7 +20,7 @@ export function checkAborts(history: readonly Operation[]): void {
     );
     if (!changed) {
       const where = { history: exec.key, moment: exec.ended };
-      throw new Violation("EXEC gives up only what has changed", describe(exec), { where });
+      throw new Violation("EXEC aborts only if a watched key may have changed", describe(exec), { where });
     }
   }
 }

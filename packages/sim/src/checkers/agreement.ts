@@ -65,7 +65,7 @@ export class Agreement {
   }
 
   leads(group: GroupId, term: Term, by: string): void {
-    this.#agree(this.#leaders, "one leader a term", `group ${group}, term ${term}`, { by, what: by });
+    this.#agree(this.#leaders, "at most one leader per term", `group ${group}, term ${term}`, { by, what: by });
   }
 
   committed(group: GroupId, entry: Entry, by: string): void {
@@ -84,7 +84,7 @@ export class Agreement {
 
   effects(group: GroupId, place: Place, what: string, by: string): void {
     const where = `group ${group}, index ${Math.floor(place / PLACES)}, position ${place % PLACES}`;
-    this.#agree(this.#effects, "replicas do the same", where, { by, what });
+    this.#agree(this.#effects, "replicas apply entries identically", where, { by, what });
   }
 
   #agree(said: Map<string, Said>, promise: string, place: string, now: Said): void {
@@ -282,7 +282,10 @@ export function compareStates(states: readonly ReplicaState[]): void {
     const other = first.get(place);
     if (other === undefined) first.set(place, state);
     else if (other.digest !== state.digest) {
-      throw new Violation("replicas are equal", `${place}: the rows of ${other.node} and ${state.node} differ`);
+      throw new Violation(
+        "replicas have identical rows",
+        `${place}: the rows of ${other.node} and ${state.node} differ`,
+      );
     }
   }
 }

@@ -17,4 +17,5 @@ export function checkCalm(operations: readonly Operation[]): void {
   }
 }
 
-const broken = (detail: string): Violation => new Violation("without faults every command is answered soon", detail);
+const broken = (detail: string): Violation =>
+  new Violation("without faults every command gets a prompt, definite reply", detail);

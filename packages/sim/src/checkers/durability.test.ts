@@ -63,7 +63,9 @@ test("what was reported durable must be found again", () => {
   const found = [entry(1, 1), entry(2, 2)];
   expect(reopened(written(found), new FakeLog(found, state(2, 3)))).not.toThrow();
   expect(reopened(written(found), new FakeLog([entry(1, 1)], state(2, 3)))).toThrow("index 2 of term 2");
-  expect(reopened(written(found), new FakeLog([entry(1, 1), entry(2, 1)], state(2, 3)))).toThrow("there is term 1");
+  expect(reopened(written(found), new FakeLog([entry(1, 1), entry(2, 1)], state(2, 3)))).toThrow(
+    "recovery found term 1",
+  );
 });
 
 test("what was released is not missed", () => {
@@ -90,8 +92,8 @@ test("what was not reported may be found or not", () => {
 test("term and vote do not go back", () => {
   const found = [entry(1, 2)];
   expect(reopened(written(found), new FakeLog(found, state(3, 0)))).not.toThrow();
-  expect(reopened(written(found), new FakeLog(found, state(1, 3)))).toThrow("durable means durable");
-  expect(reopened(written(found), new FakeLog(found, state(2, 1)))).toThrow("durable means durable");
+  expect(reopened(written(found), new FakeLog(found, state(1, 3)))).toThrow("durable WAL writes survive a restart");
+  expect(reopened(written(found), new FakeLog(found, state(2, 1)))).toThrow("durable WAL writes survive a restart");
 });
 
 // Found by seed 1795377916364 of profile swarm: the disk failed in the first write of a group.
@@ -119,11 +121,11 @@ test("an acknowledgement leaves when its entries are durable, a vote when it is"
       durability.sent(message(...content));
   watched.append(group, state(2, 3), [entry(2, 2)], () => {});
   expect(sent(APPENDED, 3, 2, 1)).not.toThrow();
-  expect(sent(APPENDED, 3, 2, 2)).toThrow("index 2 is acknowledged, and 1 is the last that is durable");
+  expect(sent(APPENDED, 3, 2, 2)).toThrow("index 2 is acknowledged, but the last durable index is 1");
   expect(sent(APPENDED, 3, 2, 2, 1)).not.toThrow();
-  expect(sent(VOTED, 3, 2, 0)).toThrow("3 has its vote in term 2, and durable are term 1, vote 0");
+  expect(sent(VOTED, 3, 2, 0)).toThrow("3 is granted the vote in term 2, but the durable state is term 1, vote 0");
   log.report();
   expect(sent(APPENDED, 3, 2, 2)).not.toThrow();
   expect(sent(VOTED, 3, 2, 0)).not.toThrow();
-  expect(sent(VOTED, 4, 2, 0)).toThrow("4 has its vote in term 2");
+  expect(sent(VOTED, 4, 2, 0)).toThrow("4 is granted the vote in term 2");
 });

@@ -77,11 +77,11 @@ export class Durability {
     if (claim === undefined || state === undefined) return;
     const { group, kind, to, term, index } = claim;
     if (kind === "appended" && index > state.last) {
-      this.#early(`group ${group}: index ${index} is acknowledged, and ${state.last} is the last that is durable`);
+      this.#early(`group ${group}: index ${index} is acknowledged, but the last durable index is ${state.last}`);
     }
     if (kind === "voted" && (state.term < term || (state.term === term && state.vote !== to))) {
       const durable = `term ${state.term}, vote ${state.vote}`;
-      this.#early(`group ${group}: ${to} has its vote in term ${term}, and durable are ${durable}`);
+      this.#early(`group ${group}: ${to} is granted the vote in term ${term}, but the durable state is ${durable}`);
     }
   }
 
@@ -114,7 +114,7 @@ export class Durability {
       for (const [index, term] of state.terms) {
         if (index >= state.unsureFrom || index <= found.truncated.index) continue;
         const there = index > found.last ? undefined : log.term(group, index as Index);
-        if (there !== term) this.#lost(`group ${group}, index ${index} of term ${term}: there is term ${there}`);
+        if (there !== term) this.#lost(`group ${group}, index ${index} of term ${term}: recovery found term ${there}`);
       }
       // The recovered state is the new baseline. Writes that were in flight have either completed or been lost.
       for (const index of state.terms.keys()) {
@@ -131,15 +131,17 @@ export class Durability {
       (hardState.term === state.term && (state.vote === 0 || hardState.vote === state.vote));
     if (kept) return;
     const then = `term ${state.term}, vote ${state.vote}`;
-    this.#lost(`group ${group}: ${then} were durable, found are term ${hardState.term}, vote ${hardState.vote}`);
+    this.#lost(
+      `group ${group}: ${then} were durable, but recovery found term ${hardState.term}, vote ${hardState.vote}`,
+    );
   }
 
   #early(what: string): never {
-    throw new Violation("acknowledged is durable", `${this.#name}: ${what}`);
+    throw new Violation("acknowledgements and votes are durable before they are sent", `${this.#name}: ${what}`);
   }
 
   #lost(what: string): never {
-    throw new Violation("durable means durable", `${this.#name}: ${what}`);
+    throw new Violation("durable WAL writes survive a restart", `${this.#name}: ${what}`);
   }
 }
 

@@ -145,7 +145,7 @@ function what(operation: Operation): string {
   if (operation.kind !== "exec") return told(operation, operation.key, done);
   const watched = operation.watched.map(({ key, value }) => `watch ${key} = ${shown(value)}, `).join("");
   const commands = operation.commands.map((command) => told(command, "", done && operation.result === 1)).join("; ");
-  return `exec ${watched}[${commands}]${done && operation.result === 0 ? " = nothing done" : ""}`;
+  return `exec ${watched}[${commands}]${done && operation.result === 0 ? " = aborted" : ""}`;
 }
 
 /** Formats a command. Its key is omitted if it equals `key`. */

@@ -7,5 +7,5 @@ test("a number may be given again by the process that gave it, not by a later on
   numbers.given("request", 7n, 1);
   numbers.given("round", 7, 2);
   numbers.given("request", 8, 2);
-  expect(() => numbers.given("request", 7, 2)).toThrow("request 7 was given by start 1 and by start 2");
+  expect(() => numbers.given("request", 7, 2)).toThrow("request 7 was used by boot 1 and by boot 2");
 });

@@ -19,8 +19,8 @@ export class Numbers {
     if (before === undefined) this.#givenBy.set(what, boot);
     else if (before !== boot) {
       throw new Violation(
-        "a number is of one process",
-        `${this.#name}: ${what} was given by start ${before} and by start ${boot}`,
+        "request ids are unique across restarts",
+        `${this.#name}: ${what} was used by boot ${before} and by boot ${boot}`,
       );
     }
   }

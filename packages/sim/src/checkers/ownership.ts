@@ -43,4 +43,4 @@ export class Ownership {
   }
 }
 
-const wrong = (detail: string): Violation => new Violation("slots have one owner", detail);
+const wrong = (detail: string): Violation => new Violation("every slot has exactly one owner", detail);

@@ -17,12 +17,12 @@ test("a read may be answered when a round that began behind it is confirmed, who
   expect(first).toThrow();
   rounds.confirmed(group, "n2 1");
   expect(first).not.toThrow();
-  expect(second).toThrow("no round that began behind it was confirmed");
+  expect(second).toThrow("no round that started after it was confirmed");
   rounds.began(group, "n1 1");
   rounds.began(groupId(2), "n1 2");
   rounds.confirmed(groupId(2), "n1 2");
   expect(second).toThrow();
   rounds.confirmed(group, "n1 1");
   expect(second).not.toThrow();
-  expect(() => rounds.confirmed(group, "n1 3")).toThrow("nobody began it");
+  expect(() => rounds.confirmed(group, "n1 3")).toThrow("it was never started");
 });

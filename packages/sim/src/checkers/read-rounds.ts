@@ -19,7 +19,7 @@ export class ReadRounds {
 
   confirmed(group: GroupId, round: string): void {
     const began = this.#begun.get(`${group} ${round}`);
-    if (began === undefined) throw broken(`group ${group}: round ${round} is confirmed, and nobody began it`);
+    if (began === undefined) throw broken(`group ${group}: round ${round} is confirmed, but it was never started`);
     this.#confirmed.set(group, Math.max(began, this.#confirmed.get(group) ?? 0));
   }
 
@@ -30,7 +30,7 @@ export class ReadRounds {
 
   answered(group: GroupId, came: number, what: string): void {
     if ((this.#confirmed.get(group) ?? 0) > came) return;
-    throw broken(`group ${group}: ${what} was answered, and no round that began behind it was confirmed`);
+    throw broken(`group ${group}: ${what} was answered, but no round that started after it was confirmed`);
   }
 
   #next(): number {
@@ -39,4 +39,5 @@ export class ReadRounds {
   }
 }
 
-const broken = (detail: string): Violation => new Violation("a read's round begins after the read came", detail);
+const broken = (detail: string): Violation =>
+  new Violation("a read waits for a ReadIndex round that started after it arrived", detail);

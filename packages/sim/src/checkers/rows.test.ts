@@ -92,7 +92,7 @@ test("anything else is not atomic", () => {
   expect(check(5, { a: row(7, "z"), b: row(3, "y") })).toThrow("key 5 a is of version 7");
   expect(check(7, { a: row(7, "z"), b: row(3, "y") })).toThrow("key 5 b is of version 3, but should be missing");
   expect(check(7, { a: row(7, "damaged") })).toThrow("key 5 a");
-  expect(check(7, { a: row(7, "z"), c: row(6, "c") })).toThrow("nobody wrote it");
+  expect(check(7, { a: row(7, "z"), c: row(6, "c") })).toThrow("no command wrote it");
 });
 
 test("of the entry behind the applied index there are the rows of the commands that are done", () => {
@@ -119,7 +119,7 @@ test("a space that does not serve is nobody's", () => {
   expect(check(5, {}, 2)).not.toThrow();
 });
 
-test("keys are counted, and those that end are in the index of endings", () => {
+test("keys are counted, and those that end are in the expiry index", () => {
   const found = (...beside: readonly [string, Uint8Array][]): (() => void) => {
     const rows = reference();
     rows.applied(group, 9 * PLACES, [{ slot: slot(5), key: "e", row: { version: 9, checksum: 0, expiresAtMs: 700 } }]);
@@ -127,11 +127,19 @@ test("keys are counted, and those that end are in the index of endings", () => {
     return () => rows.check("n1", new Map([...all, ...beside]));
   };
   expect(found(ending(700, "e"), expiring(1))).not.toThrow();
-  expect(found(ending(700, "e"))).toThrow("0 keys are said to end, and 1 do");
-  expect(found(ending(700, "e"), expiring(2))).toThrow("2 keys are said to end, and 1 do");
-  expect(found()).toThrow("key 5 e is not in the index of endings");
-  expect(found(ending(701, "e"))).toThrow("key 5 e is not in the index of endings");
-  expect(found(ending(700, "e"), expiring(1), ending(700, "a"))).toThrow("the index of endings has 2 keys, not 1");
-  expect(found(ending(700, "e"), expiring(1), counts(1))).toThrow("slot 5 is said to have 1 keys, and has 2");
-  expect(found(ending(700, "e"), expiring(1), counts(3))).toThrow("slot 5 is said to have 3 keys, and has 2");
+  expect(found(ending(700, "e"))).toThrow(
+    "0 keys have a TTL according to the stored count, but 1 according to the rows",
+  );
+  expect(found(ending(700, "e"), expiring(2))).toThrow(
+    "2 keys have a TTL according to the stored count, but 1 according to the rows",
+  );
+  expect(found()).toThrow("key 5 e is not in the expiry index");
+  expect(found(ending(701, "e"))).toThrow("key 5 e is not in the expiry index");
+  expect(found(ending(700, "e"), expiring(1), ending(700, "a"))).toThrow("the expiry index has 2 keys, not 1");
+  expect(found(ending(700, "e"), expiring(1), counts(1))).toThrow(
+    "slot 5 has a stored key count of 1, but its rows number 2",
+  );
+  expect(found(ending(700, "e"), expiring(1), counts(3))).toThrow(
+    "slot 5 has a stored key count of 3, but its rows number 2",
+  );
 });

@@ -131,7 +131,7 @@ export class AppliedRows {
     for (const space of readSpaces(image).values()) {
       const { group, applied, done, rows } = space;
       if (group === undefined) continue;
-      if (groups.has(group)) throw broken(`${node}: two generations of group ${group} serve`);
+      if (groups.has(group)) throw broken(`${node}: two generations of group ${group} are live`);
       groups.add(group);
       if (applied === undefined) throw broken(`${node}: group ${group} has rows without an applied index`);
       const where = `${node}: group ${group}, applied ${applied}${done === 0 ? "" : ` and ${done} commands`}`;
@@ -154,7 +154,8 @@ export class AppliedRows {
         }
         throw broken(`${where}: key ${name} is ${said(found)}, but should be ${said(expected)}`);
       }
-      for (const [name, found] of rows) throw broken(`${where}: key ${name} is ${said(found)}, but nobody wrote it`);
+      for (const [name, found] of rows)
+        throw broken(`${where}: key ${name} is ${said(found)}, but no command wrote it`);
     }
   }
 }
@@ -171,13 +172,17 @@ function checkDerived(where: string, space: FoundSpace): void {
     if (!isIndexed) continue;
     indexed += 1;
     if (expires) ending += 1;
-    if (!endings.has(endingOf(expiresAtMs, name))) throw broken(`${where}: key ${name} is not in the index of endings`);
+    if (!endings.has(endingOf(expiresAtMs, name))) throw broken(`${where}: key ${name} is not in the expiry index`);
   }
-  if (indexed < endings.size) throw broken(`${where}: the index of endings has ${endings.size} keys, not ${indexed}`);
-  if (ending !== expiring) throw broken(`${where}: ${expiring} keys are said to end, and ${ending} do`);
+  if (indexed < endings.size) throw broken(`${where}: the expiry index has ${endings.size} keys, not ${indexed}`);
+  if (ending !== expiring)
+    throw broken(
+      `${where}: ${expiring} keys have a TTL according to the stored count, but ${ending} according to the rows`,
+    );
   for (const slot of new Set([...counted.keys(), ...counts.keys()])) {
     const [kept, found] = [counts.get(slot) ?? 0, counted.get(slot) ?? 0];
-    if (kept !== found) throw broken(`${where}: slot ${slot} is said to have ${kept} keys, and has ${found}`);
+    if (kept !== found)
+      throw broken(`${where}: slot ${slot} has a stored key count of ${kept}, but its rows number ${found}`);
   }
 }
 
@@ -187,11 +192,11 @@ function checkMemberEndings(where: string, { rows, memberEndings, withEnds }: Fo
     if (nextEndMs === 0) continue;
     found += 1;
     if (!memberEndings.has(endingOf(nextEndMs, name)))
-      throw broken(`${where}: a member of key ${name} that ends is not in the index of endings`);
+      throw broken(`${where}: an expiring field of key ${name} is not in the expiry index`);
   }
   if (found === memberEndings.size && found === withEnds) return;
   const indexed = `${memberEndings.size} in the index, ${withEnds} in the count`;
-  throw broken(`${where}: ${found} keys have members that end, ${indexed}`);
+  throw broken(`${where}: ${found} keys have expiring fields, ${indexed}`);
 }
 
 function nextEndOf(kind: number, payload: Uint8Array): number {

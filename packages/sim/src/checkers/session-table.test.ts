@@ -53,7 +53,7 @@ beforeEach(() => {
 test("the next command of a session takes effect, and so does each without one", () => {
   const index = commit([set(1), [opcodeOf("incr")], set(2)]);
   expect(ran(index, "set", "incr", "set")).not.toThrow();
-  expect(ran(index, "set", "set")).toThrow("due are [set,incr,set]");
+  expect(ran(index, "set", "set")).toThrow("the model expects [set,incr,set]");
 });
 
 test("command by command, none that is due may be left out, wherever the process began", () => {
@@ -63,7 +63,9 @@ test("command by command, none that is due may be left out, wherever the process
   expect(() => table.applied(GROUP, at(2), "incr", "n1", at(0))).not.toThrow();
   expect(() => table.applied(GROUP, at(2), "incr", "n1")).not.toThrow();
   expect(() => table.applied(GROUP, at(3), "set", "n1", at(2))).not.toThrow();
-  expect(() => table.applied(GROUP, at(1), "set", "n1", at(0))).toThrow("ran [set at 1], but due are [set,incr,set]");
+  expect(() => table.applied(GROUP, at(1), "set", "n1", at(0))).toThrow(
+    "ran [set at 1], but the model expects [set,incr,set]",
+  );
   expect(() => table.applied(GROUP, at(2), "set", "n1", at(0))).toThrow();
   expect(() => table.applied(GROUP, at(3), "set", "n1", at(0))).toThrow();
   expect(() => table.applied(GROUP, at(0), "set", "n1", at(0))).toThrow();

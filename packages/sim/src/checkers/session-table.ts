@@ -133,7 +133,7 @@ export class SessionTable {
 
 function broken(group: GroupId, index: number, by: string, ran: string, due: readonly Effective[]): Violation {
   const names = due.map(({ name }) => name).join();
-  const detail = `group ${group}, index ${index}: ${by} ran [${ran}], but due are [${names}]`;
+  const detail = `group ${group}, index ${index}: ${by} ran [${ran}], but the model expects [${names}]`;
   return new Violation("each command of a session takes effect once", detail);
 }
 

@@ -18,7 +18,7 @@ const ab = [set(1, 2, "a"), set(3, 4, "b")];
 test("however old a value is, it was written", () => {
   expect(check(ab, read(5, 6, "a"))).not.toThrow();
   expect(check(ab, read(5, 6, null))).not.toThrow();
-  expect(check(ab, read(5, 6, "z"))).toThrow("nobody wrote");
+  expect(check(ab, read(5, 6, "z"))).toThrow("no client wrote");
 });
 
 test("it is not from the future, nor refused", () => {

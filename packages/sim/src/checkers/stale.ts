@@ -24,7 +24,7 @@ export function checkStaleReads(key: string, history: readonly Operation[], read
   for (const read of [...reads].sort((left, right) => left.began - right.began)) {
     const fail = (detail: string): never => refuse(`${key}: ${detail}`, { history: key, moment: read.ended });
     const write = read.value === null ? undefined : writes.get(read.value);
-    if (read.value !== null && write === undefined) fail(`${read.value} was read, which nobody wrote`);
+    if (read.value !== null && write === undefined) fail(`${read.value} was read, which no client wrote`);
     if (write !== undefined && (write.began > read.ended || write.outcome === "refused")) {
       fail(`${read.value} was read, but its write was ${write.outcome} or came later`);
     }
@@ -36,7 +36,7 @@ export function checkStaleReads(key: string, history: readonly Operation[], read
       const since = before.write?.began ?? 0;
       const deleted = deletes.some(({ began, ended }) => began < read.ended && ended > since);
       if (write === undefined && before.write !== undefined && !deleted) {
-        fail(`${read.connection} read ${before.read.value}, then nothing, and nobody had deleted it since`);
+        fail(`${read.connection} read ${before.read.value}, then nothing, but no client had deleted it since`);
       }
     }
     if (write !== undefined) newest.set(read.connection, { read, write });
@@ -44,5 +44,5 @@ export function checkStaleReads(key: string, history: readonly Operation[], read
 }
 
 function refuse(detail: string, where: Violation["where"]): never {
-  throw new Violation("READONLY reads what was written, and never back in time", detail, { where });
+  throw new Violation("READONLY reads return written values and are monotonic", detail, { where });
 }

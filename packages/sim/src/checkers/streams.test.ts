@@ -43,7 +43,7 @@ test.each<[string, readonly Addition[], readonly StreamRead[]]>([
   ["where 5-0 is next", TWO, [read("all", 5, "5-1=b")]],
   ["where undefined is next", TWO, [read("all", 5, "5-0=a", "5-1=b"), read("all", 7, "5-1=b")]],
   ["got nothing, but 5-1 was there", TWO, [read("all", 5, "5-0=a"), read("all", 7)]],
-  ["which nobody added", TWO, [read("all", 5, "5-0=x")]],
+  ["which no client added", TWO, [read("all", 5, "5-0=x")]],
   ["which was refused", [{ ...added("a", 1, 2), refused: true }], [read("all", 5, "5-0=a")]],
   ["before it was added", [added("a", 9, 10)], [read("all", 5, "5-0=a")]],
   ["but it is 5-0", TWO, [read("group 1", 5, "5-2=a")]],

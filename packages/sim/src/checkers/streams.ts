@@ -35,7 +35,7 @@ export class StreamHistory {
 const FOREVER = Number.POSITIVE_INFINITY;
 
 const broken = (detail: string): never => {
-  throw new Violation("a stream gives each entry once, in order", detail);
+  throw new Violation("a stream delivers each entry once, in order", detail);
 };
 
 /** Converts an id to a sortable number. This relies on the time range of a run and on few entries per millisecond. */
@@ -75,7 +75,7 @@ export function checkStream({ additions, reads }: StreamHistory): void {
 
 /** Matches a read entry with its XADD. This also reveals the id of an XADD whose reply was lost. */
 function identify({ id, value }: SeenEntry, { reader, ended }: StreamRead, addition: Addition | undefined): void {
-  if (addition === undefined) return broken(`${reader} saw ${value}, which nobody added`);
+  if (addition === undefined) return broken(`${reader} saw ${value}, which no client added`);
   if (addition.refused) broken(`${reader} saw ${value}, which was refused`);
   if (addition.began > ended) broken(`${reader} saw ${value} before it was added`);
   if (addition.id === undefined) {

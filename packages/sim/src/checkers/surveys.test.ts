@@ -40,8 +40,8 @@ class Script {
   }
 }
 
-const UNSEEN = "SCAN did not see a key that was there all the while";
-const GHOST = "SCAN saw a key that was not there";
+const UNSEEN = "SCAN missed a key that existed throughout";
+const GHOST = "SCAN returned a key that did not exist";
 
 test("a key that is there all the while is seen; one that is not is not", () => {
   const script = new Script();
@@ -53,7 +53,7 @@ test("a key that is there all the while is seen; one that is not is not", () => 
   expect(script.check(began, ["a", "n"])).not.toThrow();
   expect(script.check(began, ["a"])).toThrow(`${UNSEEN}: n`);
   expect(script.check(began, ["a", "n", "gone"])).toThrow(`${GHOST}: gone`);
-  expect(script.check(began, ["a", "n", "other"])).toThrow("SCAN saw other, which nobody wrote");
+  expect(script.check(began, ["a", "n", "other"])).toThrow("SCAN saw other, which no client wrote");
   expect(script.check(began, 2)).not.toThrow();
   expect(script.check(began, 1)).toThrow("DBSIZE is 1, but there are at least 2, at most 2");
   expect(script.check(began, 3)).toThrow("DBSIZE is 3");

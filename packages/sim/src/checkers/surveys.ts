@@ -43,12 +43,12 @@ export function checkSurveys(
       if (known === true) there += 1;
       if (known === false) absent += 1;
       if (typeof seen === "number" || known === undefined || known === seen.has(key)) continue;
-      const what = known ? "did not see a key that was there all the while" : "saw a key that was not there";
+      const what = known ? "missed a key that existed throughout" : "returned a key that did not exist";
       throw broken(`${client}, moments ${began} to ${ended}: SCAN ${what}: ${key}`, { history, moment: ended });
     }
     if (typeof seen !== "number") {
       for (const key of seen) {
-        if (!keys.has(key) && !others.has(key)) throw broken(`${client}: SCAN saw ${key}, which nobody wrote`);
+        if (!keys.has(key) && !others.has(key)) throw broken(`${client}: SCAN saw ${key}, which no client wrote`);
       }
     } else if (seen < there || seen > keys.size - absent + others.size) {
       const range = `at least ${there}, at most ${keys.size - absent + others.size}`;
@@ -58,7 +58,7 @@ export function checkSurveys(
 }
 
 const broken = (detail: string, where?: Violation["where"]): Violation =>
-  new Violation("SCAN and DBSIZE see the keys that are there", detail, { where });
+  new Violation("SCAN and DBSIZE match the existing keys", detail, { where });
 
 /**
  * Returns true if the key exists throughout the interval, false if it is absent throughout, and undefined otherwise.

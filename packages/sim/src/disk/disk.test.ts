@@ -163,7 +163,7 @@ test("a full disk, a failed write and a caller who changes bytes under way are e
   const bytes = ones(10);
   mounted.open("file").write(0, [bytes], () => {});
   bytes[0] = 2;
-  expect(() => world.run()).toThrow("bytes under way to the disk are not changed");
+  expect(() => world.run()).toThrow("bytes in flight to the disk are not modified");
 });
 
 test("a flipped bit", () => {

@@ -293,7 +293,7 @@ export class SimDisk {
     file.writing = true;
     this.#inFlight.add(write);
     this.#later(incarnation, this.#times.writeMs, () => {
-      assert(bytesEqual(concatBytes(parts), bytes), "bytes under way to the disk are not changed");
+      assert(bytesEqual(concatBytes(parts), bytes), "bytes in flight to the disk are not modified");
       this.#inFlight.delete(write);
       file.writing = false;
       if (fails) {

@@ -66,7 +66,7 @@ export class LevelStorage implements Storage {
       count: (what) => count(`engine: ${what}`),
     });
     const engine = new LevelEngine(host, DATABASE.path, transport);
-    if (transport.lost !== "") count("engine: the end of its log was lost");
+    if (transport.lost !== "") count("engine: log tail lost");
     return engine;
   }
 

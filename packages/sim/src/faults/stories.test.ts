@@ -40,7 +40,7 @@ test("a leader whose disk does not answer gives its leadership away, and ends wh
   expect(old.alive).toBe(true);
   story.pass(12_000);
   expect(old.alive).toBe(false);
-  expect(story.world.coverage.of("node ended itself: SHERD_DISK_HANGS")).toBe(1);
+  expect(story.world.coverage.of("node exited: SHERD_DISK_HANGS")).toBe(1);
   story.cluster.recorder.end(stuck, "unknown");
 });
 

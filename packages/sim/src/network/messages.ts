@@ -31,14 +31,14 @@ export function faultyLinks(
     send(to, message) {
       const { lossProbability, reorderProbability, duplicateProbability } = network.options;
       if (random.chance(lossProbability)) return world.coverage.count("message lost");
-      if (message[0] === MessageTag.answer && network.answersLostTo.has(to)) return world.coverage.count("answer lost");
+      if (message[0] === MessageTag.answer && network.answersLostTo.has(to)) return world.coverage.count("reply lost");
       const raft = message[0] === MessageTag.raft;
       if (raft && random.chance(duplicateProbability)) {
-        world.coverage.count("message sent twice");
+        world.coverage.count("message duplicated");
         sendLater(to, message);
       }
       if (raft && random.chance(reorderProbability)) {
-        world.coverage.count("message overtaken");
+        world.coverage.count("message reordered");
         sendLater(to, message);
       } else {
         links.send(to, message);

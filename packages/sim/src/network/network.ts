@@ -58,7 +58,7 @@ export class SimNetwork {
 
   /** Binds a node's peer address for a new process. `run` runs an event in that process. */
   bind(node: NodeId, address: string, run: (body: () => void) => void): Network {
-    assert(!this.#hosts.has(address), `nobody else is at ${address}`);
+    assert(!this.#hosts.has(address), `the address ${address} is free`);
     const host = new Host(
       { dial: (from, to, port, handler) => this.#dial(from, `${to}:${port}`, handler) },
       node,

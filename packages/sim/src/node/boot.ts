@@ -267,8 +267,8 @@ function checkLevels(node: Node): void {
   const { newest, inForce } = node.components.upgrade.levels;
   if (inForce <= newest) return;
   throw new Violation(
-    "no version is given what it cannot read",
-    `node ${node.id} speaks level ${newest}, not ${inForce}`,
+    "no release receives a format level that it cannot read",
+    `node ${node.id} supports format level ${newest}, but level ${inForce} is active`,
   );
 }
 

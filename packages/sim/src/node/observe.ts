@@ -120,7 +120,7 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     // WATCH relies on the version.
     if (row.version !== context.version) {
       const versions = `version ${row.version}, not ${context.version}`;
-      throw new Violation("what changes a row changes its version", `slot ${slot}, key ${key}: ${versions}`);
+      throw new Violation("every change of a row changes its version", `slot ${slot}, key ${key}: ${versions}`);
     }
     const checksum = crc32(row.payload);
     rows.push(`put ${slot} ${key} ${row.kind} ${row.expiresAtMs} ${row.version} ${checksum}`);

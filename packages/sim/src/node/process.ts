@@ -66,7 +66,7 @@ export class SimProcess {
       if (!this.#alive && (error instanceof Crash || error instanceof SimCrashed)) return;
       // An uncaught error terminates a real process too.
       if (error instanceof SherdError && this.#host.mayEnd(error)) return this.#endItself(error);
-      throw new Violation("a node goes on running", `${this.name}: ${String(error)}`, { cause: error });
+      throw new Violation("a node does not throw", `${this.name}: ${String(error)}`, { cause: error });
     }
   }
 
@@ -124,14 +124,16 @@ export class SimProcess {
 
   fatal(error: SherdError | Error): never {
     if (!this.#host.mayEnd(error)) {
-      throw new Violation("a node ends only for a reason", `${this.name}: ${error.message}`, { cause: error });
+      throw new Violation("a node exits only because of an injected fault", `${this.name}: ${error.message}`, {
+        cause: error,
+      });
     }
     this.#endItself(error);
     throw new Crash(`${this.name} ended itself`);
   }
 
   #endItself(error: SherdError | Error): void {
-    this.#world.coverage.count(`node ended itself: ${error instanceof SherdError ? error.code : error.name}`);
+    this.#world.coverage.count(`node exited: ${error instanceof SherdError ? error.code : error.name}`);
     this.#end("process", `ends itself: ${error.message}`);
   }
 

@@ -43,7 +43,7 @@ export function call(
     redirect,
     stale: false,
     complete: (reply) => {
-      if (completed) throw new Violation("a request is answered once", `#${operation.id} got a second reply`);
+      if (completed) throw new Violation("a request gets at most one reply", `#${operation.id} got a second reply`);
       completed = true;
       // In production the arguments are views of a socket buffer that is reused after the reply. Overwriting them
       // exposes code that keeps them without copying.
@@ -67,11 +67,14 @@ export function judge(operation: Operation, reply: Reply): "done" | "refused" | 
       case "INDETERMINATE":
         return "unknown";
       default:
-        throw new Violation("known errors only", `#${operation.id} ${operation.kind}: ${reply.kind} ${reply.text}`);
+        throw new Violation(
+          "only expected errors are returned",
+          `#${operation.id} ${operation.kind}: ${reply.kind} ${reply.text}`,
+        );
     }
   }
   if (!takeResult(operation, reply)) {
-    throw new Violation("replies fit their commands", `#${operation.id} ${operation.kind}: ${JSON.stringify(reply)}`);
+    throw new Violation("replies match their commands", `#${operation.id} ${operation.kind}: ${JSON.stringify(reply)}`);
   }
   return "done";
 }

@@ -79,7 +79,7 @@ export abstract class Caller {
   }
 
   #onReply(reply: Reply): void {
-    if (this.#open === 0) throw new Violation("a request is answered once", `${this.name} got one reply more`);
+    if (this.#open === 0) throw new Violation("a request gets at most one reply", `${this.name} got an extra reply`);
     this.judge(reply, this.#open === 1);
     this.#open -= 1;
     if (this.#open === 0) this.#later(this.#thinkMs);

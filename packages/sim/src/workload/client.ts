@@ -119,7 +119,7 @@ export class Client {
 
   #onReply(reply: Reply): void {
     const sent = this.#open[0];
-    if (sent === undefined) throw new Violation("a request is answered once", `${this.name} got one reply more`);
+    if (sent === undefined) throw new Violation("a request gets at most one reply", `${this.name} got an extra reply`);
     const outcome = sent.take(reply);
     if (outcome === undefined) return;
     this.#open.shift();
@@ -151,7 +151,7 @@ export class Client {
     // If no node has that address any more, use a node that had it before.
     const there = this.#machines.filter((machine) => machine.wasAt(host));
     const target = there.find(({ info }) => info.addresses.host === host) ?? there[0];
-    if (target === undefined) throw new Violation("replies fit their commands", `MOVED ${text}`);
+    if (target === undefined) throw new Violation("replies match their commands", `MOVED ${text}`);
     // A transaction with watched keys cannot be retried on another connection.
     if (operation.kind !== "exec" || operation.watched.length === 0) this.#again.push({ ...operation, watch: watches });
     // Switch only if no other replies are outstanding on this connection.
@@ -171,7 +171,7 @@ export class Client {
     if (this.#open !== sent || this.#open.length === 0 || connection.broken) return;
     if (waitedMs > ANSWER_MS_MAX) {
       const what = describe((this.#open[0] as Transmission).operation);
-      throw new Violation("every request is answered", `${what} at ${this.#machine.name} after ${waitedMs} ms`);
+      throw new Violation("every request gets a reply", `${what} at ${this.#machine.name} after ${waitedMs} ms`);
     }
     const counted = connection.process.paused ? 0 : WATCH_MS;
     this.#world.after(WATCH_MS, () => this.#watch(connection, sent, waitedMs + counted));

@@ -122,5 +122,5 @@ function replyOf(value: RespValue): Reply {
   if (value instanceof RespError) {
     return { type: "error", kind: value.kind, text: value.message.slice(value.kind.length + 1) };
   }
-  throw new Violation("replies fit their commands", `a client received ${JSON.stringify(value)}`);
+  throw new Violation("replies match their commands", `a client received ${JSON.stringify(value)}`);
 }

@@ -58,7 +58,7 @@ export class Improviser extends Caller {
 
   protected judge(reply: Reply): void {
     if (reply.type === "error" && !ERRORS.has(reply.kind)) {
-      throw new Violation("known errors only", `${this.name}: ${reply.kind} ${reply.text}`);
+      throw new Violation("only expected errors are returned", `${this.name}: ${reply.kind} ${reply.text}`);
     }
   }
 }

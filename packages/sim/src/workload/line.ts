@@ -88,7 +88,8 @@ export class Line {
 
   #onReply(reply: Reply): void {
     const [asked] = this.#inFlight;
-    if (asked === undefined) throw new Violation("a request is answered once", `${this.#name} got one reply more`);
+    if (asked === undefined)
+      throw new Violation("a request gets at most one reply", `${this.#name} got an extra reply`);
     if (this.#inFlight.length === this.#breaksAt) return this.#giveUp(this.#random.chance(0.5) ? AWAY_MS : GATHER_MS);
     if (!asked.take(reply)) return;
     this.#inFlight.shift();

@@ -147,7 +147,10 @@ export class ModelledClients {
       while (!user.isFinished) {
         const untilMs = Math.max(sinceMs, user.heardMs) + LIVENESS_MS;
         if (world.nowMs >= untilMs) {
-          throw new Violation("the cluster serves again", `${user.name} got no reply within ${LIVENESS_MS} ms`);
+          throw new Violation(
+            "the cluster recovers after the faults",
+            `${user.name} got no reply within ${LIVENESS_MS} ms`,
+          );
         }
         world.run(untilMs, () => user.isFinished);
       }

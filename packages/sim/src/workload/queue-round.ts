@@ -221,4 +221,4 @@ export class QueueRound {
 }
 
 const unfit = (request: Request, reply: Seen): Violation =>
-  new Violation("replies fit their commands", `${show(request)}: ${showReply(reply)}`);
+  new Violation("replies match their commands", `${show(request)}: ${showReply(reply)}`);

@@ -95,11 +95,12 @@ export class Requester {
 
   #onReply(reply: Seen): void {
     const batch = this.#batch;
-    if (batch === undefined) throw new Violation("a request is answered once", `one reply more: ${showReply(reply)}`);
+    if (batch === undefined)
+      throw new Violation("a request gets at most one reply", `an extra reply: ${showReply(reply)}`);
     if (!batch.isSent) {
       if (reply === "OK") return this.#write(batch);
       if (this.#isRefusal(reply)) return this.close();
-      throw new Violation("known errors only", `SELECT: ${showReply(reply)}`);
+      throw new Violation("only expected errors are returned", `SELECT: ${showReply(reply)}`);
     }
     const request = batch.requests[batch.outcomes.length] as Request;
     batch.replies.push(reply);
@@ -117,7 +118,7 @@ export class Requester {
     const failure = queued.find((one) => one instanceof Failure);
     if (failure !== undefined) {
       if (this.#isRefusal(failure) && reply instanceof Failure && reply.kind === "EXECABORT") return "refused";
-      throw new Violation("known errors only", `${show(request)}: ${showReply([...queued, reply])}`);
+      throw new Violation("only expected errors are returned", `${show(request)}: ${showReply([...queued, reply])}`);
     }
     if (reply instanceof Failure && reply.kind === "INDETERMINATE") return "unknown";
     return this.#isRefusal(reply) ? "refused" : { reply };

@@ -85,9 +85,9 @@ export class StaleReader {
     } else if (asked === undefined && reply.type === "error" && reply.kind === "LOADING") {
       this.#connection?.close();
       this.#connection = undefined;
-      this.#world.coverage.count("a stale reader came before the node knew who may");
+      this.#world.coverage.count("READONLY rejected with LOADING");
     } else if (asked === undefined ? reply.type !== "simple" : reply.type !== "error") {
-      throw new Violation("replies fit their commands", `${this.name}: ${JSON.stringify(reply)}`);
+      throw new Violation("replies match their commands", `${this.name}: ${JSON.stringify(reply)}`);
     }
     this.#later(THINK_MS);
   }

@@ -105,7 +105,7 @@ export class StreamUser {
 
   #onReply(reply: Reply): void {
     const asked = this.#asked;
-    if (asked === undefined) throw new Violation("a request is answered once", `${this.name} got one reply more`);
+    if (asked === undefined) throw new Violation("a request gets at most one reply", `${this.name} got an extra reply`);
     this.#asked = undefined;
     if (reply.type === "error") return this.#refused(asked, reply.kind);
     this.#world.coverage.count(`stream: ${asked.what}`);
@@ -136,7 +136,7 @@ export class StreamUser {
     this.#given = [];
     if (reply.type === "integer" && Number(reply.value) === ids.length) return;
     const detail = `${this.name} acknowledged ${ids.join(" ")}: ${JSON.stringify(reply)}`;
-    throw new Violation("what a consumer was given is pending until it acknowledges it", detail);
+    throw new Violation("a delivered entry is pending until XACK", detail);
   }
 
   #read(began: number, reply: Reply): void {
@@ -174,4 +174,4 @@ function entriesOf(reply: Reply): SeenEntry[] {
 }
 
 const unfit = (what: string, reply: Reply): Violation =>
-  new Violation("replies fit their commands", `${what}: ${JSON.stringify(reply)}`);
+  new Violation("replies match their commands", `${what}: ${JSON.stringify(reply)}`);

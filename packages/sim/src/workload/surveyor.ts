@@ -100,7 +100,7 @@ export class Surveyor {
 
   #onReply(reply: Reply): void {
     const asked = this.#asked;
-    if (asked === undefined) throw new Violation("a request is answered once", `${this.name} got one reply more`);
+    if (asked === undefined) throw new Violation("a request gets at most one reply", `${this.name} got an extra reply`);
     this.#asked = undefined;
     if (reply.type !== "error") this.heardMs = this.#world.nowMs;
     if ("flush" in asked) this.#recorder.end(asked.flush, judge(asked.flush, reply));
@@ -141,4 +141,4 @@ export class Surveyor {
 }
 
 const unfit = (what: string, reply: Reply): Violation =>
-  new Violation("replies fit their commands", `${what}: ${JSON.stringify(reply)}`);
+  new Violation("replies match their commands", `${what}: ${JSON.stringify(reply)}`);

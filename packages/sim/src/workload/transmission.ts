@@ -57,7 +57,7 @@ export class Transmission {
   }
 
   #unfit(reply: Reply): never {
-    throw new Violation("replies fit their commands", `${describe(this.operation)}: ${JSON.stringify(reply)}`);
+    throw new Violation("replies match their commands", `${describe(this.operation)}: ${JSON.stringify(reply)}`);
   }
 }
 

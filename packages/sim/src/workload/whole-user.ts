@@ -33,6 +33,6 @@ export class WholeUser extends Caller {
     if (this.#habit !== "reads" || !isLast || reply.type !== "array") return;
     const values = reply.items.map((item) => (item.type === "bulk" ? latin1(item.bytes) : item.type));
     if (values.length === WHOLE_KEYS.length && new Set(values).size === 1) return;
-    throw new Violation("a transaction reads what was there at one moment", `${this.name}: ${values.join(" ")}`);
+    throw new Violation("a transaction reads one consistent state", `${this.name}: ${values.join(" ")}`);
   }
 }

@@ -51,7 +51,7 @@ export class Random {
 
   /** Returns an integer in [0, count). */
   below(count: number): number {
-    assert(count > 0, "one of nothing can not be chosen");
+    assert(count > 0, "the range of a random choice is not empty");
     return Math.floor(this.fraction() * count);
   }
 

@@ -52,7 +52,7 @@ export class World {
       }
       this.#nowMs = nextMs;
       this.#events += 1;
-      if (this.#events > EVENTS_MAX) throw new Violation("the run comes to an end", `${EVENTS_MAX} events happened`);
+      if (this.#events > EVENTS_MAX) throw new Violation("the run terminates", `${EVENTS_MAX} events happened`);
       (this.#queue.pop() as () => void)();
     }
   }
