@@ -17,7 +17,7 @@ function write(story: Story, to: Machine, enough: () => boolean): number {
   return written;
 }
 
-test("a node that was away is ready again when it has what the others had when it came back, and not before", () => {
+test("a restarted node is ready only when it has what the others had at its return", () => {
   const story = new Story(41n);
   expect(story.cluster.machines.map(isReady)).toEqual([true, true, true]);
   const leader = story.leader();
@@ -46,7 +46,7 @@ test("a node that was away is ready again when it has what the others had when i
   });
 });
 
-test("a node that was cut off is not ready when it hears the others again, but when it has caught up", () => {
+test("a partitioned node is ready when it has caught up, not as soon as it is reconnected", () => {
   const story = new Story(42n);
   const leader = story.leader();
   const cutOff = story.others(leader)[0] as Machine;

@@ -7,7 +7,7 @@ const FAR_MS = CLOCK_OFFSET_MS_MAX * 4;
 
 const offsetOf = (machine: Machine): number => Math.abs(machine.node?.inspect().clock.offsetMs ?? 0);
 
-test("a leader whose clock runs away from the others' hands over, and leads again when it is right", () => {
+test("a leader with a skewed clock transfers its leadership, and leads again when the clock is corrected", () => {
   const story = new Story(21n);
   const wrong = story.leader();
   wrong.clocks.wallOffsetMs += FAR_MS;

@@ -47,7 +47,7 @@ function servesEverywhere(story: Story): void {
   for (const key of KEYS) expect(checkKey(story.cluster.recorder.of(key))).toEqual({ linearizable: true });
 }
 
-test("a leader whose rows are damaged hands over and goes on as a voter, also after a restart", () => {
+test("a leader with corrupt rows transfers its leadership and stays a voter, also after a restart", () => {
   const story = notMadeAnew(11n);
   written(story);
   const damaged = story.leader();
@@ -73,7 +73,7 @@ test("a leader whose rows are damaged hands over and goes on as a voter, also af
   servesEverywhere(story);
 });
 
-test("a damaged replica never leads, although it alone is preferred and told to", () => {
+test("a corrupt replica never leads, even if it is preferred and told to", () => {
   const story = notMadeAnew(12n);
   written(story);
   const [damaged] = story.others(story.leader()) as [Machine, Machine];
@@ -93,7 +93,7 @@ test("a damaged replica never leads, although it alone is preferred and told to"
   servesEverywhere(story);
 });
 
-test("a damaged replica is made anew under another id while clients go on, whoever leads the map", () => {
+test("a corrupt replica is rebuilt under a new id while clients continue, whichever node leads the meta group", () => {
   const story = new Story(14n);
   written(story);
   const damaged = story.leader();
@@ -123,7 +123,7 @@ test("a damaged replica is made anew under another id while clients go on, whoev
   expect(damaged.node?.map.membership?.removed).toEqual([before]);
 });
 
-test("until the new replica votes its node is not ready, so nobody who waits for that restarts another too early", () => {
+test("a node is not ready until its rebuilt replica votes, so a rolling restart does not proceed too early", () => {
   const story = new Story(14n);
   const damaged = story.others(story.leader())[0] as Machine;
   written(story);
@@ -147,7 +147,7 @@ test("until the new replica votes its node is not ready, so nobody who waits for
   story.waitUntil("ready", () => damaged.node?.status().ready === true);
 });
 
-test("in a cluster whose upgrade is not finished it waits, and says for what", () => {
+test("a rebuild waits for an unfinished upgrade, and reports that", () => {
   const story = notMadeAnew(16n);
   written(story);
   const damaged = story.leader();
@@ -167,7 +167,7 @@ test("in a cluster whose upgrade is not finished it waits, and says for what", (
   servesEverywhere(story);
 });
 
-test("so is one of the cluster map, at whoever leads it", () => {
+test("a corrupt replica of the meta group is rebuilt, whichever node leads the group", () => {
   const story = new Story(15n);
   const leads = ({ node }: Machine): boolean => node?.replicaOf(META_GROUP)?.leads === true;
   const damaged = story.cluster.machines.find(leads) as Machine;
@@ -191,7 +191,7 @@ const resumesEarly: Sabotage = {
   },
 };
 
-test("were a compaction to go on before the rows are given up, old values would be seen", () => {
+test("old values would reappear if a compaction continued before the corrupt rows are discarded", () => {
   const story = new Story(13n, resumesEarly);
   written(story);
   // A new process has nothing in memory, and reads what the engine has.

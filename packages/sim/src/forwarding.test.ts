@@ -89,7 +89,7 @@ test("a leader that does not know a forwarded command says so at once; the sessi
   expect(write.reply).toEqual(OK);
 });
 
-test("a forwarded write that arrives once more, when its reply was acknowledged long ago, takes no effect", () => {
+test("a duplicate of a forwarded write has no effect, even long after its reply was acknowledged", () => {
   const sent: { readonly send: () => void; readonly bytes: Uint8Array }[] = [];
   const story = new Story(14n, {
     links: (links) =>

@@ -47,7 +47,7 @@ const running = (pid: string): boolean => {
   }
 };
 
-test("each job is done once, by as many processes as there may be, and none of them stays", async () => {
+test("each job runs once, within the worker limit, and no worker is left running", async () => {
   const outcomes: Outcome[] = [];
   const done = (job: Job, outcome: Outcome): boolean => {
     expect(outcome.seed).toBe(job.seed);
@@ -63,7 +63,7 @@ test("each job is done once, by as many processes as there may be, and none of t
   await expect.poll(() => [...pids].some(running)).toBe(false);
 });
 
-test("whoever is told of outcomes may end it: what is under way is finished, and nothing else is begun", async () => {
+test("the outcome callback can stop a series: running jobs finish, and no new job starts", async () => {
   let given = 0;
   const next = (): Job => jobOf(100 + given++);
   let told = 0;
@@ -79,7 +79,7 @@ test("whoever is told of outcomes may end it: what is under way is finished, and
   expect(told).toBe(given);
 });
 
-test("a worker that ends by itself fails the whole, with the seed that it was at; the others end", async () => {
+test("a worker that exits fails the series with its seed, and the other workers stop", async () => {
   const pids = new Set<string>();
   const done = (_: Job, { hash }: Outcome): boolean => {
     pids.add(hash);

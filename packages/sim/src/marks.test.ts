@@ -14,11 +14,11 @@ function placed(): string[] {
     .flatMap(([, argument = ""]) => [...argument.matchAll(/"([^"]+)"/g)].map(([, name]) => name as string));
 }
 
-test("every mark that is declared is placed, once, and every one that is placed is declared", () => {
+test("every declared coverage probe is placed once, and every placed probe is declared", () => {
   expect(placed().sort()).toEqual([...MARKS].sort());
 });
 
-test("marks are told to whoever observes, and to nobody otherwise", () => {
+test("coverage probes are reported only while an observer is set", () => {
   const seen: string[] = [];
   observeMarks((name) => seen.push(name));
   mark("session: gap");

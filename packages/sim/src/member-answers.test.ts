@@ -61,7 +61,7 @@ function say(story: Story, at: Machine, make: ChangeMembers): Reply | undefined 
   return answer;
 }
 
-test.each(CASES)("a node that has not heard of the last change answers what is so: $what", (one) => {
+test.each(CASES)("a node that has missed the last change still replies correctly: $what", (one) => {
   const story = new Story(77n);
   const leader = story.cluster.machines.find(({ node }) => node?.replicaOf(META_GROUP)?.leads === true) as Machine;
   const [other] = story.others(leader) as [Machine];

@@ -70,7 +70,7 @@ test("a node whose disk is lost is replaced by a new one under its name, with al
   );
 });
 
-test("three nodes become five, then three others remain, while whoever leads the map dies again and again", () => {
+test("three nodes grow to five and shrink to three others while the meta leader crashes repeatedly", () => {
   const story = new Story(32n, undefined, {}, 2);
   const [first, second, third] = story.cluster.machines as [Machine, Machine, Machine];
   const spares = story.cluster.spares as [Machine, Machine];
@@ -106,7 +106,7 @@ test("three nodes become five, then three others remain, while whoever leads the
   );
 });
 
-test("the cluster has another id once its members have changed, and a node that was away meanwhile finds in again", () => {
+test("the cluster id changes with the membership, and a node that was down meanwhile still rejoins", () => {
   const story = new Story(34n, undefined, {}, 1);
   const [first, second, away] = story.cluster.machines as [Machine, Machine, Machine];
   const [spare] = story.cluster.spares as [Machine];
@@ -130,7 +130,7 @@ test("the cluster has another id once its members have changed, and a node that 
   story.waitUntil("the answer", () => write.outcome === "done");
 });
 
-test("a leader that is told twice at once to change its group's members, because messages came late, does so once", () => {
+test("a leader that gets the same membership change twice through delayed messages applies it once", () => {
   const story = new Story(33n);
   const leader = story.leader();
   const replica = leader.node?.replicaOf(story.group);
@@ -173,7 +173,7 @@ test("a node without replicas keeps no idle group awake while it is away", () =>
   expect(sent).toBe(0);
 });
 
-test("all first machines give way to others; emptied and by themselves, they found no second cluster", () => {
+test("all initial hosts are replaced, and do not bootstrap a second cluster when wiped and isolated", () => {
   const story = new Story(37n, undefined, {}, 3);
   const { machines: first, spares: later, network } = story.cluster;
   const addresses = first.map(({ info: { addresses } }) => `${addresses.host}:${addresses.peerPort}`);

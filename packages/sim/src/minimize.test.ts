@@ -16,7 +16,7 @@ const job: Job = {
   onlyFaults: undefined,
 };
 
-test("the faults of a failing run are reduced to those that it needs, and the command repeats it", {
+test("a failing run is reduced to the necessary faults, and the printed command reproduces it", {
   timeout: 120_000,
 }, () => {
   const failed = runSeed(optionsOf(job));
@@ -36,7 +36,7 @@ test("the faults of a failing run are reduced to those that it needs, and the co
   );
 });
 
-test("a timeline puts operations among the events, by time", () => {
+test("a timeline merges operations and events by time", () => {
   const events = ["      1.000 early", "      5.000 fault 1: crash", "     99.000 late"];
   const base = { client: "c1", key: "k", keys: ["k"], behind: [] };
   const history = [

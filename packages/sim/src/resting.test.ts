@@ -42,7 +42,7 @@ class QuietStory extends Story {
   }
 }
 
-test("a group in which nothing happens says nothing, serves at once, and rests again", () => {
+test("an idle group sends nothing, serves at once, and becomes quiescent again", () => {
   const story = new QuietStory(1n);
   const leader = story.leader();
   expect(story.messagesIn(30_000)).toBe(0);
@@ -73,7 +73,7 @@ for (const [what, lose] of Object.entries(losses)) {
   });
 }
 
-test("a follower that starts again, or was cut off, gets what it lacks without disturbing the leader", () => {
+test("a restarted or partitioned follower catches up without disturbing the leader", () => {
   const story = new QuietStory(3n);
   const leader = story.leader();
   const [first, second] = story.others(leader) as [Machine, Machine];
@@ -91,7 +91,7 @@ test("a follower that starts again, or was cut off, gets what it lacks without d
   expect(leader.node?.replicaOf(story.group)).toMatchObject({ leads: true, term });
 });
 
-test("replicas that rest whether their leader is heard of or not are found out", () => {
+test("detects replicas that stay quiescent when their leader is unreachable", () => {
   const story = new QuietStory(2n, { raft: (core) => replaceMethods(core, { tick: (group) => core.tick(group, 40) }) });
   story.leader().process?.pause();
   expect(() => story.waitUntil("another leads", () => story.leaders().length > 1)).toThrow("not within ten seconds");

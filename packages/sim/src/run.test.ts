@@ -5,7 +5,7 @@ const small = { steps: 300, nodes: 3, shards: 2 };
 /** A history that the checker gives up shows nothing. */
 const SOUND = { violation: undefined, undecided: 0 };
 
-test("a seed is a whole run: the same seed leaves the same trace, another seed another one", {
+test("the same seed produces the same trace, and another seed a different one", {
   timeout: 240_000,
 }, () => {
   const first = runSeed({ ...small, seed: 11n });

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { checkKey } from "./checkers/index.ts";
 import { Story } from "./testing/story.ts";
 
-test("a leader that lost several batches to another and leads again takes writes", () => {
+test("a leader that lost several batches to another leader accepts writes when it leads again", () => {
   const story = new Story(1n);
   const old = story.leader();
   story.isolate(old);
@@ -27,7 +27,7 @@ test("a leader that lost several batches to another and leads again takes writes
   expect(checkKey(story.cluster.recorder.of("k"))).toEqual({ linearizable: true });
 });
 
-test("a paused leader that wakes up behind its successor serves no stale read", () => {
+test("a paused leader that resumes after its successor's election serves no stale read", () => {
   const story = new Story(2n);
   const old = story.leader();
   const before = story.send(old, "set", "k");
@@ -44,7 +44,7 @@ test("a paused leader that wakes up behind its successor serves no stale read", 
   expect(stale).toMatchObject({ outcome: "done", result: (overwritten as { value?: string }).value });
 });
 
-test("the power of all nodes fails under load: what was acknowledged is there", () => {
+test("acknowledged writes survive a power failure of all nodes under load", () => {
   const story = new Story(3n);
   const leader = story.leader();
   const writes = Array.from({ length: 50 }, (_, at) => {
@@ -64,7 +64,7 @@ test("the power of all nodes fails under load: what was acknowledged is there", 
   }
 });
 
-test("no number of a forwarded command is used again by a later process of its node", () => {
+test("a later process of a node reuses no request id of a forwarded command", () => {
   const FORWARD = 3;
   const used = new Map<string, unknown>();
   const story = new Story(5n, {
@@ -111,7 +111,7 @@ test("writes of one connection keep their order when their node loses its leader
   expect(read).toMatchObject({ result: (second as { value?: string }).value });
 });
 
-test("while the disks of all nodes are slow leaderships are not passed round, and most writes are answered soon", () => {
+test("slow disks on all nodes do not make leaderships rotate, and most writes get a prompt reply", () => {
   const outcomes = [6n, 7n, 8n].flatMap((seed) => {
     const story = new Story(seed);
     const { machines } = story.cluster;

@@ -31,7 +31,7 @@ const isDone = ({ reply }: Change): boolean => reply?.type === "simple";
 const metaLeader = (story: Story): Machine =>
   story.cluster.machines.find(({ node }) => node?.replicaOf(META_GROUP)?.leads === true) as Machine;
 
-test("a user made at one node is known there with the answer, and at all others a moment later", () => {
+test("a new user is known at its node when the reply arrives, and at all other nodes shortly after", () => {
   const story = new Story(21n);
   for (const [at, machine] of story.cluster.machines.entries()) {
     const change = add(machine, `user-${at}`);
@@ -45,7 +45,7 @@ test("a user made at one node is known there with the answer, and at all others 
   }
 });
 
-test("changes from all nodes at once, while the map's leader crashes again and again: what was answered is never lost", () => {
+test("acknowledged changes survive concurrent changes from all nodes and repeated crashes of the meta leader", () => {
   const story = new Story(22n);
   const changes: Change[] = [];
   for (let round = 0; round < 6; round += 1) {
@@ -73,7 +73,7 @@ test("changes from all nodes at once, while the map's leader crashes again and a
 
 const isCurrent = ({ node }: Machine): boolean => node?.mapIsCurrent === true;
 
-test("a node trusts its map once the meta group has written this start into it, and not while it is alone", () => {
+test("a node trusts its map once the meta group has recorded its current boot, and not while it is isolated", () => {
   const story = new Story(23n);
   expect(story.cluster.machines.every(isCurrent)).toBe(true);
   const late = story.others(metaLeader(story))[0] as Machine;
@@ -92,7 +92,7 @@ test("a node trusts its map once the meta group has written this start into it, 
   expect(usersOf(late)).toEqual([change.name]);
 });
 
-test("without a majority of the map's nodes those that run go on trusting it, and one that starts does not", () => {
+test("without a quorum of the meta group, running nodes keep trusting their map, but a starting node does not", () => {
   const story = new Story(24n);
   const [running, restarted, gone] = story.cluster.machines as [Machine, Machine, Machine];
   restarted.process?.crash("process");

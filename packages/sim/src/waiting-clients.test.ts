@@ -284,7 +284,7 @@ const stepsOf = ({ waits, writes, pipelined }: Kind): fc.Arbitrary<Step[]> =>
     { minLength: 3, maxLength: STEPS_MAX, size: "max" },
   );
 
-describe.skipIf(version === undefined)("clients that wait are served as by Redis", () => {
+describe.skipIf(version === undefined)("blocked clients are served as in Redis", () => {
   let redis: RedisOracle;
   beforeAll(async () => {
     redis = await RedisOracle.start();

@@ -2,6 +2,6 @@ import { expect, test } from "vitest";
 import { COMMANDS } from "../workload/index.ts";
 import { bugs, wordsOf } from "./index.ts";
 
-test.each(bugs)("every word of the runs of $name is a command that runs on a shard", (bug) => {
+test.each(bugs)("every command in the list of $name runs on a shard", (bug) => {
   expect(COMMANDS).toEqual(expect.arrayContaining([...wordsOf(bug)]));
 });

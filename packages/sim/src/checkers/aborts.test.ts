@@ -6,7 +6,7 @@ const key = "{tag}a";
 /** Watched since moment 0, sent at 5. */
 const aborted = exec(5, 8, [parts.set(key, "x")], { [key]: null }, 0);
 
-test("a transaction may give up for any write that may have come between WATCH and EXEC", () => {
+test("accepts an abort if any write may have come between WATCH and EXEC", () => {
   for (const write of [
     set(-2, 1, "w", "done", [], [key]),
     set(7, 9, "w", "done", [], [key]),
@@ -17,7 +17,7 @@ test("a transaction may give up for any write that may have come between WATCH a
   }
 });
 
-test("it may not without one", () => {
+test("rejects an abort without such a write", () => {
   for (const other of [
     set(-2, -1, "before", "done", [], [key]),
     set(9, 10, "after", "done", [], [key]),

@@ -36,7 +36,7 @@ test("the core may be ahead of the store while a snapshot is installed, but a qu
   expect(() => node.check(GROUP, stored, false)).toThrow(BROKEN);
 });
 
-test("a replica that skips a membership entry is found, unless it is damaged", () => {
+test("rejects a replica that skips a membership entry, unless it is corrupt", () => {
   const node = started();
   const stored = { index: index(11), confState: voters(1, 2, 3) };
   expect(() => node.check(GROUP, stored, false)).toThrow(BROKEN);

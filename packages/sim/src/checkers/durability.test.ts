@@ -59,7 +59,7 @@ const reopened =
   () =>
     durability.watch(log.log);
 
-test("what was reported durable must be found again", () => {
+test("entries that were reported durable must be recovered", () => {
   const found = [entry(1, 1), entry(2, 2)];
   expect(reopened(written(found), new FakeLog(found, state(2, 3)))).not.toThrow();
   expect(reopened(written(found), new FakeLog([entry(1, 1)], state(2, 3)))).toThrow("index 2 of term 2");
@@ -68,16 +68,16 @@ test("what was reported durable must be found again", () => {
   );
 });
 
-test("what was released is not missed", () => {
+test("released entries need not be recovered", () => {
   expect(reopened(written([entry(1, 1), entry(2, 2)]), new FakeLog([], state(2, 3), 2))).not.toThrow();
 });
 
-test("what was replaced is missed under its later term", () => {
+test("a replaced entry is expected with its later term", () => {
   const durability = written([entry(1, 1), entry(2, 1), entry(3, 1)], [entry(2, 2)]);
   expect(reopened(durability, new FakeLog([entry(1, 1), entry(2, 2)], state(2, 3)))).not.toThrow();
 });
 
-test("what was not reported may be found or not", () => {
+test("entries that were not reported durable may be recovered or lost", () => {
   for (const found of [[entry(1, 1)], [entry(1, 1), entry(2, 1)], [entry(1, 2)], []]) {
     const durability = new Durability("n1");
     const log = new FakeLog();
@@ -89,7 +89,7 @@ test("what was not reported may be found or not", () => {
   }
 });
 
-test("term and vote do not go back", () => {
+test("term and vote must not regress", () => {
   const found = [entry(1, 2)];
   expect(reopened(written(found), new FakeLog(found, state(3, 0)))).not.toThrow();
   expect(reopened(written(found), new FakeLog(found, state(1, 3)))).toThrow("durable WAL writes survive a restart");
@@ -97,7 +97,7 @@ test("term and vote do not go back", () => {
 });
 
 // Found by seed 1795377916364 of profile swarm: the disk failed in the first write of a group.
-test("a group of which nothing was reported need not be there, one of which something was must be", () => {
+test("a group must be recovered only if one of its writes was reported durable", () => {
   const empty = { log: { ...new FakeLog().log, recovered: new Map() } } as unknown as FakeLog;
   const durability = new Durability("n1");
   durability.watch(empty.log).append(group, state(1, 0), [entry(1, 1)], () => {});
@@ -111,7 +111,7 @@ const message = (type: number, to: number, term: number, index: number, reject =
 const APPENDED = 4;
 const VOTED = 6;
 
-test("an acknowledgement leaves when its entries are durable, a vote when it is", () => {
+test("acknowledgements and votes may be sent only when they are durable", () => {
   const durability = new Durability("n1");
   const log = new FakeLog([entry(1, 1)], state(1, 0));
   const watched = durability.watch(log.log);

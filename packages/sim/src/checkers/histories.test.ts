@@ -15,7 +15,7 @@ beforeEach(() => {
 const valuesOf = (operation: Operation): string[] =>
   (operation.kind === "exec" ? operation.commands : [operation]).flatMap((one) => ("value" in one ? [one.value] : []));
 
-test("no value is written twice, also within a transaction, and each tells who wrote it", () => {
+test("values are unique, also within a transaction, and identify their writer", () => {
   const keys = ["k"];
   const written = [
     histories.begin("a", "k", { kind: "set", keys }),
@@ -39,12 +39,12 @@ test("no value is written twice, also within a transaction, and each tells who w
     for (const value of valuesOf(operation)) expect(histories.writerOf(value)).toBe(operation);
 });
 
-test("pieces have one length", () => {
+test("appended pieces have a fixed length", () => {
   const pieces = Array.from({ length: 12 }, () => histories.begin("a", "l", { kind: "append", keys: ["l"] }));
   expect(new Set(pieces.flatMap(valuesOf).map(({ length }) => length)).size).toBe(1);
 });
 
-test("an operation ends when its answer is known, and never if nobody learns it", () => {
+test("an operation completes with its reply, and never if its outcome is unknown", () => {
   const done = histories.begin("a", "k", { kind: "get", keys: ["k"] });
   const unknown = histories.begin("a", "k", { kind: "del", keys: ["k"] }, [done]);
   expect(histories.open.size).toBe(2);

@@ -241,21 +241,21 @@ for (const [name, history] of Object.entries(bad)) {
   test(`not explained: ${name}`, () => expect(checkKey(history)).toMatchObject({ linearizable: false }));
 }
 
-test("writes that one connection sent together take effect in their order", () => {
+test("pipelined writes take effect in order", () => {
   const first = set(1, 10, "a");
   const second = set(2, 9, "b", "done", [first]);
   expect(checkKey([first, second, get(11, 12, "b")])).toEqual({ linearizable: true });
   expect(checkKey([first, second, get(11, 12, "a")])).toMatchObject({ linearizable: false });
 });
 
-test("additions that one connection sent together count in their order", () => {
+test("pipelined additions count in order", () => {
   const first = incr(1, 10, 1);
   expect(checkKey([first, incr(2, 9, 2, "done", [first])])).toEqual({ linearizable: true });
   const late = incr(1, 10, 2);
   expect(checkKey([late, incr(2, 9, 1, "done", [late])])).toMatchObject({ linearizable: false });
 });
 
-test("reads that one connection sent together do not go back", () => {
+test("pipelined reads are monotonic", () => {
   const write = set(1, 10, "a");
   const first = get(2, 9, "a");
   const second = (value: string | null): Operation => ({ ...get(3, 8, value), behind: [first] });
@@ -263,14 +263,14 @@ test("reads that one connection sent together do not go back", () => {
   expect(checkKey([write, first, second(null)])).toMatchObject({ linearizable: false });
 });
 
-test("a search that would take too long is given up, and says so", () => {
+test("a search that exceeds its limit is reported as undecided", () => {
   const seen = Array.from({ length: 12 }, (_, at) => [set(at, 1000, `w${at}`), get(at + 0.5, 1000, `w${at}`)]);
   const history = [...seen.flat(), get(1001, 1002, "nobody")];
   expect(checkKey(history, 1_000)).toEqual({ linearizable: undefined });
   expect(checkKey(history)).toMatchObject({ linearizable: false });
 });
 
-test("what an outage leaves, dozens of operations that all overlap, is decided", () => {
+test("decides the dozens of overlapping operations that an outage leaves", () => {
   const writes = Array.from({ length: 40 }, (_, at) => set(at, at % 8 === 0 ? 2000 : 1000, `w${at}`));
   const flushes = [flush(5, 1000), flush(6, 1000), ...Array.from({ length: 20 }, () => flush(7, never, "unknown"))];
   const lost = Array.from({ length: 20 }, (_, at) => set(at, never, `lost${at}`, "unknown"));

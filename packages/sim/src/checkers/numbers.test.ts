@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { Numbers } from "./numbers.ts";
 
-test("a number may be given again by the process that gave it, not by a later one", () => {
+test("a request id may be reused by the same process, but not by a later one", () => {
   const numbers = new Numbers("n1");
   numbers.given("request", 7, 1);
   numbers.given("request", 7n, 1);

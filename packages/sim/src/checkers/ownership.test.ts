@@ -12,17 +12,17 @@ const check = (...maps: readonly ClusterMap[]) => {
   };
 };
 
-test("a plan is a map in which everything has one place", () => {
+test("accepts the bootstrap plan", () => {
   expect(check(plan, plan)).not.toThrow();
 });
 
-test("a slot with two owners, or none, is found", () => {
+test("rejects a slot with two owners or none", () => {
   const twice = { ...second, slots: [...second.slots, { from: 5, to: 5 }] };
   expect(check({ ...plan, shards: [first, twice] })).toThrow("slot 5 belongs to shards 1 and 2");
   expect(check({ ...plan, shards: [first] })).toThrow("slot 8192 belongs to no shard");
 });
 
-test("a replica id that is used twice, or two replicas on one node, are found", () => {
+test("rejects a duplicate replica id and two replicas on one node", () => {
   const [member, ...others] = first.replicas;
   const stolen = { ...second, replicas: first.replicas };
   expect(check({ ...plan, shards: [first, stolen] })).toThrow("a replica id is used twice");
@@ -30,7 +30,7 @@ test("a replica id that is used twice, or two replicas on one node, are found", 
   expect(check({ ...plan, shards: [crowded, second] })).toThrow("two replicas on one node");
 });
 
-test("maps of one version that differ are found, of two versions not", () => {
+test("rejects different maps only if they have the same version", () => {
   const moved = { ...plan, shards: [{ ...first, epoch: 2 }, second] };
   expect(check(plan, moved)).toThrow("the maps 0 of n1 and n2 differ");
   expect(check(plan, { ...moved, version: 1 })).not.toThrow();

@@ -4,7 +4,7 @@ import { ReadRounds } from "./read-rounds.ts";
 
 const group = groupId(1);
 
-test("a read may be answered when a round that began behind it is confirmed, whoever began it", () => {
+test("a read may be served once any round that started after it is confirmed", () => {
   const rounds = new ReadRounds();
   const read = (): (() => void) => {
     const came = rounds.came();

@@ -81,13 +81,13 @@ const check =
   () =>
     reference().check("n1", image(...found));
 
-test("the rows are those of the applied index beside them", () => {
+test("accepts rows that match the stored applied index", () => {
   expect(check(2, {})).not.toThrow();
   expect(check(5, { a: row(3, "x"), b: row(3, "y") })).not.toThrow();
   expect(check(7, { a: row(7, "z") })).not.toThrow();
 });
 
-test("anything else is not atomic", () => {
+test("rejects rows that do not match the applied index", () => {
   expect(check(5, { a: row(3, "x") })).toThrow("key 5 b is missing, but should be of version 3");
   expect(check(5, { a: row(7, "z"), b: row(3, "y") })).toThrow("key 5 a is of version 7");
   expect(check(7, { a: row(7, "z"), b: row(3, "y") })).toThrow("key 5 b is of version 3, but should be missing");
@@ -95,7 +95,7 @@ test("anything else is not atomic", () => {
   expect(check(7, { a: row(7, "z"), c: row(6, "c") })).toThrow("no command wrote it");
 });
 
-test("of the entry behind the applied index there are the rows of the commands that are done", () => {
+test("expects the rows of the applied commands of a partly applied entry", () => {
   const position = new Uint8Array(30);
   position[0] = 2;
   position[position.length - 4 - 2] = 1;
@@ -115,11 +115,11 @@ test("of the entry behind the applied index there are the rows of the commands t
   expect(found(7)).toThrow("should be of version 65536");
 });
 
-test("a space that does not serve is nobody's", () => {
+test("ignores a keyspace that is not live", () => {
   expect(check(5, {}, 2)).not.toThrow();
 });
 
-test("keys are counted, and those that end are in the expiry index", () => {
+test("checks the key counts and the expiry index", () => {
   const found = (...beside: readonly [string, Uint8Array][]): (() => void) => {
     const rows = reference();
     rows.applied(group, 9 * PLACES, [{ slot: slot(5), key: "e", row: { version: 9, checksum: 0, expiresAtMs: 700 } }]);

@@ -50,13 +50,13 @@ beforeEach(() => {
   commit([[Opcode.sessionOpen]]);
 });
 
-test("the next command of a session takes effect, and so does each without one", () => {
+test("the next command of a session takes effect, as does every command without a session", () => {
   const index = commit([set(1), [opcodeOf("incr")], set(2)]);
   expect(ran(index, "set", "incr", "set")).not.toThrow();
   expect(ran(index, "set", "set")).toThrow("the model expects [set,incr,set]");
 });
 
-test("command by command, none that is due may be left out, wherever the process began", () => {
+test("a replica must not skip an expected command, wherever its process started", () => {
   const index = commit([set(1), set(1), [opcodeOf("incr")], set(2)]);
   const at = (position: number): number => index * PLACES + position;
   expect(() => table.applied(GROUP, at(0), "set", "n1", at(-PLACES))).not.toThrow();
@@ -71,35 +71,35 @@ test("command by command, none that is due may be left out, wherever the process
   expect(() => table.applied(GROUP, at(0), "set", "n1", at(0))).toThrow();
 });
 
-test("a retry runs nowhere again, in the same entry or later", () => {
+test("a retry is not executed again, in the same entry or a later one", () => {
   expect(ran(commit([set(1), set(1)]), "set")).not.toThrow();
   const later = commit([set(1)]);
   expect(ran(later)).not.toThrow();
   expect(ran(later, "set")).toThrow("each command of a session takes effect once");
 });
 
-test("what overtook another, or belongs to no session, is not run", () => {
+test("a command that is out of order or has an unknown session is not executed", () => {
   expect(ran(commit([set(2)]), "set")).toThrow();
   expect(ran(commit([[opcodeOf("set"), { session: 5, sequence: 1, ackedBelow: 1 }]]), "set")).toThrow();
 });
 
-test("what the leader refused has taken its number", () => {
+test("a command that the leader rejected consumes its sequence number", () => {
   expect(ran(commit([[Opcode.refuse, { session: SESSION, sequence: 1, ackedBelow: 1 }], set(1)]), "set")).toThrow();
   expect(ran(commit([set(2)]), "set")).not.toThrow();
 });
 
-test("a session that keeps too many replies takes nothing more before some are acknowledged", () => {
+test("a session with too many stored replies accepts nothing until some are acknowledged", () => {
   for (let sequence = 1; sequence <= SESSION_REPLIES_MAX; sequence += 1) commit([set(sequence)]);
   expect(ran(commit([set(SESSION_REPLIES_MAX + 1)]), "set")).toThrow();
   expect(ran(commit([set(SESSION_REPLIES_MAX + 1, 2)]), "set")).not.toThrow();
 });
 
-test("a session that nobody used for too long, by log time, is gone", () => {
+test("an idle session expires by log time", () => {
   expect(ran(commit([set(1)], SESSION_IDLE_MS), "set")).not.toThrow();
   expect(ran(commit([set(2)], 2 * SESSION_IDLE_MS + 1), "set")).toThrow();
 });
 
-test("where there is no room for another session, the one that was not used for the longest time is gone", () => {
+test("a full session table evicts the least recently used session", () => {
   table = new SessionTable({ ...SESSION_LIMITS, sessionsMax: 2 });
   last = BOOTSTRAP.index;
   const of = (session: number, sequence: number): Written => [opcodeOf("set"), { session, sequence, ackedBelow: 1 }];

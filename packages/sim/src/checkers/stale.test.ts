@@ -15,19 +15,19 @@ const check = (history: readonly Operation[], ...reads: readonly StaleRead[]) =>
 
 const ab = [set(1, 2, "a"), set(3, 4, "b")];
 
-test("however old a value is, it was written", () => {
+test("a read may return any old value that was written", () => {
   expect(check(ab, read(5, 6, "a"))).not.toThrow();
   expect(check(ab, read(5, 6, null))).not.toThrow();
   expect(check(ab, read(5, 6, "z"))).toThrow("no client wrote");
 });
 
-test("it is not from the future, nor refused", () => {
+test("a read must not return a future or rejected write", () => {
   expect(check([set(7, 8, "a")], read(5, 6, "a"))).toThrow("came later");
   expect(check([set(1, 2, "a", "refused")], read(5, 6, "a"))).toThrow("refused");
   expect(check([set(1, never, "a", "unknown")], read(5, 6, "a"))).not.toThrow();
 });
 
-test("one connection does not go back in time, another may", () => {
+test("reads are monotonic within a connection, but not across connections", () => {
   expect(check(ab, read(5, 6, "a"), read(7, 8, "b"))).not.toThrow();
   expect(check(ab, read(5, 6, "b"), read(7, 8, "a"))).toThrow("then the older a");
   expect(check(ab, read(5, 6, "b"), read(7, 8, "a", "s1.2"))).not.toThrow();
@@ -35,7 +35,7 @@ test("one connection does not go back in time, another may", () => {
   expect(check([set(1, 4, "a"), set(2, 3, "b")], read(5, 6, "b"), read(7, 8, "a"))).not.toThrow();
 });
 
-test("what one connection saw is not gone, unless somebody deleted it", () => {
+test("a key that a connection has seen disappears only if it was deleted", () => {
   expect(check(ab, read(5, 6, "b"), read(7, 8, null))).toThrow("then nothing");
   expect(check([...ab, del(5, never, 0, "unknown")], read(5, 6, "b"), read(7, 8, null))).not.toThrow();
   // What was deleted before it was written is no excuse.

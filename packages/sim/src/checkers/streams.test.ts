@@ -28,7 +28,7 @@ function check(additions: readonly Addition[], ...reads: readonly StreamRead[]):
 
 const TWO = [added("a", 1, 2, "5-0"), added("b", 3, 4, "5-1")];
 
-test("what streams may do", () => {
+test("accepts valid stream histories", () => {
   check(TWO, read("all", 5, "5-0=a"), read("all", 7, "5-1=b"), read("all", 9));
   check(TWO, read("group 1", 5, "5-0=a"), read("group 2", 7, "5-1=b"), read("group 1", 9));
   // Its answer was lost, and it was there: or it came later.
@@ -48,6 +48,6 @@ test.each<[string, readonly Addition[], readonly StreamRead[]]>([
   ["before it was added", [added("a", 9, 10)], [read("all", 5, "5-0=a")]],
   ["but it is 5-0", TWO, [read("group 1", 5, "5-2=a")]],
   ["was given to group 1, and then to group 2", TWO, [read("group 1", 5, "5-0=a"), read("group 2", 5, "5-0=a")]],
-])("found: %s", (what, additions, reads) => {
+])("rejects: %s", (what, additions, reads) => {
   expect(() => check(additions, ...reads)).toThrow(what);
 });

@@ -43,7 +43,7 @@ class Script {
 const UNSEEN = "SCAN missed a key that existed throughout";
 const GHOST = "SCAN returned a key that did not exist";
 
-test("a key that is there all the while is seen; one that is not is not", () => {
+test("a scan must return the keys that exist throughout, and none that are absent throughout", () => {
   const script = new Script();
   script.done("set", "a");
   script.done("incr", "n");
@@ -59,7 +59,7 @@ test("a key that is there all the while is seen; one that is not is not", () => 
   expect(script.check(began, 3)).toThrow("DBSIZE is 3");
 });
 
-test("writing a key that is there again changes nothing: it has to be seen", () => {
+test("an existing key that is overwritten must still be returned", () => {
   const script = new Script();
   script.done("set", "a");
   const began = script.now();
@@ -68,7 +68,7 @@ test("writing a key that is there again changes nothing: it has to be seen", () 
   expect(script.check(began, [])).toThrow(UNSEEN);
 });
 
-test("what is deleted, written, or may have been, meanwhile is seen or not", () => {
+test("a key that may have been written or deleted during the scan is optional", () => {
   for (const change of ["during", "unknown before", "open"] as const) {
     const script = new Script();
     script.done("set", "a");
@@ -86,7 +86,7 @@ test("what is deleted, written, or may have been, meanwhile is seen or not", () 
   }
 });
 
-test("what was refused never happened", () => {
+test("a rejected write has no effect", () => {
   const script = new Script();
   script.done("set", "a");
   script.end(script.begin("del", "a"), "refused");
@@ -96,7 +96,7 @@ test("what was refused never happened", () => {
   expect(script.check(began, ["a", "b"])).toThrow(GHOST);
 });
 
-test("a read says what there is, also behind a write that nobody knows the end of", () => {
+test("a read establishes whether a key exists, even after a write with an unknown outcome", () => {
   const script = new Script();
   script.done("set", "a", 50);
   expect(script.check(script.now(), [])).not.toThrow();
@@ -108,7 +108,7 @@ test("a read says what there is, also behind a write that nobody knows the end o
   expect(script.check(script.now(), [])).toThrow(`${UNSEEN}: b`);
 });
 
-test("FLUSHALL ends all keys", () => {
+test("FLUSHALL deletes all keys", () => {
   const script = new Script();
   script.done("set", "a");
   script.done("set", "b");

@@ -68,7 +68,7 @@ test("a completed write survives every crash", () => {
   }
 });
 
-test("a power failure leaves any sectors of a write under way, each whole or not at all; its completion never comes", () => {
+test("a power failure leaves any whole sectors of a write in flight, and the write never completes", () => {
   const outcomes = new Set<string>();
   for (let seed = 1; seed <= 200; seed += 1) {
     const { world, mounted } = withFile(seed, 4096);
@@ -104,7 +104,7 @@ test("what a killed process wrote can be seen, and is lost with the power unless
   expect(Math.min(seen.kept, seen.lost, seen.synced)).toBeGreaterThan(0);
 });
 
-test("a file that was being made is absent, short or whole", () => {
+test("a file that was being created is missing, short or complete", () => {
   const sizes = new Set<number | undefined>();
   for (let seed = 1; seed <= 100; seed += 1) {
     const world = new World(seed);
@@ -115,7 +115,7 @@ test("a file that was being made is absent, short or whole", () => {
   expect(sizes).toEqual(new Set([undefined, 0, SECTOR, 2 * SECTOR, 3 * SECTOR]));
 });
 
-test("the code of a crashed process is stopped when it goes on", () => {
+test("the code of a crashed process is stopped if it continues", () => {
   const { world, mounted } = withFile(1, SECTOR);
   const file = mounted.open("file");
   world.disk.crash();
@@ -146,7 +146,7 @@ test("a hanging disk completes nothing until it resumes", () => {
   expect(done).toBe(true);
 });
 
-test("a full disk, a failed write and a caller who changes bytes under way are errors", () => {
+test("a full disk, a failed write and modified bytes in flight are errors", () => {
   const { world, mounted } = withFile(1, SECTOR);
   world.disk.capacityBytes = 2 * SECTOR;
   expect(() => mounted.writeFile("other", ones(SECTOR + 1))).toThrow(/SHERD_DISK_FULL/);
@@ -172,7 +172,7 @@ test("a flipped bit", () => {
   expect(world.disk.bytes("file")[17]).toBe(8);
 });
 
-test("a bit flips in what is old, never in the last completed write", () => {
+test("bits flip only in old data, never in the last completed write", () => {
   for (let seed = 1; seed <= 200; seed += 1) {
     const { world, mounted } = withFile(seed, 4 * SECTOR, "log/file");
     expect(world.disk.flipOldBit("log", () => world.random32())).toBe(false);
@@ -187,7 +187,7 @@ test("a bit flips in what is old, never in the last completed write", () => {
   }
 });
 
-test("a misdirected write is reported done and lies elsewhere; a crash before the next write takes it back", () => {
+test("a misdirected write succeeds at the wrong position, and a crash before the next write undoes it", () => {
   let elsewhere = 0;
   for (let seed = 1; seed <= 100; seed += 1) {
     const { world, mounted } = withFile(seed, 4 * SECTOR, "log/file");
@@ -211,7 +211,7 @@ test("a misdirected write is reported done and lies elsewhere; a crash before th
   expect(elsewhere).toBeGreaterThan(50);
 });
 
-test("a slow disk takes longer, but not for ever", () => {
+test("a slow disk has a bounded latency", () => {
   const { world, mounted } = withFile(1, SECTOR);
   world.disk.slowFactor = 100;
   const began = world.nowMs;

@@ -14,7 +14,7 @@ function workUntilError(store: WorkingStore): void {
   store.error = error;
 }
 
-test("a write that the device refuses ends the node, and is no damage of the store", () => {
+test("a write error terminates the node and does not count as corruption", () => {
   const store = new WorkingStore(1n);
   store.open();
   store.disk.failNext.write = true;
@@ -23,7 +23,7 @@ test("a write that the device refuses ends the node, and is no damage of the sto
   expect(store.error?.message).toContain("EIO");
 });
 
-test("a device that gives no answer to a read ends the node", () => {
+test("a read error of the whole device terminates the node", () => {
   const store = new WorkingStore(2n);
   store.open();
   store.disk.failNext.read = true;

@@ -50,7 +50,7 @@ function append(files: Files): void {
   write(files, file, WRITTEN);
 }
 
-test("a power failure spoils what was not synced, and nothing else", () => {
+test("a power failure corrupts only unsynced data", () => {
   expect([...kinds(outcomes(append, "losePower", true), "a")].sort()).toEqual([
     "all",
     "cut",
@@ -60,14 +60,14 @@ test("a power failure spoils what was not synced, and nothing else", () => {
   ]);
 });
 
-test("a process that is killed leaves what it had written, up to a moment of which nobody has learned", () => {
+test("a killed process leaves its writes up to some point after the last observed one", () => {
   expect([...kinds(outcomes(append, "kill", true), "a")]).toEqual(["all"]);
   expect([...kinds(outcomes(append, "kill", false), "a")]).toEqual(
     expect.arrayContaining(["no file", "less than was synced", "what was synced", "all"]),
   );
 });
 
-test("names that were not synced vanish or come back", () => {
+test("unsynced new files may vanish, and deleted files may reappear", () => {
   const rename = (files: Files): void => {
     append(files);
     files.remove("a");

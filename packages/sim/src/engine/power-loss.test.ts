@@ -57,7 +57,7 @@ test.each(RUNS)(
   },
 );
 
-test.each(SEEDS)("damage in the engine's log gives an earlier state, never a mixture (seed %d)", (seed) => {
+test.each(SEEDS)("corruption in the engine's log yields an earlier state, never a mixture (seed %d)", (seed) => {
   const store = new WorkingStore(seed);
   store.open(() => true);
   let earlier = 0;

@@ -27,14 +27,14 @@ test("a schedule is plain data and the same for a seed, with every kind of fault
   expect(steps.map(({ atMs }) => atMs)).toEqual(steps.map(({ atMs }) => atMs).toSorted((left, right) => left - right));
 });
 
-test("what comes earlier decides nothing about what comes later", () => {
+test("earlier steps do not influence later ones", () => {
   expect(draw(1n, 60_000).slice(0, 100)).toEqual(draw(1n, 30_000).slice(0, 100));
   const fewer = { ...everything, weights: { ...everything.weights, crash: 0 } };
   const times = drawSchedule(new Random(1n), { nodes: NODES, plan: fewer }, 60_000).map(({ atMs }) => atMs);
   expect(times).toEqual(draw(1n, 60_000).map(({ atMs }) => atMs));
 });
 
-test("aimed faults come beside the others, and change none of them", () => {
+test("targeted faults are added without changing the others", () => {
   const aimed = { weights: { "answers lost": 1, "restart to lead": 1 }, everyMs: [100, 500] as const };
   const steps = drawSchedule(new Random(1n), { nodes: NODES, plan: { ...everything, aimed } }, 10_000);
   const blind = steps.filter(({ kind }) => FAULT_KINDS.includes(kind));
@@ -43,7 +43,7 @@ test("aimed faults come beside the others, and change none of them", () => {
   expect(new Set(steps.map(({ ordinal }) => ordinal)).size).toBe(steps.length);
 });
 
-test("steps that are left out do not come, and the others come as they were drawn", () => {
+test("omitted steps are not injected, and the others are injected unchanged", () => {
   const inject = (only?: ReadonlySet<number>): { faults: Faults; crashes: number } => {
     const world = new World(3n);
     const profile = drawProfile(new Random(3n));
@@ -76,7 +76,7 @@ test("the budget is a minority of every group, and once spent stays spent", () =
   expect([...budget.unsoundGroups]).toEqual([0, 1, 2].map(groupId));
 });
 
-test("a run beyond the budget may lose any disk, but empties a minority at most", () => {
+test("a run beyond the budget may corrupt any disk, but wipes at most a minority", () => {
   const plan = makePlan(3, 1);
   const nodes = [...plan.nodes.keys()] as [NodeId, NodeId, NodeId];
   const budget = new Budget(plan, true);
@@ -87,7 +87,7 @@ test("a run beyond the budget may lose any disk, but empties a minority at most"
   expect(budget.budgetExceeded).toBe(true);
 });
 
-test("one node alone has no disk to spare", () => {
+test("a single node has no disk that may be corrupted", () => {
   const plan = makePlan(1, 1);
   expect(new Budget(plan, false).spend([...plan.nodes.keys()][0] as NodeId)).toBe(false);
 });

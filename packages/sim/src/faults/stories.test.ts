@@ -24,7 +24,7 @@ function expectToRead(story: Story, at: Machine, written: ReadonlyMap<string, st
 
 const KEYS = ["a", "b", "c", "d"];
 
-test("a leader whose disk does not answer gives its leadership away, and ends when the disk never does", () => {
+test("a leader whose disk hangs transfers its leadership, and exits if the disk never responds", () => {
   const story = new Story(1n);
   const old = story.leader();
   const written = write(story, old, KEYS);
@@ -44,7 +44,7 @@ test("a leader whose disk does not answer gives its leadership away, and ends wh
   story.cluster.recorder.end(stuck, "unknown");
 });
 
-test("a disk that is slow for a moment ends nothing", () => {
+test("a briefly slow disk causes no exit", () => {
   const story = new Story(2n);
   const old = story.leader();
   old.disk.hang();
@@ -69,7 +69,7 @@ test("a node with an emptied disk is refused under its old name, and nothing is 
   expectToRead(story, leader, written);
 });
 
-test("a node with an emptied disk helps nobody to lead who lacks what was acknowledged", () => {
+test("a node with a wiped disk does not help to elect a leader that lacks acknowledged writes", () => {
   const story = new Story(4n);
   const leader = story.leader();
   const [emptied, behind] = story.others(leader) as [Machine, Machine];
@@ -91,7 +91,7 @@ test("a node with an emptied disk helps nobody to lead who lacks what was acknow
   expectToRead(story, story.leader(), written);
 });
 
-test("all nodes move at once and find each other by their seeds; what was acknowledged is there", () => {
+test("all nodes move at once, find each other by their seeds, and keep acknowledged writes", () => {
   const story = new Story(5n);
   const { machines } = story.cluster;
   const written = write(story, story.leader(), KEYS);
@@ -111,7 +111,7 @@ test("all nodes move at once and find each other by their seeds; what was acknow
   story.waitUntil("all know where all are", moved);
 });
 
-test("two nodes swap their addresses: nobody takes one for the other", () => {
+test("two nodes that swap addresses are not mistaken for each other", () => {
   const story = new Story(6n);
   const written = write(story, story.leader(), KEYS);
   const [left, right] = story.cluster.machines as [Machine, Machine];
@@ -125,7 +125,7 @@ test("two nodes swap their addresses: nobody takes one for the other", () => {
   for (const machine of story.cluster.machines) expectToRead(story, machine, written);
 });
 
-test("a nearly full disk: leaderships go elsewhere; when all are nearly full no data is taken, until there is room", () => {
+test("leaderships leave a nearly full disk, and if all are nearly full no data is accepted until space is freed", () => {
   const story = new Story(7n);
   const old = story.leader();
   // Less than the reserve, enough to go on.
@@ -145,7 +145,7 @@ test("a nearly full disk: leaderships go elsewhere; when all are nearly full no 
   write(story, old, ["k"]);
 });
 
-test("a damaged record in the middle of a log is refused at the start, and the others keep everything", () => {
+test("a node with a corrupt record in the middle of its WAL refuses to start, and the others keep everything", () => {
   const story = new Story(8n);
   const leader = story.leader();
   const written = write(story, leader, KEYS);

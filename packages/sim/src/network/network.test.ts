@@ -72,7 +72,7 @@ class Scene {
 
 const numbers = (count: number): Uint8Array => Uint8Array.from({ length: count }, (_, at) => at % 251);
 
-test("bytes arrive whole, in order, in pieces, each way", () => {
+test("bytes arrive completely, in order and in chunks, in both directions", () => {
   const scene = new Scene();
   const connection = scene.dial();
   for (let at = 0; at < 50; at += 1) connection.write(numbers(1_000).subarray(at * 20, at * 20 + 20));
@@ -87,7 +87,7 @@ test("bytes arrive whole, in order, in pieces, each way", () => {
   expect(scene.answers.events).toEqual(["open"]);
 });
 
-test("who writes more than the other end reads waits for the drain", () => {
+test("a writer that outpaces the reader waits for the drain", () => {
   const scene = new Scene();
   const connection = scene.dial();
   expect(connection.write(numbers(1_000))).toBe(true);
@@ -97,7 +97,7 @@ test("who writes more than the other end reads waits for the drain", () => {
   expect(scene.heard.bytes.length).toBe(301_000);
 });
 
-test("a blocked way holds what is sent, and lets nobody connect", () => {
+test("a blocked link holds sent data and prevents connections", () => {
   const scene = new Scene();
   const connection = scene.dial();
   scene.network.block(A, B);
@@ -113,7 +113,7 @@ test("a blocked way holds what is sent, and lets nobody connect", () => {
   expect(scene.heard.bytes).toEqual(numbers(100));
 });
 
-test("a connection that breaks loses everything behind some byte, also in the middle of a write", () => {
+test("a broken connection loses everything after some byte, even in the middle of a write", () => {
   const lengths = new Set<number>();
   for (let seed = 1n; seed <= 60n; seed += 1n) {
     const scene = new Scene(seed);
@@ -131,7 +131,7 @@ test("a connection that breaks loses everything behind some byte, also in the mi
   expect([...lengths].filter((length) => length % 50 !== 0).length).toBeGreaterThan(20);
 });
 
-test("a killed process refuses; one without power is silent, and when it is back knows nothing of its connections", () => {
+test("a killed process refuses connections, and a host without power is silent and resets them when it returns", () => {
   const killed = new Scene();
   killed.dial();
   killed.network.unbind(B, true);
@@ -151,7 +151,7 @@ test("a killed process refuses; one without power is silent, and when it is back
   expect(dark.answers.events).toEqual(["open", "ended"]);
 });
 
-test("nobody is at an address that was left, and somebody else at one that was taken", () => {
+test("a vacated address is silent, and a reused one reaches its new owner", () => {
   const scene = new Scene();
   scene.network.unbind(B, true);
   scene.network.vacate("b:1");
@@ -162,7 +162,7 @@ test("nobody is at an address that was left, and somebody else at one that was t
   expect(scene.answers.events.at(-1)).toBe("open");
 });
 
-test("a slow way is late and narrow", () => {
+test("a slow link adds latency and limits bandwidth", () => {
   const scene = new Scene();
   const connection = scene.dial();
   scene.network.slow(A, B, 500, 1);

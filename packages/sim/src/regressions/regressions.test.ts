@@ -24,7 +24,7 @@ function leaveBehind(story: Story): { leader: Machine; behind: Machine; other: M
 }
 
 // Found by seed 506: positions of snapshots were known only from flushes of the process that sends them.
-test("a leader that has applied nothing since its start brings the only other replica forward", () => {
+test("a leader that has applied nothing since its start catches up the only other replica", () => {
   const story = new Story(1n, undefined, SMALL_LOG);
   const { leader, behind, other } = leaveBehind(story);
   other.process?.crash("process");
@@ -45,7 +45,7 @@ const PART_AT = 1 + 4 + 8 + 8 + 4;
 const INSTALL = 3;
 const SNAPSHOT_AT = PART_AT + 1 + 8 + 4;
 
-test("a MsgSnapshot that a peer sends like any message of Raft does not end the node that gets it", () => {
+test("a MsgSnapshot that arrives as an ordinary Raft message does not terminate the node", () => {
   let bare = 0;
   const links: NonNullable<Sabotage["links"]> = (real) =>
     replaceMethods(real, {
@@ -71,7 +71,7 @@ test("a MsgSnapshot that a peer sends like any message of Raft does not end the 
 
 // Found by seed 1001 of profile swarm: two leaders of one term. A node whose disk was emptied, and one that had never met
 // it, were a majority, and neither could know that the first had voted before.
-test("nothing begins before every node of three was met once", () => {
+test("a cluster of three does not bootstrap until every node has been contacted", () => {
   const world = new World(1n);
   const profile = drawProfile(new Random(1n), "calm");
   const cluster = new Cluster(world, { ...profile, nodes: 3, shards: 1, sabotage: undefined });

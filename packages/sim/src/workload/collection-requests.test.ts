@@ -41,7 +41,7 @@ describe.skipIf(version === undefined)("the model", () => {
     return seenOf(replies.at(-1) as RespValue);
   }
 
-  test("predicts the reply of Redis to each request that a user of collections draws", {
+  test("predicts the reply of Redis to each request that a collection client draws", {
     timeout: 120_000,
   }, async () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {

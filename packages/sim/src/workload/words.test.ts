@@ -6,7 +6,7 @@ import { COMMANDS, vocabularyOf, Words } from "./words.ts";
 
 const all = allCommands.flatMap((spec) => [spec, ...(spec.subcommands ?? [])]);
 
-test.each(COMMANDS)("most of what is made of %s may run", (name) => {
+test.each(COMMANDS)("most generated %s commands are valid", (name) => {
   const random = new Random(1n);
   const spec = all.find((one) => one.name === name) as CommandSpec;
   const made = Array.from({ length: 100 }, () => new Words(random, vocabularyOf(COMMANDS)).command(name).slice(1));
