@@ -1,13 +1,13 @@
 import type { Node } from "sherd/core/node";
 import { expect, test } from "vitest";
-import type { Machine } from "./node/index.ts";
+import type { SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 
-const isReady = ({ node }: Machine): boolean => node?.status().ready === true;
-const problems = ({ node }: Machine): string[] => node?.status().problems.map(({ kind }) => kind) ?? [];
+const isReady = ({ node }: SimHost): boolean => node?.status().ready === true;
+const problems = ({ node }: SimHost): string[] => node?.status().problems.map(({ kind }) => kind) ?? [];
 
 /** Writes, one after the other, until `enough`; returns how many. */
-function write(story: Story, to: Machine, enough: () => boolean): number {
+function write(story: Story, to: SimHost, enough: () => boolean): number {
   let written = 0;
   while (!enough()) {
     written += 1;
@@ -19,9 +19,9 @@ function write(story: Story, to: Machine, enough: () => boolean): number {
 
 test("a restarted node is ready only when it has what the others had at its return", () => {
   const story = new Story(41n);
-  expect(story.cluster.machines.map(isReady)).toEqual([true, true, true]);
+  expect(story.cluster.hosts.map(isReady)).toEqual([true, true, true]);
   const leader = story.leader();
-  const late = story.others(leader)[0] as Machine;
+  const late = story.others(leader)[0] as SimHost;
   late.process?.crash("power");
   let left = 150;
   write(story, leader, () => left-- === 0);
@@ -49,7 +49,7 @@ test("a restarted node is ready only when it has what the others had at its retu
 test("a partitioned node is ready when it has caught up, not as soon as it is reconnected", () => {
   const story = new Story(42n);
   const leader = story.leader();
-  const cutOff = story.others(leader)[0] as Machine;
+  const cutOff = story.others(leader)[0] as SimHost;
   story.isolate(cutOff);
   story.waitUntil("it notices", () => !isReady(cutOff));
   story.waitUntil("it says why", () => problems(cutOff).join() === "no-leader,node-unreachable");

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { CLOCK_OFFSET_MS_MAX } from "../../server/src/core/leadership/clock-watch.ts";
-import type { Machine } from "./node/index.ts";
+import type { SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 
 const FAR_MS = CLOCK_OFFSET_MS_MAX * 4;
 
-const offsetOf = (machine: Machine): number => Math.abs(machine.node?.inspect().clock.offsetMs ?? 0);
+const offsetOf = (host: SimHost): number => Math.abs(host.node?.inspect().clock.offsetMs ?? 0);
 
 test("a leader with a skewed clock transfers its leadership, and leads again when the clock is corrected", () => {
   const story = new Story(21n);
@@ -27,7 +27,7 @@ test("a leader with a skewed clock transfers its leadership, and leads again whe
 
 test("a node that wakes up with a wrong clock among two that are right stays a follower", () => {
   const story = new Story(22n);
-  const wrong = story.cluster.machines.find((machine) => machine !== story.leader())!;
+  const wrong = story.cluster.hosts.find((host) => host !== story.leader())!;
   wrong.clocks.wallOffsetMs -= FAR_MS;
   story.waitUntil("it knows", () => offsetOf(wrong) > CLOCK_OFFSET_MS_MAX);
   const before = story.leader();

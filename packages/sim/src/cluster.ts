@@ -6,7 +6,7 @@ import { ScriptEngine } from "sherd/core/script";
 import { Agreement } from "./checkers/index.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type NetworkOptions, SimNetwork } from "./network/index.ts";
-import { Machine, type NodeWatcher, type Sabotage, type Sizes } from "./node/index.ts";
+import { type NodeWatcher, type Sabotage, SimHost, type Sizes } from "./node/index.ts";
 import { makePlan, nodeInfo, shardOf } from "./plan.ts";
 import { Recorder } from "./workload/index.ts";
 import { World } from "./world/index.ts";
@@ -52,9 +52,9 @@ export class Cluster {
   readonly plan: ClusterMap;
   readonly network: SimNetwork;
   /** The hosts of the bootstrap plan. */
-  readonly machines: readonly Machine[];
+  readonly hosts: readonly SimHost[];
   /** Hosts that are off and unknown to the cluster. */
-  readonly spares: readonly Machine[];
+  readonly spares: readonly SimHost[];
   readonly recorder: Recorder;
 
   constructor(world: World, options: ClusterOptions) {
@@ -69,8 +69,8 @@ export class Cluster {
     );
     this.recorder = new Recorder(world);
     const agreement = new Agreement(world, (slot) => shardOf(this.plan, slot), options.sizes);
-    const machine = (info: NodeInfo, plan: ClusterMap): Machine =>
-      new Machine({
+    const host = (info: NodeInfo, plan: ClusterMap): SimHost =>
+      new SimHost({
         world,
         network: this.network,
         plan,
@@ -83,12 +83,12 @@ export class Cluster {
         engineKind: options.engine ?? "memory",
         engineMs: options.engineMs,
         newMarks: options.newMarks ?? NEW_MARKS,
-        watcher: this.#withKeyWaits(agreement.watch(info.name, () => this.#machine(info.name).unsound)),
+        watcher: this.#withKeyWaits(agreement.watch(info.name, () => this.#host(info.name).unsound)),
         sabotage: options.sabotage,
       });
-    this.machines = planned.map((info) => machine(info, this.plan));
+    this.hosts = planned.map((info) => host(info, this.plan));
     this.spares = spares.map((info) => {
-      const spare = machine(info, emptyMap(this.plan.clusterId));
+      const spare = host(info, emptyMap(this.plan.clusterId));
       spare.installed = false;
       spare.seeds = planned.map(({ addresses }) => `${addresses.host}:${addresses.peerPort}`);
       return spare;
@@ -105,11 +105,11 @@ export class Cluster {
     return watcher;
   }
 
-  #machine(name: string): Machine {
-    return [...this.machines, ...this.spares].find((machine) => machine.name === name) as Machine;
+  #host(name: string): SimHost {
+    return [...this.hosts, ...this.spares].find((host) => host.name === name) as SimHost;
   }
 
   start(): void {
-    for (const machine of this.machines) machine.start();
+    for (const host of this.hosts) host.start();
   }
 }

@@ -3,7 +3,7 @@ import { FIRST_MARKS } from "sherd/core/cluster";
 import type { Replica } from "sherd/core/replica";
 import { expect, test } from "vitest";
 import { checkKey } from "./checkers/index.ts";
-import type { Machine, Sabotage } from "./node/index.ts";
+import type { Sabotage, SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 
 const KEYS = Array.from({ length: 20 }, (_, at) => `k${at}`);
@@ -26,20 +26,20 @@ const votes = ({ id, machine }: Replica): boolean => {
   return voters.length === 3 && voters.includes(id) && learners.length + votersOutgoing.length === 0;
 };
 
-const replicaAt = (story: Story, machine: Machine) => machine.node?.replicaOf(story.group);
+const replicaAt = (story: Story, host: SimHost) => host.node?.replicaOf(story.group);
 
-function damage(story: Story, machine: Machine): void {
-  machine.process?.run(() => machine.loseRows(story.world.random.stream("damage")));
-  story.waitUntil("it is noticed", () => replicaAt(story, machine)?.damage !== undefined);
+function damage(story: Story, host: SimHost): void {
+  host.process?.run(() => host.loseRows(story.world.random.stream("damage")));
+  story.waitUntil("it is noticed", () => replicaAt(story, host)?.damage !== undefined);
 }
 
 /** Writes and reads through every node, and what was seen fits together. */
 function servesEverywhere(story: Story): void {
-  for (const machine of story.cluster.machines) {
+  for (const host of story.cluster.hosts) {
     for (const key of KEYS.slice(0, 3)) {
       for (const kind of ["get", "set", "get"] as const) {
-        const operation = story.send(machine, kind, key);
-        story.waitUntil(`${kind} ${key} at ${machine.name}`, () => operation.outcome !== "open");
+        const operation = story.send(host, kind, key);
+        story.waitUntil(`${kind} ${key} at ${host.name}`, () => operation.outcome !== "open");
         expect(operation.outcome).toBe("done");
       }
     }
@@ -62,10 +62,10 @@ test("a leader with corrupt rows transfers its leadership and stays a voter, als
   story.waitUntil("one leads", () => story.leaders().length === 1);
 
   // Without its vote there is no majority.
-  const third = story.others(damaged).find((machine) => machine !== story.leader()) as Machine;
+  const third = story.others(damaged).find((host) => host !== story.leader()) as SimHost;
   third.process?.crash("process");
   const [leader] = story.leaders();
-  const write = story.send(leader as Machine, "set", "k0");
+  const write = story.send(leader as SimHost, "set", "k0");
   story.waitUntil("it is acknowledged by the damaged replica", () => write.outcome === "done");
   expect(replicaAt(story, damaged)?.leads).toBe(false);
   third.start();
@@ -76,7 +76,7 @@ test("a leader with corrupt rows transfers its leadership and stays a voter, als
 test("a corrupt replica never leads, even if it is preferred and told to", () => {
   const story = notMadeAnew(12n);
   written(story);
-  const [damaged] = story.others(story.leader()) as [Machine, Machine];
+  const [damaged] = story.others(story.leader()) as [SimHost, SimHost];
   damage(story, damaged);
   const leader = story.leader();
   leader.process?.run(() => {
@@ -104,7 +104,7 @@ test("a corrupt replica is rebuilt under a new id while clients continue, whiche
     return replica !== undefined && replica.id !== before && replica.serves && votes(replica);
   };
   for (let round = 0; round < 40 && !isNew(); round += 1) {
-    const leader = story.cluster.machines.find(({ node }) => node?.replicaOf(META_GROUP)?.leads === true);
+    const leader = story.cluster.hosts.find(({ node }) => node?.replicaOf(META_GROUP)?.leads === true);
     if (round % 4 === 1) {
       leader?.process?.crash("process");
       leader?.start();
@@ -114,7 +114,7 @@ test("a corrupt replica is rebuilt under a new id while clients continue, whiche
   story.waitUntil("it votes and serves", isNew);
   servesEverywhere(story);
   // Its rows alone are enough, and nobody knows the old id any more.
-  const [other] = story.others(damaged) as [Machine];
+  const [other] = story.others(damaged) as [SimHost];
   other.process?.crash("power");
   story.waitUntil("one leads", () => story.leaders().length === 1);
   const reads = KEYS.map((key) => story.send(damaged, "get", key));
@@ -125,7 +125,7 @@ test("a corrupt replica is rebuilt under a new id while clients continue, whiche
 
 test("a node is not ready until its rebuilt replica votes, so a rolling restart does not proceed too early", () => {
   const story = new Story(14n);
-  const damaged = story.others(story.leader())[0] as Machine;
+  const damaged = story.others(story.leader())[0] as SimHost;
   written(story);
   const old = replicaAt(story, damaged)?.id;
   damage(story, damaged);
@@ -169,8 +169,8 @@ test("a rebuild waits for an unfinished upgrade, and reports that", () => {
 
 test("a corrupt replica of the meta group is rebuilt, whichever node leads the group", () => {
   const story = new Story(15n);
-  const leads = ({ node }: Machine): boolean => node?.replicaOf(META_GROUP)?.leads === true;
-  const damaged = story.cluster.machines.find(leads) as Machine;
+  const leads = ({ node }: SimHost): boolean => node?.replicaOf(META_GROUP)?.leads === true;
+  const damaged = story.cluster.hosts.find(leads) as SimHost;
   const replica = damaged.node?.replicaOf(META_GROUP) as Replica;
   damaged.process?.run(() => replica.space.giveUp(new SherdError("SHERD_STORE_DAMAGED", "A block.")));
   story.waitUntil("another one votes and serves", () => {
@@ -178,7 +178,7 @@ test("a corrupt replica of the meta group is rebuilt, whichever node leads the g
     return next !== undefined && next.id !== replica.id && next.serves && votes(next);
   });
   expect(damaged.node?.map.membership?.removed).toEqual([replica.id]);
-  expect(story.cluster.machines.filter(leads)).toHaveLength(1);
+  expect(story.cluster.hosts.filter(leads)).toHaveLength(1);
 });
 
 /** A compaction leaves out what it cannot read while the replica still serves: older versions of rows come to light. */
@@ -195,16 +195,16 @@ test("old values would reappear if a compaction continued before the corrupt row
   const story = new Story(13n, resumesEarly);
   written(story);
   // A new process has nothing in memory, and reads what the engine has.
-  const [machine] = story.others(story.leader()) as [Machine, Machine];
-  machine.process?.crash("process");
-  machine.start();
+  const [host] = story.others(story.leader()) as [SimHost, SimHost];
+  host.process?.crash("process");
+  host.start();
   story.pass(3_000);
   for (let block = 0; block < 10; block += 1) {
-    machine.process?.run(() => machine.loseRows(story.world.random.stream(`block ${block}`)));
+    host.process?.run(() => host.loseRows(story.world.random.stream(`block ${block}`)));
     story.pass(100);
   }
-  story.transferLeader(machine);
-  const reads = KEYS.map((key) => story.send(machine, "get", key));
+  story.transferLeader(host);
+  const reads = KEYS.map((key) => story.send(host, "get", key));
   story.waitUntil("they are read", () => reads.every(({ outcome }) => outcome !== "open"));
   expect(KEYS.every((key) => checkKey(story.cluster.recorder.of(key)).linearizable)).toBe(false);
 });

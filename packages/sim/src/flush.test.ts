@@ -1,7 +1,7 @@
 import { type Slot, slot } from "sherd/core/base";
 import { FLUSH } from "sherd/core/machine";
 import { expect, test } from "vitest";
-import type { Machine } from "./node/index.ts";
+import type { SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 
 const KEYS = Array.from({ length: 30 }, (_, at) => `k${at}`);
@@ -9,7 +9,7 @@ const ROUNDS = 20;
 
 /** How many keys each node has, by its own state: its replica is up to date. */
 const keysOf = (story: Story): (number | undefined)[] =>
-  story.cluster.machines.map(({ node }) => node?.replicaOf(story.group)?.machine.keyspace.keys);
+  story.cluster.hosts.map(({ node }) => node?.replicaOf(story.group)?.machine.keyspace.keys);
 
 /** The checkers compare the rows that every end of a process leaves with what the entries make. */
 test.each([11n, 12n, 13n])(
@@ -17,12 +17,12 @@ test.each([11n, 12n, 13n])(
   (seed) => {
     const story = new Story(seed);
     const random = story.world.random.stream("story");
-    const some = (): Machine => story.cluster.machines[random.below(3)] as Machine;
+    const some = (): SimHost => story.cluster.hosts[random.below(3)] as SimHost;
     let flushes = 0;
-    const flush = (machine: Machine): void =>
-      machine.process?.run(() => {
+    const flush = (host: SimHost): void =>
+      host.process?.run(() => {
         const complete = (): void => void (flushes += 1);
-        machine.node?.execute({
+        host.node?.execute({
           spec: FLUSH,
           args: [],
           slot: slot(0) as Slot,
@@ -47,12 +47,12 @@ test.each([11n, 12n, 13n])(
       const leader = story.leaders()[0]?.node?.replicaOf(story.group);
       return (
         leader !== undefined &&
-        story.cluster.machines.every(({ node }) => node?.replicaOf(story.group)?.applied === leader.applied)
+        story.cluster.hosts.every(({ node }) => node?.replicaOf(story.group)?.applied === leader.applied)
       );
     });
     expect(flushes).toBeGreaterThan(ROUNDS / 3);
     expect(new Set(keysOf(story)).size).toBe(1);
-    for (const machine of story.cluster.machines) machine.process?.crash("power");
+    for (const host of story.cluster.hosts) host.process?.crash("power");
     story.cluster.start();
     story.waitUntil("a leader", () => story.leaders().length === 1);
   },

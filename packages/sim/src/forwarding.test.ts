@@ -1,13 +1,13 @@
 import { latin1Bytes, type NodeId, observeMarks, slot } from "sherd/core/base";
 import { type CommandSpec, commandByName, type Reply } from "sherd/core/command";
 import { expect, test } from "vitest";
-import { type Machine, replaceMethods } from "./node/index.ts";
+import { replaceMethods, type SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 
 const SLOT_OF_K = slot(7629);
 
 /** A command on the key `k`, given to a node; the reply as it is, once it is there. */
-function ask(to: Machine, name: "set" | "get" | "del" | "incr"): { reply: Reply | undefined } {
+function ask(to: SimHost, name: "set" | "get" | "del" | "incr"): { reply: Reply | undefined } {
   const answer: { reply: Reply | undefined } = { reply: undefined };
   const args = (name === "set" ? ["k", "v"] : ["k"]).map(latin1Bytes);
   const spec = commandByName(latin1Bytes(name)) as CommandSpec;
@@ -24,12 +24,12 @@ const OK = { type: "simple", text: "OK" };
 test("a leader whose disk is nearly full refuses a forwarded write at once, keeps its shard, and takes deletes", () => {
   const story = new Story(11n);
   const leader = story.leader();
-  const [other] = story.others(leader) as [Machine];
+  const [other] = story.others(leader) as [SimHost];
   const before = ask(other, "set");
   story.waitUntil("it is written", () => before.reply !== undefined);
   expect(before.reply).toEqual(OK);
   // All disks: nobody would be better off as the leader.
-  for (const machine of story.cluster.machines) if (machine.node !== undefined) machine.node.diskFull = true;
+  for (const host of story.cluster.hosts) if (host.node !== undefined) host.node.diskFull = true;
   const answers = [ask(other, "set"), ask(other, "del"), ask(other, "set")];
   story.pass(100);
   expect(answers.map(({ reply }) => reply)).toEqual([
@@ -39,7 +39,7 @@ test("a leader whose disk is nearly full refuses a forwarded write at once, keep
   ]);
   story.pass(5_000);
   expect(story.leaders()).toEqual([leader]);
-  for (const machine of story.cluster.machines) if (machine.node !== undefined) machine.node.diskFull = false;
+  for (const host of story.cluster.hosts) if (host.node !== undefined) host.node.diskFull = false;
   const after = ask(other, "set");
   story.pass(100);
   expect(after.reply).toEqual(OK);
@@ -47,7 +47,7 @@ test("a leader whose disk is nearly full refuses a forwarded write at once, keep
 
 test("a node whose disk is nearly full forwards to a leader that has room", () => {
   const story = new Story(12n);
-  const [full] = story.others(story.leader()) as [Machine];
+  const [full] = story.others(story.leader()) as [SimHost];
   if (full.node !== undefined) full.node.diskFull = true;
   const write = ask(full, "set");
   story.pass(100);
@@ -77,7 +77,7 @@ test("a leader that does not know a forwarded command says so at once; the sessi
       isUp: (node) => links.isUp(node),
     }),
   });
-  const [other] = story.others(story.leader()) as [Machine];
+  const [other] = story.others(story.leader()) as [SimHost];
   rewrite = true;
   const [set, get] = [ask(other, "set"), ask(other, "get")];
   story.pass(100);
@@ -101,7 +101,7 @@ test("a duplicate of a forwarded write has no effect, even long after its reply 
         },
       }),
   });
-  const [other] = story.others(story.leader()) as [Machine];
+  const [other] = story.others(story.leader()) as [SimHost];
   const counted = (): unknown => {
     const answer = ask(other, "incr");
     story.pass(100);

@@ -3,7 +3,7 @@ import type { CommandSpec, Reply } from "sherd/core/command";
 import { decodeKeyPageReply, encodeKeyPageRequest, FLUSH, KEY_PAGE } from "sherd/core/machine";
 import { expect, test } from "vitest";
 import { checkKey, describe as describeOperation, Histories, type Operation } from "./checkers/index.ts";
-import type { Machine } from "./node/index.ts";
+import type { SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 import { call, judge } from "./workload/index.ts";
 
@@ -13,15 +13,15 @@ const LAST_SLOT = slot(16_383);
 class Troubled extends Story {
   readonly random = this.world.random.stream("trouble");
 
-  some(): Machine {
-    return this.random.pick(this.cluster.machines);
+  some(): SimHost {
+    return this.random.pick(this.cluster.hosts);
   }
 
   ask(spec: CommandSpec, at: number, args: readonly Uint8Array[], answered: (reply: Reply) => void): void {
-    const machine = this.some();
-    const { process } = machine;
+    const host = this.some();
+    const { process } = host;
     process?.run(() => {
-      machine.node?.execute({ spec, args, slot: slot(at) as Slot, redirect: false, stale: false, complete: answered });
+      host.node?.execute({ spec, args, slot: slot(at) as Slot, redirect: false, stale: false, complete: answered });
     });
   }
 
@@ -36,16 +36,16 @@ class Troubled extends Story {
         leader.node?.env.requestPass();
       });
     }
-    const down = this.cluster.machines.filter(({ process }) => process === undefined);
-    for (const machine of down) if (this.random.chance(0.3)) machine.start();
+    const down = this.cluster.hosts.filter(({ process }) => process === undefined);
+    for (const host of down) if (this.random.chance(0.3)) host.start();
     if (down.length === 0 && this.random.chance(0.12)) to.process?.crash("power");
   }
 
   over(): void {
     this.cluster.network.heal();
-    for (const machine of this.cluster.machines) if (machine.process === undefined) machine.start();
+    for (const host of this.cluster.hosts) if (host.process === undefined) host.start();
     // A request to a node that is still starting is lost.
-    this.waitUntil("all nodes", () => this.cluster.machines.every(({ node }) => node !== undefined));
+    this.waitUntil("all nodes", () => this.cluster.hosts.every(({ node }) => node !== undefined));
     this.waitUntil("a leader", () => this.leaders().length === 1);
   }
 }

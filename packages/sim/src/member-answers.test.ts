@@ -13,7 +13,7 @@ import {
 import type { Reply } from "sherd/core/command";
 import type { ChangeMembers } from "sherd/core/node";
 import { expect, test } from "vitest";
-import type { Machine } from "./node/index.ts";
+import type { SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 
 const TOKEN = { hash: "ab".repeat(32), untilMs: 1_000 };
@@ -54,7 +54,7 @@ const CASES: readonly Case[] = [
   },
 ];
 
-function say(story: Story, at: Machine, make: ChangeMembers): Reply | undefined {
+function say(story: Story, at: SimHost, make: ChangeMembers): Reply | undefined {
   let answer: Reply | undefined;
   at.process?.run(() => at.node?.changeMembers(make, (reply) => (answer = reply)));
   story.waitUntil("the answer", () => answer !== undefined);
@@ -63,8 +63,8 @@ function say(story: Story, at: Machine, make: ChangeMembers): Reply | undefined 
 
 test.each(CASES)("a node that has missed the last change still replies correctly: $what", (one) => {
   const story = new Story(77n);
-  const leader = story.cluster.machines.find(({ node }) => node?.replicaOf(META_GROUP)?.leads === true) as Machine;
-  const [other] = story.others(leader) as [Machine];
+  const leader = story.cluster.hosts.find(({ node }) => node?.replicaOf(META_GROUP)?.leads === true) as SimHost;
+  const [other] = story.others(leader) as [SimHost];
   expect(say(story, leader, one.first)).toMatchObject({ type: "simple" });
   expect(leader.node?.map.membership).toBeDefined();
   expect(other.node?.map.membership).toBeUndefined();

@@ -3,7 +3,7 @@ import { type ClusterMap, emptyMap, emptyNode, letIn, placementsOf, replaceNode 
 import type { ChangeMembers } from "sherd/core/node";
 import { encodeConfChange } from "sherd/core/raft";
 import { expect, test } from "vitest";
-import { type Machine, replaceMethods, type Sabotage } from "./node/index.ts";
+import { replaceMethods, type Sabotage, type SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 
 /** Of `core/messages`. */
@@ -11,16 +11,16 @@ const RAFT_MESSAGE = 1;
 const CERTIFIED = { certified: true, tokenHash: undefined, nowMs: 0 };
 
 /** The operator's word, at a node that runs. */
-function say(story: Story, at: Machine, make: ChangeMembers): void {
+function say(story: Story, at: SimHost, make: ChangeMembers): void {
   let answer: unknown;
   at.process?.run(() => at.node?.changeMembers(make, (reply) => (answer = reply)));
   story.waitUntil("the answer", () => answer !== undefined);
   expect(answer).toMatchObject({ type: "simple" });
 }
 
-function join(story: Story, spare: Machine, name = spare.name): void {
-  const [at] = story.cluster.machines.filter(({ node }) => node !== undefined);
-  say(story, at as Machine, (draft) => letIn(draft, { ...spare.info, name }, CERTIFIED));
+function join(story: Story, spare: SimHost, name = spare.name): void {
+  const [at] = story.cluster.hosts.filter(({ node }) => node !== undefined);
+  say(story, at as SimHost, (draft) => letIn(draft, { ...spare.info, name }, CERTIFIED));
   const map = (): ClusterMap | undefined => at?.node?.map;
   story.waitUntil("its place in the map", () => map()?.nodes.has(spare.info.id) === true);
   spare.plan = emptyMap((map() as ClusterMap).clusterId);
@@ -28,11 +28,11 @@ function join(story: Story, spare: Machine, name = spare.name): void {
 }
 
 /** Every group's replicas run where the map says, and vote; nobody has any other. */
-function isWhole(machines: readonly Machine[], copies: number): boolean {
-  const map = machines[0]?.node?.map as ClusterMap;
+function isWhole(hosts: readonly SimHost[], copies: number): boolean {
+  const map = hosts[0]?.node?.map as ClusterMap;
   return placementsOf(map).every(({ group, replicas }) => {
     if (group !== META_GROUP && replicas.length !== copies) return false;
-    return machines.every(({ info, node }) => {
+    return hosts.every(({ info, node }) => {
       const here = node?.replicaOf(group);
       const planned = replicas.find((replica) => replica.node === info.id);
       if (here === undefined || planned === undefined) return here === planned;
@@ -47,12 +47,12 @@ function isWhole(machines: readonly Machine[], copies: number): boolean {
   });
 }
 
-const namesAt = ({ node }: Machine): string[] => [...(node?.map.nodes.values() ?? [])].map(({ name }) => name).sort();
+const namesAt = ({ node }: SimHost): string[] => [...(node?.map.nodes.values() ?? [])].map(({ name }) => name).sort();
 
 test("a node whose disk is lost is replaced by a new one under its name, with all that was acknowledged", () => {
   const story = new Story(31n, undefined, {}, 1);
-  const [first, lost, third] = story.cluster.machines as [Machine, Machine, Machine];
-  const [spare] = story.cluster.spares as [Machine];
+  const [first, lost, third] = story.cluster.hosts as [SimHost, SimHost, SimHost];
+  const [spare] = story.cluster.spares as [SimHost];
   const written = Array.from({ length: 50 }, (_, at) => story.send(first, "set", `key:${at}`));
   story.waitUntil("answers", () => written.every(({ outcome }) => outcome === "done"));
   lost.process?.crash("power");
@@ -72,8 +72,8 @@ test("a node whose disk is lost is replaced by a new one under its name, with al
 
 test("three nodes grow to five and shrink to three others while the meta leader crashes repeatedly", () => {
   const story = new Story(32n, undefined, {}, 2);
-  const [first, second, third] = story.cluster.machines as [Machine, Machine, Machine];
-  const spares = story.cluster.spares as [Machine, Machine];
+  const [first, second, third] = story.cluster.hosts as [SimHost, SimHost, SimHost];
+  const spares = story.cluster.spares as [SimHost, SimHost];
   const all = [first, second, third, ...spares];
   const written = Array.from({ length: 50 }, (_, at) => story.send(first, "set", `key:${at}`));
   story.waitUntil("answers", () => written.every(({ outcome }) => outcome === "done"));
@@ -87,18 +87,18 @@ test("three nodes grow to five and shrink to three others while the meta leader 
       }
       story.pass(1_000);
     }
-    for (const machine of all) if (!machine.alive && machine.refusal === undefined) machine.start();
+    for (const host of all) if (!host.alive && host.refusal === undefined) host.start();
     story.waitUntil("whole", whole);
   };
   for (const spare of spares) join(story, spare);
   killLeaders(() => isWhole(all, 3));
-  for (const machine of [first, second]) {
+  for (const host of [first, second]) {
     story.waitUntil("a leader of the map", () => all.some(({ node }) => node?.replicaOf(META_GROUP)?.leads === true));
-    say(story, third, (draft) => emptyNode(draft, machine.name, "removed"));
+    say(story, third, (draft) => emptyNode(draft, host.name, "removed"));
   }
   const left = [third, ...spares];
   killLeaders(() => isWhole(left, 3) && namesAt(third).length === 3);
-  for (const machine of [first, second]) machine.process?.crash("process");
+  for (const host of [first, second]) host.process?.crash("process");
   const reads = written.map(({ keys: [key] }) => story.send(spares[0], "get", key as string));
   story.waitUntil("answers", () => reads.every(({ outcome }) => outcome === "done"));
   expect(reads.map((read) => read.kind === "get" && read.result)).toEqual(
@@ -108,16 +108,16 @@ test("three nodes grow to five and shrink to three others while the meta leader 
 
 test("the cluster id changes with the membership, and a node that was down meanwhile still rejoins", () => {
   const story = new Story(34n, undefined, {}, 1);
-  const [first, second, away] = story.cluster.machines as [Machine, Machine, Machine];
-  const [spare] = story.cluster.spares as [Machine];
-  const idAt = ({ node }: Machine): unknown => node?.map.clusterId;
+  const [first, second, away] = story.cluster.hosts as [SimHost, SimHost, SimHost];
+  const [spare] = story.cluster.spares as [SimHost];
+  const idAt = ({ node }: SimHost): unknown => node?.map.clusterId;
   const before = idAt(first);
   away.process?.crash("power");
   story.waitUntil("silence", () => first.node?.isUp(away.info.id) === false);
   join(story, spare);
   expect(idAt(first)).not.toBe(before);
-  const versionAt = ({ node }: Machine): number | undefined => node?.map.version;
-  story.waitUntil("all know it", () => [second, spare].every((machine) => versionAt(machine) === versionAt(first)));
+  const versionAt = ({ node }: SimHost): number | undefined => node?.map.version;
+  story.waitUntil("all know it", () => [second, spare].every((host) => versionAt(host) === versionAt(first)));
   // Of those that it knows nobody is there; the one that is there is known by no plan.
   first.process?.crash("power");
   second.process?.crash("power");
@@ -159,8 +159,8 @@ test("a node without replicas keeps no idle group awake while it is away", () =>
       }),
   };
   const story = new Story(35n, counted, {}, 1);
-  const [first, second, drained] = story.cluster.machines as [Machine, Machine, Machine];
-  const [spare] = story.cluster.spares as [Machine];
+  const [first, second, drained] = story.cluster.hosts as [SimHost, SimHost, SimHost];
+  const [spare] = story.cluster.spares as [SimHost];
   join(story, spare);
   const all = [first, second, drained, spare];
   story.waitUntil("whole", () => isWhole(all, 3));
@@ -175,45 +175,45 @@ test("a node without replicas keeps no idle group awake while it is away", () =>
 
 test("all initial hosts are replaced, and do not bootstrap a second cluster when wiped and isolated", () => {
   const story = new Story(37n, undefined, {}, 3);
-  const { machines: first, spares: later, network } = story.cluster;
+  const { hosts: first, spares: later, network } = story.cluster;
   const addresses = first.map(({ info: { addresses } }) => `${addresses.host}:${addresses.peerPort}`);
   const beside = first.map(() => ({ changed: false }));
   // One of them dies before anything changes, and hears of nothing.
-  const dead = first[2] as Machine;
-  for (const [at, machine] of first.entries()) {
-    machine.seeds = addresses.filter((address) => address !== addresses[at]);
-    machine.knocks = beside[at];
+  const dead = first[2] as SimHost;
+  for (const [at, host] of first.entries()) {
+    host.seeds = addresses.filter((address) => address !== addresses[at]);
+    host.joinState = beside[at];
   }
-  for (const machine of first) {
-    machine.process?.crash("process");
-    if (machine !== dead) machine.start();
+  for (const host of first) {
+    host.process?.crash("process");
+    if (host !== dead) host.start();
   }
   story.waitUntil("a leader", () => story.leaders().length === 1);
   for (const spare of later) join(story, spare);
-  const [at] = later as [Machine];
+  const [at] = later as [SimHost];
   story.waitUntil("new nodes", () => later.every(({ node }) => node !== undefined));
-  for (const machine of first) say(story, at, (draft) => emptyNode(draft, machine.name, "removed"));
+  for (const host of first) say(story, at, (draft) => emptyNode(draft, host.name, "removed"));
   story.waitUntil("the new ones alone", () => isWhole(later, 3) && namesAt(at).length === 3);
   expect(beside.map(({ changed }) => changed)).toEqual([true, true, false]);
 
-  for (const machine of first) {
+  for (const host of first) {
     for (const { info } of later) {
-      network.block(machine.info.id, info.id);
-      network.block(info.id, machine.info.id);
+      network.block(host.info.id, info.id);
+      network.block(info.id, host.info.id);
     }
   }
   const beginAnew = (): void => {
-    for (const machine of first) {
-      machine.process?.crash("process");
-      machine.unsound = true;
-      machine.emptyDisk();
-      machine.start();
+    for (const host of first) {
+      host.process?.crash("process");
+      host.unsound = true;
+      host.emptyDisk();
+      host.start();
     }
     story.pass(30_000);
   };
   beginAnew();
   for (const { disk } of first) expect(disk.paths()).not.toContain("bootstrapped");
   // If they forget it they are a second cluster under the first one's ids, which the checkers find.
-  for (const machine of beside) machine.changed = false;
+  for (const host of beside) host.changed = false;
   expect(beginAnew).toThrow("at most one leader per term");
 });

@@ -9,8 +9,8 @@ import {
   replaceNode,
 } from "sherd/core/cluster";
 import type { ChangeMembers } from "sherd/core/node";
-import type { Machine } from "./node/index.ts";
-import { AGAIN_MS, Operator } from "./operator.ts";
+import type { SimHost } from "./node/index.ts";
+import { Operator, RETRY_MS } from "./operator.ts";
 import { RivalOperators } from "./rival-operators.ts";
 import type { Random, World } from "./world/index.ts";
 
@@ -20,14 +20,14 @@ const STEP_MS = [300, 4_000] as const;
 const REPLACE_AFTER_MS = 3_000;
 /** In runs with corruption, the delay before a disk loses rows. `LOOK_MS` is the polling interval. */
 const DAMAGE_MS = [500, 5_000] as const;
-const LOOK_MS = 100;
+const POLL_MS = 100;
 /** The replication factor. The cluster never shrinks below this number of nodes. */
 export const COPIES = 3;
 const CLAIM = { certified: true, tokenHash: undefined, nowMs: 0 };
 
 /** Makes a change idempotent: a late retry must not affect another node that has taken over the name. */
 const once =
-  ({ info, label }: Machine, make: ChangeMembers): ChangeMembers =>
+  ({ info, label }: SimHost, make: ChangeMembers): ChangeMembers =>
   (draft) =>
     draft.map.nodes.get(info.id)?.name === label ? make(draft) : undefined;
 
@@ -41,19 +41,19 @@ const once =
 export class Members {
   readonly #world: World;
   readonly #random: Random;
-  readonly #spares: Machine[];
+  readonly #spares: SimHost[];
   /** The hosts that must be members at the end of the run. */
-  readonly #members: Set<Machine>;
+  readonly #members: Set<SimHost>;
   readonly #operator: Operator;
   readonly #rivals: RivalOperators | undefined;
   #over = false;
   readonly #heals: boolean;
 
   /** With `hasRivals`, other operators change the membership concurrently. */
-  constructor(world: World, machines: readonly Machine[], spares: readonly Machine[], hasRivals: boolean) {
+  constructor(world: World, hosts: readonly SimHost[], spares: readonly SimHost[], hasRivals: boolean) {
     this.#world = world;
     this.#random = world.random.stream("members");
-    this.#members = new Set(machines);
+    this.#members = new Set(hosts);
     this.#spares = [...spares];
     this.#operator = new Operator(world, this.#random, () => this.present);
     this.#rivals = hasRivals ? new RivalOperators(world, () => this.present) : undefined;
@@ -61,7 +61,7 @@ export class Members {
   }
 
   /** The hosts that are expected to serve requests. */
-  get present(): readonly Machine[] {
+  get present(): readonly SimHost[] {
     return [...this.#members];
   }
 
@@ -74,47 +74,47 @@ export class Members {
       );
     this.#next();
     const rivals = this.#rivals;
-    if (rivals !== undefined) this.#world.after(LOOK_MS, () => this.#startRivals(rivals));
+    if (rivals !== undefined) this.#world.after(POLL_MS, () => this.#startRivals(rivals));
     const random = this.#world.random.stream("damage of members");
     if (!random.chance(0.3)) return;
     // Reserve a spare host in case the corrupt node cannot recover.
-    const spare = this.#spares.pop() as Machine;
+    const spare = this.#spares.pop() as SimHost;
     this.#world.after(random.between(...DAMAGE_MS), () => this.#damage(random, spare));
   }
 
   /** Adds one more host first, so that the competing operators can drain a node. */
   #startRivals(rivals: RivalOperators): void {
     if (this.#over) return;
-    if (!this.present.every(({ begun }) => begun)) return this.#world.after(LOOK_MS, () => this.#startRivals(rivals));
+    if (!this.present.every(({ begun }) => begun)) return this.#world.after(POLL_MS, () => this.#startRivals(rivals));
     const spare = this.#spares.shift();
     if (spare !== undefined) this.#join(spare, spare.name);
     rivals.start();
   }
 
   /** Waits until the cluster is healthy, and then makes one host's disk lose rows. */
-  #damage(random: Random, spare: Machine): void {
+  #damage(random: Random, spare: SimHost): void {
     if (this.#over) return;
-    const machine = random.pick(this.present);
-    if (!this.settled || machine.process === undefined) {
-      return this.#world.after(LOOK_MS, () => this.#damage(random, spare));
+    const host = random.pick(this.present);
+    if (!this.settled || host.process === undefined) {
+      return this.#world.after(POLL_MS, () => this.#damage(random, spare));
     }
     let lost = false;
-    machine.process.run(() => {
-      machine.unsound = true;
-      lost = machine.loseRows(random);
-      machine.unsound = lost;
+    host.process.run(() => {
+      host.unsound = true;
+      lost = host.loseRows(random);
+      host.unsound = lost;
     });
-    if (!lost) return this.#world.after(LOOK_MS, () => this.#damage(random, spare));
-    this.#world.trace.event(`${machine.name} loses rows`);
+    if (!lost) return this.#world.after(POLL_MS, () => this.#damage(random, spare));
+    this.#world.trace.event(`${host.name} loses rows`);
     this.#world.coverage.count("members: damage");
-    this.#look(machine, spare);
+    this.#look(host, spare);
   }
 
-  #look(machine: Machine, spare: Machine): void {
-    if (!this.#members.has(machine)) return;
-    if (machine.refusal === undefined) return this.#world.after(LOOK_MS, () => this.#look(machine, spare));
+  #look(host: SimHost, spare: SimHost): void {
+    if (!this.#members.has(host)) return;
+    if (host.refusal === undefined) return this.#world.after(POLL_MS, () => this.#look(host, spare));
     this.#world.coverage.count("members: damaged beyond repair");
-    this.#replace(machine, spare);
+    this.#replace(host, spare);
   }
 
   #promise(draft: MembersDraft): undefined {
@@ -138,45 +138,45 @@ export class Members {
   #step(): void {
     const spare = this.#spares[0];
     // Leave a corrupt node alone, because it must recover without help.
-    const machine = this.#random.pick(this.present.filter(({ unsound }) => !unsound));
+    const host = this.#random.pick(this.present.filter(({ unsound }) => !unsound));
     const begun = this.present.every((one) => one.begun);
     if (!begun) return;
-    if (this.#heals && this.#members.size > COPIES && this.#random.chance(0.5) && this.settled) this.#abandon(machine);
+    if (this.#heals && this.#members.size > COPIES && this.#random.chance(0.5) && this.settled) this.#abandon(host);
     else if (spare === undefined || (this.#members.size > COPIES && this.#random.chance(0.4))) {
-      if (this.#members.size > COPIES) this.#remove(machine);
+      if (this.#members.size > COPIES) this.#remove(host);
     } else if (this.#random.chance(0.5)) {
       this.#spares.shift();
       this.#join(spare, spare.name);
     } else if (this.settled) {
       // Replace a host only in a healthy cluster: a group that already lacks a replica would lose its quorum.
       this.#spares.shift();
-      this.#replace(machine, spare);
+      this.#replace(host, spare);
     }
   }
 
-  #remove(machine: Machine): void {
-    this.#members.delete(machine);
+  #remove(host: SimHost): void {
+    this.#members.delete(host);
     this.#operator.say(
-      `remove ${machine.name}`,
-      once(machine, (draft) => emptyNode(draft, machine.label, "removed")),
+      `remove ${host.name}`,
+      once(host, (draft) => emptyNode(draft, host.label, "removed")),
       () => {},
     );
   }
 
   /** Fails a host permanently without telling the cluster. */
-  #abandon(lost: Machine): void {
+  #abandon(lost: SimHost): void {
     this.#world.trace.event(`${lost.name} is lost`);
     this.#world.coverage.count("members: abandon");
     this.#lose(lost);
   }
 
-  #lose(lost: Machine): void {
+  #lose(lost: SimHost): void {
     this.#members.delete(lost);
     lost.installed = false;
     lost.process?.crash("power");
   }
 
-  #replace(lost: Machine, spare: Machine): void {
+  #replace(lost: SimHost, spare: SimHost): void {
     this.#lose(lost);
     this.#operator.say(
       `replace ${lost.name}`,
@@ -185,7 +185,7 @@ export class Members {
     );
   }
 
-  #join(spare: Machine, label: string): void {
+  #join(spare: SimHost, label: string): void {
     spare.label = label;
     this.#members.add(spare);
     this.#operator.say(
@@ -196,10 +196,10 @@ export class Members {
   }
 
   /** Starts a joining host, with a data directory that has the cluster's current id. */
-  #enter(spare: Machine): void {
+  #enter(spare: SimHost): void {
     const map = this.present.find(({ node }) => node?.map.nodes.has(spare.info.id))?.node?.map;
     if (!this.#members.has(spare)) return;
-    if (map === undefined) return this.#world.after(AGAIN_MS, () => this.#enter(spare));
+    if (map === undefined) return this.#world.after(RETRY_MS, () => this.#enter(spare));
     spare.plan = emptyMap(map.clusterId);
     spare.installed = true;
     spare.start();
@@ -216,17 +216,17 @@ export class Members {
 
   /** Whether no change is in flight, and every group's replicas run where the map places them and are voters. */
   get settled(): boolean {
-    const machines = this.present;
-    const map = machines[0]?.node?.map;
+    const hosts = this.present;
+    const map = hosts[0]?.node?.map;
     if (this.#operator.open > 0 || this.#rivals?.settled === false || map === undefined) return false;
-    const there = new Set(machines.map(({ info }) => info.id));
+    const there = new Set(hosts.map(({ info }) => info.id));
     // A node that was given up stays in the map until another node takes its name.
     if (membershipOf(map).leaving.some(({ node, elsewhere }) => there.has(node) || elsewhere === undefined))
       return false;
     return placementsOf(map).every(({ group, replicas }) => {
       if (!replicas.every(({ node }) => there.has(node))) return false;
       if (group !== META_GROUP && replicas.length !== COPIES) return false;
-      return machines.every(({ info, node }) => {
+      return hosts.every(({ info, node }) => {
         const here = node?.replicaOf(group);
         const planned = replicas.find((replica) => replica.node === info.id);
         if (node?.map.version !== map.version) return false;

@@ -1,9 +1,9 @@
 import type { ChangeMembers } from "sherd/core/node";
-import type { Machine } from "./node/index.ts";
+import type { SimHost } from "./node/index.ts";
 import type { Random, World } from "./world/index.ts";
 
 /** The delay before a change is retried. */
-export const AGAIN_MS = 700;
+export const RETRY_MS = 700;
 
 /** Requests membership changes, and retries each at random nodes until one acknowledges it. */
 export class Operator {
@@ -11,12 +11,12 @@ export class Operator {
   open = 0;
   readonly #world: World;
   readonly #random: Random;
-  readonly #machines: () => readonly Machine[];
+  readonly #hosts: () => readonly SimHost[];
 
-  constructor(world: World, random: Random, machines: () => readonly Machine[]) {
+  constructor(world: World, random: Random, hosts: () => readonly SimHost[]) {
     this.#world = world;
     this.#random = random;
-    this.#machines = machines;
+    this.#hosts = hosts;
   }
 
   /**
@@ -29,8 +29,8 @@ export class Operator {
     let over = false;
     const again = (): void => {
       if (over) return;
-      this.#world.after(AGAIN_MS, again);
-      const at = this.#random.pick(this.#machines());
+      this.#world.after(RETRY_MS, again);
+      const at = this.#random.pick(this.#hosts());
       at.process?.run(() =>
         at.node?.changeMembers(this.#countingConflicts(make), (reply) => {
           if (reply.type === "error") this.#world.trace.event(`operator hears ${reply.kind} ${reply.text}`);

@@ -41,7 +41,7 @@ export interface Profile {
 
 const KIB = 1024;
 /** The time between two targeted faults. */
-const AIMED_EVERY_MS = [500, 3_000] as const;
+const TARGETED_EVERY_MS = [500, 3_000] as const;
 /** Enough time for a membership change, for a node to fall behind the truncated log, and for that node to return. */
 const COMPACTING_MS = 18_000;
 
@@ -203,7 +203,7 @@ const RARE = { "crash all": 0.25, "readdress all": 0.25, "partition all": 0.25, 
 
 function drawFaults(
   random: Random,
-  { faults, share, everyMs, beyondBudget, aimed = {} }: ProfileKind,
+  { faults, share, everyMs, beyondBudget, targeted = {} }: ProfileKind,
   compacting: boolean,
 ): FaultPlan {
   const weights: Record<string, number> = {};
@@ -216,13 +216,13 @@ function drawFaults(
   if (compacting && faults.includes("crash")) weights["crash"] = 1;
   if (faults.length > 0 && Object.values(weights).every((weight) => weight === 0)) weights[random.pick(faults)] = 1;
   const fast = random.chance(0.5);
-  const aimedWeights = Object.entries(aimed).map(([kind, probability]): [string, number] => [
+  const targetedWeights = Object.entries(targeted).map(([kind, probability]): [string, number] => [
     kind,
     random.stream(kind).chance(probability) ? 1 : 0,
   ]);
   return {
     weights,
-    aimed: { weights: Object.fromEntries(aimedWeights), everyMs: AIMED_EVERY_MS },
+    targeted: { weights: Object.fromEntries(targetedWeights), everyMs: TARGETED_EVERY_MS },
     everyMs: everyMs ?? (fast ? [60, 800] : [200, 4_000]),
     awayMs: random.chance(0.5) ? [10, 300] : [10, 2_500],
     longAwayProbability: compacting ? 0.7 : random.pick([0, 0.2]),

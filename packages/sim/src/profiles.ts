@@ -27,7 +27,7 @@ export interface ProfileKind {
   /** In runs with membership changes, several operators make changes concurrently. */
   readonly rivals?: true;
   /** The targeted fault kinds, each with the probability that a run enables it. */
-  readonly aimed?: Readonly<Record<string, number>>;
+  readonly targeted?: Readonly<Record<string, number>>;
   /** Clients write so much and for so long that a node needs a snapshot after a few seconds of downtime. */
   readonly compacting?: true;
   /** All limits of a node are tiny. */
@@ -55,7 +55,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     leveldb: 0.5,
     members: 0.3,
     rivals: true,
-    aimed: { "answers lost": 0.7, "restart to lead": 0.7 },
+    targeted: { "answers lost": 0.7, "restart to lead": 0.7 },
     repeaters: { share: 0.7, count: 1 },
   },
   calm: { what: "no faults", faults: [], share: 0, network: "good", leveldb: 0.5 },
@@ -134,7 +134,7 @@ export const PROFILES: Readonly<Record<string, ProfileKind>> = {
     everyMs: [2_000, 10_000],
     members: 1,
     rivals: true,
-    aimed: { straggler: 1 },
+    targeted: { straggler: 1 },
     compacting: true,
   },
   "beyond-budget": {

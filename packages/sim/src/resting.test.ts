@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Machine, Sabotage } from "./node/index.ts";
+import type { Sabotage, SimHost } from "./node/index.ts";
 import { replaceMethods } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 
@@ -35,7 +35,7 @@ class QuietStory extends Story {
     return this.#sent.count - before;
   }
 
-  write(to: Machine): void {
+  write(to: SimHost): void {
     const write = this.send(to, "set", "k");
     this.waitUntil("the write is answered", () => write.outcome !== "open");
     expect(write.outcome).toBe("done");
@@ -54,7 +54,7 @@ test("an idle group sends nothing, serves at once, and becomes quiescent again",
   expect(story.leader()).toBe(leader);
 });
 
-const losses: Readonly<Record<string, (story: Story, leader: Machine) => void>> = {
+const losses: Readonly<Record<string, (story: Story, leader: SimHost) => void>> = {
   "is killed": (_story, leader) => leader.process?.crash("process"),
   "loses its power": (_story, leader) => leader.process?.crash("power"),
   hangs: (_story, leader) => leader.process?.pause(),
@@ -67,16 +67,16 @@ for (const [what, lose] of Object.entries(losses)) {
     const leader = story.leader();
     const atMs = story.world.nowMs;
     lose(story, leader);
-    story.waitUntil("another leads", () => story.leaders().some((machine) => machine !== leader));
+    story.waitUntil("another leads", () => story.leaders().some((host) => host !== leader));
     expect(story.world.nowMs - atMs).toBeLessThan(4_000);
-    story.write(story.leaders().find((machine) => machine !== leader) as Machine);
+    story.write(story.leaders().find((host) => host !== leader) as SimHost);
   });
 }
 
 test("a restarted or partitioned follower catches up without disturbing the leader", () => {
   const story = new QuietStory(3n);
   const leader = story.leader();
-  const [first, second] = story.others(leader) as [Machine, Machine];
+  const [first, second] = story.others(leader) as [SimHost, SimHost];
   const term = leader.node?.replicaOf(story.group)?.term;
   first.process?.crash("process");
   story.isolate(second);
@@ -84,8 +84,8 @@ test("a restarted or partitioned follower catches up without disturbing the lead
   story.waitUntil("it serves", () => first.node !== undefined);
   story.write(leader);
   story.cluster.network.heal();
-  const applied = (machine: Machine): number | undefined => machine.node?.replicaOf(story.group)?.applied;
-  story.waitUntil("all have it", () => [first, second].every((machine) => applied(machine) === applied(leader)));
+  const applied = (host: SimHost): number | undefined => host.node?.replicaOf(story.group)?.applied;
+  story.waitUntil("all have it", () => [first, second].every((host) => applied(host) === applied(leader)));
   story.pass(REST_MS);
   expect(story.messagesIn(10_000)).toBe(0);
   expect(leader.node?.replicaOf(story.group)).toMatchObject({ leads: true, term });

@@ -1,6 +1,6 @@
 import type { NodeId } from "sherd/core/base";
 import { addToken, emptyNode, fillNode, type MembersDraft } from "sherd/core/cluster";
-import type { Machine } from "./node/index.ts";
+import type { SimHost } from "./node/index.ts";
 import { Operator } from "./operator.ts";
 import { type Random, Violation, type World } from "./world/index.ts";
 
@@ -22,10 +22,10 @@ export class RivalOperators {
   readonly #rivals: readonly Rival[];
   #over = false;
 
-  constructor(world: World, machines: () => readonly Machine[]) {
+  constructor(world: World, hosts: () => readonly SimHost[]) {
     this.#world = world;
     this.#random = world.random.stream("rival operators");
-    this.#rivals = Array.from({ length: RIVALS }, (_, at) => new Rival(`rival ${at + 1}`, world, machines));
+    this.#rivals = Array.from({ length: RIVALS }, (_, at) => new Rival(`rival ${at + 1}`, world, hosts));
   }
 
   start(): void {
@@ -56,18 +56,18 @@ export class RivalOperators {
 class Rival {
   readonly #name: string;
   readonly #random: Random;
-  readonly #machines: () => readonly Machine[];
+  readonly #hosts: () => readonly SimHost[];
   readonly #operator: Operator;
   #acknowledged = 0;
   #busy = false;
   #over = false;
   #drained: NodeId | undefined;
 
-  constructor(name: string, world: World, machines: () => readonly Machine[]) {
+  constructor(name: string, world: World, hosts: () => readonly SimHost[]) {
     this.#name = name;
     this.#random = world.random.stream(name);
-    this.#machines = machines;
-    this.#operator = new Operator(world, this.#random, machines);
+    this.#hosts = hosts;
+    this.#operator = new Operator(world, this.#random, hosts);
   }
 
   get settled(): boolean {
@@ -77,7 +77,7 @@ class Rival {
   step(): void {
     if (this.#busy || this.#over) return;
     if (!this.#random.chance(MOVE_PROBABILITY)) this.#change("token", () => {});
-    else if (this.#drained === undefined) this.#drain(this.#random.pick(this.#machines()));
+    else if (this.#drained === undefined) this.#drain(this.#random.pick(this.#hosts()));
     else this.#fill(this.#drained);
   }
 
@@ -87,7 +87,7 @@ class Rival {
   }
 
   /** Drains a node. If too few nodes would remain, the cluster refuses and only the token changes. */
-  #drain({ name, info: { id } }: Machine): void {
+  #drain({ name, info: { id } }: SimHost): void {
     this.#drained = id;
     this.#change(`drain ${name}`, (draft) => {
       const node = draft.map.nodes.get(id);

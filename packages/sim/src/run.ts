@@ -17,22 +17,22 @@ import { Cluster } from "./cluster.ts";
 import type { EngineKind } from "./engine/index.ts";
 import { type FaultStep, Faults } from "./faults/index.ts";
 import { COPIES, Members } from "./members.ts";
-import type { Machine, Sabotage } from "./node/index.ts";
+import type { Sabotage, SimHost } from "./node/index.ts";
 import { shardOf } from "./plan.ts";
 import { drawProfile, type Profile } from "./profile.ts";
 import { RollingUpgrade } from "./upgrade.ts";
 import {
+  ATOMIC_KEYS,
   call,
-  IMPROVISED_KEYS,
+  FUZZED_KEYS,
   judge,
+  KeyspaceScanner,
   ModelledClients,
   makeClients,
   Recorder,
   STREAM_KEY,
-  StreamUser,
-  Surveyor,
+  StreamClient,
   slotOf,
-  WHOLE_KEYS,
 } from "./workload/index.ts";
 import { type Coverage, Violation, World } from "./world/index.ts";
 
@@ -80,7 +80,7 @@ const FAULTS_MS_MAX = 45_000;
 const LIVENESS_MS = 30_000;
 /** How many of a key's operations a report shows before and after those that cannot be linearized. */
 const HISTORY_BEFORE = 40;
-const HISTORY_BEHIND = 15;
+const HISTORY_AFTER = 15;
 const SETTLE_MS = 3_000;
 /** The recovery time if replicas must still be created or moved, which happens one at a time. */
 const MEMBERS_MS = 60_000;
@@ -88,7 +88,7 @@ const MEMBERS_MS = 60_000;
 const SPARES = 3;
 const POLL_MS = 50;
 /** Keys that have no recorded history. */
-const OTHER_KEYS: ReadonlySet<string> = new Set([...IMPROVISED_KEYS, ...WHOLE_KEYS, STREAM_KEY]);
+const OTHER_KEYS: ReadonlySet<string> = new Set([...FUZZED_KEYS, ...ATOMIC_KEYS, STREAM_KEY]);
 
 /** The prefix of the coverage counters that count coverage probes. */
 export const MARK = "mark: ";
@@ -112,7 +112,7 @@ class Run {
   readonly #plan: ClusterMap;
   readonly #profile: Profile;
   readonly #cluster: Cluster;
-  readonly #machines: readonly Machine[];
+  readonly #hosts: readonly SimHost[];
   readonly #recorder: Recorder;
   readonly #clients: ReturnType<typeof makeClients>;
   readonly #modelled: ModelledClients;
@@ -136,21 +136,21 @@ class Run {
     this.#cluster = new Cluster(this.#world, { ...this.#profile, nodes, shards, spares, sabotage, engine, newMarks });
     this.#world.coverage.count(`run with engine: ${engine}`);
     this.#plan = this.#cluster.plan;
-    this.#machines = [...this.#cluster.machines, ...this.#cluster.spares];
+    this.#hosts = [...this.#cluster.hosts, ...this.#cluster.spares];
     this.#members = members
-      ? new Members(this.#world, this.#cluster.machines, this.#cluster.spares, this.#profile.rivals)
+      ? new Members(this.#world, this.#cluster.hosts, this.#cluster.spares, this.#profile.rivals)
       : undefined;
     this.#recorder = this.#cluster.recorder;
     const isOlder = newMarks.marked < LEVEL_NEWEST;
     this.#upgrade = isOlder
-      ? new RollingUpgrade(this.#world, this.#machines, !this.#profile.calm, newMarks.marked)
+      ? new RollingUpgrade(this.#world, this.#hosts, !this.#profile.calm, newMarks.marked)
       : undefined;
-    this.#clients = makeClients(this.#world, this.#machines, this.#recorder, {
+    this.#clients = makeClients(this.#world, this.#hosts, this.#recorder, {
       ...this.#profile,
       words: options.words,
     });
     this.#modelled = new ModelledClients(this.#world, {
-      machines: this.#machines,
+      hosts: this.#hosts,
       recorder: this.#recorder,
       shardOf: (at) => shardOf(this.#plan, at),
       isLimited: this.#profile.sizes.command !== undefined,
@@ -159,7 +159,7 @@ class Run {
     });
     this.#faults = new Faults({
       world: this.#world,
-      machines: this.#machines,
+      hosts: this.#hosts,
       network: this.#cluster.network,
       map: this.#plan,
       plan: this.#profile.faults,
@@ -170,8 +170,8 @@ class Run {
   }
 
   /** The members whose disks are intact. The other nodes need not be available, but must not serve wrong data. */
-  get #sound(): readonly Machine[] {
-    return (this.#members?.present ?? this.#machines).filter(({ unsound }) => !unsound);
+  get #sound(): readonly SimHost[] {
+    return (this.#members?.present ?? this.#hosts).filter(({ unsound }) => !unsound);
   }
 
   result(): RunResult {
@@ -227,14 +227,14 @@ class Run {
     this.#readStream();
     this.#checkHistories();
     // Engine images are checked at a crash, so this also checks the nodes that have never crashed.
-    for (const machine of this.#machines) machine.process?.crash("power");
+    for (const host of this.#hosts) host.process?.crash("power");
   }
 
   /** Cuts the power of all hosts, so that every node must recover the current membership from its own disk. */
   #restartMembers(members: Members): void {
     this.#awaitMembers(members);
     this.#world.trace.event("the power fails everywhere");
-    for (const { process } of this.#machines) process?.crash("power");
+    for (const { process } of this.#hosts) process?.crash("power");
     this.#awaitMembers(members);
   }
 
@@ -249,14 +249,11 @@ class Run {
   /** Waits until every shard accepts a write through every healthy node. */
   #awaitService(): void {
     const since = this.#world.nowMs;
-    for (const machine of this.#sound) {
+    for (const host of this.#sound) {
       for (const { group } of this.#plan.shards) {
         const key = this.#probeKey(group);
-        this.#until(
-          "the cluster recovers after the faults",
-          since,
-          `a write of shard ${group} at ${machine.name}`,
-          () => this.#ask(machine, "set", key),
+        this.#until("the cluster recovers after the faults", since, `a write of shard ${group} at ${host.name}`, () =>
+          this.#ask(host, "set", key),
         );
       }
     }
@@ -270,22 +267,22 @@ class Run {
 
   /** Finishes the upgrade. Nodes with corrupt disks may never return, so the operator declares them dead. */
   #awaitNewestLevel(): void {
-    const dead = this.#machines.filter(({ unsound }) => unsound);
-    const operator = this.#upgrade ?? new RollingUpgrade(this.#world, this.#machines, false);
+    const dead = this.#hosts.filter(({ unsound }) => unsound);
+    const operator = this.#upgrade ?? new RollingUpgrade(this.#world, this.#hosts, false);
     this.#until("the newest format level becomes active everywhere", this.#world.nowMs, "finishing the upgrade", () => {
       const levels = this.#sound.flatMap(
         ({ node }) => node?.status().groups.map(({ level }) => level) ?? [LEVEL_FIRST],
       );
       if (levels.every((level) => level === LEVEL_NEWEST)) return true;
       const away = dead.filter(({ node }) => node === undefined);
-      for (const machine of this.#sound) if (operator.ask(machine, away)) break;
+      for (const host of this.#sound) if (operator.ask(host, away)) break;
       return false;
     });
   }
 
   /** Waits until every running node, even one with a corrupt disk, has rebuilt its corrupt replicas from its peers. */
   #awaitRebuilt(): void {
-    const groups = () => this.#machines.flatMap(({ node }) => node?.status().groups ?? []);
+    const groups = () => this.#hosts.flatMap(({ node }) => node?.status().groups ?? []);
     const isSound = (): boolean => groups().every(({ damaged }) => damaged === undefined);
     if (isSound()) return;
     this.#world.coverage.count("corrupt replicas rebuilt");
@@ -308,9 +305,9 @@ class Run {
   #readEverything(): void {
     const since = this.#world.nowMs;
     this.#recorder.keys.forEach((key, at) => {
-      const machine = this.#sound[at % this.#sound.length] as Machine;
-      this.#until("the cluster recovers after the faults", since, `a read of ${key} at ${machine.name}`, () =>
-        this.#askAll(machine, key),
+      const host = this.#sound[at % this.#sound.length] as SimHost;
+      this.#until("the cluster recovers after the faults", since, `a read of ${key} at ${host.name}`, () =>
+        this.#askAll(host, key),
       );
     });
   }
@@ -318,20 +315,20 @@ class Run {
   /** Runs SCAN and DBSIZE through every healthy node. */
   #surveyEverything(): void {
     const { surveys } = this.#recorder;
-    for (const machine of this.#sound) {
+    for (const host of this.#sound) {
       const first = surveys.length;
-      const surveyor = new Surveyor(`${FINAL} ${machine.name}`, this.#world, [machine], this.#recorder, false);
-      surveyor.start();
+      const scanner = new KeyspaceScanner(`${FINAL} ${host.name}`, this.#world, [host], this.#recorder, false);
+      scanner.start();
       // A SCAN of many slots on a slow disk takes long, so the timeout applies to each call, not to the whole scan.
       this.#until(
         "the cluster recovers after the faults",
-        () => surveyor.heardMs,
-        `SCAN and DBSIZE at ${machine.name}`,
+        () => scanner.heardMs,
+        `SCAN and DBSIZE at ${host.name}`,
         () => {
           return new Set(surveys.slice(first).map(({ seen }) => typeof seen)).size === 2;
         },
       );
-      surveyor.stop();
+      scanner.stop();
     }
   }
 
@@ -339,7 +336,7 @@ class Run {
   #readStream(): void {
     const { additions, reads } = this.#recorder.stream;
     if (additions.length === 0) return;
-    const reader = new StreamUser(FINAL, "reads", this.#world, this.#sound, this.#recorder);
+    const reader = new StreamClient(FINAL, "reads", this.#world, this.#sound, this.#recorder);
     reader.start();
     this.#until("the cluster recovers after the faults", this.#world.nowMs, "the end of a stream", () => {
       const last = reads.at(-1);
@@ -349,19 +346,19 @@ class Run {
   }
 
   /** Reads every key that occurs in the history. Returns whether all reads succeeded. */
-  #askAll(machine: Machine, history: string): boolean {
+  #askAll(host: SimHost, history: string): boolean {
     const keys = new Set(this.#recorder.of(history).flatMap((operation) => operation.keys));
-    return [...keys].every((key) => this.#ask(machine, "get", history, key));
+    return [...keys].every((key) => this.#ask(host, "get", history, key));
   }
 
   /** Sends one request and waits for the reply. Returns whether the request succeeded. */
-  #ask(machine: Machine, kind: Operation["kind"], history: string, key: string = history): boolean {
+  #ask(host: SimHost, kind: Operation["kind"], history: string, key: string = history): boolean {
     const world = this.#world;
     // The node is still starting and would never reply.
-    if (machine.node === undefined) return false;
+    if (host.node === undefined) return false;
     const operation = this.#recorder.begin(FINAL, history, { kind, keys: [key] });
-    machine.process?.run(() => {
-      call(machine, operation, false, (reply) => this.#recorder.end(operation, judge(operation, reply)));
+    host.process?.run(() => {
+      call(host, operation, false, (reply) => this.#recorder.end(operation, judge(operation, reply)));
     });
     world.run(world.nowMs + LIVENESS_MS, () => operation.outcome !== "open");
     return operation.outcome === "done";
@@ -377,7 +374,7 @@ class Run {
   }
 
   #situation(): string {
-    return this.#machines
+    return this.#hosts
       .map(({ name, node }) => {
         const groups = node?.status().groups ?? [];
         const lines = groups.map(
@@ -404,17 +401,17 @@ class Run {
 
   #checkReplicas(): void {
     const states: ReplicaState[] = [];
-    for (const machine of this.#sound) {
-      for (const space of machine.store?.spaces ?? []) {
+    for (const host of this.#sound) {
+      for (const space of host.store?.spaces ?? []) {
         // Time passes while a replica is read, so the next replica may have been removed meanwhile.
-        if (machine.store?.spaces.includes(space) === true) states.push(this.#stateOf(machine, space));
+        if (host.store?.spaces.includes(space) === true) states.push(this.#stateOf(host, space));
       }
     }
     compareStates(states);
   }
 
   /** Computes a checksum of the replica's snapshot, which contains all rows, sessions and counts. */
-  #stateOf(machine: Machine, space: Space): ReplicaState {
+  #stateOf(host: SimHost, space: Space): ReplicaState {
     let state: ReplicaState | undefined;
     let digest = 0;
     const read = (reader: SnapshotReader): void =>
@@ -425,9 +422,9 @@ class Run {
           return;
         }
         reader.close();
-        state = { node: machine.name, group: space.group, applied: reader.applied, digest };
+        state = { node: host.name, group: space.group, applied: reader.applied, digest };
       });
-    machine.process?.run(() => machine.store?.openSnapshot(space, read));
+    host.process?.run(() => host.store?.openSnapshot(space, read));
     const since = this.#world.nowMs;
     this.#until("replicas can be read", since, `the rows of group ${space.group}`, () => state !== undefined);
     return state as unknown as ReplicaState;
@@ -445,7 +442,7 @@ class Run {
   #around(key: string, stuck: readonly Operation[]): readonly Operation[] {
     const history = this.#recorder.of(key);
     const first = Math.min(...stuck.map((operation) => history.indexOf(operation)));
-    return history.slice(Math.max(0, first - HISTORY_BEFORE), first + HISTORY_BEHIND);
+    return history.slice(Math.max(0, first - HISTORY_BEFORE), first + HISTORY_AFTER);
   }
 
   #checkHistories(): void {

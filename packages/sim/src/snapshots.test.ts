@@ -3,7 +3,7 @@ import { groupId, latin1Bytes, slot } from "sherd/core/base";
 import { type CommandSpec, commandByName } from "sherd/core/command";
 import { expect, test } from "vitest";
 import { Cluster } from "./cluster.ts";
-import type { Machine, Sabotage } from "./node/index.ts";
+import type { Sabotage, SimHost } from "./node/index.ts";
 import { World } from "./world/index.ts";
 
 const KIB = 1024;
@@ -29,11 +29,11 @@ function slowCluster(world: World, shards: number = SHARDS, sabotage?: Sabotage)
   return cluster;
 }
 
-function write(machine: Machine, key: string): void {
+function write(host: SimHost, key: string): void {
   const spec = commandByName(latin1Bytes("set")) as CommandSpec;
   const args = [latin1Bytes(key), new Uint8Array(2 * KIB)];
   const at = { slot: slot(keySlot(latin1Bytes(key))), redirect: false, stale: false };
-  machine.process?.run(() => machine.node?.execute({ spec, args, ...at, complete: () => {} }));
+  host.process?.run(() => host.node?.execute({ spec, args, ...at, complete: () => {} }));
 }
 
 test("a node that lacks all its shards is sent one snapshot for each, though it takes one at a time", {
@@ -42,7 +42,7 @@ test("a node that lacks all its shards is sent one snapshot for each, though it 
   for (let seed = 1n; seed <= 3n; seed += 1n) {
     const world = new World(seed);
     const cluster = slowCluster(world);
-    const [first, , behind] = cluster.machines as [Machine, Machine, Machine];
+    const [first, , behind] = cluster.hosts as [SimHost, SimHost, SimHost];
     behind.process?.crash("process");
     world.run(world.nowMs + 3_000);
     for (let at = 0; at < 800; at += 1) {
@@ -57,7 +57,7 @@ test("a node that lacks all its shards is sent one snapshot for each, though it 
     }
     const caughtUp = (): boolean =>
       Array.from({ length: SHARDS + 1 }, (_, group) => groupId(group)).every((group) => {
-        const applied = cluster.machines.map(({ node }) => node?.replicaOf(group)?.applied);
+        const applied = cluster.hosts.map(({ node }) => node?.replicaOf(group)?.applied);
         return applied[0] !== undefined && applied.every((index) => index === applied[0]);
       });
     world.run(world.nowMs + 60_000, caughtUp);
@@ -68,7 +68,7 @@ test("a node that lacks all its shards is sent one snapshot for each, though it 
 });
 
 /** What breaks while a snapshot is on its way. */
-const BREAKS: readonly [string, (cluster: Cluster, from: Machine, to: Machine) => void][] = [
+const BREAKS: readonly [string, (cluster: Cluster, from: SimHost, to: SimHost) => void][] = [
   ["the connection", ({ network }, from, to) => void network.cut(from.info.id, to.info.id)],
   [
     "the receiver",
@@ -85,10 +85,9 @@ test.each(BREAKS)(
     const world = new World(4n);
     const cluster = slowCluster(world, 1);
     const group = groupId(1);
-    const leaderOf = (): Machine =>
-      cluster.machines.find(({ node }) => node?.replicaOf(group)?.leads === true) as Machine;
-    const behind = cluster.machines.find((machine) => machine !== leaderOf()) as Machine;
-    const applied = () => cluster.machines.map(({ node }) => node?.replicaOf(group)?.applied);
+    const leaderOf = (): SimHost => cluster.hosts.find(({ node }) => node?.replicaOf(group)?.leads === true) as SimHost;
+    const behind = cluster.hosts.find((host) => host !== leaderOf()) as SimHost;
+    const applied = () => cluster.hosts.map(({ node }) => node?.replicaOf(group)?.applied);
     const writeTo = (keys: number): void => {
       for (let at = 0; at < keys; at += 1) {
         write(leaderOf(), `k${at}`);

@@ -12,7 +12,7 @@ test("a leader that lost several batches to another leader accepts writes when i
     story.pass(3);
     return operation;
   });
-  story.waitUntil("another leads", () => story.leaders().some((machine) => machine !== old));
+  story.waitUntil("another leads", () => story.leaders().some((host) => host !== old));
   story.waitUntil("the old one has stepped down", () => !story.leaders().includes(old));
   story.cluster.network.heal();
   story.waitUntil("the old one is told", () => old.node?.leaderOf(story.group)?.node === story.leader().info.id);
@@ -33,8 +33,8 @@ test("a paused leader that resumes after its successor's election serves no stal
   const before = story.send(old, "set", "k");
   story.waitUntil("it is written", () => before.outcome === "done");
   old.process?.pause();
-  story.waitUntil("another leads", () => story.leaders().some((machine) => machine !== old));
-  const next = story.leaders().find((machine) => machine !== old)!;
+  story.waitUntil("another leads", () => story.leaders().some((host) => host !== old));
+  const next = story.leaders().find((host) => host !== old)!;
   const overwritten = story.send(next, "set", "k");
   story.waitUntil("it is written again", () => overwritten.outcome === "done");
   const stale = story.send(old, "get", "k");
@@ -53,7 +53,7 @@ test("acknowledged writes survive a power failure of all nodes under load", () =
   });
   story.waitUntil("some are answered", () => writes.filter(({ outcome }) => outcome === "done").length >= 40);
   const acknowledged = writes.filter(({ outcome }) => outcome === "done");
-  for (const machine of story.cluster.machines) machine.process?.crash("power");
+  for (const host of story.cluster.hosts) host.process?.crash("power");
   for (const write of writes) if (write.outcome === "open") story.cluster.recorder.end(write, "unknown");
   story.cluster.start();
   story.waitUntil("a leader", () => story.leaders().length === 1);
@@ -100,7 +100,7 @@ test("writes of one connection keep their order when their node loses its leader
   story.isolate(old);
   const first = story.send(old, "set", "k");
   story.pass(3);
-  story.waitUntil("another leads", () => story.leaders().some((machine) => machine !== old));
+  story.waitUntil("another leads", () => story.leaders().some((host) => host !== old));
   story.waitUntil("the old one has stepped down", () => !story.leaders().includes(old));
   const second = story.send(old, "set", "k");
   story.cluster.network.heal();
@@ -114,11 +114,11 @@ test("writes of one connection keep their order when their node loses its leader
 test("slow disks on all nodes do not make leaderships rotate, and most writes get a prompt reply", () => {
   const outcomes = [6n, 7n, 8n].flatMap((seed) => {
     const story = new Story(seed);
-    const { machines } = story.cluster;
+    const { hosts } = story.cluster;
     // A write of the log takes up to 800 ms; over one of 500 ms a node lets others lead.
-    for (const { disk } of machines) disk.slowFactor = 800;
+    for (const { disk } of hosts) disk.slowFactor = 800;
     return Array.from({ length: 12 }, (_, at) => {
-      const write = story.send(machines[at % machines.length]!, "set", `k${at}`);
+      const write = story.send(hosts[at % hosts.length]!, "set", `k${at}`);
       story.pass(1_500);
       return write.outcome;
     });

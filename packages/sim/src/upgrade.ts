@@ -1,6 +1,6 @@
 import { LEVEL_2, LEVEL_FIRST, LEVEL_NEWEST, type Level } from "sherd/core/base";
 import { FIRST_MARKS, type LevelMarks, NEW_MARKS } from "sherd/core/cluster";
-import type { Machine } from "./node/index.ts";
+import type { SimHost } from "./node/index.ts";
 import type { Random, World } from "./world/index.ts";
 
 /** The time between two actions of the operator. */
@@ -19,7 +19,7 @@ const FORWARD_MS = [1_000, 12_000] as const;
  */
 export class RollingUpgrade {
   readonly #world: World;
-  readonly #machines: readonly Machine[];
+  readonly #hosts: readonly SimHost[];
   readonly #random: Random;
   /** Whether nodes may be restarted. If not, all nodes run the current release from the start. */
   readonly #restarts: boolean;
@@ -28,14 +28,14 @@ export class RollingUpgrade {
   readonly #older: Level;
   #over = false;
 
-  constructor(world: World, machines: readonly Machine[], restarts: boolean, older: Level = LEVEL_FIRST) {
+  constructor(world: World, hosts: readonly SimHost[], restarts: boolean, older: Level = LEVEL_FIRST) {
     this.#world = world;
-    this.#machines = machines;
+    this.#hosts = hosts;
     this.#random = world.random.stream("upgrade");
     this.#restarts = restarts;
     this.#older = older;
     this.#forwardMs = this.#random.between(...FORWARD_MS);
-    if (restarts) for (const machine of machines) machine.speaks = this.#older;
+    if (restarts) for (const host of hosts) host.speaks = this.#older;
   }
 
   /** Draws the format level markers of the run's new data directories. */
@@ -53,27 +53,27 @@ export class RollingUpgrade {
   }
 
   #step(): void {
-    const machine = this.#random.pick(this.#machines);
+    const host = this.#random.pick(this.#hosts);
     const forward = this.#world.nowMs > this.#forwardMs;
     const speaks = forward || this.#random.chance(0.7) ? LEVEL_NEWEST : this.#older;
-    if (this.#restarts && machine.speaks !== speaks) {
+    if (this.#restarts && host.speaks !== speaks) {
       this.#world.coverage.count(`upgrade: node goes ${speaks === LEVEL_NEWEST ? "forward" : "back"}`);
-      machine.speaks = speaks;
-      machine.process?.crash("process");
-    } else if (forward) this.#finish(machine);
+      host.speaks = speaks;
+      host.process?.crash("process");
+    } else if (forward) this.#finish(host);
   }
 
-  #finish(machine: Machine): void {
-    const away = this.#machines.filter(({ process }) => process === undefined);
+  #finish(host: SimHost): void {
+    const away = this.#hosts.filter(({ process }) => process === undefined);
     const without = this.#random.chance(0.3) ? away : [];
-    if (this.ask(machine, without) && this.#restarts) {
+    if (this.ask(host, without) && this.#restarts) {
       for (const dead of without) dead.speaks = this.#older;
-      this.#random.pick(this.#machines).speaks = this.#older;
+      this.#random.pick(this.#hosts).speaks = this.#older;
     }
   }
 
   /** Asks a node to finish the upgrade. Returns false if the node refuses, is down or runs the older release. */
-  ask({ process, node, speaks }: Machine, without: readonly Machine[]): boolean {
+  ask({ process, node, speaks }: SimHost, without: readonly SimHost[]): boolean {
     if (process === undefined || node === undefined || speaks !== LEVEL_NEWEST) return false;
     let refusal: string | undefined = "the process ended";
     process.run(() => {
@@ -87,10 +87,10 @@ export class RollingUpgrade {
   /** Ends the upgrade phase by restarting every node that still runs the older release with the current one. */
   end(): void {
     this.#over = true;
-    for (const machine of this.#machines) {
-      if (machine.speaks === LEVEL_NEWEST) continue;
-      machine.speaks = LEVEL_NEWEST;
-      machine.process?.crash("process");
+    for (const host of this.#hosts) {
+      if (host.speaks === LEVEL_NEWEST) continue;
+      host.speaks = LEVEL_NEWEST;
+      host.process?.crash("process");
     }
   }
 }

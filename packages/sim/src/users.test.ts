@@ -2,7 +2,7 @@ import { META_GROUP } from "sherd/core/base";
 import type { UserInfo } from "sherd/core/cluster";
 import type { Reply } from "sherd/core/command";
 import { expect, test } from "vitest";
-import type { Machine } from "./node/index.ts";
+import type { SimHost } from "./node/index.ts";
 import { Story } from "./testing/story.ts";
 
 interface Change {
@@ -11,7 +11,7 @@ interface Change {
 }
 
 /** A new user, asked for at a node. */
-function add(to: Machine, name: string): Change {
+function add(to: SimHost, name: string): Change {
   const change: Change = { name, reply: undefined };
   const make = (users: readonly UserInfo[]): readonly UserInfo[] => [
     ...users.filter((user) => user.name !== name),
@@ -26,20 +26,20 @@ function add(to: Machine, name: string): Change {
   return change;
 }
 
-const usersOf = ({ node }: Machine): string[] => (node?.map.users?.list ?? []).map(({ name }) => name).sort();
+const usersOf = ({ node }: SimHost): string[] => (node?.map.users?.list ?? []).map(({ name }) => name).sort();
 const isDone = ({ reply }: Change): boolean => reply?.type === "simple";
-const metaLeader = (story: Story): Machine =>
-  story.cluster.machines.find(({ node }) => node?.replicaOf(META_GROUP)?.leads === true) as Machine;
+const metaLeader = (story: Story): SimHost =>
+  story.cluster.hosts.find(({ node }) => node?.replicaOf(META_GROUP)?.leads === true) as SimHost;
 
 test("a new user is known at its node when the reply arrives, and at all other nodes shortly after", () => {
   const story = new Story(21n);
-  for (const [at, machine] of story.cluster.machines.entries()) {
-    const change = add(machine, `user-${at}`);
+  for (const [at, host] of story.cluster.hosts.entries()) {
+    const change = add(host, `user-${at}`);
     story.waitUntil("the answer", () => change.reply !== undefined);
     expect(isDone(change)).toBe(true);
-    expect(usersOf(machine)).toContain(change.name);
+    expect(usersOf(host)).toContain(change.name);
     const fromMs = story.world.nowMs;
-    story.waitUntil("all know it", () => story.cluster.machines.every((one) => usersOf(one).includes(change.name)));
+    story.waitUntil("all know it", () => story.cluster.hosts.every((one) => usersOf(one).includes(change.name)));
     // Less than the time between two hints: they do not wait to be told by the way.
     expect(story.world.nowMs - fromMs).toBeLessThan(200);
   }
@@ -49,8 +49,8 @@ test("acknowledged changes survive concurrent changes from all nodes and repeate
   const story = new Story(22n);
   const changes: Change[] = [];
   for (let round = 0; round < 6; round += 1) {
-    for (const [at, machine] of story.cluster.machines.entries()) {
-      for (let n = 0; n < 4; n += 1) changes.push(add(machine, `user-${round}-${at}-${n}`));
+    for (const [at, host] of story.cluster.hosts.entries()) {
+      for (let n = 0; n < 4; n += 1) changes.push(add(host, `user-${round}-${at}-${n}`));
     }
     story.pass(5 * round);
     const leader = metaLeader(story);
@@ -63,7 +63,7 @@ test("acknowledged changes survive concurrent changes from all nodes and repeate
   story.pass(12_000);
   const done = changes.filter(isDone);
   expect(done.length).toBeGreaterThan(changes.length / 3);
-  const [first, ...others] = story.cluster.machines.map(usersOf);
+  const [first, ...others] = story.cluster.hosts.map(usersOf);
   for (const other of others) expect(other).toEqual(first);
   expect(done.map(({ name }) => name).filter((name) => first?.includes(name) !== true)).toEqual([]);
   // What was refused as not done is not there.
@@ -71,12 +71,12 @@ test("acknowledged changes survive concurrent changes from all nodes and repeate
   expect(refused.map(({ name }) => name).filter((name) => first?.includes(name) === true)).toEqual([]);
 });
 
-const isCurrent = ({ node }: Machine): boolean => node?.mapIsCurrent === true;
+const isCurrent = ({ node }: SimHost): boolean => node?.mapIsCurrent === true;
 
 test("a node trusts its map once the meta group has recorded its current boot, and not while it is isolated", () => {
   const story = new Story(23n);
-  expect(story.cluster.machines.every(isCurrent)).toBe(true);
-  const late = story.others(metaLeader(story))[0] as Machine;
+  expect(story.cluster.hosts.every(isCurrent)).toBe(true);
+  const late = story.others(metaLeader(story))[0] as SimHost;
   late.process?.crash("power");
   const change = add(metaLeader(story), "made meanwhile");
   story.waitUntil("the answer", () => change.reply !== undefined);
@@ -94,7 +94,7 @@ test("a node trusts its map once the meta group has recorded its current boot, a
 
 test("without a quorum of the meta group, running nodes keep trusting their map, but a starting node does not", () => {
   const story = new Story(24n);
-  const [running, restarted, gone] = story.cluster.machines as [Machine, Machine, Machine];
+  const [running, restarted, gone] = story.cluster.hosts as [SimHost, SimHost, SimHost];
   restarted.process?.crash("process");
   gone.process?.crash("power");
   story.pass(5_000);

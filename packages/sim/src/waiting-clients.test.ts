@@ -105,7 +105,7 @@ class Ours implements Side {
 
   constructor(nodes: number) {
     this.#nodes = nodes;
-    for (const { process, node } of this.#story.cluster.machines) {
+    for (const { process, node } of this.#story.cluster.hosts) {
       process?.run(() => {
         const times = new Set(Array.from({ length: 1_000 }, () => node?.nowMs));
         expect(times.size, "another seed is needed, with which clocks stand still within an event").toBe(1);
@@ -115,8 +115,8 @@ class Ours implements Side {
 
   #connect(at: number, onReply: (answer: string) => void): ClientConnection {
     const { world, cluster } = this.#story;
-    const machine = cluster.machines[at % this.#nodes]!;
-    const connection = ClientConnection.open(world, world.random.stream("clients"), machine, false, {
+    const host = cluster.hosts[at % this.#nodes]!;
+    const connection = ClientConnection.open(world, world.random.stream("clients"), host, false, {
       onReply: (reply) => onReply(shown(reply)),
       onBroken: () => undefined,
     });

@@ -16,7 +16,7 @@ const POSITION = "applied";
 const BETWEEN_ENTRIES = 1;
 
 /** A restarted replica forgets which commands of a partly applied entry are done, and applies them again. */
-export const placeForgotten: Sabotage = {
+export const entryPositionLost: Sabotage = {
   store(store) {
     for (const space of store.spaces) {
       const system = space.system.bind(space);
@@ -39,7 +39,7 @@ export const versionOfEntry: Sabotage = {
 };
 
 /** A command is rejected after a cache miss, but succeeds on replicas that had its rows in memory. */
-export const refusedForMisses: Sabotage = {
+export const rejectedOnCacheMiss: Sabotage = {
   commands: (commandOf, wallMs) => {
     let missed = 0;
     return changed((run) => (context, slot, args) => {

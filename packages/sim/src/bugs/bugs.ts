@@ -1,20 +1,20 @@
 import type { EngineKind } from "../engine/index.ts";
-import { placeForgotten, refusedForMisses, versionOfEntry } from "./applying-bugs.ts";
+import { readQueuedTwice, slicedReadNotRestarted } from "./admission-bugs.ts";
+import { entryPositionLost, rejectedOnCacheMiss, versionOfEntry } from "./applying-bugs.ts";
 import type { Bug } from "./bug.ts";
 import { allDatabasesFlushed, slotOfFirstKey, swapsForgotten } from "./database-bugs.ts";
 import { expiryByLocalClock, getexByLocalClock } from "./expiry-bugs.ts";
-import { partsKept, turnsTaken } from "./gate-bugs.ts";
-import { endingsLost, endingsMiscounted, scanSkips } from "./keyspace-bugs.ts";
+import { expiryIndexLost, scanSkips, ttlCountStale } from "./keyspace-bugs.ts";
 import { level3Bugs } from "./level-3-bugs.ts";
-import { levelOfNode, marksUnsaved } from "./level-bugs.ts";
+import { levelMarkerUnsaved, levelOfNode } from "./level-bugs.ts";
 import { rowBetweenPages, sessionsKept } from "./limit-bugs.ts";
 import {
   diskAcknowledgesEarly,
-  logDropsUnflushed,
-  logDropsUnsettled,
   logLosesLastEntry,
   logPersistsEarly,
-  pageFilledBeforeFrame,
+  paddingOverwritesFrames,
+  truncatedBeforeFlush,
+  truncatedBeforeSstable,
   voteForgotten,
 } from "./log-bugs.ts";
 import { memberBugs } from "./member-bugs.ts";
@@ -30,33 +30,33 @@ import {
   someAppendedEarly,
 } from "./raft-bugs.ts";
 import { retryBugs } from "./retry-bugs.ts";
-import { keysInMemory, scriptsByLocalClock, scriptsOfProcess } from "./script-bugs.ts";
+import { keysInMemory, scriptsByLocalClock, scriptsNotReplicated } from "./script-bugs.ts";
 import {
-  answersLost,
-  answersSwapped,
-  clientNumberDropped,
-  numberReused,
+  bootCounterUnsaved,
+  clientSequenceDropped,
+  repliesLost,
+  repliesSwapped,
   retryWithoutSession,
+  sequenceReused,
   sessionsForgotten,
-  startsNotCounted,
 } from "./session-bugs.ts";
 import {
   batchIsTorn,
   deletionsLost,
-  filterForgets,
+  indexFalseNegative,
   olderBatchLost,
   replicaReused,
   repliesOverwritten,
   snapshotInPlace,
   snapshotsMixed,
-  staleBesideSnapshot,
+  staleDuringSnapshot,
   staleFetch,
   tableNotAwaited,
-  unreadTakenForAbsent,
+  unreadKeysAbsent,
 } from "./store-bugs.ts";
 import {
-  takenForgotten,
   transactionHalfDone,
+  transactionLimitsReset,
   transactionSeenEarly,
   versionKept,
   watchIgnored,
@@ -104,7 +104,7 @@ export const bugs: readonly Bug[] = [
   {
     name: "level-marker-unsaved",
     what: "the format level marker, which locks older releases out of a data directory, is not durable",
-    make: () => marksUnsaved,
+    make: () => levelMarkerUnsaved,
     profile: "crashes",
     foundBySeed: 19n,
   },
@@ -160,35 +160,35 @@ export const bugs: readonly Bug[] = [
   {
     name: "padding-overwrites-frames",
     what: "the zero padding of a WAL page overwrites earlier frames",
-    make: () => pageFilledBeforeFrame,
+    make: () => paddingOverwritesFrames,
     profile: "crashes",
     foundBySeed: 1n,
   },
   {
     name: "truncated-before-flush",
     what: "the WAL drops entries that the store has not flushed",
-    make: () => logDropsUnflushed,
+    make: () => truncatedBeforeFlush,
     profile: "crashes",
     foundBySeed: 2n,
   },
   {
     name: "truncated-before-sstable",
     what: "the WAL drops entries whose rows are only in the engine's own log",
-    make: () => logDropsUnsettled,
+    make: () => truncatedBeforeSstable,
     profile: "crashes",
     foundBySeed: 4n,
   },
   {
     name: "read-twice",
     what: "a read that admission control queued is executed twice",
-    make: () => turnsTaken,
+    make: () => readQueuedTwice,
     profile: "calm",
     foundBySeed: 5n,
   },
   {
     name: "sliced-read-not-restarted",
     what: "a time-sliced read transaction does not restart when a key that it has read changes",
-    make: () => partsKept,
+    make: () => slicedReadNotRestarted,
     profile: "tight",
     words: ["get", "mset"],
     foundBySeed: 1n,
@@ -260,7 +260,7 @@ export const bugs: readonly Bug[] = [
   {
     name: "unread-keys-absent",
     what: "keys that a size-limited engine read did not reach are treated as nonexistent",
-    make: () => unreadTakenForAbsent,
+    make: () => unreadKeysAbsent,
     profile: "tight",
     foundBySeed: 2n,
   },
@@ -274,14 +274,14 @@ export const bugs: readonly Bug[] = [
   {
     name: "stale-during-snapshot",
     what: "the engine returns an older version of a row than the flushed one while a snapshot is open",
-    make: () => staleBesideSnapshot,
+    make: () => staleDuringSnapshot,
     profile: "default",
     foundBySeed: 5n,
   },
   {
     name: "index-false-negative",
     what: "the key index reports flushed rows as nonexistent",
-    make: () => filterForgets,
+    make: () => indexFalseNegative,
     profile: "default",
     foundBySeed: 1n,
   },
@@ -295,14 +295,14 @@ export const bugs: readonly Bug[] = [
   {
     name: "sequence-reused",
     what: "a forwarded write gets the sequence number, and therefore the reply, of another write",
-    make: () => numberReused,
+    make: () => sequenceReused,
     profile: "calm",
     foundBySeed: 1n,
   },
   {
     name: "replies-swapped",
     what: "a command gets the reply of another command",
-    make: () => answersSwapped,
+    make: () => repliesSwapped,
     profile: "calm",
     foundBySeed: 1n,
   },
@@ -337,7 +337,7 @@ export const bugs: readonly Bug[] = [
   {
     name: "scripts-not-replicated",
     what: "the script cache belongs to the process instead of the shard",
-    make: () => scriptsOfProcess,
+    make: () => scriptsNotReplicated,
     profile: "crashes",
     foundBySeed: 2n,
   },
@@ -367,7 +367,7 @@ export const bugs: readonly Bug[] = [
   {
     name: "transaction-limits-reset",
     what: "some processes reset a transaction's used-up limits between its time slices",
-    make: () => takenForgotten,
+    make: () => transactionLimitsReset,
     profile: "tight",
     words: ["mset", "bitop", "del"],
     foundBySeed: 7n,
@@ -382,7 +382,7 @@ export const bugs: readonly Bug[] = [
   {
     name: "expiry-index-lost",
     what: "keys with a TTL are missing from the expiry index",
-    make: () => endingsLost,
+    make: () => expiryIndexLost,
     profile: "calm",
     foundBySeed: 1n,
   },
@@ -410,14 +410,14 @@ export const bugs: readonly Bug[] = [
   {
     name: "boot-counter-unsaved",
     what: "a process reuses the request ids of the previous process",
-    make: () => startsNotCounted,
+    make: () => bootCounterUnsaved,
     profile: "crashes",
     foundBySeed: 1n,
   },
   {
     name: "ttl-count-stale",
     what: "the count of keys with a TTL is not written atomically with those keys",
-    make: () => endingsMiscounted,
+    make: () => ttlCountStale,
     profile: "calm",
     foundBySeed: 3n,
   },
@@ -452,14 +452,14 @@ export const bugs: readonly Bug[] = [
   {
     name: "client-sequence-dropped",
     what: "the sequence number of a client's write is not stored in the log",
-    make: () => clientNumberDropped,
+    make: () => clientSequenceDropped,
     profile: "repeats",
     foundBySeed: 8n,
   },
   {
     name: "entry-position-lost",
     what: "a restarted replica repeats the commands of a partly applied entry",
-    make: () => placeForgotten,
+    make: () => entryPositionLost,
     profile: "tight",
     foundBySeed: 31n,
   },
@@ -473,14 +473,14 @@ export const bugs: readonly Bug[] = [
   {
     name: "rejected-on-cache-miss",
     what: "a command is rejected on replicas that did not have its rows in memory",
-    make: () => refusedForMisses,
+    make: () => rejectedOnCacheMiss,
     profile: "tight",
     foundBySeed: 1n,
   },
   {
     name: "replies-lost",
     what: "one reply in a hundred between nodes is lost on a healthy link",
-    make: () => answersLost,
+    make: () => repliesLost,
     profile: "calm",
     foundBySeed: 1n,
   },

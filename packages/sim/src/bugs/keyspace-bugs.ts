@@ -4,8 +4,8 @@ import { KEY_PAGE } from "sherd/core/machine";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 
 /** The row classes of the expiry indexes for keys and for hash fields (docs/formats/store.md). */
-const ENDING = 0x42;
-const MEMBER_ENDING = 0x43;
+const EXPIRY_INDEX = 0x42;
+const FIELD_EXPIRY_INDEX = 0x43;
 
 const indexLoses = (rowClass: number): Sabotage => ({
   engine: (engine) =>
@@ -22,9 +22,9 @@ const indexLoses = (rowClass: number): Sabotage => ({
 });
 
 /** Keys with a TTL are missing from the expiry index, so they are never deleted. */
-export const endingsLost: Sabotage = indexLoses(ENDING);
+export const expiryIndexLost: Sabotage = indexLoses(EXPIRY_INDEX);
 /** Hash fields with a TTL are missing from the expiry index. */
-export const fieldEndingsLost: Sabotage = indexLoses(MEMBER_ENDING);
+export const fieldExpiryIndexLost: Sabotage = indexLoses(FIELD_EXPIRY_INDEX);
 
 /** SCAN omits the last key of each page, and its cursor continues after that key. */
 export const scanSkips: Sabotage = {
@@ -48,7 +48,7 @@ export const scanSkips: Sabotage = {
 };
 
 /** Only some write batches update the count of keys with a TTL. */
-export const endingsMiscounted: Sabotage = {
+export const ttlCountStale: Sabotage = {
   engine: (engine, { world }) => {
     const random = world.random.stream("miscounted endings");
     return replaceMethods(engine, {

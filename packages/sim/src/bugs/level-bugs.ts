@@ -3,7 +3,7 @@ import { encodeLevel } from "sherd/core/machine";
 import type { Sabotage } from "../node/index.ts";
 
 /** The format level marker of a data directory is not persisted, so an older release can open the directory. */
-export const marksUnsaved: Sabotage = {
+export const levelMarkerUnsaved: Sabotage = {
   marks: () => () => undefined,
 };
 

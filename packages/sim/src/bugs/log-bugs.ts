@@ -43,7 +43,7 @@ export const diskAcknowledgesEarly: Sabotage = {
 const PAGE_BYTES = 4_096;
 
 /** The zero padding of a page also overwrites the earlier frames in that page. */
-export const pageFilledBeforeFrame: Sabotage = {
+export const paddingOverwritesFrames: Sabotage = {
   disk: (disk: Disk) =>
     replaceMethods(disk, {
       open(path) {
@@ -101,7 +101,7 @@ export const logLosesLastEntry: Sabotage = {
 };
 
 /** The WAL is truncated before the rows are in an SSTable, although the engine may silently lose its log's tail. */
-export const logDropsUnsettled: Sabotage = {
+export const truncatedBeforeSstable: Sabotage = {
   store(store) {
     const watched = (space: Space): Space => {
       const setOwner = space.setOwner.bind(space);
@@ -135,7 +135,7 @@ export const logDropsUnsettled: Sabotage = {
 const TOO_MUCH = 100;
 
 /** The WAL drops entries that the store has not flushed yet. */
-export const logDropsUnflushed: Sabotage = {
+export const truncatedBeforeFlush: Sabotage = {
   log: (log) =>
     replaceMethods(log, {
       release(group, durable, wanted) {

@@ -49,7 +49,7 @@ const removedVotes: Sabotage = {
 };
 
 /** A node does not report that its replicas have corrupt rows. */
-const damageHidden: Sabotage = {
+const corruptionHidden: Sabotage = {
   links: (links) =>
     replaceMethods(links, {
       send(to, bytes) {
@@ -125,7 +125,7 @@ const idReused: Sabotage = changesAltered(({ membership, ...change }) => ({
  * The desired placement is treated as the actual one: leaving replicas are dropped from the map at once, while their
  * groups still need their votes.
  */
-const wishTaken: Sabotage = changesAltered((change) => {
+const voterDroppedEarly: Sabotage = changesAltered((change) => {
   const gone = new Set(change.membership.leaving.map(({ node }) => node));
   const placements = change.placements.map(({ group, replicas }) => ({
     group,
@@ -135,7 +135,7 @@ const wishTaken: Sabotage = changesAltered((change) => {
 });
 
 /** A corrupt replica is never replaced, so its group permanently stays one failure away from losing its quorum. */
-const damagedKept: Sabotage = changesAltered((change) => ({
+const corruptReplicaKept: Sabotage = changesAltered((change) => ({
   ...change,
   placements: change.placements.map(({ group, replicas }) => ({
     group,
@@ -207,14 +207,14 @@ export const memberBugs: readonly Bug[] = [
   {
     name: "corruption-hidden",
     what: "a node does not report that its replicas have corrupt rows",
-    make: () => damageHidden,
+    make: () => corruptionHidden,
     profile: "disk",
     foundBySeed: 8n,
   },
   {
     name: "corrupt-replica-kept",
     what: "a corrupt replica is never replaced",
-    make: () => damagedKept,
+    make: () => corruptReplicaKept,
     profile: "members",
     foundBySeed: 13n,
   },
@@ -242,7 +242,7 @@ export const memberBugs: readonly Bug[] = [
   {
     name: "voter-dropped-early",
     what: "a group's desired placement is treated as its actual membership",
-    make: () => wishTaken,
+    make: () => voterDroppedEarly,
     profile: "members",
     foundBySeed: 3n,
   },

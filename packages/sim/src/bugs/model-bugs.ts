@@ -47,7 +47,7 @@ const failedScriptUndone = commands(["eval", "evalsha"], (run) => (context, slot
 });
 
 /** Versions are log positions, so every replica drops the same replies. */
-const poppedForNobody = commands(["blpop", "bzpopmin"], (run) => (context, slot, args) => {
+const poppedElementLost = commands(["blpop", "bzpopmin"], (run) => (context, slot, args) => {
   const reply = run(context, slot, args);
   return reply !== NOT_RESIDENT && reply.type === "array" && context.version % 3 === 0 ? NIL_ARRAY : reply;
 });
@@ -88,7 +88,7 @@ export const modelBugs: readonly Bug[] = [
   {
     name: "popped-element-lost",
     what: "some blocking pops remove an element but return none",
-    make: () => poppedForNobody,
+    make: () => poppedElementLost,
     profile: "crashes",
     words: QUEUES,
     foundBySeed: 3n,

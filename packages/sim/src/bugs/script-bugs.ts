@@ -37,7 +37,7 @@ export const keysInMemory: Sabotage = {
 const NO_SCRIPT = { type: "error", kind: "NOSCRIPT", text: "No matching script. Please use EVAL." } as const;
 
 /** As in Redis, the script cache belongs to the process and is lost when the process exits. */
-export const scriptsOfProcess: Sabotage = {
+export const scriptsNotReplicated: Sabotage = {
   commands: (commandOf) => {
     const known = new Set<string>();
     return scripts(commandOf, (run, { name }) => (context, slot, args) => {

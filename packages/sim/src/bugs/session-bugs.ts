@@ -22,7 +22,7 @@ export const retryWithoutSession: Sabotage = {
 };
 
 /** A forwarded write gets the sequence number, and therefore the reply, of the previous write. */
-export const numberReused: Sabotage = {
+export const sequenceReused: Sabotage = {
   links: (links, { world }) => {
     const random = world.random.stream("reused numbers");
     return replaceMethods(links, {
@@ -43,7 +43,7 @@ const ANSWER = 4;
 const ID_AT = 1;
 
 /** The replies to two forwarded commands are swapped. */
-export const answersSwapped: Sabotage = {
+export const repliesSwapped: Sabotage = {
   links: (links, { world }) => {
     const random = world.random.stream("swapped answers");
     let held: { readonly to: Parameters<typeof links.send>[0]; readonly message: Uint8Array } | undefined;
@@ -77,7 +77,7 @@ export const sessionsForgotten: Sabotage = {
 const IDENTITY = "identity";
 
 /** The boot counter is not persisted, so a process reuses the request ids of the previous process. */
-export const startsNotCounted: Sabotage = {
+export const bootCounterUnsaved: Sabotage = {
   disk: (disk) =>
     replaceMethods(disk, {
       writeFile(path, bytes) {
@@ -87,7 +87,7 @@ export const startsNotCounted: Sabotage = {
 };
 
 /** Some replies between nodes are lost on a healthy link. */
-export const answersLost: Sabotage = {
+export const repliesLost: Sabotage = {
   links: (links, { world }) => {
     const random = world.random.stream("lost answers");
     return replaceMethods(links, {
@@ -99,7 +99,7 @@ export const answersLost: Sabotage = {
 };
 
 /** A node drops the session and sequence number of a client's write, so a retry is executed again. */
-export const clientNumberDropped: Sabotage = {
+export const clientSequenceDropped: Sabotage = {
   node: (node) =>
     replaceMethods(node, {
       execute: (request) => node.execute(replaceMethods(request, { origin: undefined })),

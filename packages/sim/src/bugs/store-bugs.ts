@@ -44,7 +44,7 @@ export const deletionsLost: Sabotage = {
 };
 
 /** Keys that a size-limited read did not reach are treated as nonexistent. */
-export const unreadTakenForAbsent: Sabotage = {
+export const unreadKeysAbsent: Sabotage = {
   engine: (engine) =>
     replaceMethods(engine, {
       getMany(keys, done, bytesMax) {
@@ -83,7 +83,7 @@ export const olderBatchLost: Sabotage = {
 export const staleFetch: Sabotage = olderVersions(() => true);
 
 /** Like `staleFetch`, but only while a snapshot is open (google/leveldb#320). */
-export const staleBesideSnapshot: Sabotage = olderVersions((snapshots) => snapshots > 0);
+export const staleDuringSnapshot: Sabotage = olderVersions((snapshots) => snapshots > 0);
 
 /** Makes reads return older row versions whenever `may` accepts the number of open snapshots. */
 function olderVersions(may: (snapshots: number) => boolean): Sabotage {
@@ -136,7 +136,7 @@ function withOlderVersions(engine: Engine, { world }: Sabotaged, may: (snapshots
 }
 
 /** The key index has false negatives: it reports some flushed and evicted rows as nonexistent. */
-export const filterForgets: Sabotage = {
+export const indexFalseNegative: Sabotage = {
   store: (store, { world }) => {
     const random = world.random.stream("forgetful filters");
     const forgotten = new Map<string, boolean>();
@@ -209,10 +209,10 @@ export function replicaReused(): Sabotage {
   const emptied = new Set<string>();
   let ends = 0;
   return {
-    image(rows, machine) {
+    image(rows, host) {
       ends += 1;
       if (ends % 3 !== 0) return rows;
-      emptied.add(machine);
+      emptied.add(host);
       return new Map();
     },
     disk(disk, { process }) {

@@ -84,7 +84,7 @@ export const transactionSeenEarly: Sabotage = {
 };
 
 /** Some processes reset a transaction's used-up limits between its time slices. */
-export const takenForgotten: Sabotage = {
+export const transactionLimitsReset: Sabotage = {
   commands(commandOf, wallMs) {
     if (Math.floor(wallMs()) % 2 === 0) return commandOf;
     return execs((run) => (context, slot, args) => {

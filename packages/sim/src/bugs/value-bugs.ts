@@ -25,7 +25,7 @@ const family = (name: string, make: Make): Sabotage => ({
 });
 
 /** Each process hashes fields with its own seed. */
-export const hashesOfProcess: Sabotage = family("hash", (_, wallMs) => ({ seeds: [Math.floor(wallMs()), 1] }));
+export const hashSeedPerProcess: Sabotage = family("hash", (_, wallMs) => ({ seeds: [Math.floor(wallMs()), 1] }));
 
 /** Hash fields expire by the local clock of the host that applies the entry. */
 export const fieldsByLocalClock: Sabotage = {
@@ -44,7 +44,7 @@ export const pageForgotten: Sabotage = family("set", (values, wallMs) => ({
 }));
 
 /** Only some hosts free the pages that LTRIM unlinks. */
-export const cutForgotten: Sabotage = family("list", (values, wallMs) => ({
+export const unlinkedPagesKept: Sabotage = family("list", (values, wallMs) => ({
   cut: (...cut) => (Math.floor(wallMs()) % 2 === 0 ? values.cut(...cut) : undefined),
 }));
 
@@ -57,7 +57,7 @@ export const copyReusesId: Sabotage = family("generic", (values) => ({
 export const pagesLeaked: Sabotage = family("list", () => ({ cut: () => undefined }));
 
 /** Value ids come from a counter of the process instead of replicated state. */
-export const idsOfProcess: Sabotage = family("sorted-set", (_, wallMs) => {
+export const valueIdsPerProcess: Sabotage = family("sorted-set", (_, wallMs) => {
   let last = Math.floor(wallMs());
   return {
     newValue() {

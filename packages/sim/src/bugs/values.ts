@@ -1,19 +1,19 @@
 import type { Bug } from "./bug.ts";
-import { fieldEndingsLost } from "./keyspace-bugs.ts";
+import { fieldExpiryIndexLost } from "./keyspace-bugs.ts";
 import { changedInFlush, versionKept } from "./store-bugs.ts";
 import {
   copyReusesId,
-  cutForgotten,
   deliveryForgotten,
   entriesByLocalClock,
   fieldsByLocalClock,
-  hashesOfProcess,
-  idsOfProcess,
+  hashSeedPerProcess,
   lastIdForgotten,
   pageForgotten,
   pagesLeaked,
+  unlinkedPagesKept,
+  valueIdsPerProcess,
 } from "./value-bugs.ts";
-import { FIELDS_THAT_END, HASHES, LISTS, SETS, SORTED_SETS, STREAMS } from "./words.ts";
+import { FIELD_EXPIRY, HASHES, LISTS, SETS, SORTED_SETS, STREAMS } from "./words.ts";
 
 /** Bugs in collections. */
 export const valueBugs: readonly Bug[] = [
@@ -36,7 +36,7 @@ export const valueBugs: readonly Bug[] = [
   {
     name: "hash-seed-per-process",
     what: "each process hashes the fields of a hash with its own seed",
-    make: () => hashesOfProcess,
+    make: () => hashSeedPerProcess,
     profile: "calm",
     words: HASHES,
     foundBySeed: 1n,
@@ -46,15 +46,15 @@ export const valueBugs: readonly Bug[] = [
     what: "hash fields expire by the local clock of the replica's host",
     make: () => fieldsByLocalClock,
     profile: "clocks",
-    words: FIELDS_THAT_END,
+    words: FIELD_EXPIRY,
     foundBySeed: 3n,
   },
   {
     name: "field-expiry-index-lost",
     what: "hash fields with a TTL are missing from the expiry index",
-    make: () => fieldEndingsLost,
+    make: () => fieldExpiryIndexLost,
     profile: "calm",
-    words: FIELDS_THAT_END,
+    words: FIELD_EXPIRY,
     foundBySeed: 1n,
   },
   {
@@ -84,7 +84,7 @@ export const valueBugs: readonly Bug[] = [
   {
     name: "unlinked-pages-kept",
     what: "some hosts do not free the pages that are unlinked from a list",
-    make: () => cutForgotten,
+    make: () => unlinkedPagesKept,
     profile: "calm",
     words: LISTS,
     foundBySeed: 1n,
@@ -92,7 +92,7 @@ export const valueBugs: readonly Bug[] = [
   {
     name: "value-ids-per-process",
     what: "sorted sets get their value ids from the process that applies the entry",
-    make: () => idsOfProcess,
+    make: () => valueIdsPerProcess,
     profile: "calm",
     words: SORTED_SETS,
     foundBySeed: 1n,

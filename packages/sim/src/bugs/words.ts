@@ -10,9 +10,7 @@ type Words = readonly string[];
 const list = (words: string): Words => words.split(" ");
 
 export const HASHES: Words = list("hset hsetnx hget hgetall hdel hincrby hscan copy del expire rename");
-export const FIELDS_THAT_END: Words = list(
-  "hset hsetnx hsetex hpexpire hgetex hpersist hdel hincrby hgetall copy rename",
-);
+export const FIELD_EXPIRY: Words = list("hset hsetnx hsetex hpexpire hgetex hpersist hdel hincrby hgetall copy rename");
 export const LISTS: Words = list("rpush lpush lpop rpop ltrim lrange linsert lrem lset rpoplpush copy del rename");
 export const SETS: Words = list("sadd srem spop smove smembers sunionstore sinterstore copy del rename");
 export const SORTED_SETS: Words = list("zadd zincrby zrem zpopmin zrange zremrangebyrank zunionstore copy del rename");

@@ -18,14 +18,14 @@ import { type NodeWatcher, PLACES, type Place, type RowChange } from "../node/in
 import { Violation, type World } from "../world/index.ts";
 import { ConfigurationHistory, NodeConfigurations } from "./configurations.ts";
 import { Durability } from "./durability.ts";
-import { Numbers } from "./numbers.ts";
-import { Ownership } from "./ownership.ts";
+import { SlotOwnership } from "./ownership.ts";
 import { ReadRounds } from "./read-rounds.ts";
 import { RebuiltState } from "./rebuilt-state.ts";
+import { RequestIds } from "./request-ids.ts";
 import { AppliedRows } from "./rows.ts";
 import { SessionTable } from "./session-table.ts";
 
-interface Said {
+interface NodeReport {
   readonly by: string;
   readonly what: string;
 }
@@ -37,11 +37,11 @@ interface Said {
 export class Agreement {
   readonly #world: World;
   readonly #shardOf: (slot: Slot) => GroupId;
-  readonly #leaders: Map<string, Said> = new Map();
-  readonly #entries: Map<string, Said> = new Map();
-  readonly #effects: Map<string, Said> = new Map();
+  readonly #leaders: Map<string, NodeReport> = new Map();
+  readonly #entries: Map<string, NodeReport> = new Map();
+  readonly #effects: Map<string, NodeReport> = new Map();
   readonly rows: AppliedRows = new AppliedRows(crc32);
-  readonly ownership: Ownership = new Ownership();
+  readonly ownership: SlotOwnership = new SlotOwnership();
   readonly configurations: ConfigurationHistory = new ConfigurationHistory();
   readonly sessions: SessionTable;
   readonly rounds: ReadRounds = new ReadRounds();
@@ -87,9 +87,9 @@ export class Agreement {
     this.#agree(this.#effects, "replicas apply entries identically", where, { by, what });
   }
 
-  #agree(said: Map<string, Said>, promise: string, place: string, now: Said): void {
-    const before = said.get(place);
-    if (before === undefined) said.set(place, now);
+  #agree(reports: Map<string, NodeReport>, promise: string, place: string, now: NodeReport): void {
+    const before = reports.get(place);
+    if (before === undefined) reports.set(place, now);
     else if (before.what !== now.what) {
       throw new Violation(promise, `${place}: ${before.by} had ${before.what}; ${now.by} has ${now.what}`);
     }
@@ -103,7 +103,7 @@ class Watcher implements NodeWatcher {
   readonly #shardOf: (slot: Slot) => GroupId;
   readonly #unsound: () => boolean;
   readonly #durability: Durability;
-  readonly #numbers: Numbers;
+  readonly #requestIds: RequestIds;
   readonly #configurations: NodeConfigurations;
   readonly #rebuilt: RebuiltState;
   #boots = 1;
@@ -135,7 +135,7 @@ class Watcher implements NodeWatcher {
     this.#name = name;
     this.#unsound = unsound;
     this.#durability = new Durability(name);
-    this.#numbers = new Numbers(name);
+    this.#requestIds = new RequestIds(name);
     this.#configurations = new NodeConfigurations(name, agreement.configurations, world.coverage);
     this.#rebuilt = new RebuiltState(world.coverage);
     this.#world = world;
@@ -189,7 +189,7 @@ class Watcher implements NodeWatcher {
   }
 
   onRoundBegun(group: GroupId, context: number): void {
-    this.#numbers.given("round", context, this.#boots);
+    this.#requestIds.given("round", context, this.#boots);
     this.#agreement.rounds.began(group, `${this.#name} ${context}`);
   }
 
@@ -204,7 +204,7 @@ class Watcher implements NodeWatcher {
 
   onSent(message: Uint8Array, request: bigint | undefined): void {
     this.#durability.sent(message);
-    if (request !== undefined) this.#numbers.given("request", request, this.#boots);
+    if (request !== undefined) this.#requestIds.given("request", request, this.#boots);
   }
 
   onEffect(

@@ -14,7 +14,7 @@ interface Group {
   vote: number;
   /** From this index on, writes in flight may have replaced or dropped durable entries. */
   unsureFrom: number;
-  underway: number;
+  inFlight: number;
   /** The index of the last durable entry. */
   last: number;
 }
@@ -95,7 +95,7 @@ export class Durability {
   #group(group: GroupId): Group {
     let state = this.#groups.get(group);
     if (state === undefined) {
-      state = { terms: new Map(), term: 0, vote: 0, unsureFrom: Number.POSITIVE_INFINITY, underway: 0, last: 0 };
+      state = { terms: new Map(), term: 0, vote: 0, unsureFrom: Number.POSITIVE_INFINITY, inFlight: 0, last: 0 };
       this.#groups.set(group, state);
     }
     return state;
@@ -121,7 +121,7 @@ export class Durability {
         if (index <= found.truncated.index || index >= state.unsureFrom) state.terms.delete(index);
       }
       state.unsureFrom = Number.POSITIVE_INFINITY;
-      state.underway = 0;
+      state.inFlight = 0;
     }
   }
 
@@ -146,13 +146,13 @@ export class Durability {
 }
 
 function begin(state: Group, firstReplaced: number): void {
-  state.underway += 1;
+  state.inFlight += 1;
   state.unsureFrom = Math.min(state.unsureFrom, firstReplaced);
 }
 
 function end(state: Group): void {
-  state.underway -= 1;
-  if (state.underway === 0) state.unsureFrom = Number.POSITIVE_INFINITY;
+  state.inFlight -= 1;
+  if (state.inFlight === 0) state.unsureFrom = Number.POSITIVE_INFINITY;
 }
 
 function keep(state: Group, hardState: HardState | undefined): void {

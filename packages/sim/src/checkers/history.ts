@@ -142,14 +142,16 @@ export function describe(operation: Operation): string {
 
 function what(operation: Operation): string {
   const done = operation.outcome === "done";
-  if (operation.kind !== "exec") return told(operation, operation.key, done);
+  if (operation.kind !== "exec") return describeCommand(operation, operation.key, done);
   const watched = operation.watched.map(({ key, value }) => `watch ${key} = ${shown(value)}, `).join("");
-  const commands = operation.commands.map((command) => told(command, "", done && operation.result === 1)).join("; ");
+  const commands = operation.commands
+    .map((command) => describeCommand(command, "", done && operation.result === 1))
+    .join("; ");
   return `exec ${watched}[${commands}]${done && operation.result === 0 ? " = aborted" : ""}`;
 }
 
 /** Formats a command. Its key is omitted if it equals `key`. */
-function told(command: Command, key: string, done: boolean): string {
+function describeCommand(command: Command, key: string, done: boolean): string {
   const { kind, keys } = command;
   const named = keys.length === 1 && keys[0] === key ? "" : ` ${keys.join(" ")}`;
   const written = "value" in command ? ` ${shown(command.value)}` : "";

@@ -1,13 +1,13 @@
 import type { ClusterMap } from "sherd/core/cluster";
 import { expect, test } from "vitest";
 import { makePlan } from "../plan.ts";
-import { Ownership } from "./ownership.ts";
+import { SlotOwnership } from "./ownership.ts";
 
 const plan = makePlan(3, 2);
 const [first, second] = plan.shards as [ClusterMap["shards"][number], ClusterMap["shards"][number]];
 const check = (...maps: readonly ClusterMap[]) => {
   return () => {
-    const ownership = new Ownership();
+    const ownership = new SlotOwnership();
     maps.forEach((map, at) => ownership.check(`n${at + 1}`, map));
   };
 };

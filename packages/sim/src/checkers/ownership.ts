@@ -6,7 +6,7 @@ import { Violation } from "../world/index.ts";
  * Checks every cluster map that a node holds: each slot belongs to one shard, and each replica id is placed once. Maps
  * with the same version must be identical on all nodes, except for the node addresses.
  */
-export class Ownership {
+export class SlotOwnership {
   readonly #owners: Map<number, { readonly node: string; readonly shards: string }> = new Map();
 
   check(node: string, { version, shards, metaReplicas }: ClusterMap): void {

@@ -14,8 +14,8 @@ const PRIMARY = 0x01;
 const PAGE = 0x02;
 const SYSTEM = 0x40;
 const APPLIED = 0x41;
-const ENDING = 0x42;
-const MEMBER_ENDING = 0x43;
+const EXPIRY_INDEX = 0x42;
+const FIELD_EXPIRY_INDEX = 0x43;
 const SPACE = 0x52;
 const LIVE = 1;
 const PREFIX_BYTES = 7;
@@ -29,11 +29,11 @@ const NEVER_MS = 2 ** 53 - 1;
 /** The system row that stores the number of keys with a TTL, as u64. */
 const EXPIRING = "expiring";
 /** The system row that stores the number of keys with expiring fields, as u64. */
-const WITH_ENDS = "with-ends";
+const WITH_FIELD_TTLS = "with-ends";
 /** The kind of string values, and the header flags of all other kinds (docs/formats/values.md). */
 const STRING = 1;
 const HAS_ID = 1;
-const HAS_ENDS = 4;
+const HAS_FIELD_TTLS = 4;
 const ID_BYTES = 12;
 /** The system rows that store the key counts of a range of slots, as one u32 per slot. */
 const COUNTS = /^count:(\d+)$/;
@@ -44,7 +44,7 @@ const COUNTS = /^count:(\d+)$/;
 const POSITION = "applied";
 const WITHIN_ENTRY = 2;
 
-interface FoundSpace {
+interface FoundKeyspace {
   group: GroupId | undefined;
   applied: number | undefined;
   /** The number of applied commands of the entry after `applied`. */
@@ -53,12 +53,12 @@ interface FoundSpace {
   /** The key count of each non-empty slot. */
   readonly counts: Map<number, number>;
   /** The entries of the expiry index, each as expiry time and row name. */
-  readonly endings: Set<string>;
+  readonly expiryIndex: Set<string>;
   /** The stored count of keys with a TTL. */
   expiring: number;
   /** The entries of the field expiry index, which holds the earliest field expiry of each key. */
-  readonly memberEndings: Set<string>;
-  withEnds: number;
+  readonly fieldExpiryIndex: Set<string>;
+  withFieldTtls: number;
   readonly pages: StoredPages;
 }
 
@@ -71,10 +71,10 @@ interface FoundRow {
   readonly expires: boolean;
   readonly expiresAtMs: number;
   /** The earliest expiry time of the value's fields, or 0 if no field has a TTL. */
-  readonly nextEndMs: number;
+  readonly nextExpiryMs: number;
 }
 
-const endingOf = (expiresAtMs: number, name: string): string => `${expiresAtMs} ${name}`;
+const indexEntryOf = (expiresAtMs: number, name: string): string => `${expiresAtMs} ${name}`;
 
 /**
  * Checks that the applied position is atomic with the data. After a crash, the rows in the engine must be exactly those
@@ -128,7 +128,7 @@ export class AppliedRows {
 
   check(node: string, image: ReadonlyMap<string, Uint8Array>): void {
     const groups = new Set<GroupId>();
-    for (const space of readSpaces(image).values()) {
+    for (const space of readKeyspaces(image).values()) {
       const { group, applied, done, rows } = space;
       if (group === undefined) continue;
       if (groups.has(group)) throw broken(`${node}: two generations of group ${group} are live`);
@@ -152,32 +152,34 @@ export class AppliedRows {
           if (found === undefined || expected === undefined) continue;
           if (this.#checksum(found.payload) === expected.checksum) continue;
         }
-        throw broken(`${where}: key ${name} is ${said(found)}, but should be ${said(expected)}`);
+        throw broken(`${where}: key ${name} is ${describeRow(found)}, but should be ${describeRow(expected)}`);
       }
       for (const [name, found] of rows)
-        throw broken(`${where}: key ${name} is ${said(found)}, but no command wrote it`);
+        throw broken(`${where}: key ${name} is ${describeRow(found)}, but no command wrote it`);
     }
   }
 }
 
 /** Checks that the key counts and the expiry indexes match the rows. */
-function checkDerived(where: string, space: FoundSpace): void {
-  const { rows, counts, endings, expiring } = space;
-  checkMemberEndings(where, space);
+function checkDerived(where: string, space: FoundKeyspace): void {
+  const { rows, counts, expiryIndex, expiring } = space;
+  checkFieldExpiryIndex(where, space);
   const counted = new Map<number, number>();
   let indexed = 0;
-  let ending = 0;
+  let withTtl = 0;
   for (const [name, { slot, isIndexed, expires, expiresAtMs }] of rows) {
     counted.set(slot, (counted.get(slot) ?? 0) + 1);
     if (!isIndexed) continue;
     indexed += 1;
-    if (expires) ending += 1;
-    if (!endings.has(endingOf(expiresAtMs, name))) throw broken(`${where}: key ${name} is not in the expiry index`);
+    if (expires) withTtl += 1;
+    if (!expiryIndex.has(indexEntryOf(expiresAtMs, name)))
+      throw broken(`${where}: key ${name} is not in the expiry index`);
   }
-  if (indexed < endings.size) throw broken(`${where}: the expiry index has ${endings.size} keys, not ${indexed}`);
-  if (ending !== expiring)
+  if (indexed < expiryIndex.size)
+    throw broken(`${where}: the expiry index has ${expiryIndex.size} keys, not ${indexed}`);
+  if (withTtl !== expiring)
     throw broken(
-      `${where}: ${expiring} keys have a TTL according to the stored count, but ${ending} according to the rows`,
+      `${where}: ${expiring} keys have a TTL according to the stored count, but ${withTtl} according to the rows`,
     );
   for (const slot of new Set([...counted.keys(), ...counts.keys()])) {
     const [kept, found] = [counts.get(slot) ?? 0, counted.get(slot) ?? 0];
@@ -186,55 +188,55 @@ function checkDerived(where: string, space: FoundSpace): void {
   }
 }
 
-function checkMemberEndings(where: string, { rows, memberEndings, withEnds }: FoundSpace): void {
+function checkFieldExpiryIndex(where: string, { rows, fieldExpiryIndex, withFieldTtls }: FoundKeyspace): void {
   let found = 0;
-  for (const [name, { nextEndMs }] of rows) {
-    if (nextEndMs === 0) continue;
+  for (const [name, { nextExpiryMs }] of rows) {
+    if (nextExpiryMs === 0) continue;
     found += 1;
-    if (!memberEndings.has(endingOf(nextEndMs, name)))
+    if (!fieldExpiryIndex.has(indexEntryOf(nextExpiryMs, name)))
       throw broken(`${where}: an expiring field of key ${name} is not in the expiry index`);
   }
-  if (found === memberEndings.size && found === withEnds) return;
-  const indexed = `${memberEndings.size} in the index, ${withEnds} in the count`;
+  if (found === fieldExpiryIndex.size && found === withFieldTtls) return;
+  const indexed = `${fieldExpiryIndex.size} in the index, ${withFieldTtls} in the count`;
   throw broken(`${where}: ${found} keys have expiring fields, ${indexed}`);
 }
 
-function nextEndOf(kind: number, payload: Uint8Array): number {
+function nextFieldExpiryOf(kind: number, payload: Uint8Array): number {
   const flags = payload[0] as number;
-  if (kind === STRING || (flags & HAS_ENDS) === 0) return 0;
+  if (kind === STRING || (flags & HAS_FIELD_TTLS) === 0) return 0;
   const view = new DataView(payload.buffer, payload.byteOffset);
   return Number(view.getBigUint64((flags & HAS_ID) === 0 ? 1 : 1 + ID_BYTES, true));
 }
 
-const said = (row: { readonly version: number } | undefined): string =>
+const describeRow = (row: { readonly version: number } | undefined): string =>
   row === undefined ? "missing" : `of version ${row.version}`;
 const broken = (detail: string): Violation => new Violation("the applied index is atomic with its data", detail);
 
 /** Decodes the keyspaces of an engine image. Only live keyspaces have `group` set. */
-function readSpaces(image: ReadonlyMap<string, Uint8Array>): Map<number, FoundSpace> {
-  const spaces = new Map<number, FoundSpace>();
-  const spaceAt = (id: number): FoundSpace => {
+function readKeyspaces(image: ReadonlyMap<string, Uint8Array>): Map<number, FoundKeyspace> {
+  const spaces = new Map<number, FoundKeyspace>();
+  const spaceAt = (id: number): FoundKeyspace => {
     const space = spaces.get(id) ?? {
       group: undefined,
       applied: undefined,
       done: 0,
       rows: new Map(),
       counts: new Map(),
-      endings: new Set(),
+      expiryIndex: new Set(),
       expiring: 0,
-      memberEndings: new Set(),
-      withEnds: 0,
+      fieldExpiryIndex: new Set(),
+      withFieldTtls: 0,
       pages: new StoredPages(),
     };
     spaces.set(id, space);
     return space;
   };
-  const homes = homesOf(image);
+  const owners = databaseOwners(image);
   for (const [name, value] of image) {
     const key = latin1Bytes(name);
     const keyView = new DataView(key.buffer, key.byteOffset);
     const view = new DataView(value.buffer, value.byteOffset, value.length);
-    const { space, database } = homes.get(keyView.getUint32(0)) ?? { space: keyView.getUint32(0), database: 0 };
+    const { space, database } = owners.get(keyView.getUint32(0)) ?? { space: keyView.getUint32(0), database: 0 };
     switch (key[PREFIX_BYTES - 1]) {
       case PRIMARY: {
         const isIndexed = ((value[1] as number) & EXPIRES) !== 0;
@@ -244,8 +246,8 @@ function readSpaces(image: ReadonlyMap<string, Uint8Array>): Map<number, FoundSp
         const expires = isIndexed && expiresAtMs !== NEVER_MS;
         const slot = inDatabase(database, keyView.getUint16(4) as Slot);
         const key_ = `${slot} ${name.slice(PREFIX_BYTES)}`;
-        const nextEndMs = nextEndOf(value[0] as number, payload);
-        spaceAt(space).rows.set(key_, { slot, version, payload, isIndexed, expires, expiresAtMs, nextEndMs });
+        const nextExpiryMs = nextFieldExpiryOf(value[0] as number, payload);
+        spaceAt(space).rows.set(key_, { slot, version, payload, isIndexed, expires, expiresAtMs, nextExpiryMs });
         if (value[0] !== STRING) spaceAt(space).pages.addHeadRow(slot, key_, payload);
         break;
       }
@@ -257,13 +259,13 @@ function readSpaces(image: ReadonlyMap<string, Uint8Array>): Map<number, FoundSp
       case SYSTEM:
         readSystemRow(name.slice(PREFIX_BYTES), view, spaceAt(space));
         break;
-      case ENDING:
-      case MEMBER_ENDING: {
+      case EXPIRY_INDEX:
+      case FIELD_EXPIRY_INDEX: {
         const slot = inDatabase(database, keyView.getUint16(PREFIX_BYTES + 8) as Slot);
-        const ended = `${slot} ${name.slice(PREFIX_BYTES + 10)}`;
-        const { endings, memberEndings } = spaceAt(space);
-        const index = key[PREFIX_BYTES - 1] === ENDING ? endings : memberEndings;
-        index.add(endingOf(Number(keyView.getBigUint64(PREFIX_BYTES)), ended));
+        const rowName = `${slot} ${name.slice(PREFIX_BYTES + 10)}`;
+        const { expiryIndex, fieldExpiryIndex } = spaceAt(space);
+        const index = key[PREFIX_BYTES - 1] === EXPIRY_INDEX ? expiryIndex : fieldExpiryIndex;
+        index.add(indexEntryOf(Number(keyView.getBigUint64(PREFIX_BYTES)), rowName));
         break;
       }
       case APPLIED:
@@ -279,19 +281,19 @@ function readSpaces(image: ReadonlyMap<string, Uint8Array>): Map<number, FoundSp
   return spaces;
 }
 
-function readSystemRow(name: string, value: DataView, space: FoundSpace): void {
+function readSystemRow(name: string, value: DataView, space: FoundKeyspace): void {
   const number = (): number => Number(value.getBigUint64(0, true));
   if (name === POSITION) {
     if (value.getUint8(0) === WITHIN_ENTRY) space.done = value.getUint16(value.byteLength - CRC_BYTES - 2, true);
   } else if (name === "values") space.pages.nextId = number();
   else if (name === "exclusive-ids") space.pages.firstExclusiveId = number();
   else if (name.startsWith(EXPIRING)) space.expiring += number();
-  else if (name.startsWith(WITH_ENDS)) space.withEnds += number();
+  else if (name.startsWith(WITH_FIELD_TTLS)) space.withFieldTtls += number();
   else readCounts(name, value, space.counts);
 }
 
 /** Maps the keyspace ids of databases other than 0 to their database and to their replica's keyspace of database 0. */
-function homesOf(image: ReadonlyMap<string, Uint8Array>): Map<number, { space: number; database: number }> {
+function databaseOwners(image: ReadonlyMap<string, Uint8Array>): Map<number, { space: number; database: number }> {
   const firsts = new Map<number, number>();
   const others: { readonly id: number; readonly group: number; readonly database: number }[] = [];
   for (const [name, value] of image) {

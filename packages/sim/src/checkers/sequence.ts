@@ -53,7 +53,7 @@ function explain(matter: readonly Operation[]): void {
   }
   const owners = new Map<number, Operation>();
   for (const { operation, place } of known) if (isAddition(operation)) own(owners, place, operation);
-  nameBySight(matter, owners, unplaced, known);
+  placeObservedAppends(matter, owners, unplaced, known);
   fillGaps(known, owners, [...unplaced]);
   checkTimes(known);
   checkConnections(known);
@@ -82,7 +82,7 @@ function readCount(operation: Operation, matter: readonly Operation[]): number {
 }
 
 /** Assigns positions to APPENDs whose pieces a read has seen. */
-function nameBySight(
+function placeObservedAppends(
   matter: readonly Operation[],
   owners: Map<number, Operation>,
   unplaced: Set<Addition>,

@@ -112,10 +112,10 @@ test("FLUSHALL deletes all keys", () => {
   const script = new Script();
   script.done("set", "a");
   script.done("set", "b");
-  const underway = script.flush();
+  const inFlight = script.flush();
   expect(script.check(script.now(), [])).not.toThrow();
   expect(script.check(script.now(), ["a", "b"])).not.toThrow();
-  script.end(underway, "done");
+  script.end(inFlight, "done");
   script.done("set", "b");
   const began = script.now();
   expect(script.check(began, ["b"])).not.toThrow();

@@ -29,17 +29,17 @@ interface InFlight {
  * The probabilities of serving requests at a yield point. Each step picks one. A small compaction has about a hundred
  * yield points.
  */
-const LET_IN = [0.5, 0.1, 0.02] as const;
+const SERVE_PROBABILITIES = [0.5, 0.1, 0.02] as const;
 /** The probability that background work is postponed while no request is waiting to interleave with it. */
-const ALONE = 0.9;
+const POSTPONE_PROBABILITY = 0.9;
 /** The probability of a forced memtable flush after a write. LevelDB flushes at 64 KiB, more than short runs write. */
-const SETTLE = 0.1;
+const FLUSH_PROBABILITY = 0.1;
 /**
  * The probability that a step reclaims space. A real node waits for a pause in writes, which short runs do not have.
  */
-const RECLAIM = 0.1;
+const RECLAIM_PROBABILITY = 0.1;
 /** The compaction policy changes after this many steps, as it does with the free space of a real disk. */
-const POLICY_TURNS = 200;
+const POLICY_STEPS = 200;
 const ROOMY = { tables: 4, tablesMax: 12, firstLevelBytes: 512 * 1024 };
 const SCARCE = { tables: 2, tablesMax: 3, firstLevelBytes: 32 * 1024 };
 /** The id of requests that the transport issues itself. */
@@ -53,13 +53,13 @@ export class SimTransport implements Transport {
   readonly #options: SimTransportOptions;
   readonly #database: Database;
   readonly #service: Service;
-  #turns = 0;
+  #steps = 0;
   /** A description of what recovery lost from LevelDB's logs. */
   readonly lost: string;
   readonly #arrived: Request[] = [];
   readonly #replies: InFlight[] = [];
   #awake = false;
-  #letIn = 0;
+  #serveProbability = 0;
   #doing = "";
 
   /**
@@ -69,8 +69,8 @@ export class SimTransport implements Transport {
    */
   constructor(options: SimTransportOptions) {
     this.#options = options;
-    const meet = (): void => this.#meet();
-    const database = new Database(levelModule(), options.mounted, meet, meet);
+    const yieldToRequests = (): void => this.#yieldToRequests();
+    const database = new Database(levelModule(), options.mounted, yieldToRequests, yieldToRequests);
     this.lost = database.open(options.database);
     this.#database = database;
     options.spoil?.(database);
@@ -83,7 +83,7 @@ export class SimTransport implements Transport {
     if (request.kind === "piece") return this.#service.take(structuredClone(request));
     if (request.kind === "write") {
       this.#arrived.push(structuredClone(request));
-      if (this.#options.random.chance(SETTLE)) this.#arrived.push({ id: OWN_ID, kind: "settle" });
+      if (this.#options.random.chance(FLUSH_PROBABILITY)) this.#arrived.push({ id: OWN_ID, kind: "settle" });
     } else this.#arrived.push(request);
     this.#wake();
   }
@@ -99,21 +99,21 @@ export class SimTransport implements Transport {
   #wake(): void {
     if (this.#awake) return;
     this.#awake = true;
-    this.#options.later(() => this.#turn());
+    this.#options.later(() => this.#step());
   }
 
-  #turn(): void {
+  #step(): void {
     const { random } = this.#options;
     this.#awake = false;
-    this.#turns += 1;
-    this.#database.setCompactionPolicy(Math.floor(this.#turns / POLICY_TURNS) % 2 === 0 ? ROOMY : SCARCE);
-    this.#letIn = random.pick(LET_IN);
-    if (this.#service.hasWork && !random.chance(this.#arrived.length === 0 ? ALONE : 0.3)) {
+    this.#steps += 1;
+    this.#database.setCompactionPolicy(Math.floor(this.#steps / POLICY_STEPS) % 2 === 0 ? ROOMY : SCARCE);
+    this.#serveProbability = random.pick(SERVE_PROBABILITIES);
+    if (this.#service.hasWork && !random.chance(this.#arrived.length === 0 ? POSTPONE_PROBABILITY : 0.3)) {
       // Requests that are not served first can interleave with the background work.
       if (random.chance(0.3)) this.#serveAll();
       this.#options.count("background work");
       this.#during("background work", () => this.#service.work());
-    } else if (this.#service.canReclaim && random.chance(RECLAIM)) this.#reclaim();
+    } else if (this.#service.canReclaim && random.chance(RECLAIM_PROBABILITY)) this.#reclaim();
     this.#serveAll();
     if (this.#service.closing) return this.#service.close();
     if (this.#service.hasWork) this.#wake();
@@ -149,10 +149,10 @@ export class SimTransport implements Transport {
   }
 
   /** A yield point, at which waiting requests may be served. */
-  #meet(): void {
+  #yieldToRequests(): void {
     const first = this.#arrived[0];
     // No request has arrived while the database opens, when there is no service yet.
-    if (first === undefined || !this.#options.random.chance(this.#letIn)) return;
+    if (first === undefined || !this.#options.random.chance(this.#serveProbability)) return;
     this.#options.count(`${first.kind} during ${this.#doing}`);
     this.#serveSome();
   }

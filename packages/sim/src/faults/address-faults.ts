@@ -1,4 +1,4 @@
-import type { CrashKind, Machine } from "../node/index.ts";
+import type { CrashKind, SimHost } from "../node/index.ts";
 import { drawAwayMs, drawTwo, type Fault, fault, makeUnsound } from "./fault.ts";
 import { crash } from "./process-faults.ts";
 
@@ -8,26 +8,26 @@ import { crash } from "./process-faults.ts";
  */
 export const addressFaults: Readonly<Record<string, Fault>> = {
   readdress: fault<{ node: string; how: CrashKind; awayMs: number }>({
-    draw: (random, cast) => ({
-      node: random.pick(cast.nodes),
+    draw: (random, inputs) => ({
+      node: random.pick(inputs.nodes),
       how: random.chance(0.5) ? "process" : "power",
-      awayMs: drawAwayMs(random, cast),
+      awayMs: drawAwayMs(random, inputs),
     }),
-    inject(stage, { node, how, awayMs }) {
-      const machine = stage.machine(node);
-      crash(stage, machine, how, awayMs);
-      moveAway(machine);
+    inject(context, { node, how, awayMs }) {
+      const host = context.host(node);
+      crash(context, host, how, awayMs);
+      moveAway(host);
       return true;
     },
   }),
 
   /** Every known address becomes stale, including those in the cluster map. The nodes must use their seed addresses. */
   "readdress all": fault<{ awayMs: readonly number[] }>({
-    draw: (random, cast) => ({ awayMs: cast.nodes.map(() => drawAwayMs(random, cast)) }),
-    inject(stage, { awayMs }) {
-      for (const [at, machine] of stage.machines.entries()) {
-        crash(stage, machine, "power", awayMs[at] as number);
-        moveAway(machine);
+    draw: (random, inputs) => ({ awayMs: inputs.nodes.map(() => drawAwayMs(random, inputs)) }),
+    inject(context, { awayMs }) {
+      for (const [at, host] of context.hosts.entries()) {
+        crash(context, host, "power", awayMs[at] as number);
+        moveAway(host);
       }
       return true;
     },
@@ -35,15 +35,15 @@ export const addressFaults: Readonly<Record<string, Fault>> = {
 
   /** Two nodes swap addresses, so connections that are meant for one reach the other. */
   "swap addresses": fault<{ from: string; to: string; awayMs: number; otherAwayMs: number }>({
-    draw(random, cast) {
-      const two = drawTwo(random, cast);
+    draw(random, inputs) {
+      const two = drawTwo(random, inputs);
       if (two === undefined) return undefined;
-      return { ...two, awayMs: drawAwayMs(random, cast), otherAwayMs: drawAwayMs(random, cast) };
+      return { ...two, awayMs: drawAwayMs(random, inputs), otherAwayMs: drawAwayMs(random, inputs) };
     },
-    inject(stage, { from, to, awayMs, otherAwayMs }) {
-      const [left, right] = [stage.machine(from), stage.machine(to)];
-      crash(stage, left, "process", awayMs);
-      crash(stage, right, "process", otherAwayMs);
+    inject(context, { from, to, awayMs, otherAwayMs }) {
+      const [left, right] = [context.host(from), context.host(to)];
+      crash(context, left, "process", awayMs);
+      crash(context, right, "process", otherAwayMs);
       const [here, there] = [left.info.addresses.host, right.info.addresses.host];
       left.moveTo(there);
       right.moveTo(here);
@@ -55,18 +55,18 @@ export const addressFaults: Readonly<Record<string, Fault>> = {
    * The disk is replaced with an empty one. The node must be refused under its old identity, or it could vote twice.
    */
   "empty disk": fault<{ node: string; awayMs: number }>({
-    draw: (random, cast) => ({ node: random.pick(cast.nodes), awayMs: drawAwayMs(random, cast) }),
-    inject(stage, { node, awayMs }) {
-      const machine = stage.machine(node);
+    draw: (random, inputs) => ({ node: random.pick(inputs.nodes), awayMs: drawAwayMs(random, inputs) }),
+    inject(context, { node, awayMs }) {
+      const host = context.host(node);
       // Wipe only a minority, even beyond the budget: a majority of empty directories looks like a new cluster.
-      if (!makeUnsound(stage, machine, "minority")) return false;
-      crash(stage, machine, "power", awayMs);
-      machine.emptyDisk();
+      if (!makeUnsound(context, host, "minority")) return false;
+      crash(context, host, "power", awayMs);
+      host.emptyDisk();
       return true;
     },
   }),
 };
 
-function moveAway(machine: Machine): void {
-  machine.moveTo(`${machine.name}-${machine.moves + 1}`);
+function moveAway(host: SimHost): void {
+  host.moveTo(`${host.name}-${host.moves + 1}`);
 }

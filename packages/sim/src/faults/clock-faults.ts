@@ -10,8 +10,8 @@ export const clockFaults: Readonly<Record<string, Fault>> = {
   /** The wall clock jumps. The monotonic clock never does. */
   "clock jumps": fault<{ node: string; byMs: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), byMs: random.between(-JUMP_MS, JUMP_MS) }),
-    inject(stage, { node, byMs }) {
-      stage.machine(node).clocks.wallOffsetMs += byMs;
+    inject(context, { node, byMs }) {
+      context.host(node).clocks.wallOffsetMs += byMs;
       return true;
     },
   }),
@@ -19,8 +19,8 @@ export const clockFaults: Readonly<Record<string, Fault>> = {
   /** The wall clock jumps by up to an hour, as after a time zone correction or with a dead battery. */
   "clock jumps far": fault<{ node: string; byMs: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), byMs: random.between(-FAR_MS, FAR_MS) }),
-    inject(stage, { node, byMs }) {
-      stage.machine(node).clocks.wallOffsetMs += byMs;
+    inject(context, { node, byMs }) {
+      context.host(node).clocks.wallOffsetMs += byMs;
       return true;
     },
   }),
@@ -28,8 +28,8 @@ export const clockFaults: Readonly<Record<string, Fault>> = {
   /** Both clocks run fast or slow from now on, which also changes the rate of the node's ticks. */
   "clock drifts": fault<{ node: string; rate: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), rate: random.between(...RATE) }),
-    inject(stage, { node, rate }) {
-      stage.machine(node).setClockRate(rate);
+    inject(context, { node, rate }) {
+      context.host(node).setClockRate(rate);
       return true;
     },
   }),

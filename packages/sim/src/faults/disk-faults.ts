@@ -1,5 +1,5 @@
-import type { Machine } from "../node/index.ts";
-import { drawAwayMs, type Fault, fault, makeUnsound, type Stage } from "./fault.ts";
+import type { SimHost } from "../node/index.ts";
+import { drawAwayMs, type Fault, type FaultContext, fault, makeUnsound } from "./fault.ts";
 
 /** Hangs range from less than an election timeout to more than the 10 s after which a node gives up on its disk. */
 const HANG_MS = [50, 4_000] as const;
@@ -20,10 +20,10 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
       node: random.pick(nodes),
       forMs: random.chance(0.2) ? random.between(...LONG_HANG_MS) : random.between(...HANG_MS),
     }),
-    inject(stage, { node, forMs }) {
-      const machine = stage.machine(node);
-      machine.disk.hang();
-      stage.after(forMs, () => machine.resumeDisk());
+    inject(context, { node, forMs }) {
+      const host = context.host(node);
+      host.disk.hang();
+      context.after(forMs, () => host.resumeDisk());
       return true;
     },
   }),
@@ -34,10 +34,10 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
       times: random.pick([10, 100, 1_000]),
       forMs: random.between(...SLOW_MS),
     }),
-    inject(stage, { node, times, forMs }) {
-      const { disk } = stage.machine(node);
+    inject(context, { node, times, forMs }) {
+      const { disk } = context.host(node);
       disk.slowFactor = times;
-      stage.after(forMs, () => {
+      context.after(forMs, () => {
         disk.slowFactor = 1;
       });
       return true;
@@ -51,10 +51,10 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
       bytes: random.chance(0.4) ? NEARLY_FULL_BYTES : random.below(NO_ROOM_BYTES),
       forMs: random.between(...FULL_MS),
     }),
-    inject(stage, { node, bytes, forMs }) {
-      const { disk } = stage.machine(node);
+    inject(context, { node, bytes, forMs }) {
+      const { disk } = context.host(node);
       disk.capacityBytes = disk.usedBytes() + bytes;
-      stage.after(forMs, () => {
+      context.after(forMs, () => {
         disk.capacityBytes = Number.POSITIVE_INFINITY;
       });
       return true;
@@ -66,8 +66,8 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
 
   "bit flips in the log": fault<{ node: string; bits: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), bits: random.pick([1, 1, 3, 20]) }),
-    inject: (stage, { node, bits }, random) =>
-      damage(stage, node, ({ disk }) => {
+    inject: (context, { node, bits }, random) =>
+      damage(context, node, ({ disk }) => {
         let flipped = false;
         for (let bit = 0; bit < bits; bit += 1) flipped = disk.flipOldBit(LOG, () => random.u32()) || flipped;
         return flipped;
@@ -76,12 +76,12 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
 
   "bit flips in rows": fault<{ node: string; bits: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), bits: random.pick([1, 1, 3, 20]) }),
-    inject: (stage, { node, bits }, random) =>
-      damage(stage, node, (machine) => {
+    inject: (context, { node, bits }, random) =>
+      damage(context, node, (host) => {
         let flipped = false;
         for (let bit = 0; bit < bits; bit += 1) {
           // A real engine detects most bit flips itself, and then cannot read the surrounding block.
-          flipped = (random.chance(0.5) ? machine.loseRows(random) : machine.flipRowBit(random)) || flipped;
+          flipped = (random.chance(0.5) ? host.loseRows(random) : host.flipRowBit(random)) || flipped;
         }
         return flipped;
       }),
@@ -89,8 +89,8 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
 
   "write misdirected": fault<{ node: string }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes) }),
-    inject: (stage, { node }, random) =>
-      damage(stage, node, ({ disk }) => {
+    inject: (context, { node }, random) =>
+      damage(context, node, ({ disk }) => {
         disk.misdirectNextWrite(() => random.u32());
         return true;
       }),
@@ -100,18 +100,18 @@ export const diskFaults: Readonly<Record<string, Fault>> = {
 /** Makes the next read or write fail, whether the WAL or the engine issues it. */
 function failure(what: "read" | "write"): Fault {
   return fault<{ node: string; awayMs: number }>({
-    draw: (random, cast) => ({ node: random.pick(cast.nodes), awayMs: drawAwayMs(random, cast) }),
-    inject(stage, { node, awayMs }) {
-      const machine = stage.machine(node);
-      machine.disk.failNext[what] = true;
-      stage.launcher.stayAway(machine, awayMs);
+    draw: (random, inputs) => ({ node: random.pick(inputs.nodes), awayMs: drawAwayMs(random, inputs) }),
+    inject(context, { node, awayMs }) {
+      const host = context.host(node);
+      host.disk.failNext[what] = true;
+      context.launcher.setDowntime(host, awayMs);
       return true;
     },
   });
 }
 
 /** Corrupts a node's disk if the budget allows it. */
-function damage(stage: Stage, node: string, break_: (machine: Machine) => boolean): boolean {
-  const machine = stage.machine(node);
-  return makeUnsound(stage, machine) && break_(machine);
+function damage(context: FaultContext, node: string, break_: (host: SimHost) => boolean): boolean {
+  const host = context.host(node);
+  return makeUnsound(context, host) && break_(host);
 }

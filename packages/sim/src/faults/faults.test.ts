@@ -35,8 +35,8 @@ test("earlier steps do not influence later ones", () => {
 });
 
 test("targeted faults are added without changing the others", () => {
-  const aimed = { weights: { "answers lost": 1, "restart to lead": 1 }, everyMs: [100, 500] as const };
-  const steps = drawSchedule(new Random(1n), { nodes: NODES, plan: { ...everything, aimed } }, 10_000);
+  const targeted = { weights: { "answers lost": 1, "restart to lead": 1 }, everyMs: [100, 500] as const };
+  const steps = drawSchedule(new Random(1n), { nodes: NODES, plan: { ...everything, targeted } }, 10_000);
   const blind = steps.filter(({ kind }) => FAULT_KINDS.includes(kind));
   expect(blind).toEqual(draw(1n, 10_000));
   expect(steps.length).toBeGreaterThan(blind.length);
@@ -48,9 +48,9 @@ test("omitted steps are not injected, and the others are injected unchanged", ()
     const world = new World(3n);
     const profile = drawProfile(new Random(3n));
     const cluster = new Cluster(world, { ...profile, nodes: 3, shards: 1, sabotage: undefined });
-    const { machines, network, plan: map } = cluster;
+    const { hosts, network, plan: map } = cluster;
     const plan = { ...everything, weights: { crash: 1, "clock jumps": 1 }, everyMs: [200, 400] as const };
-    const faults = new Faults({ world, machines, network, map, plan, untilMs: 5_000, only });
+    const faults = new Faults({ world, hosts, network, map, plan, untilMs: 5_000, only });
     cluster.start();
     faults.start();
     world.run(6_000);

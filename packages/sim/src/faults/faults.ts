@@ -1,17 +1,17 @@
 import { assert } from "sherd/core/base";
 import type { ClusterMap } from "sherd/core/cluster";
 import type { SimNetwork } from "../network/index.ts";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import type { Random, World } from "../world/index.ts";
 import { Budget } from "./budget.ts";
-import type { FaultPlan, Stage } from "./fault.ts";
+import type { FaultContext, FaultPlan } from "./fault.ts";
 import { Launcher } from "./launcher.ts";
 import { drawSchedule, FAULTS, streamOf } from "./schedule.ts";
 import type { FaultStep } from "./step.ts";
 
 export interface FaultsOptions {
   readonly world: World;
-  readonly machines: readonly Machine[];
+  readonly hosts: readonly SimHost[];
   readonly network: SimNetwork;
   readonly map: ClusterMap;
   readonly plan: FaultPlan;
@@ -31,25 +31,25 @@ export class Faults {
   readonly budget: Budget;
   readonly #options: FaultsOptions;
   readonly #random: Random;
-  readonly #stage: Stage;
+  readonly #context: FaultContext;
   #stopped = false;
 
   constructor(options: FaultsOptions) {
-    const { world, machines, network, map, plan, untilMs } = options;
+    const { world, hosts, network, map, plan, untilMs } = options;
     this.#options = options;
     this.#random = world.random.stream("faults");
     this.budget = new Budget(map, plan.beyondBudget);
-    this.schedule = drawSchedule(this.#random, { nodes: machines.map(({ name }) => name), plan }, untilMs);
-    this.#stage = {
+    this.schedule = drawSchedule(this.#random, { nodes: hosts.map(({ name }) => name), plan }, untilMs);
+    this.#context = {
       world,
-      machines,
+      hosts,
       network,
       budget: this.budget,
-      launcher: new Launcher(world, machines),
-      machine(name) {
-        const machine = machines.find((candidate) => candidate.name === name);
-        assert(machine !== undefined, `there is a node ${name}`);
-        return machine;
+      launcher: new Launcher(world, hosts),
+      host(name) {
+        const host = hosts.find((candidate) => candidate.name === name);
+        assert(host !== undefined, `there is a node ${name}`);
+        return host;
       },
       after: (delayMs, event) => world.after(delayMs, () => this.#stopped || event()),
     };
@@ -64,12 +64,12 @@ export class Faults {
 
   /** Stops injecting faults, heals the network and the hosts, and starts all nodes. */
   stop(): void {
-    const { world, network, machines } = this.#options;
+    const { world, network, hosts } = this.#options;
     this.#stopped = true;
     world.trace.event("faults end");
     network.heal();
-    for (const machine of machines) machine.heal();
-    this.#stage.launcher.endFaults();
+    for (const host of hosts) host.heal();
+    this.#context.launcher.endFaults();
   }
 
   #inject(step: FaultStep): void {
@@ -77,7 +77,7 @@ export class Faults {
     const { ordinal, kind, parameters } = step;
     const { world } = this.#options;
     world.trace.event(`fault ${ordinal}: ${kind} ${JSON.stringify(parameters)}`);
-    const broken = FAULTS[kind]?.inject(this.#stage, parameters, streamOf(this.#random, ordinal, "effect"));
+    const broken = FAULTS[kind]?.inject(this.#context, parameters, streamOf(this.#random, ordinal, "effect"));
     if (broken === false) {
       world.trace.event(`fault ${ordinal}: nothing to break`);
       return;

@@ -1,6 +1,6 @@
 import type { NodeId } from "sherd/core/base";
 import type { Random } from "../world/index.ts";
-import { drawTwo, type Fault, fault, type Stage } from "./fault.ts";
+import { drawTwo, type Fault, type FaultContext, fault } from "./fault.ts";
 
 const PARTITION_MS = [50, 5_000] as const;
 /** Longer than the timeout of a silent peer connection. */
@@ -13,7 +13,7 @@ const drawPartitionMs = (random: Random): number =>
 export const networkFaults: Readonly<Record<string, Fault>> = {
   isolate: fault<{ node: string; forMs: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), forMs: drawPartitionMs(random) }),
-    inject: (stage, { node, forMs }) => separate(stage, [node], forMs),
+    inject: (context, { node, forMs }) => separate(context, [node], forMs),
   }),
 
   /** Partitions the nodes into two sides of any size. */
@@ -22,43 +22,43 @@ export const networkFaults: Readonly<Record<string, Fault>> = {
       const side = nodes.filter(() => random.chance(0.5));
       return { side, forMs: drawPartitionMs(random) };
     },
-    inject: (stage, { side, forMs }) => separate(stage, side, forMs),
+    inject: (context, { side, forMs }) => separate(context, side, forMs),
   }),
 
   /** Isolates every node. */
   "partition all": fault<{ forMs: number }>({
     draw: (random) => ({ forMs: drawPartitionMs(random) }),
-    inject(stage, { forMs }) {
-      for (const { name } of stage.machines) separate(stage, [name], forMs);
-      return stage.machines.length > 1;
+    inject(context, { forMs }) {
+      for (const { name } of context.hosts) separate(context, [name], forMs);
+      return context.hosts.length > 1;
     },
   }),
 
   /** Adds latency and limits the bandwidth in one direction. */
   "slow link": fault<{ from: string; to: string; addedMs: number; bytesPerMs: number; forMs: number }>({
-    draw(random, cast) {
-      const two = drawTwo(random, cast);
+    draw(random, inputs) {
+      const two = drawTwo(random, inputs);
       if (two === undefined) return undefined;
       const addedMs = random.pick([20, 200, 800]);
       return { ...two, addedMs, bytesPerMs: random.pick([5, 50, 1_000]), forMs: drawPartitionMs(random) };
     },
-    inject({ machine, network, after }, { from, to, addedMs, bytesPerMs, forMs }) {
-      const way = [machine(from).info.id, machine(to).info.id] as const;
-      network.slow(...way, addedMs, bytesPerMs);
-      after(forMs, () => network.slow(...way, 0, Number.POSITIVE_INFINITY));
+    inject({ host, network, after }, { from, to, addedMs, bytesPerMs, forMs }) {
+      const link = [host(from).info.id, host(to).info.id] as const;
+      network.slow(...link, addedMs, bytesPerMs);
+      after(forMs, () => network.slow(...link, 0, Number.POSITIVE_INFINITY));
       return true;
     },
   }),
 
   "one way": fault<{ from: string; to: string; forMs: number }>({
-    draw(random, cast) {
-      const two = drawTwo(random, cast);
+    draw(random, inputs) {
+      const two = drawTwo(random, inputs);
       return two === undefined ? undefined : { ...two, forMs: drawPartitionMs(random) };
     },
-    inject(stage, { from, to, forMs }) {
-      const ids = [stage.machine(from).info.id, stage.machine(to).info.id] as const;
-      stage.network.block(...ids);
-      stage.after(forMs, () => stage.network.unblock(...ids));
+    inject(context, { from, to, forMs }) {
+      const ids = [context.host(from).info.id, context.host(to).info.id] as const;
+      context.network.block(...ids);
+      context.after(forMs, () => context.network.unblock(...ids));
       return true;
     },
   }),
@@ -66,21 +66,21 @@ export const networkFaults: Readonly<Record<string, Fault>> = {
   /** Breaks the connections between two nodes, which may reconnect at once. */
   cut: fault<{ from: string; to: string }>({
     draw: drawTwo,
-    inject: (stage, { from, to }) => stage.network.cut(stage.machine(from).info.id, stage.machine(to).info.id),
+    inject: (context, { from, to }) => context.network.cut(context.host(from).info.id, context.host(to).info.id),
   }),
 };
 
 /** Partitions the nodes of `side` from all others, in both directions. */
-function separate({ network, machines, after }: Stage, side: readonly string[], forMs: number): boolean {
-  const ways: (readonly [NodeId, NodeId])[] = [];
-  for (const here of machines.filter(({ name }) => side.includes(name))) {
-    for (const there of machines.filter(({ name }) => !side.includes(name))) {
-      ways.push([here.info.id, there.info.id], [there.info.id, here.info.id]);
+function separate({ network, hosts, after }: FaultContext, side: readonly string[], forMs: number): boolean {
+  const links: (readonly [NodeId, NodeId])[] = [];
+  for (const here of hosts.filter(({ name }) => side.includes(name))) {
+    for (const there of hosts.filter(({ name }) => !side.includes(name))) {
+      links.push([here.info.id, there.info.id], [there.info.id, here.info.id]);
     }
   }
-  for (const way of ways) network.block(...way);
+  for (const link of links) network.block(...link);
   after(forMs, () => {
-    for (const way of ways) network.unblock(...way);
+    for (const link of links) network.unblock(...link);
   });
-  return ways.length > 0;
+  return links.length > 0;
 }

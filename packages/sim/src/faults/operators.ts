@@ -11,8 +11,8 @@ export const operatorActions: Readonly<Record<string, Fault>> = {
   /** The node transfers all its leaderships. `heir` indexes the other members of each group, modulo their number. */
   "transfer leader": fault<{ node: string; heir: number }>({
     draw: (random, { nodes }) => ({ node: random.pick(nodes), heir: random.below(nodes.length) }),
-    inject(stage, { node: name, heir }) {
-      const { process, node } = stage.machine(name);
+    inject(context, { node: name, heir }) {
+      const { process, node } = context.host(name);
       if (node === undefined) return false;
       process?.run(() => {
         for (const replica of node.replicas()) {
@@ -29,18 +29,18 @@ export const operatorActions: Readonly<Record<string, Fault>> = {
 
   /** A graceful shutdown, as on SIGTERM: the node transfers its leaderships and then exits. */
   shutdown: fault<{ node: string; withinMs: number; awayMs: number }>({
-    draw: (random, cast) => ({
-      node: random.pick(cast.nodes),
+    draw: (random, inputs) => ({
+      node: random.pick(inputs.nodes),
       withinMs: random.between(...SHUTDOWN_MS),
-      awayMs: drawAwayMs(random, cast),
+      awayMs: drawAwayMs(random, inputs),
     }),
-    inject(stage, { node, withinMs, awayMs }) {
-      const machine = stage.machine(node);
-      const { process } = machine;
-      if (process === undefined || machine.node === undefined) return false;
-      process.run(() => machine.node?.handOver());
-      stage.after(withinMs, () => {
-        if (process === machine.process) crash(stage, machine, "process", awayMs);
+    inject(context, { node, withinMs, awayMs }) {
+      const host = context.host(node);
+      const { process } = host;
+      if (process === undefined || host.node === undefined) return false;
+      process.run(() => host.node?.handOver());
+      context.after(withinMs, () => {
+        if (process === host.process) crash(context, host, "process", awayMs);
       });
       return true;
     },

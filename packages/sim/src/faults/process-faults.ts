@@ -1,6 +1,6 @@
-import type { CrashKind, Machine } from "../node/index.ts";
+import type { CrashKind, SimHost } from "../node/index.ts";
 import type { Random } from "../world/index.ts";
-import { drawAwayMs, type Fault, fault, type Stage } from "./fault.ts";
+import { drawAwayMs, type Fault, type FaultContext, fault } from "./fault.ts";
 
 const PAUSE_MS = [50, 4_000] as const;
 /** Longer than the election timeout, the peer timeout and the timeouts of waiting requests. */
@@ -16,30 +16,30 @@ const drawKind = (random: Random): CrashKind => (random.chance(0.5) ? "process" 
 /** Process crashes and pauses. */
 export const processFaults: Readonly<Record<string, Fault>> = {
   crash: fault<{ node: string; how: CrashKind; awayMs: number }>({
-    draw: (random, cast) => ({
-      node: random.pick(cast.nodes),
+    draw: (random, inputs) => ({
+      node: random.pick(inputs.nodes),
       how: drawKind(random),
-      awayMs: drawAwayMs(random, cast),
+      awayMs: drawAwayMs(random, inputs),
     }),
-    inject: (stage, { node, how, awayMs }) => crash(stage, stage.machine(node), how, awayMs),
+    inject: (context, { node, how, awayMs }) => crash(context, context.host(node), how, awayMs),
   }),
 
   /** Crashes at a call to `env`. Half of these faults count only one kind of call, because a few kinds dominate. */
   "crash at a request": fault<{ node: string; how: CrashKind; at: string; count: number; awayMs: number }>({
-    draw: (random, cast) => {
+    draw: (random, inputs) => {
       const any = random.chance(0.5);
       return {
-        node: random.pick(cast.nodes),
+        node: random.pick(inputs.nodes),
         how: drawKind(random),
         at: any ? "" : random.pick(RARE_REQUESTS),
         count: 1 + random.below(any ? REQUESTS_MAX : RARE_REQUESTS_MAX),
-        awayMs: drawAwayMs(random, cast),
+        awayMs: drawAwayMs(random, inputs),
       };
     },
-    inject(stage, { node, how, at, count, awayMs }) {
-      const { process } = stage.machine(node);
+    inject(context, { node, how, at, count, awayMs }) {
+      const { process } = context.host(node);
       if (process === undefined) return false;
-      stage.launcher.stayAway(stage.machine(node), awayMs);
+      context.launcher.setDowntime(context.host(node), awayMs);
       process.crashAtRequest(count, how, at);
       return true;
     },
@@ -47,34 +47,34 @@ export const processFaults: Readonly<Record<string, Fault>> = {
 
   /** All hosts lose power at once, so only durable data survives. */
   "crash all": fault<{ awayMs: readonly number[] }>({
-    draw: (random, cast) => ({ awayMs: cast.nodes.map(() => drawAwayMs(random, cast)) }),
-    inject(stage, { awayMs }) {
-      for (const [at, machine] of stage.machines.entries()) crash(stage, machine, "power", awayMs[at] as number);
+    draw: (random, inputs) => ({ awayMs: inputs.nodes.map(() => drawAwayMs(random, inputs)) }),
+    inject(context, { awayMs }) {
+      for (const [at, host] of context.hosts.entries()) crash(context, host, "power", awayMs[at] as number);
       return true;
     },
   }),
 
   /** Pauses the process, like SIGSTOP. */
   pause: fault<{ node: string; forMs: number }>({
-    draw: (random, cast) => ({
-      node: random.pick(cast.nodes),
+    draw: (random, inputs) => ({
+      node: random.pick(inputs.nodes),
       forMs: random.chance(0.2) ? random.between(...LONG_PAUSE_MS) : random.between(...PAUSE_MS),
     }),
-    inject(stage, { node, forMs }) {
-      const { process } = stage.machine(node);
+    inject(context, { node, forMs }) {
+      const { process } = context.host(node);
       if (process === undefined) return false;
       process.pause();
-      stage.after(forMs, () => process.resume());
+      context.after(forMs, () => process.resume());
       return true;
     },
   }),
 };
 
 /** Crashes the node's process and sets its downtime. Returns false if no process is running. */
-export function crash(stage: Stage, machine: Machine, how: CrashKind, awayMs: number): boolean {
-  const { process } = machine;
+export function crash(context: FaultContext, host: SimHost, how: CrashKind, awayMs: number): boolean {
+  const { process } = host;
   if (process === undefined) return false;
-  stage.launcher.stayAway(machine, awayMs);
+  context.launcher.setDowntime(host, awayMs);
   process.crash(how);
   return true;
 }

@@ -1,17 +1,17 @@
 import { assert } from "sherd/core/base";
 import type { Random } from "../world/index.ts";
 import { addressFaults } from "./address-faults.ts";
-import { aimedFaults } from "./aimed-faults.ts";
 import { clockFaults } from "./clock-faults.ts";
 import { diskFaults } from "./disk-faults.ts";
-import type { Cast, Fault, FaultSeries } from "./fault.ts";
+import type { Fault, FaultInputs, FaultSeries } from "./fault.ts";
 import { networkFaults } from "./network-faults.ts";
 import { operatorActions } from "./operators.ts";
 import { processFaults } from "./process-faults.ts";
 import type { FaultStep } from "./step.ts";
+import { targetedFaults } from "./targeted-faults.ts";
 
 /** The faults that are injected regardless of the cluster's state. */
-const blindFaults: Readonly<Record<string, Fault>> = {
+const randomFaults: Readonly<Record<string, Fault>> = {
   ...processFaults,
   ...networkFaults,
   ...diskFaults,
@@ -21,10 +21,10 @@ const blindFaults: Readonly<Record<string, Fault>> = {
 };
 
 /** All faults, by kind. */
-export const FAULTS: Readonly<Record<string, Fault>> = { ...blindFaults, ...aimedFaults };
+export const FAULTS: Readonly<Record<string, Fault>> = { ...randomFaults, ...targetedFaults };
 
 /** All kinds except the targeted ones. */
-export const FAULT_KINDS: readonly string[] = Object.keys(blindFaults);
+export const FAULT_KINDS: readonly string[] = Object.keys(randomFaults);
 export const PROCESS_FAULTS: readonly string[] = Object.keys(processFaults);
 export const NETWORK_FAULTS: readonly string[] = Object.keys(networkFaults);
 export const DISK_FAULTS: readonly string[] = Object.keys(diskFaults);
@@ -36,10 +36,10 @@ export const streamOf = (random: Random, ordinal: number, what: "parameters" | "
   random.stream(`fault ${ordinal}`).stream(what);
 
 /** The ordinal of the first targeted fault. No run has this many other faults. */
-const FIRST_AIMED = 10_000;
+const FIRST_TARGETED = 10_000;
 
 /** Draws a run's faults up to `untilMs`. Each comes from its own random stream, so none depends on another. */
-export function drawSchedule(random: Random, cast: Cast, untilMs: number): FaultStep[] {
+export function drawSchedule(random: Random, inputs: FaultInputs, untilMs: number): FaultStep[] {
   const drawSeries = ({ weights, everyMs }: FaultSeries, times: Random, firstOrdinal: number): FaultStep[] => {
     for (const kind of Object.keys(weights)) assert(kind in FAULTS, `there is a fault "${kind}"`);
     const steps: FaultStep[] = [];
@@ -48,15 +48,16 @@ export function drawSchedule(random: Random, cast: Cast, untilMs: number): Fault
       const ordinal = firstOrdinal + steps.length;
       const drawn = streamOf(random, ordinal, "parameters");
       const kind = drawKind(drawn, weights);
-      const parameters = FAULTS[kind]?.draw(drawn, cast);
+      const parameters = FAULTS[kind]?.draw(drawn, inputs);
       if (parameters !== undefined) steps.push({ ordinal, atMs, kind, parameters });
     }
     return steps;
   };
-  const { plan } = cast;
+  const { plan } = inputs;
   const blind = drawSeries(plan, random.stream("times"), 0);
-  const aimed = plan.aimed === undefined ? [] : drawSeries(plan.aimed, random.stream("aimed times"), FIRST_AIMED);
-  return [...blind, ...aimed].sort((one, other) => one.atMs - other.atMs);
+  const targeted =
+    plan.targeted === undefined ? [] : drawSeries(plan.targeted, random.stream("aimed times"), FIRST_TARGETED);
+  return [...blind, ...targeted].sort((one, other) => one.atMs - other.atMs);
 }
 
 function drawKind(random: Random, weights: Readonly<Record<string, number>>): string {

@@ -1,10 +1,10 @@
 import { DISK_RESERVE_BYTES } from "sherd/core/base";
 import { expect, test } from "vitest";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { Story } from "../testing/story.ts";
 
 /** Keys with what was acknowledged for them. */
-function write(story: Story, at: Machine, keys: readonly string[]): Map<string, string> {
+function write(story: Story, at: SimHost, keys: readonly string[]): Map<string, string> {
   const written = new Map<string, string>();
   for (const key of keys) {
     const operation = story.send(at, "set", key);
@@ -14,7 +14,7 @@ function write(story: Story, at: Machine, keys: readonly string[]): Map<string, 
   return written;
 }
 
-function expectToRead(story: Story, at: Machine, written: ReadonlyMap<string, string>): void {
+function expectToRead(story: Story, at: SimHost, written: ReadonlyMap<string, string>): void {
   for (const [key, value] of written) {
     const read = story.send(at, "get", key);
     story.waitUntil(`${key} is read`, () => read.outcome === "done");
@@ -32,9 +32,9 @@ test("a leader whose disk hangs transfers its leadership, and exits if the disk 
   old.disk.hang();
   // It goes on leading until it has something to write, and then its disk is late.
   const stuck = story.send(old, "set", "late");
-  story.waitUntil("another leads", () => story.leaders().some((machine) => machine !== old));
+  story.waitUntil("another leads", () => story.leaders().some((host) => host !== old));
   expect(story.world.nowMs - started).toBeLessThan(3_000);
-  const next = story.leaders().find((machine) => machine !== old)!;
+  const next = story.leaders().find((host) => host !== old)!;
   expectToRead(story, next, written);
   write(story, next, ["e"]);
   expect(old.alive).toBe(true);
@@ -72,7 +72,7 @@ test("a node with an emptied disk is refused under its old name, and nothing is 
 test("a node with a wiped disk does not help to elect a leader that lacks acknowledged writes", () => {
   const story = new Story(4n);
   const leader = story.leader();
-  const [emptied, behind] = story.others(leader) as [Machine, Machine];
+  const [emptied, behind] = story.others(leader) as [SimHost, SimHost];
   story.isolate(behind);
   const written = write(story, leader, KEYS);
   emptied.process?.crash("power");
@@ -93,19 +93,19 @@ test("a node with a wiped disk does not help to elect a leader that lacks acknow
 
 test("all nodes move at once, find each other by their seeds, and keep acknowledged writes", () => {
   const story = new Story(5n);
-  const { machines } = story.cluster;
+  const { hosts } = story.cluster;
   const written = write(story, story.leader(), KEYS);
-  for (const machine of machines) machine.process?.crash("power");
-  for (const machine of machines) machine.moveTo(`${machine.name}-elsewhere`);
-  for (const [at, machine] of machines.entries()) {
-    const next = machines[(at + 1) % machines.length]!;
-    machine.seeds = [`${next.info.addresses.host}:${next.info.addresses.peerPort}`];
-    machine.start();
+  for (const host of hosts) host.process?.crash("power");
+  for (const host of hosts) host.moveTo(`${host.name}-elsewhere`);
+  for (const [at, host] of hosts.entries()) {
+    const next = hosts[(at + 1) % hosts.length]!;
+    host.seeds = [`${next.info.addresses.host}:${next.info.addresses.peerPort}`];
+    host.start();
   }
   story.waitUntil("a leader", () => story.leaders().length === 1);
   expectToRead(story, story.leader(), written);
   const moved = (): boolean =>
-    machines.every(({ node }) =>
+    hosts.every(({ node }) =>
       [...(node?.map.nodes.values() ?? [])].every(({ addresses }) => addresses.host.endsWith("-elsewhere")),
     );
   story.waitUntil("all know where all are", moved);
@@ -114,33 +114,33 @@ test("all nodes move at once, find each other by their seeds, and keep acknowled
 test("two nodes that swap addresses are not mistaken for each other", () => {
   const story = new Story(6n);
   const written = write(story, story.leader(), KEYS);
-  const [left, right] = story.cluster.machines as [Machine, Machine];
+  const [left, right] = story.cluster.hosts as [SimHost, SimHost];
   const hosts = [left, right].map(({ info }) => info.addresses.host) as [string, string];
-  for (const machine of [left, right]) machine.process?.crash("process");
+  for (const host of [left, right]) host.process?.crash("process");
   left.moveTo(hosts[1]);
   right.moveTo(hosts[0]);
   left.start();
   right.start();
   story.waitUntil("a leader", () => story.leaders().length === 1);
-  for (const machine of story.cluster.machines) expectToRead(story, machine, written);
+  for (const host of story.cluster.hosts) expectToRead(story, host, written);
 });
 
 test("leaderships leave a nearly full disk, and if all are nearly full no data is accepted until space is freed", () => {
   const story = new Story(7n);
   const old = story.leader();
   // Less than the reserve, enough to go on.
-  const fill = ({ disk }: Machine): void => {
+  const fill = ({ disk }: SimHost): void => {
     disk.capacityBytes = disk.usedBytes() + DISK_RESERVE_BYTES - 1;
   };
   fill(old);
   story.waitUntil("another leads", () => story.leaders().length === 1 && story.leader() !== old);
   const written = write(story, old, KEYS);
-  for (const machine of story.others(old)) fill(machine);
-  story.waitUntil("all know", () => story.cluster.machines.every(({ node }) => node?.diskFull === true));
+  for (const host of story.others(old)) fill(host);
+  story.waitUntil("all know", () => story.cluster.hosts.every(({ node }) => node?.diskFull === true));
   const refused = story.send(story.leader(), "set", "k");
   story.waitUntil("it is refused", () => refused.outcome === "refused");
-  for (const { disk } of story.cluster.machines) disk.capacityBytes = Number.POSITIVE_INFINITY;
-  story.waitUntil("there is room", () => story.cluster.machines.every(({ node }) => node?.diskFull === false));
+  for (const { disk } of story.cluster.hosts) disk.capacityBytes = Number.POSITIVE_INFINITY;
+  story.waitUntil("there is room", () => story.cluster.hosts.every(({ node }) => node?.diskFull === false));
   expectToRead(story, old, written);
   write(story, old, ["k"]);
 });

@@ -1,8 +1,8 @@
 import { assert, crc32 } from "sherd/core/base";
 import type { CloseReason, Connection, ConnectionHandler } from "sherd/core/env";
 import type { Random, World } from "../world/index.ts";
-import type { Host } from "./host.ts";
-import type { Way } from "./way.ts";
+import type { Endpoint } from "./endpoint.ts";
+import type { Link } from "./link.ts";
 
 /** The send buffer: how many bytes a connection accepts before the peer has read them. */
 const BUFFER_BYTES = 256 * 1024;
@@ -17,7 +17,7 @@ type Parcel = { readonly bytes: Uint8Array } | { readonly end: CloseReason };
  */
 export class SimConnection implements Connection {
   readonly remote: string;
-  readonly host: Host;
+  readonly endpoint: Endpoint;
   handler: ConnectionHandler | undefined;
   other: SimConnection | undefined;
   /** Whether this end is closed, so that the handler gets no more events. */
@@ -25,23 +25,23 @@ export class SimConnection implements Connection {
   readonly #world: World;
   readonly #random: Random;
   /** The link to the peer. */
-  readonly way: Way;
+  readonly link: Link;
   /** The items in flight. The first one arrives next. */
   readonly #parcels: Parcel[] = [];
-  #underWayBytes = 0;
+  #inFlightBytes = 0;
   #full = false;
   /** Whether the connection is broken, so that no data is sent or received. */
   #broken = false;
   /** Whether the end of the stream has been sent or suppressed. */
   #finished = false;
 
-  constructor(world: World, random: Random, host: Host, way: Way, remote: string) {
+  constructor(world: World, random: Random, endpoint: Endpoint, link: Link, remote: string) {
     this.#world = world;
     this.#random = random;
-    this.host = host;
-    this.way = way;
+    this.endpoint = endpoint;
+    this.link = link;
     this.remote = remote;
-    host.connections.add(this);
+    endpoint.connections.add(this);
   }
 
   // --- For the process
@@ -50,8 +50,8 @@ export class SimConnection implements Connection {
     assert(this.other !== undefined, "a connection is written to when it is open");
     assert(!this.#full && !this.closed, "nothing is written before the drain, nor after the end");
     if (this.#broken) return true;
-    this.#underWayBytes += bytes.length;
-    this.#full = this.#underWayBytes > BUFFER_BYTES;
+    this.#inFlightBytes += bytes.length;
+    this.#full = this.#inFlightBytes > BUFFER_BYTES;
     // The connection owns the bytes until the drain, so they are not copied. A checksum exposes a caller that changes
     // them.
     this.#send({ bytes: this.#full ? bytes : bytes.slice() });
@@ -92,12 +92,12 @@ export class SimConnection implements Connection {
 
   /** The host has restarted and resets the connection, which it no longer knows. */
   reset(): void {
-    this.way.carry(0, () => this.other?.end("ended"));
+    this.link.carry(0, () => this.other?.end("ended"));
   }
 
   end(reason: CloseReason): void {
     if (this.closed) return;
-    this.host.run(() => {
+    this.endpoint.run(() => {
       if (this.closed) return;
       this.#leave();
       this.handler?.onClose(reason);
@@ -106,7 +106,7 @@ export class SimConnection implements Connection {
 
   #leave(): void {
     this.closed = true;
-    this.host.connections.delete(this);
+    this.endpoint.connections.delete(this);
   }
 
   #finish(): void {
@@ -127,7 +127,7 @@ export class SimConnection implements Connection {
   /** Schedules one arrival per item. Each arrival delivers the oldest item, which keeps the stream in order. */
   #send(parcel: Parcel): void {
     this.#parcels.push(parcel);
-    this.way.carry("bytes" in parcel ? parcel.bytes.length : 0, () => {
+    this.link.carry("bytes" in parcel ? parcel.bytes.length : 0, () => {
       const first = this.#parcels.shift();
       if (first !== undefined) this.#arrive(first);
     });
@@ -144,7 +144,7 @@ export class SimConnection implements Connection {
 
   #receive(piece: Uint8Array): void {
     if (this.closed || this.#broken) return;
-    this.host.run(() => {
+    this.endpoint.run(() => {
       if (this.closed) return;
       (this.other as SimConnection).#taken(piece.length);
       this.handler?.onData(piece);
@@ -155,12 +155,12 @@ export class SimConnection implements Connection {
 
   /** Records that the peer has read this many bytes. */
   #taken(bytes: number): void {
-    this.#underWayBytes -= bytes;
-    if (!this.#full || this.#underWayBytes > 0) return;
-    this.way.carry(0, () => {
+    this.#inFlightBytes -= bytes;
+    if (!this.#full || this.#inFlightBytes > 0) return;
+    this.link.carry(0, () => {
       if (!this.#full || this.closed) return;
       this.#full = false;
-      this.host.run(() => {
+      this.endpoint.run(() => {
         if (!this.closed) this.handler?.onDrain();
       });
     });

@@ -59,8 +59,8 @@ class Scene {
     });
   }
 
-  dial(host = "b"): Connection {
-    const connection = this.here.dial(host, 1, this.answers);
+  dial(endpoint = "b"): Connection {
+    const connection = this.here.dial(endpoint, 1, this.answers);
     this.pass(100);
     return connection;
   }

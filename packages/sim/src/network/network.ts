@@ -2,8 +2,8 @@ import { assert, type NodeId } from "sherd/core/base";
 import type { Connection, ConnectionHandler, Network } from "sherd/core/env";
 import type { Random, World } from "../world/index.ts";
 import { SimConnection } from "./connection.ts";
-import { Host } from "./host.ts";
-import { Way } from "./way.ts";
+import { Endpoint } from "./endpoint.ts";
+import { Link } from "./link.ts";
 
 export interface NetworkOptions {
   /** The minimum and maximum one-way latency. */
@@ -35,9 +35,9 @@ export class SimNetwork {
   /** The options, whose message faults apply before a message enters a stream. */
   options: NetworkOptions;
   /** The nodes that get no replies to the commands that they forward. */
-  readonly answersLostTo: Set<NodeId> = new Set();
-  readonly #ways: Map<string, Way> = new Map();
-  readonly #hosts: Map<string, Host> = new Map();
+  readonly repliesLostTo: Set<NodeId> = new Set();
+  readonly #links: Map<string, Link> = new Map();
+  readonly #endpoints: Map<string, Endpoint> = new Map();
   readonly #gone: Map<string, Gone> = new Map();
   /** Connection ends whose host lost power. Their peers have not noticed. */
   #orphans: { readonly node: NodeId; readonly connection: SimConnection }[] = [];
@@ -49,7 +49,7 @@ export class SimNetwork {
     this.options = options;
     for (const from of nodes) {
       for (const to of nodes) {
-        this.#ways.set(`${from} ${to}`, new Way(world, this.#random, from, to, this.#latencyMs));
+        this.#links.set(`${from} ${to}`, new Link(world, this.#random, from, to, this.#latencyMs));
       }
     }
   }
@@ -58,28 +58,28 @@ export class SimNetwork {
 
   /** Binds a node's peer address for a new process. `run` runs an event in that process. */
   bind(node: NodeId, address: string, run: (body: () => void) => void): Network {
-    assert(!this.#hosts.has(address), `the address ${address} is free`);
-    const host = new Host(
+    assert(!this.#endpoints.has(address), `the address ${address} is free`);
+    const endpoint = new Endpoint(
       { dial: (from, to, port, handler) => this.#dial(from, `${to}:${port}`, handler) },
       node,
       address,
       run,
     );
-    this.#hosts.set(address, host);
+    this.#endpoints.set(address, endpoint);
     this.#gone.delete(address);
     for (const { node: owner, connection } of this.#orphans) if (owner === node) connection.reset();
     this.#orphans = this.#orphans.filter(({ node: owner }) => owner !== node);
-    return host;
+    return endpoint;
   }
 
   /** Unbinds a process that has exited. With `refuses`, its host is still up, so peers notice at once. */
   unbind(node: NodeId, refuses: boolean): void {
-    const host = [...this.#hosts.values()].find((candidate) => candidate.node === node);
-    if (host === undefined) return;
-    host.alive = false;
-    this.#hosts.delete(host.address);
-    this.#gone.set(host.address, { node, refuses });
-    for (const connection of host.connections) {
+    const endpoint = [...this.#endpoints.values()].find((candidate) => candidate.node === node);
+    if (endpoint === undefined) return;
+    endpoint.alive = false;
+    this.#endpoints.delete(endpoint.address);
+    this.#gone.set(endpoint.address, { node, refuses });
+    for (const connection of endpoint.connections) {
       const whole = this.#random.chance(this.options.lateProbability);
       if (!refuses) {
         connection.fallSilent();
@@ -100,25 +100,25 @@ export class SimNetwork {
   // --- Faults
 
   block(from: NodeId, to: NodeId): void {
-    this.#way(from, to).block();
+    this.#link(from, to).block();
   }
 
   unblock(from: NodeId, to: NodeId): void {
-    this.#way(from, to).unblock();
+    this.#link(from, to).unblock();
   }
 
   /** Adds latency and limits the bandwidth in one direction. */
   slow(from: NodeId, to: NodeId, addedMs: number, bytesPerMs: number): void {
-    this.#way(from, to).slow(addedMs, bytesPerMs);
+    this.#link(from, to).slow(addedMs, bytesPerMs);
   }
 
   /** Ends all network faults. */
   heal(): void {
     this.options = { ...this.options, lossProbability: 0, reorderProbability: 0, duplicateProbability: 0 };
-    this.answersLostTo.clear();
-    for (const way of this.#ways.values()) {
-      way.slow(0, Number.POSITIVE_INFINITY);
-      way.unblock();
+    this.repliesLostTo.clear();
+    for (const link of this.#links.values()) {
+      link.slow(0, Number.POSITIVE_INFINITY);
+      link.unblock();
     }
   }
 
@@ -128,10 +128,10 @@ export class SimNetwork {
    */
   cut(left: NodeId, right: NodeId): boolean {
     let broken = false;
-    for (const host of this.#hosts.values()) {
-      if (host.node !== left) continue;
-      for (const connection of host.connections) {
-        if (connection.way.to !== right) continue;
+    for (const endpoint of this.#endpoints.values()) {
+      if (endpoint.node !== left) continue;
+      for (const connection of endpoint.connections) {
+        if (connection.link.to !== right) continue;
         broken = true;
         connection.break();
       }
@@ -141,40 +141,40 @@ export class SimNetwork {
 
   // --- Connections
 
-  #dial(from: Host, address: string, handler: ConnectionHandler): Connection {
-    const node = this.#hosts.get(address)?.node ?? this.#gone.get(address)?.node;
-    const way = this.#way(from.node, node ?? from.node);
-    const here = new SimConnection(this.#world, this.#random, from, way, address);
+  #dial(from: Endpoint, address: string, handler: ConnectionHandler): Connection {
+    const node = this.#endpoints.get(address)?.node ?? this.#gone.get(address)?.node;
+    const link = this.#link(from.node, node ?? from.node);
+    const here = new SimConnection(this.#world, this.#random, from, link, address);
     here.handler = handler;
-    if (node !== undefined) way.attempt(() => this.#knock(here, address));
-    else if (this.#random.chance(NO_ROUTE_PROBABILITY)) way.attempt(() => here.end("failed"));
+    if (node !== undefined) link.attempt(() => this.#receiveSyn(here, address));
+    else if (this.#random.chance(NO_ROUTE_PROBABILITY)) link.attempt(() => here.end("failed"));
     return here;
   }
 
   /** Handles the arrival of a connection's first packet (SYN) at the address. */
-  #knock(here: SimConnection, address: string): void {
+  #receiveSyn(here: SimConnection, address: string): void {
     if (here.closed) return;
-    const back = this.#way(here.way.to, here.way.from);
-    const target = this.#hosts.get(address);
+    const back = this.#link(here.link.to, here.link.from);
+    const target = this.#endpoints.get(address);
     if (target === undefined) {
       if (this.#gone.get(address)?.refuses === true) back.attempt(() => here.end("refused"));
       return;
     }
-    if (target.node !== here.way.to) return;
-    const there = new SimConnection(this.#world, this.#random, target, back, here.host.address);
+    if (target.node !== here.link.to) return;
+    const there = new SimConnection(this.#world, this.#random, target, back, here.endpoint.address);
     here.other = there;
     there.other = here;
     target.take(there);
     back.attempt(() =>
-      here.host.run(() => {
+      here.endpoint.run(() => {
         if (!here.closed) here.handler?.onOpen();
       }),
     );
   }
 
-  #way(from: NodeId, to: NodeId): Way {
-    const way = this.#ways.get(`${from} ${to}`);
-    assert(way !== undefined, "messages go from one node of the cluster to another");
-    return way;
+  #link(from: NodeId, to: NodeId): Link {
+    const link = this.#links.get(`${from} ${to}`);
+    assert(link !== undefined, "messages go from one node of the cluster to another");
+    return link;
   }
 }

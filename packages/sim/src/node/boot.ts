@@ -22,20 +22,20 @@ import { openStore, type Store } from "sherd/core/store";
 import { faultyLinks } from "../network/index.ts";
 import { type Random, Violation } from "../world/index.ts";
 import { type Clocks, type ObservedEngine, SimEnv } from "./env.ts";
-import type { MachineOptions } from "./machine.ts";
+import type { SimHostOptions } from "./host.ts";
 import { observeCommands, observeLinks } from "./observe.ts";
 import { observeRaft } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";
 import type { Sabotaged } from "./sabotage.ts";
 
 /** Makes a node with a new data directory send join requests before it bootstraps, as the daemon does. */
-export interface Knocks {
+export interface JoinState {
   /** Whether the membership has changed since the bootstrap. The host stores this outside the data directory. */
   changed: boolean;
 }
 
 /** The dependencies of one process. */
-export interface BootOptions extends MachineOptions {
+export interface BootOptions extends SimHostOptions {
   readonly process: SimProcess;
   /** A random stream that only this process uses. */
   readonly random: Random;
@@ -49,14 +49,14 @@ export interface BootOptions extends MachineOptions {
   /** The peer addresses of other nodes, as `sherd start` passes them. */
   readonly seeds: readonly string[];
   /** If undefined, a new data directory bootstraps from the plan without sending join requests. */
-  readonly knocks: Knocks | undefined;
+  readonly joinState: JoinState | undefined;
   readonly serves: (node: Node, store: Store) => void;
 }
 
 /** The marker file of a node that has bootstrapped, as in the daemon. */
 export const BOOTSTRAPPED = "bootstrapped";
 const IDENTITY = "identity";
-const KNOCK_AGAIN_MS = 1_000;
+const JOIN_RETRY_MS = 1_000;
 const TICK_JITTER_MS = 4;
 
 interface Parts {
@@ -117,22 +117,22 @@ export class Boot {
   }
 
   #open(parts: Parts): void {
-    const { process, disk, network, knocks } = this.#options;
+    const { process, disk, network, joinState } = this.#options;
     const { self, log } = parts;
     const bootstrapped = disk.readFile(BOOTSTRAPPED) !== undefined;
     if (bootstrapped && log.created) throw new SherdError("SHERD_LOG_GAP", `The log of ${self.name} is gone.`);
     const { host, peerPort } = self.addresses;
     const bound = network.bind(self.id, `${host}:${peerPort}`, (body) => process.run(body));
     const open = (): void => this.#openNode(parts, bound, bootstrapped);
-    if (knocks === undefined || bootstrapped) open();
-    else this.#findPlace(parts, bound, knocks, open);
+    if (joinState === undefined || bootstrapped) open();
+    else this.#findPlace(parts, bound, joinState, open);
   }
 
   /**
    * Sends join requests as `daemon/join.ts` does, but only to decide whether to bootstrap. Simulated nodes never join
    * this way.
    */
-  #findPlace(at: Pick<Parts, "env" | "self">, network: Network, knocks: Knocks, begin: () => void): void {
+  #findPlace(at: Pick<Parts, "env" | "self">, network: Network, joinState: JoinState, begin: () => void): void {
     const { plan, seeds } = this.#options;
     const { env, self } = at;
     const info = { ...self, id: nodeId(self.directory) };
@@ -140,8 +140,8 @@ export class Boot {
     let over = false;
     const knocking = new Knocking(env, network, seeds, knock, (verdicts) => {
       over = true;
-      if (mayFound(verdicts, knocks.changed)) begin();
-      else this.#after(KNOCK_AGAIN_MS, () => this.#findPlace(at, network, knocks, begin));
+      if (mayFound(verdicts, joinState.changed)) begin();
+      else this.#after(JOIN_RETRY_MS, () => this.#findPlace(at, network, joinState, begin));
     });
     const tick = (): void => {
       if (over) return;
@@ -152,7 +152,7 @@ export class Boot {
   }
 
   #openNode({ env, log, store, self, levels, events }: Parts, bound: Network, bootstrapped: boolean): void {
-    const { world, process, plan, wasm, watcher, disk, sabotage, network, random, seeds, sizes, knocks } =
+    const { world, process, plan, wasm, watcher, disk, sabotage, network, random, seeds, sizes, joinState } =
       this.#options;
     const core = createRaftCore(
       wasm,
@@ -183,7 +183,7 @@ export class Boot {
         map,
         onMap: (newer) => {
           savedMap.onMap(newer);
-          if (knocks !== undefined && newer.membership !== undefined) knocks.changed = true;
+          if (joinState !== undefined && newer.membership !== undefined) joinState.changed = true;
           peers.update(newer);
         },
         commandOf: observeCommands(

@@ -9,7 +9,7 @@
  * - The wrappers between the node and `env` only observe. Deliberate bugs (`Sabotage`) are separate wrappers.
  */
 export type { Clocks } from "./env.ts";
-export { Machine, type MachineOptions, type Sizes } from "./machine.ts";
+export { SimHost, type SimHostOptions, type Sizes } from "./host.ts";
 export { type RaftWatcher, replaceMethods } from "./observed-raft.ts";
 export type { CrashKind, SimProcess } from "./process.ts";
 export type { CommandOf, Sabotage, Sabotaged } from "./sabotage.ts";

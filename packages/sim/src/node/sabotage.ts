@@ -34,5 +34,5 @@ export interface Sabotage {
   /** Wraps the node that client connections use. */
   node?(node: Node, at: Sabotaged): Node;
   /** Changes the rows that the host's next process finds. Applies only to the in-memory engine. */
-  image?(rows: ReadonlyMap<string, Uint8Array>, machine: string): ReadonlyMap<string, Uint8Array>;
+  image?(rows: ReadonlyMap<string, Uint8Array>, host: string): ReadonlyMap<string, Uint8Array>;
 }

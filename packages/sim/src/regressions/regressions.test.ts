@@ -1,7 +1,7 @@
 import { concatBytes } from "sherd/core/base";
 import { expect, test } from "vitest";
 import { Cluster } from "../cluster.ts";
-import { type Machine, replaceMethods, type Sabotage } from "../node/index.ts";
+import { replaceMethods, type Sabotage, type SimHost } from "../node/index.ts";
 import { drawProfile } from "../profile.ts";
 import { Story } from "../testing/story.ts";
 import { Random, World } from "../world/index.ts";
@@ -11,9 +11,9 @@ const KIB = 1024;
 const SMALL_LOG = { segmentBytes: 64 * KIB, frameBytesMax: 56 * KIB, retainedBytesMax: 64 * KIB };
 
 /** One of the others is away while more is written than the log keeps. */
-function leaveBehind(story: Story): { leader: Machine; behind: Machine; other: Machine } {
+function leaveBehind(story: Story): { leader: SimHost; behind: SimHost; other: SimHost } {
   const leader = story.leader();
-  const [behind, other] = story.others(leader) as [Machine, Machine];
+  const [behind, other] = story.others(leader) as [SimHost, SimHost];
   behind.process?.crash("process");
   for (let at = 0; at < 200; at += 1) {
     const write = story.send(leader, "set", `k${at}`, false, 2 * KIB);
@@ -75,9 +75,9 @@ test("a cluster of three does not bootstrap until every node has been contacted"
   const world = new World(1n);
   const profile = drawProfile(new Random(1n), "calm");
   const cluster = new Cluster(world, { ...profile, nodes: 3, shards: 1, sabotage: undefined });
-  const [first, second, third] = cluster.machines as [Machine, Machine, Machine];
-  const leaders = (): Machine[] =>
-    cluster.machines.filter(({ node }) => [...(node?.replicas() ?? [])].some(({ leads }) => leads));
+  const [first, second, third] = cluster.hosts as [SimHost, SimHost, SimHost];
+  const leaders = (): SimHost[] =>
+    cluster.hosts.filter(({ node }) => [...(node?.replicas() ?? [])].some(({ leads }) => leads));
   for (const other of [first, second]) {
     cluster.network.block(other.info.id, third.info.id);
     cluster.network.block(third.info.id, other.info.id);

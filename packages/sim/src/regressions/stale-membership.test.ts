@@ -3,7 +3,7 @@ import { addToken, emptyMap, emptyNode, letIn } from "sherd/core/cluster";
 import type { ChangeMembers } from "sherd/core/node";
 import { EntryKind } from "sherd/core/raft";
 import { expect, test } from "vitest";
-import { type Machine, replaceMethods, type Sabotage } from "../node/index.ts";
+import { replaceMethods, type Sabotage, type SimHost } from "../node/index.ts";
 import { Story } from "../testing/story.ts";
 
 const KIB = 1024;
@@ -48,21 +48,21 @@ class Stall {
   }
 }
 
-function change(story: Story, at: Machine, make: ChangeMembers): void {
+function change(story: Story, at: SimHost, make: ChangeMembers): void {
   let answer: unknown;
   at.process?.run(() => at.node?.changeMembers(make, (reply) => (answer = reply)));
   story.waitUntil("the answer", () => answer !== undefined);
   expect(answer).toMatchObject({ type: "simple" });
 }
 
-function write(story: Story, at: Machine, count: number): void {
+function write(story: Story, at: SimHost, count: number): void {
   for (let number = 0; number < count; number += 1) {
     const operation = story.send(at, "set", `k${number % 10}`, false, 2 * KIB);
     story.waitUntil("the write is answered", () => operation.outcome !== "open");
   }
 }
 
-function separate({ cluster: { network } }: Story, one: Machine, others: readonly Machine[]): void {
+function separate({ cluster: { network } }: Story, one: SimHost, others: readonly SimHost[]): void {
   for (const { info } of others) {
     network.block(one.info.id, info.id);
     network.block(info.id, one.info.id);
@@ -73,7 +73,7 @@ function separate({ cluster: { network } }: Story, one: Machine, others: readonl
 
 /** n4 replaces n2. n3 has queued the entry that makes n4 a learner, and misses the promotion and much else. */
 function leaveBehind(story: Story, stall: Stall, group: GroupId): void {
-  const [n1, n2, n3, n4] = [...story.cluster.machines, ...story.cluster.spares] as [Machine, Machine, Machine, Machine];
+  const [n1, n2, n3, n4] = [...story.cluster.hosts, ...story.cluster.spares] as [SimHost, SimHost, SimHost, SimHost];
   story.waitUntil("n3 leads nothing", () => [...n3.node!.replicas()].every(({ leads }) => !leads));
   stall.isStalled = true;
   change(story, n1, (draft) => letIn(draft, n4.info, CERTIFIED));
@@ -101,7 +101,7 @@ test.each(CASES)("$name: a queued membership entry is not applied on top of a sn
   const { group, restart } = given;
   const stall = new Stall(group);
   const story = new Story(4n, stall.sabotage, SMALL_LOG, 1);
-  const [n1, , n3, n4] = [...story.cluster.machines, ...story.cluster.spares] as [Machine, Machine, Machine, Machine];
+  const [n1, , n3, n4] = [...story.cluster.hosts, ...story.cluster.spares] as [SimHost, SimHost, SimHost, SimHost];
   leaveBehind(story, stall, group);
   if (restart === "after a restart") {
     n3.process?.crash("process");

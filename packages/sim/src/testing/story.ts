@@ -3,7 +3,7 @@ import { type LevelMarks, NEW_MARKS } from "sherd/core/cluster";
 import type { LogOptions } from "sherd/core/log";
 import type { Operation } from "../checkers/index.ts";
 import { Cluster } from "../cluster.ts";
-import type { Machine, Sabotage } from "../node/index.ts";
+import type { Sabotage, SimHost } from "../node/index.ts";
 import { call, judge } from "../workload/index.ts";
 import { World } from "../world/index.ts";
 
@@ -53,29 +53,29 @@ export class Story {
     if (!reached()) throw new Error(`${what}: not within ten seconds`);
   }
 
-  leaders(): Machine[] {
-    return this.cluster.machines.filter(({ node }) => node?.replicaOf(this.group)?.leads === true);
+  leaders(): SimHost[] {
+    return this.cluster.hosts.filter(({ node }) => node?.replicaOf(this.group)?.leads === true);
   }
 
   /** Returns the leader. Throws unless there is exactly one. */
-  leader(): Machine {
+  leader(): SimHost {
     const [leader, ...more] = this.leaders();
     if (leader === undefined || more.length > 0) throw new Error("there is not exactly one leader");
     return leader;
   }
 
-  others(machine: Machine): Machine[] {
-    return this.cluster.machines.filter((other) => other !== machine);
+  others(host: SimHost): SimHost[] {
+    return this.cluster.hosts.filter((other) => other !== host);
   }
 
-  isolate(machine: Machine): void {
-    for (const other of this.others(machine)) {
-      this.cluster.network.block(machine.info.id, other.info.id);
-      this.cluster.network.block(other.info.id, machine.info.id);
+  isolate(host: SimHost): void {
+    for (const other of this.others(host)) {
+      this.cluster.network.block(host.info.id, other.info.id);
+      this.cluster.network.block(other.info.id, host.info.id);
     }
   }
 
-  transferLeader(to: Machine): void {
+  transferLeader(to: SimHost): void {
     const from = this.leader();
     const replica = to.node?.replicaOf(this.group);
     from.process?.run(() => {
@@ -85,7 +85,7 @@ export class Story {
     this.waitUntil(`${to.name} leads`, () => this.leaders().includes(to) && this.leaders().length === 1);
   }
 
-  send(to: Machine, kind: Operation["kind"], key: string, redirect = false, valueBytes = 0): Operation {
+  send(to: SimHost, kind: Operation["kind"], key: string, redirect = false, valueBytes = 0): Operation {
     const operation = this.cluster.recorder.begin("test", key, { kind, keys: [key], valueBytes });
     to.process?.run(() =>
       call(to, operation, redirect, (reply) => this.cluster.recorder.end(operation, judge(operation, reply))),

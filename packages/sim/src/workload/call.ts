@@ -3,7 +3,7 @@ import { assert, latin1, latin1Bytes, type Slot, slot as toSlot } from "sherd/co
 import { type CommandSpec, commandByName, type Reply } from "sherd/core/command";
 import type { Request } from "sherd/core/node";
 import type { Command, Operation } from "../checkers/index.ts";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { Violation } from "../world/index.ts";
 
 export const slotOf = (key: string): Slot => toSlot(keySlot(latin1Bytes(key)));
@@ -27,12 +27,7 @@ export function argsOf(command: Command): Uint8Array[] {
 }
 
 /** Submits an operation other than a transaction directly to a node. `answered` is called at most once. */
-export function call(
-  machine: Machine,
-  operation: Operation,
-  redirect: boolean,
-  answered: (reply: Reply) => void,
-): void {
+export function call(host: SimHost, operation: Operation, redirect: boolean, answered: (reply: Reply) => void): void {
   assert(operation.kind !== "exec", "a transaction needs a connection that queues it");
   const args = argsOf(operation);
   let completed = false;
@@ -51,7 +46,7 @@ export function call(
       answered(reply);
     },
   };
-  machine.node?.execute(request);
+  host.node?.execute(request);
 }
 
 /** Derives an operation's outcome from its reply, and stores the result in the operation. */

@@ -1,12 +1,12 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { concatBytes, latin1Bytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/command";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
 import type { Recorder } from "./recorder.ts";
 
-const AGAIN_MS = [20, 400] as const;
+const RETRY_MS = [20, 400] as const;
 const MOVE_PROBABILITY = 0.03;
 
 /**
@@ -18,7 +18,7 @@ export abstract class Caller {
   protected readonly random: Random;
   readonly #thinkMs: readonly [number, number];
   readonly #world: World;
-  readonly #machines: readonly Machine[];
+  readonly #hosts: readonly SimHost[];
   readonly #recorder: Recorder;
   #connection: ClientConnection | undefined;
   /** The number of outstanding replies. */
@@ -31,14 +31,14 @@ export abstract class Caller {
     name: string,
     thinkMs: readonly [number, number],
     world: World,
-    machines: readonly Machine[],
+    hosts: readonly SimHost[],
     recorder: Recorder,
   ) {
     this.name = name;
     this.random = world.random.stream(`${kind} ${name}`);
     this.#thinkMs = thinkMs;
     this.#world = world;
-    this.#machines = machines;
+    this.#hosts = hosts;
     this.#recorder = recorder;
   }
 
@@ -55,20 +55,20 @@ export abstract class Caller {
   }
 
   #later(delayMs: readonly [number, number]): void {
-    this.#world.after(this.random.between(...delayMs), () => this.#turn());
+    this.#world.after(this.random.between(...delayMs), () => this.#sendNext());
   }
 
-  #turn(): void {
+  #sendNext(): void {
     if (this.#stopped) return;
     if (this.random.chance(MOVE_PROBABILITY)) {
       this.#connection?.close();
       this.#connection = undefined;
     }
-    this.#connection ??= ClientConnection.open(this.#world, this.random, this.random.pick(this.#machines), false, {
+    this.#connection ??= ClientConnection.open(this.#world, this.random, this.random.pick(this.#hosts), false, {
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#onBroken(),
     });
-    if (this.#connection === undefined) return this.#later(AGAIN_MS);
+    if (this.#connection === undefined) return this.#later(RETRY_MS);
     const commands = this.choose();
     this.#open = commands.length;
     this.#recorder.addUnjudged(commands.length);
@@ -87,7 +87,7 @@ export abstract class Caller {
 
   #onBroken(): void {
     this.#connection = undefined;
-    if (this.#open > 0) this.#later(AGAIN_MS);
+    if (this.#open > 0) this.#later(RETRY_MS);
     this.#open = 0;
   }
 }

@@ -1,14 +1,14 @@
 import { concatBytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/command";
 import { describe, type Operation } from "../checkers/index.ts";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
 import type { Recorder } from "./recorder.ts";
 import { Transmission } from "./transmission.ts";
 import { chooseDependent, chooseOperation, type Mixture, type Wanted } from "./wanted.ts";
 
-export interface Habits {
+export interface ClientBehaviour {
   /** Whether the client uses the cluster port and follows MOVED, instead of using the forwarding port. */
   readonly redirect: boolean;
   /** The maximum number of commands in a pipeline. */
@@ -18,7 +18,7 @@ export interface Habits {
 }
 
 /** A running node must reply within this time, which is the nodes' longest timeout plus a margin. */
-const ANSWER_MS_MAX = 40_000;
+const REPLY_MS_MAX = 40_000;
 const WATCH_MS = 1_000;
 const RECONNECT_MS = [5, 200] as const;
 /** The probability of switching to a random node before a pipeline. */
@@ -30,9 +30,9 @@ export class Client {
   readonly #world: World;
   readonly #random: Random;
   readonly #recorder: Recorder;
-  readonly #machines: readonly Machine[];
-  readonly #habits: Habits;
-  #machine: Machine;
+  readonly #hosts: readonly SimHost[];
+  readonly #habits: ClientBehaviour;
+  #host: SimHost;
   #connection: ClientConnection | undefined;
   #stopped = false;
   /** The operations in flight, in the order of their replies. */
@@ -42,14 +42,14 @@ export class Client {
   /** The next transaction, which depends on values that were read after WATCH on this connection. */
   #dependent: { readonly wanted: Wanted; readonly connection: ClientConnection } | undefined;
 
-  constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder, habits: Habits) {
+  constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder, habits: ClientBehaviour) {
     this.name = name;
     this.#world = world;
     this.#random = world.random.stream(`client ${name}`);
-    this.#machines = machines;
+    this.#hosts = hosts;
     this.#recorder = recorder;
     this.#habits = habits;
-    this.#machine = this.#random.pick(machines);
+    this.#host = this.#random.pick(hosts);
   }
 
   start(): void {
@@ -66,10 +66,10 @@ export class Client {
 
   #send(): void {
     if (this.#stopped) return;
-    if (this.#random.chance(MOVE_PROBABILITY)) this.#moveTo(this.#random.pick(this.#machines));
+    if (this.#random.chance(MOVE_PROBABILITY)) this.#moveTo(this.#random.pick(this.#hosts));
     const connection = this.#connect();
     if (connection === undefined) {
-      this.#moveTo(this.#random.pick(this.#machines));
+      this.#moveTo(this.#random.pick(this.#hosts));
       return this.#later(RECONNECT_MS);
     }
     const sent: Operation[] = [];
@@ -85,7 +85,7 @@ export class Client {
 
   #connect(): ClientConnection | undefined {
     if (this.#connection?.broken === false) return this.#connection;
-    const connection = ClientConnection.open(this.#world, this.#random, this.#machine, this.#habits.redirect, {
+    const connection = ClientConnection.open(this.#world, this.#random, this.#host, this.#habits.redirect, {
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#onBroken(),
     });
@@ -93,9 +93,9 @@ export class Client {
     return connection;
   }
 
-  #moveTo(machine: Machine): void {
-    if (machine === this.#machine) return;
-    this.#machine = machine;
+  #moveTo(host: SimHost): void {
+    if (host === this.#host) return;
+    this.#host = host;
     this.#connection?.close();
     this.#connection = undefined;
   }
@@ -147,10 +147,10 @@ export class Client {
   }
 
   #moved({ operation, watches }: Transmission, text: string): void {
-    const host = text.split(" ")[1]?.split(":")[0] ?? "";
+    const hostName = text.split(" ")[1]?.split(":")[0] ?? "";
     // If no node has that address any more, use a node that had it before.
-    const there = this.#machines.filter((machine) => machine.wasAt(host));
-    const target = there.find(({ info }) => info.addresses.host === host) ?? there[0];
+    const there = this.#hosts.filter((host) => host.wasAt(hostName));
+    const target = there.find(({ info }) => info.addresses.host === hostName) ?? there[0];
     if (target === undefined) throw new Violation("replies match their commands", `MOVED ${text}`);
     // A transaction with watched keys cannot be retried on another connection.
     if (operation.kind !== "exec" || operation.watched.length === 0) this.#again.push({ ...operation, watch: watches });
@@ -162,16 +162,16 @@ export class Client {
     for (const { operation } of this.#open) this.#recorder.end(operation, "unknown");
     const waited = this.#open.length > 0;
     this.#open = [];
-    this.#moveTo(this.#random.pick(this.#machines));
+    this.#moveTo(this.#random.pick(this.#hosts));
     if (waited) this.#later(RECONNECT_MS);
   }
 
   /** Fails the run if a request stays unanswered for too long. Time during which the node is paused does not count. */
   #watch(connection: ClientConnection, sent: readonly Transmission[], waitedMs: number): void {
     if (this.#open !== sent || this.#open.length === 0 || connection.broken) return;
-    if (waitedMs > ANSWER_MS_MAX) {
+    if (waitedMs > REPLY_MS_MAX) {
       const what = describe((this.#open[0] as Transmission).operation);
-      throw new Violation("every request gets a reply", `${what} at ${this.#machine.name} after ${waitedMs} ms`);
+      throw new Violation("every request gets a reply", `${what} at ${this.#host.name} after ${waitedMs} ms`);
     }
     const counted = connection.process.paused ? 0 : WATCH_MS;
     this.#world.after(WATCH_MS, () => this.#watch(connection, sent, waitedMs + counted));

@@ -1,15 +1,15 @@
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import type { Random, World } from "../world/index.ts";
+import { AtomicReadClient } from "./atomic-read-client.ts";
 import { Client } from "./client.ts";
-import { Improviser } from "./improviser.ts";
-import { SessionIntruder, SilentChangeWatcher } from "./level-3-users.ts";
+import { Fuzzer } from "./fuzzer.ts";
+import { KeyspaceScanner } from "./keyspace-scanner.ts";
+import { SessionIntruder, SilentChangeWatcher } from "./level-3-clients.ts";
 import type { Recorder } from "./recorder.ts";
-import { Repeater } from "./repeater.ts";
+import { RetryingClient } from "./retrying-client.ts";
 import { StaleReader } from "./stale-reader.ts";
-import { StreamUser } from "./stream-user.ts";
-import { Surveyor } from "./surveyor.ts";
+import { StreamClient } from "./stream-client.ts";
 import { type Mixture, WORKLOADS, type Workload } from "./wanted.ts";
-import { WholeUser } from "./whole-user.ts";
 import { drawWords, vocabularyOf } from "./words.ts";
 
 /** The number of clients and the size of their data. */
@@ -30,12 +30,12 @@ type SimClient =
   | SessionIntruder
   | SilentChangeWatcher
   | Client
-  | Improviser
-  | Repeater
+  | Fuzzer
+  | RetryingClient
   | StaleReader
-  | StreamUser
-  | Surveyor
-  | WholeUser;
+  | StreamClient
+  | KeyspaceScanner
+  | AtomicReadClient;
 
 /** Each workload's weight comes from its own random stream, so adding a workload does not affect the others. */
 const drawWeight = (random: Random): number => (random.chance(0.6) ? random.fraction() : 0);
@@ -47,14 +47,14 @@ const hasStream = (random: Random, words: Load["words"]): boolean =>
 /**
  * Some runs have clients that check atomic reads. A run with a fixed command list has them if the list includes GET.
  */
-const hasWhole = (random: Random, words: Load["words"]): boolean =>
+const hasAtomicReads = (random: Random, words: Load["words"]): boolean =>
   words === undefined ? random.chance(0.3) : words.includes("get");
 
 /** These commands cannot be sent with random arguments. A run that lists one gets a dedicated client for it. */
 const OWN_CLIENTS: readonly string[] = ["sherd.once", "watch"];
 
 /** Creates the clients of one run, with behaviour that is drawn from the seed. */
-export function makeClients(world: World, machines: readonly Machine[], recorder: Recorder, load: Load): SimClient[] {
+export function makeClients(world: World, hosts: readonly SimHost[], recorder: Recorder, load: Load): SimClient[] {
   const random = world.random.stream("clients");
   const weights = Object.fromEntries(
     WORKLOADS.map((workload) => [workload, drawWeight(random.stream(workload))]),
@@ -83,37 +83,37 @@ export function makeClients(world: World, machines: readonly Machine[], recorder
       thinkMs: [1, random.chance(0.5) ? 40 : 150] as const,
       mixture,
     };
-    return new Client(`c${at + 1}`, world, machines, recorder, habits);
+    return new Client(`c${at + 1}`, world, hosts, recorder, habits);
   });
   const readers = random.chance(0.5) ? 1 + random.below(2) : 0;
   for (let at = 1; at <= readers; at += 1) {
-    clients.push(new StaleReader(`s${at}`, world, machines, recorder, hotKeys));
+    clients.push(new StaleReader(`s${at}`, world, hosts, recorder, hotKeys));
   }
-  if (surveys) clients.push(new Surveyor("k1", world, machines, recorder, flushes));
-  const improvisers = random.chance(0.6) || load.words !== undefined ? 1 + random.below(2) : 0;
+  if (surveys) clients.push(new KeyspaceScanner("k1", world, hosts, recorder, flushes));
+  const fuzzers = random.chance(0.6) || load.words !== undefined ? 1 + random.below(2) : 0;
   const vocabulary = vocabularyOf(
     load.words?.filter((word) => !OWN_CLIENTS.includes(word)) ?? drawWords(random.stream("words")),
   );
-  for (let at = 1; at <= improvisers; at += 1) {
-    clients.push(new Improviser(`i${at}`, world, machines, recorder, vocabulary));
+  for (let at = 1; at <= fuzzers; at += 1) {
+    clients.push(new Fuzzer(`i${at}`, world, hosts, recorder, vocabulary));
   }
   if (!flushes && hasStream(random.stream("stream"), load.words)) {
     const habits = ["adds", "adds", "reads", "reads", "consumes", "consumes", "consumes"] as const;
-    for (const [at, habit] of habits.entries())
-      clients.push(new StreamUser(`x${at + 1}`, habit, world, machines, recorder));
+    for (const [at, role] of habits.entries())
+      clients.push(new StreamClient(`x${at + 1}`, role, world, hosts, recorder));
   }
-  if (hasWhole(random.stream("whole"), load.words)) {
-    for (const [at, habit] of (["writes", "writes", "reads", "reads"] as const).entries())
-      clients.push(new WholeUser(`w${at + 1}`, habit, world, machines, recorder));
+  if (hasAtomicReads(random.stream("whole"), load.words)) {
+    for (const [at, role] of (["writes", "writes", "reads", "reads"] as const).entries())
+      clients.push(new AtomicReadClient(`w${at + 1}`, role, world, hosts, recorder));
   }
   if (load.words?.includes("sherd.once") ?? random.stream("intruder").chance(0.3)) {
-    clients.push(new SessionIntruder("n1", world, machines, recorder));
+    clients.push(new SessionIntruder("n1", world, hosts, recorder));
   }
   if (load.words?.includes("watch") ?? random.stream("silent changes").chance(0.3)) {
-    clients.push(new SilentChangeWatcher("v1", world, machines, recorder));
+    clients.push(new SilentChangeWatcher("v1", world, hosts, recorder));
   }
   for (let at = 1; at <= load.repeaters; at += 1) {
-    clients.push(new Repeater(`r${at}`, world, machines, recorder, drawMixture(), at === 1));
+    clients.push(new RetryingClient(`r${at}`, world, hosts, recorder, drawMixture(), at === 1));
   }
   return clients;
 }

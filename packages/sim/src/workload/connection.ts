@@ -1,7 +1,7 @@
 import { RespError, RespReplyParser, type RespValue } from "@sherd/client/protocol";
 import type { ClientSocket, Connection } from "sherd/core/client";
 import type { Reply } from "sherd/core/command";
-import type { Machine, SimProcess } from "../node/index.ts";
+import type { SimHost, SimProcess } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 
 const LATENCY_MS = [0.05, 0.6] as const;
@@ -31,19 +31,19 @@ export class ClientConnection {
   static open(
     world: World,
     random: Random,
-    machine: Machine,
+    host: SimHost,
     redirect: boolean,
     handler: ConnectionHandler,
   ): ClientConnection | undefined {
-    const { process, connections } = machine;
+    const { process, connections } = host;
     if (process === undefined || connections === undefined) return undefined;
-    return new ClientConnection(world, random, machine, process, redirect, handler);
+    return new ClientConnection(world, random, host, process, redirect, handler);
   }
 
   private constructor(
     world: World,
     random: Random,
-    machine: Machine,
+    host: SimHost,
     process: SimProcess,
     redirect: boolean,
     handler: ConnectionHandler,
@@ -54,7 +54,7 @@ export class ClientConnection {
     this.process = process;
     process.onEnd(() => world.after(random.between(...LATENCY_MS), () => this.#break()));
     this.#toServer(() => {
-      this.#served = machine.connections?.open(this.#socket(), redirect);
+      this.#served = host.connections?.open(this.#socket(), redirect);
     });
   }
 

@@ -8,11 +8,12 @@
  * - The arguments of a request are overwritten when the request completes.
  * - Clients speak RESP to production connections (`core/client`), over streams that arrive in arbitrary chunks.
  */
+
+export { ATOMIC_KEYS } from "./atomic-read-client.ts";
 export { call, judge, slotOf } from "./call.ts";
 export { type Load, makeClients } from "./clients.ts";
+export { KeyspaceScanner } from "./keyspace-scanner.ts";
 export { ModelledClients } from "./modelled-clients.ts";
 export { Recorder } from "./recorder.ts";
-export { STREAM_KEY, StreamUser } from "./stream-user.ts";
-export { Surveyor } from "./surveyor.ts";
-export { WHOLE_KEYS } from "./whole-user.ts";
-export { COMMANDS, IMPROVISED_KEYS } from "./words.ts";
+export { STREAM_KEY, StreamClient } from "./stream-client.ts";
+export { COMMANDS, FUZZED_KEYS } from "./words.ts";

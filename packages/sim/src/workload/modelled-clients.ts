@@ -1,14 +1,14 @@
 import { type GroupId, LEVEL_2, LEVEL_3, LEVEL_FIRST, type Level, type Slot } from "sherd/core/base";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { slotOf } from "./call.ts";
-import { CollectionUser } from "./collection-user.ts";
+import { CollectionClient } from "./collection-client.ts";
+import { KeyspaceScanner } from "./keyspace-scanner.ts";
 import { QueueRound } from "./queue-round.ts";
 import type { Recorder } from "./recorder.ts";
-import type { Site } from "./requester.ts";
-import { Surveyor } from "./surveyor.ts";
+import type { ClientDependencies } from "./requester.ts";
 
-const COLLECTION_USERS = 2;
+const COLLECTION_CLIENTS = 2;
 /** The requests that a collection client may send per operation of the other clients. This bounds the model's cost. */
 const REQUESTS_PER_OPERATION = 0.07;
 const NEXT_ROUND_MS = 300;
@@ -18,7 +18,7 @@ const CLOCK_DRIFT_MAX = 0.03;
 const LIVENESS_MS = 30_000;
 
 export interface ModelledOptions {
-  readonly machines: readonly Machine[];
+  readonly hosts: readonly SimHost[];
   readonly recorder: Recorder;
   readonly shardOf: (slot: Slot) => GroupId;
   /** Whether the run has tiny limits for commands. */
@@ -38,9 +38,9 @@ export interface ModelledOptions {
  * BLPOP.
  */
 export class ModelledClients {
-  readonly #site: Site;
+  readonly #dependencies: ClientDependencies;
   readonly #options: ModelledOptions;
-  readonly #users: readonly CollectionUser[];
+  readonly #users: readonly CollectionClient[];
   readonly #hasQueues: boolean;
   /**
    * The highest format level that any replica of each shard has reached. Later commands are applied at this level or
@@ -52,25 +52,25 @@ export class ModelledClients {
   #isStopped = false;
 
   constructor(world: World, options: ModelledOptions) {
-    const { machines, isLimited, words, others } = options;
-    const isFlushed = others.some((client) => client instanceof Surveyor && client.flushes);
-    this.#site = { world, machines, isLimited };
+    const { hosts, isLimited, words, others } = options;
+    const isFlushed = others.some((client) => client instanceof KeyspaceScanner && client.flushes);
+    this.#dependencies = { world, hosts, isLimited };
     this.#options = options;
     const has = (word: string, probability: number): boolean =>
       !isFlushed && (words?.includes(word) ?? world.random.stream(`modelled ${word}`).chance(probability));
-    this.#users = Array.from({ length: has("lmove", 1) ? COLLECTION_USERS : 0 }, (_, at) => this.#user(`m${at + 1}`));
+    this.#users = Array.from({ length: has("lmove", 1) ? COLLECTION_CLIENTS : 0 }, (_, at) => this.#user(`m${at + 1}`));
     this.#hasQueues = has("blpop", 0.5);
   }
 
-  #user(name: string): CollectionUser {
+  #user(name: string): CollectionClient {
     const { recorder } = this.#options;
-    const number = this.#site.world.random.stream(`tags of ${name}`).below(100);
+    const number = this.#dependencies.world.random.stream(`tags of ${name}`).below(100);
     const near = `{${name}:${number}}`;
     let far = near;
     for (let at = 0; slotOf(far) === slotOf(near) || this.#shardOf(far) !== this.#shardOf(near); at += 1) {
       far = `{${name}:${number}:${at}}`;
     }
-    const user: CollectionUser = new CollectionUser(name, this.#site, {
+    const user: CollectionClient = new CollectionClient(name, this.#dependencies, {
       tags: [near, far],
       maySend: () => user.drawn < recorder.operations * REQUESTS_PER_OPERATION && this.#hasLevel(near, LEVEL_2),
       // At format level 2, the copy of a collection that has shrunk may share its pages with another collection.
@@ -87,7 +87,7 @@ export class ModelledClients {
   /** Returns the status of the running replicas of the key's shard. */
   #replicasOf(key: string): { readonly level: Level; readonly term: number }[] {
     const shard = this.#shardOf(key);
-    return this.#options.machines.flatMap(
+    return this.#options.hosts.flatMap(
       ({ node }) => node?.status().groups.filter(({ group }) => group === shard) ?? [],
     );
   }
@@ -118,19 +118,19 @@ export class ModelledClients {
   #playRounds(): void {
     if (this.#isStopped) return;
     if (this.#round?.isOver !== false && this.#hasLevel(this.#nextTag, LEVEL_2)) {
-      this.#round = new QueueRound(this.#nextTag, this.#site);
+      this.#round = new QueueRound(this.#nextTag, this.#dependencies);
       this.#rounds += 1;
       this.#round.start();
     }
-    this.#site.world.after(NEXT_ROUND_MS, () => this.#playRounds());
+    this.#dependencies.world.after(NEXT_ROUND_MS, () => this.#playRounds());
   }
 
   /**
    * Reads all collections, lets the last round finish, and checks the order of blocked clients in the idle cluster.
    * Call it once the cluster serves requests again through the `sound` hosts.
    */
-  finish(sound: readonly Machine[]): void {
-    this.#site.machines = sound;
+  finish(sound: readonly SimHost[]): void {
+    this.#dependencies.hosts = sound;
     this.#finishUsers();
     if (!this.#hasQueues) return;
     if (this.#round !== undefined) this.#await([this.#round]);
@@ -140,7 +140,7 @@ export class ModelledClients {
   }
 
   #finishUsers(): void {
-    const { world } = this.#site;
+    const { world } = this.#dependencies;
     const sinceMs = world.nowMs;
     for (const user of this.#users) user.finish();
     for (const user of this.#users) {
@@ -165,7 +165,7 @@ export class ModelledClients {
         .map(({ term }) => term)
         .join();
     const termsBefore = terms();
-    const round = new QueueRound(tag, this.#site, {
+    const round = new QueueRound(tag, this.#dependencies, {
       askedMs: () => this.#options.recorder.keyWaitMs(slotOf(tag)),
       hasSameLeader: () => terms() === termsBefore,
     });
@@ -174,10 +174,10 @@ export class ModelledClients {
   }
 
   #await(rounds: readonly QueueRound[]): void {
-    const { world } = this.#site;
+    const { world } = this.#dependencies;
     const untilMs = world.nowMs + LIVENESS_MS;
     for (const round of rounds) {
-      round.leaveOtherMachines();
+      round.leaveOtherHosts();
       world.run(untilMs, () => round.isOver);
       if (!round.isOver) throw new Violation("no client stays blocked while its key has an element", round.situation);
     }

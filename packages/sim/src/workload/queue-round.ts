@@ -1,11 +1,11 @@
 import { checkQueue, checkServingOrder, type Push, type Take } from "../checkers/index.ts";
 import { Failure, type Request, SCRIPTS, type Seen, show, showReply, type Words } from "../checkers/model/index.ts";
 import { type Random, Violation } from "../world/index.ts";
-import { type Outcome, Requester, type Site } from "./requester.ts";
+import { type ClientDependencies, type Outcome, Requester } from "./requester.ts";
 
 /** No other clients use this database. */
 const DATABASE = 6;
-const AGAIN_MS = [20, 300] as const;
+const RETRY_MS = [20, 300] as const;
 const POLL_MS = 20;
 /** The delay between the starts of two clients, and between two pushes, while faults are injected. */
 const BUSY_GAP_MS = [0, 400] as const;
@@ -51,7 +51,7 @@ const elementsIn = (reply: Seen): string[] => {
 export class QueueRound {
   readonly key: string;
   isOver = false;
-  readonly #site: Site;
+  readonly #dependencies: ClientDependencies;
   readonly #random: Random;
   readonly #quiet: Quiet | undefined;
   readonly #isList: boolean;
@@ -63,14 +63,14 @@ export class QueueRound {
   #onlyPush: { readonly writes: readonly Words[]; readonly sentMs: number } | undefined;
 
   /** `tag` must be a hash tag that no other round uses. */
-  constructor(tag: string, site: Site, quiet?: Quiet) {
+  constructor(tag: string, dependencies: ClientDependencies, quiet?: Quiet) {
     this.key = `${tag}queue`;
-    this.#site = site;
+    this.#dependencies = dependencies;
     this.#quiet = quiet;
-    const random = site.world.random.stream(`queue ${tag}`);
+    const random = dependencies.world.random.stream(`queue ${tag}`);
     this.#random = random;
     this.#isList = random.chance(0.7);
-    this.#producer = new Requester(site, random, DATABASE);
+    this.#producer = new Requester(dependencies, random, DATABASE);
     this.#consumers = Array.from({ length: 2 + random.below(2) }, () => this.#drawConsumer());
   }
 
@@ -91,12 +91,12 @@ export class QueueRound {
     if (moves) command = ["blmove", this.key, this.#target, end, "right", timeout];
     if (most > 1)
       command = [this.#isList ? "blmpop" : "bzmpop", timeout, `${keys.length}`, ...keys, end, "count", `${most}`];
-    const requester = new Requester(this.#site, random, DATABASE);
+    const requester = new Requester(this.#dependencies, random, DATABASE);
     return { command, most, moves, hasTimeout, requester, elements: undefined, outcome: undefined };
   }
 
   start(): void {
-    const { world } = this.#site;
+    const { world } = this.#dependencies;
     const [leastMs, mostMs] = this.#quiet === undefined ? BUSY_GAP_MS : QUIET_GAP_MS;
     let delayMs = 0;
     for (const [at, consumer] of this.#consumers.entries()) {
@@ -109,21 +109,21 @@ export class QueueRound {
   }
 
   /** Disconnects the clients of nodes that may never serve again. */
-  leaveOtherMachines(): void {
+  leaveOtherHosts(): void {
     for (const { requester } of this.#consumers) {
-      if (requester.machine !== undefined && !this.#site.machines.includes(requester.machine)) requester.close();
+      if (requester.host !== undefined && !this.#dependencies.hosts.includes(requester.host)) requester.close();
     }
   }
 
   /** Describes the round for the report of a violation. */
   get situation(): string {
     const blocked = this.#consumers.filter(({ outcome }) => outcome === undefined);
-    const clients = blocked.map(({ command, requester }) => `${show([command])} at ${requester.machine?.name}`);
+    const clients = blocked.map(({ command, requester }) => `${show([command])} at ${requester.host?.name}`);
     return `${this.key}: ${this.#acknowledged} elements were pushed; still blocked: ${clients.join(", ")}`;
   }
 
   #later(delayMs: readonly [number, number], step: () => void): void {
-    this.#site.world.after(this.#random.between(...delayMs), step);
+    this.#dependencies.world.after(this.#random.between(...delayMs), step);
   }
 
   #block(consumer: Consumer): void {
@@ -136,7 +136,9 @@ export class QueueRound {
       const fits =
         outcome.reply === null ? consumer.hasTimeout : elements.length > 0 && elements.length <= consumer.most;
       if (!fits) throw unfit([consumer.command], outcome.reply);
-      this.#site.world.coverage.count(`model: blocked client ${outcome.reply === null ? "timed out" : "served"}`);
+      this.#dependencies.world.coverage.count(
+        `model: blocked client ${outcome.reply === null ? "timed out" : "served"}`,
+      );
       consumer.elements = elements;
     });
   }
@@ -151,7 +153,7 @@ export class QueueRound {
 
   /** Pushes all elements once every client is registered with the leader and no wait is being renewed. */
   #pushAll(quiet: Quiet, untilMs: number): void {
-    const { world } = this.#site;
+    const { world } = this.#dependencies;
     if (world.nowMs - quiet.askedMs() <= DELIVERY_MS && world.nowMs < untilMs) {
       return world.after(POLL_MS, () => this.#pushAll(quiet, untilMs));
     }
@@ -161,7 +163,7 @@ export class QueueRound {
   #produce(): void {
     const isBlocked = this.#consumers.some(({ outcome }) => outcome === undefined);
     if (isBlocked && this.#acknowledged < this.#demand) this.#push(1 + this.#random.below(3));
-    else if (isBlocked) this.#later(AGAIN_MS, () => this.#produce());
+    else if (isBlocked) this.#later(RETRY_MS, () => this.#produce());
     else if (this.#quiet === undefined) this.#readRest();
     else this.#judgeOrder(this.#quiet);
   }
@@ -199,7 +201,9 @@ export class QueueRound {
       served.length === this.#consumers.length && this.#pushes.length === 1 && quiet.hasSameLeader();
     // A client that was missing from the leader's queue at its turn must have renewed its wait before it was served.
     const isPromised = isUndisturbed && quiet.askedMs() < sentMs - DELIVERY_MS;
-    this.#site.world.coverage.count(`model: order of blocked clients ${isPromised ? "checked" : "not promised"}`);
+    this.#dependencies.world.coverage.count(
+      `model: order of blocked clients ${isPromised ? "checked" : "not promised"}`,
+    );
     if (isPromised) checkServingOrder(writes, served);
     this.#readRest();
   }
@@ -210,7 +214,7 @@ export class QueueRound {
       ["lrange", this.#target, "0", "-1"],
     ];
     this.#producer.send([request], ([outcome = "unknown"]) => {
-      if (typeof outcome === "string") return this.#later(AGAIN_MS, () => this.#readRest());
+      if (typeof outcome === "string") return this.#later(RETRY_MS, () => this.#readRest());
       if (outcome.reply instanceof Failure) throw unfit(request, outcome.reply);
       const [left, target] = outcome.reply as [string[], string[]];
       checkQueue({ key: this.key, pushes: this.#pushes, takes: this.#consumers, left, target });

@@ -2,7 +2,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { concatBytes, latin1, latin1Bytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/command";
 import { Failure, type Request, type Seen, show, showReply, type Words } from "../checkers/model/index.ts";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
 
@@ -18,10 +18,10 @@ const OVER_LIMITS = /SHERD_TRANSACTION_TOO_COSTLY|SHERD_VALUES_TOO_LARGE/;
 export type Outcome = "refused" | "unknown" | { readonly reply: Seen };
 
 /** The dependencies of the clients that are checked against the model. */
-export interface Site {
+export interface ClientDependencies {
   readonly world: World;
   /** The hosts to which clients connect. */
-  machines: readonly Machine[];
+  hosts: readonly SimHost[];
   /** Whether the run has tiny limits, so that nodes may reject a command for its size. */
   readonly isLimited: boolean;
 }
@@ -42,23 +42,23 @@ const encode = ([name = "", ...args]: Words): Uint8Array => encodeCommand([name,
 
 /** Sends pipelines of requests to one database on the forwarding port, one pipeline at a time, and reports their outcomes. */
 export class Requester {
-  readonly #site: Site;
+  readonly #dependencies: ClientDependencies;
   readonly #random: Random;
   readonly #database: number;
   #connection: ClientConnection | undefined;
-  #machine: Machine | undefined;
+  #host: SimHost | undefined;
   #batch: Batch | undefined;
   #wasRefused = false;
 
-  constructor(site: Site, random: Random, database: number) {
-    this.#site = site;
+  constructor(dependencies: ClientDependencies, random: Random, database: number) {
+    this.#dependencies = dependencies;
     this.#random = random;
     this.#database = database;
   }
 
   /** The host of the most recent connection. */
-  get machine(): Machine | undefined {
-    return this.#machine;
+  get host(): SimHost | undefined {
+    return this.#host;
   }
 
   /** Sends a pipeline. `done` is always called asynchronously. */
@@ -67,9 +67,9 @@ export class Requester {
     const batch: Batch = { requests, outcomes: [], replies: [], isSent: false, done };
     this.#batch = batch;
     if (this.#connection !== undefined) return this.#write(batch);
-    const { world, machines } = this.#site;
-    this.#machine = this.#random.pick(machines);
-    this.#connection = ClientConnection.open(world, this.#random, this.#machine, false, {
+    const { world, hosts } = this.#dependencies;
+    this.#host = this.#random.pick(hosts);
+    this.#connection = ClientConnection.open(world, this.#random, this.#host, false, {
       onReply: (reply) => this.#onReply(seenOf(reply)),
       onBroken: () => this.close(),
     });
@@ -85,7 +85,7 @@ export class Requester {
     if (batch === undefined) return;
     this.#batch = undefined;
     const outcomes = batch.requests.map((_, at) => batch.outcomes[at] ?? (batch.isSent ? "unknown" : "refused"));
-    this.#site.world.after(0, () => batch.done(outcomes));
+    this.#dependencies.world.after(0, () => batch.done(outcomes));
   }
 
   #write(batch: Batch): void {
@@ -127,7 +127,7 @@ export class Requester {
   #isRefusal(reply: Seen): boolean {
     if (!(reply instanceof Failure)) return false;
     if (REFUSALS.has(reply.kind) || REFUSED_IN_ANY_RUN.test(reply.message)) return true;
-    return this.#site.isLimited && OVER_LIMITS.test(reply.message);
+    return this.#dependencies.isLimited && OVER_LIMITS.test(reply.message);
   }
 }
 

@@ -1,13 +1,13 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import { latin1, latin1Bytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/command";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
 import type { Recorder } from "./recorder.ts";
 
 const THINK_MS = [1, 40] as const;
-const AGAIN_MS = [20, 400] as const;
+const RETRY_MS = [20, 400] as const;
 /** The probability of switching to a random node before a read. */
 const MOVE_PROBABILITY = 0.03;
 
@@ -17,7 +17,7 @@ export class StaleReader {
   readonly #world: World;
   readonly #random: Random;
   readonly #recorder: Recorder;
-  readonly #machines: readonly Machine[];
+  readonly #hosts: readonly SimHost[];
   readonly #keys: number;
   #connection: ClientConnection | undefined;
   #connections = 0;
@@ -26,11 +26,11 @@ export class StaleReader {
   #waits = false;
   #stopped = false;
 
-  constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder, hotKeys: number) {
+  constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder, hotKeys: number) {
     this.name = name;
     this.#world = world;
     this.#random = world.random.stream(`stale reader ${name}`);
-    this.#machines = machines;
+    this.#hosts = hosts;
     this.#recorder = recorder;
     this.#keys = hotKeys;
   }
@@ -44,10 +44,10 @@ export class StaleReader {
   }
 
   #later(delayMs: readonly [number, number]): void {
-    this.#world.after(this.#random.between(...delayMs), () => this.#turn());
+    this.#world.after(this.#random.between(...delayMs), () => this.#sendNext());
   }
 
-  #turn(): void {
+  #sendNext(): void {
     if (this.#stopped) return;
     if (this.#connection === undefined || this.#random.chance(MOVE_PROBABILITY)) return this.#connect();
     const key = `hot:${this.#random.below(this.#keys)}`;
@@ -58,12 +58,12 @@ export class StaleReader {
   #connect(): void {
     this.#connection?.close();
     this.#connection = undefined;
-    const machine = this.#random.pick(this.#machines);
-    const connection = ClientConnection.open(this.#world, this.#random, machine, true, {
+    const host = this.#random.pick(this.#hosts);
+    const connection = ClientConnection.open(this.#world, this.#random, host, true, {
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#onBroken(),
     });
-    if (connection === undefined) return this.#later(AGAIN_MS);
+    if (connection === undefined) return this.#later(RETRY_MS);
     this.#connections += 1;
     this.#connection = connection;
     this.#send(connection, "READONLY");
@@ -95,7 +95,7 @@ export class StaleReader {
   #onBroken(): void {
     this.#connection = undefined;
     this.#asked = undefined;
-    if (this.#waits) this.#later(AGAIN_MS);
+    if (this.#waits) this.#later(RETRY_MS);
     this.#waits = false;
   }
 }

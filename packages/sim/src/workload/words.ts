@@ -10,7 +10,7 @@ const NAMES = ["a", "b", "c"] as const;
 /** Each collection type has its own keys, so that most commands find a value of the right type. */
 const FAMILIES = ["hash", "list", "set", "sorted-set", "stream"] as const;
 /** All keys that `Words` can generate. */
-export const IMPROVISED_KEYS: ReadonlySet<string> = new Set(
+export const FUZZED_KEYS: ReadonlySet<string> = new Set(
   Array.from({ length: TAGS }, (_, tag) => [...NAMES, ...FAMILIES].map((name) => `{any:${tag}}${name}`)).flat(),
 );
 const NUMBERS = ["0", "1", "-1", "7", "255", "9223372036854775807", "-9223372036854775808", "x"] as const;

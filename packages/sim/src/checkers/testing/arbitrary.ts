@@ -13,7 +13,7 @@ import {
   never,
   parts,
   set,
-  setEnding,
+  setExpiring,
   setIf,
 } from "./operations.ts";
 
@@ -110,7 +110,7 @@ function operationOf(subject: Subject, state: Map<string, string>, one: Step, at
   if (subject === "ending register" && one.keys % 2 === 0) {
     const value = `${ENDING}${at}`;
     if (effective) state.set("k", value);
-    return setEnding(began, ended, value, outcome);
+    return setExpiring(began, ended, value, outcome);
   }
   const value = `v${at}`;
   if (subject === "slot" && one.kind > 4) {

@@ -33,7 +33,7 @@ export function set(
 }
 
 /** SET PX. */
-export function setEnding(...[began, ended, value, outcome]: [...Begin, string, Outcome?]): Operation {
+export function setExpiring(...[began, ended, value, outcome]: [...Begin, string, Outcome?]): Operation {
   return { ...base({ began, ended, outcome }), kind: "set", value, expiresMs: 5, result: 1 };
 }
 

@@ -2,7 +2,7 @@ import { keySlot } from "@sherd/client/protocol";
 import { LEVEL_3, latin1, latin1Bytes, slot } from "sherd/core/base";
 import type { Reply } from "sherd/core/command";
 import { Sessions } from "sherd/core/machine";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { Caller } from "./caller.ts";
 import type { Recorder } from "./recorder.ts";
@@ -10,15 +10,15 @@ import type { Recorder } from "./recorder.ts";
 type Commands = readonly (readonly [string, ...string[]])[];
 
 /** A client that checks a guarantee of format level 3. It sends only PING until its key's shard has that level. */
-abstract class Level3User extends Caller {
+abstract class Level3Client extends Caller {
   protected readonly key: string;
-  readonly #machines: readonly Machine[];
+  readonly #hosts: readonly SimHost[];
   #isJudged = false;
 
-  constructor(kind: string, name: string, world: World, machines: readonly Machine[], recorder: Recorder) {
-    super(kind, name, [20, 300], world, machines, recorder);
+  constructor(kind: string, name: string, world: World, hosts: readonly SimHost[], recorder: Recorder) {
+    super(kind, name, [20, 300], world, hosts, recorder);
     this.key = `${kind}-${name}`;
-    this.#machines = machines;
+    this.#hosts = hosts;
   }
 
   /** `sessionIds` are the ids of the sessions in which nodes forward writes to the shard. */
@@ -27,7 +27,7 @@ abstract class Level3User extends Caller {
 
   protected choose(): Commands {
     const keysSlot = slot(keySlot(latin1Bytes(this.key)));
-    for (const { node, store } of this.#machines) {
+    for (const { node, store } of this.#hosts) {
       const group = node?.shardOf(keysSlot);
       const replica = group === undefined ? undefined : node?.replicaOf(group);
       if (replica?.leads !== true || replica.machine.level < LEVEL_3) continue;
@@ -45,9 +45,9 @@ abstract class Level3User extends Caller {
 }
 
 /** Sends SHERD.ONCE with the id of a node's session, and expects the reply that there is no such session. */
-export class SessionIntruder extends Level3User {
-  constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder) {
-    super("intruder", name, world, machines, recorder);
+export class SessionIntruder extends Level3Client {
+  constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder) {
+    super("intruder", name, world, hosts, recorder);
   }
 
   protected commands(sessionIds: readonly string[]): Commands {
@@ -72,12 +72,12 @@ redis.call('select', ${DATABASES[1]}) redis.call('del', KEYS[1]) redis.call('hse
  * Watches a hash that then changes without a write: by SWAPDB, or because a field expires. If two reads between WATCH and EXEC
  * differ, EXEC must abort.
  */
-export class SilentChangeWatcher extends Level3User {
+export class SilentChangeWatcher extends Level3Client {
   #rounds = 0;
   #replies: Reply[] = [];
 
-  constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder) {
-    super("watcher", name, world, machines, recorder);
+  constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder) {
+    super("watcher", name, world, hosts, recorder);
   }
 
   protected commands(): Commands {

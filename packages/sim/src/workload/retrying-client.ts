@@ -1,11 +1,11 @@
 import { encodeCommand } from "@sherd/client/protocol";
 import type { Operation } from "../checkers/index.ts";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { shardOf } from "../plan.ts";
 import type { Random, World } from "../world/index.ts";
 import { slotOf } from "./call.ts";
-import { Line } from "./line.ts";
 import type { Recorder } from "./recorder.ts";
+import { RetryConnection } from "./retry-connection.ts";
 import { Transmission } from "./transmission.ts";
 import { chooseOperation, type Mixture, type Wanted } from "./wanted.ts";
 
@@ -47,26 +47,28 @@ interface Shared {
  * once. A `pipelined` client has one connection, and one session per shard. Any other has one connection per command in
  * flight and one session per slot, so that a shard has many sessions, which must not interfere with each other.
  */
-export class Repeater {
+export class RetryingClient {
   readonly #lanes: readonly Lane[];
 
   constructor(
     name: string,
     world: World,
-    machines: readonly Machine[],
+    hosts: readonly SimHost[],
     recorder: Recorder,
     mixture: Mixture,
     pipelined: boolean,
   ) {
-    const { plan } = machines[0] as Machine;
+    const { plan } = hosts[0] as SimHost;
     const scopeOf = pipelined ? (key: string): number => shardOf(plan, slotOf(key)) : slotOf;
     const pace = pipelined ? PIPELINED : SEPARATE;
     const shared: Shared = { world, recorder, mixture, pace, sessions: new Map(), scopeOf };
-    const pipeline = pipelined ? new Line(name, world, world.random.stream(`line ${name}`), machines, true) : undefined;
+    const pipeline = pipelined
+      ? new RetryConnection(name, world, world.random.stream(`line ${name}`), hosts, true)
+      : undefined;
     this.#lanes = Array.from({ length: pace.lanes }, (_, at) => {
       const lane = `${name}.${at}`;
       const random = world.random.stream(`repeater ${lane}`);
-      return new Lane(lane, random, pipeline ?? new Line(lane, world, random, machines, false), shared);
+      return new Lane(lane, random, pipeline ?? new RetryConnection(lane, world, random, hosts, false), shared);
     });
   }
 
@@ -85,11 +87,11 @@ type Outcome = "done" | "refused" | "unknown";
 class Lane {
   readonly #name: string;
   readonly #random: Random;
-  readonly #line: Line;
+  readonly #line: RetryConnection;
   readonly #shared: Shared;
   #stopped = false;
 
-  constructor(name: string, random: Random, line: Line, shared: Shared) {
+  constructor(name: string, random: Random, line: RetryConnection, shared: Shared) {
     this.#name = name;
     this.#random = random;
     this.#line = line;

@@ -1,7 +1,7 @@
 import type { Sabotage } from "../node/index.ts";
 
 /** A time-sliced read transaction keeps its earlier results even if the keys have changed since. */
-export const partsKept: Sabotage = {
+export const slicedReadNotRestarted: Sabotage = {
   node(node) {
     const { gate } = node;
     const wait = gate.wait.bind(gate);
@@ -18,7 +18,7 @@ export const partsKept: Sabotage = {
 };
 
 /** Admission control queues each request twice. */
-export const turnsTaken: Sabotage = {
+export const readQueuedTwice: Sabotage = {
   node(node) {
     const { gate } = node;
     const wait = gate.wait.bind(gate);

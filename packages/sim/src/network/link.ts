@@ -2,7 +2,7 @@ import type { NodeId } from "sherd/core/base";
 import type { Random, World } from "../world/index.ts";
 
 /** A one-directional link between two nodes, with its latency, bandwidth and partition state. */
-export class Way {
+export class Link {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly #world: World;
@@ -13,7 +13,7 @@ export class Way {
   #blocked = false;
   #waiting: (() => void)[] = [];
   #freeMs = 0;
-  readonly #underWay: Set<() => void> = new Set();
+  readonly #inFlight: Set<() => void> = new Set();
 
   constructor(world: World, random: Random, from: NodeId, to: NodeId, latencyMs: readonly [number, number]) {
     this.#world = world;
@@ -29,7 +29,7 @@ export class Way {
     this.#bytesPerMs = bytesPerMs;
     // Reschedule the data that was queued at the old speed.
     this.#freeMs = 0;
-    for (const event of this.#underWay) this.#world.after(this.#random.between(...this.#latencyMs), event);
+    for (const event of this.#inFlight) this.#world.after(this.#random.between(...this.#latencyMs), event);
   }
 
   get blocked(): boolean {
@@ -68,9 +68,9 @@ export class Way {
     this.#freeMs = Math.max(this.#freeMs, nowMs) + bytes / this.#bytesPerMs;
     const delayMs = this.#freeMs - nowMs + this.#addedMs + this.#random.between(...this.#latencyMs);
     const arrive = (): void => {
-      if (this.#underWay.delete(arrive)) event();
+      if (this.#inFlight.delete(arrive)) event();
     };
-    this.#underWay.add(arrive);
+    this.#inFlight.add(arrive);
     this.#world.after(delayMs, arrive);
   }
 }

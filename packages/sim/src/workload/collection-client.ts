@@ -11,10 +11,10 @@ import {
 } from "../checkers/model/index.ts";
 import { type Random, Violation } from "../world/index.ts";
 import { AWAY_DATABASE, CollectionRequests, HOME_DATABASE, type KeyNames } from "./collection-requests.ts";
-import { type Outcome, Requester, type Site } from "./requester.ts";
+import { type ClientDependencies, type Outcome, Requester } from "./requester.ts";
 
 const THINK_MS = [1, 30] as const;
-const AGAIN_MS = [20, 200] as const;
+const RETRY_MS = [20, 200] as const;
 const PIPELINE_MAX = 3;
 const AUDIT_PROBABILITY = 0.02;
 
@@ -46,13 +46,13 @@ const inAway = (words: Words): Request => [["select", `${AWAY_DATABASE}`], words
  * its keys atomically, so that a late request can affect only the old names. Then it reads the keys until one possible
  * state is left. The values keep their pages.
  */
-export class CollectionUser {
+export class CollectionClient {
   readonly name: string;
   /** The number of requests drawn so far. */
   drawn = 0;
   /** The time of the last reply. */
   heardMs = 0;
-  readonly #site: Site;
+  readonly #dependencies: ClientDependencies;
   readonly #options: CollectionOptions;
   readonly #random: Random;
   readonly #requester: Requester;
@@ -67,13 +67,13 @@ export class CollectionUser {
   #reads: readonly Request[] = [];
   #phase: "runs" | "stopped" | "finishing" | "last reads" | "finished" = "runs";
 
-  constructor(name: string, site: Site, options: CollectionOptions) {
+  constructor(name: string, dependencies: ClientDependencies, options: CollectionOptions) {
     this.name = name;
-    this.#site = site;
+    this.#dependencies = dependencies;
     this.#options = options;
-    this.#random = site.world.random.stream(`collection user ${name}`);
-    this.#requester = new Requester(site, this.#random, HOME_DATABASE);
-    this.#requests = new CollectionRequests(this.#random.stream("requests"), site.isLimited);
+    this.#random = dependencies.world.random.stream(`collection user ${name}`);
+    this.#requester = new Requester(dependencies, this.#random, HOME_DATABASE);
+    this.#requests = new CollectionRequests(this.#random.stream("requests"), dependencies.isLimited);
     this.#states = new PossibleStates(name, new Keyspace(HOME_DATABASE));
   }
 
@@ -95,7 +95,7 @@ export class CollectionUser {
   }
 
   #later(delayMs: readonly [number, number]): void {
-    this.#site.world.after(this.#random.between(...delayMs), () => this.#turn());
+    this.#dependencies.world.after(this.#random.between(...delayMs), () => this.#sendNext());
   }
 
   #names(generation: number = this.#generation): KeyNames {
@@ -114,8 +114,8 @@ export class CollectionUser {
     ];
   }
 
-  #turn(): void {
-    if (this.#phase === "stopped") return this.#later(AGAIN_MS);
+  #sendNext(): void {
+    if (this.#phase === "stopped") return this.#later(RETRY_MS);
     if (this.#states.hasPending) return this.#fence();
     if (this.#reads.length === 0) this.#reads = this.#readsOf(this.#states.uncertain(this.#places));
     if (this.#reads.length > 0) return this.#read();
@@ -128,7 +128,7 @@ export class CollectionUser {
       this.#reads = this.#readsOf(this.#places);
       return this.#read();
     }
-    if (!this.#options.maySend()) return this.#later(AGAIN_MS);
+    if (!this.#options.maySend()) return this.#later(RETRY_MS);
     if (this.#random.chance(AUDIT_PROBABILITY)) this.#reads = this.#readsOf([this.#random.pick(this.#places)]);
     this.#sendDrawn();
   }
@@ -140,7 +140,7 @@ export class CollectionUser {
     this.drawn += length;
     this.#requester.send(requests, (outcomes) => {
       for (const [at, request] of requests.entries()) this.#judge(request, outcomes[at] as Outcome);
-      this.#later(outcomes.includes("refused") && !this.#site.isLimited ? AGAIN_MS : THINK_MS);
+      this.#later(outcomes.includes("refused") && !this.#dependencies.isLimited ? RETRY_MS : THINK_MS);
     });
   }
 
@@ -152,14 +152,14 @@ export class CollectionUser {
   }
 
   #judge(request: Request, outcome: Outcome): void {
-    const { coverage } = this.#site.world;
+    const { coverage } = this.#dependencies.world;
     coverage.count(`model: request ${typeof outcome === "string" ? outcome : "checked"}`);
     if (outcome === "unknown") return this.#states.unknown(request);
     if (outcome === "refused") return;
     const { reply } = outcome;
     if (reply instanceof Failure && reply.kind === "NOSCRIPT" && this.#options.mayLoseScripts())
       return this.#cached.clear();
-    this.heardMs = this.#site.world.nowMs;
+    this.heardMs = this.#dependencies.world.nowMs;
     this.#states.answered(request, reply);
     for (const { lua, sha } of Object.values(SCRIPTS)) if (request[0]?.[1] === lua) this.#cached.set(lua, sha);
   }
@@ -171,13 +171,13 @@ export class CollectionUser {
       const again = reads.filter((_, at) => typeof outcomes[at] === "string");
       for (const [at, read] of reads.entries()) if (!again.includes(read)) this.#judge(read, outcomes[at] as Outcome);
       this.#reads = [...again, ...this.#reads.slice(reads.length)];
-      this.#later(again.length > 0 ? AGAIN_MS : [0, 1]);
+      this.#later(again.length > 0 ? RETRY_MS : [0, 1]);
     });
   }
 
   /** Returns reads that together determine the full contents of these keys, given one of the possible states. */
   #readsOf(places: readonly Place[]): Request[] {
-    const partSize = this.#site.isLimited ? 3 : 100;
+    const partSize = this.#dependencies.isLimited ? 3 : 100;
     return places.flatMap(({ key, database }) =>
       readsOf(key, this.#states.some.get(key, database), partSize).map((words) =>
         database === HOME_DATABASE ? [words] : inAway(words),
@@ -192,14 +192,14 @@ export class CollectionUser {
     const keys = [`${this.#options.tags[0]}generation`, ...pairs.flat()];
     this.#requester.send([[["eval", FENCE, `${keys.length}`, ...keys, `${generation}`]]], ([outcome = "unknown"]) => {
       this.#mayBeFenced ||= outcome === "unknown";
-      if (typeof outcome === "string") return this.#later(AGAIN_MS);
+      if (typeof outcome === "string") return this.#later(RETRY_MS);
       if (outcome.reply !== 1 && !(outcome.reply === 0 && this.#mayBeFenced)) {
         const detail = `${this.name}: the script for generation ${generation} returned ${showReply(outcome.reply)}`;
         throw new Violation("collections and scripts behave as in Redis", detail);
       }
       const renames = pairs.map((pair) => ["rename", ...pair]);
       this.#states.fence([...renames, ...inAway(renames[0] as Words)]);
-      this.#site.world.coverage.count("model: keys renamed after an unknown outcome");
+      this.#dependencies.world.coverage.count("model: keys renamed after an unknown outcome");
       this.#generation = generation;
       this.#mayBeFenced = false;
       this.#reads = [];

@@ -4,7 +4,7 @@ import { Violation } from "../world/index.ts";
  * Checks that no two processes of a node use the same request id or ReadIndex context. Peers may still reply to the
  * requests of an earlier process.
  */
-export class Numbers {
+export class RequestIds {
   readonly #name: string;
   /** The boot counter of the process that used each id, by kind and id. */
   readonly #givenBy: Map<string, number> = new Map();

@@ -1,5 +1,5 @@
 import type { Reply } from "sherd/core/command";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { Caller } from "./caller.ts";
 import type { Recorder } from "./recorder.ts";
@@ -23,11 +23,11 @@ const ERRORS = new Set([
  * A fuzzing client, which sends every command of its vocabulary to keys that only fuzzing clients use. No model
  * predicts the replies, but all replicas must agree on them, and the rows must match the counts and indexes.
  */
-export class Improviser extends Caller {
+export class Fuzzer extends Caller {
   readonly #vocabulary: Vocabulary;
 
-  constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder, vocabulary: Vocabulary) {
-    super("improviser", name, [1, 60], world, machines, recorder);
+  constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder, vocabulary: Vocabulary) {
+    super("improviser", name, [1, 60], world, hosts, recorder);
     this.#vocabulary = vocabulary;
   }
 

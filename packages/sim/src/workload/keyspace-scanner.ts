@@ -2,14 +2,14 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { latin1, latin1Bytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/command";
 import type { Operation } from "../checkers/index.ts";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { judge } from "./call.ts";
 import { ClientConnection } from "./connection.ts";
 import type { Recorder } from "./recorder.ts";
 
 const THINK_MS = [2, 80] as const;
-const AGAIN_MS = [20, 400] as const;
+const RETRY_MS = [20, 400] as const;
 const COUNTS = ["1", "3", "20", "500"] as const;
 /** The probability of switching to a random node before a command, even in the middle of a SCAN. */
 const MOVE_PROBABILITY = 0.03;
@@ -25,14 +25,14 @@ interface Walk {
 type Asked = { readonly scan: Walk } | { readonly sizeSince: number } | { readonly flush: Operation };
 
 /** A client of the forwarding port that sends whole-keyspace commands: SCAN, DBSIZE and, in some runs, FLUSHALL. */
-export class Surveyor {
+export class KeyspaceScanner {
   readonly name: string;
   /** Whether the client occasionally sends FLUSHALL. */
   readonly flushes: boolean;
   readonly #world: World;
   readonly #random: Random;
   readonly #recorder: Recorder;
-  readonly #machines: readonly Machine[];
+  readonly #hosts: readonly SimHost[];
   #connection: ClientConnection | undefined;
   #walk: Walk | undefined;
   #asked: Asked | undefined;
@@ -40,11 +40,11 @@ export class Surveyor {
   /** The time of the last successful reply, or of the client's creation. */
   heardMs: number;
 
-  constructor(name: string, world: World, machines: readonly Machine[], recorder: Recorder, flushes: boolean) {
+  constructor(name: string, world: World, hosts: readonly SimHost[], recorder: Recorder, flushes: boolean) {
     this.name = name;
     this.#world = world;
     this.#random = world.random.stream(`surveyor ${name}`);
-    this.#machines = machines;
+    this.#hosts = hosts;
     this.#recorder = recorder;
     this.flushes = flushes;
     this.heardMs = world.nowMs;
@@ -59,17 +59,17 @@ export class Surveyor {
   }
 
   #later(delayMs: readonly [number, number]): void {
-    this.#world.after(this.#random.between(...delayMs), () => this.#turn());
+    this.#world.after(this.#random.between(...delayMs), () => this.#sendNext());
   }
 
-  #turn(): void {
+  #sendNext(): void {
     if (this.#stopped) return;
     if (this.#random.chance(MOVE_PROBABILITY)) {
       this.#connection?.close();
       this.#connection = undefined;
     }
     const connection = this.#connection ?? this.#connect();
-    if (connection === undefined) return this.#later(AGAIN_MS);
+    if (connection === undefined) return this.#later(RETRY_MS);
     this.#connection = connection;
     const asked = this.#choose();
     this.#asked = asked;
@@ -83,7 +83,7 @@ export class Surveyor {
   }
 
   #connect(): ClientConnection | undefined {
-    return ClientConnection.open(this.#world, this.#random, this.#random.pick(this.#machines), false, {
+    return ClientConnection.open(this.#world, this.#random, this.#random.pick(this.#hosts), false, {
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#onBroken(),
     });
@@ -136,7 +136,7 @@ export class Surveyor {
     this.#asked = undefined;
     if (asked === undefined) return;
     if ("flush" in asked) this.#recorder.end(asked.flush, "unknown");
-    this.#later(AGAIN_MS);
+    this.#later(RETRY_MS);
   }
 }
 

@@ -1,6 +1,6 @@
 import { concatBytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/command";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
 
@@ -25,11 +25,11 @@ interface Asked {
  * The connection of a retrying client to a random node. It sends the next commands when all previous ones are answered
  * or lost.
  */
-export class Line {
+export class RetryConnection {
   readonly #name: string;
   readonly #world: World;
   readonly #random: Random;
-  readonly #machines: readonly Machine[];
+  readonly #hosts: readonly SimHost[];
   readonly #pipelines: boolean;
   #losesReplies: boolean;
   #connection: ClientConnection | undefined;
@@ -42,11 +42,11 @@ export class Line {
   #breaksAt = 0;
 
   /** With `pipelines`, commands are collected and sent together, and replies are lost on purpose. */
-  constructor(name: string, world: World, random: Random, machines: readonly Machine[], pipelines: boolean) {
+  constructor(name: string, world: World, random: Random, hosts: readonly SimHost[], pipelines: boolean) {
     this.#name = name;
     this.#world = world;
     this.#random = random;
-    this.#machines = machines;
+    this.#hosts = hosts;
     this.#pipelines = pipelines;
     this.#losesReplies = pipelines;
   }
@@ -112,8 +112,8 @@ export class Line {
     if (this.#connection?.broken === false && !this.#random.chance(MOVE_PROBABILITY)) return this.#connection;
     this.#connection?.close();
     const redirect = this.#random.chance(0.3);
-    const machine = this.#random.pick(this.#machines);
-    const connection = ClientConnection.open(this.#world, this.#random, machine, redirect, {
+    const host = this.#random.pick(this.#hosts);
+    const connection = ClientConnection.open(this.#world, this.#random, host, redirect, {
       // Several replies may arrive together, and the first may already have closed the connection.
       onReply: (reply) => {
         if (this.#connection === connection) this.#onReply(reply);

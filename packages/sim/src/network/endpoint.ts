@@ -4,11 +4,11 @@ import type { SimConnection } from "./connection.ts";
 
 /** Opens connections on behalf of a process. */
 export interface Dialer {
-  dial(from: Host, host: string, port: number, handler: ConnectionHandler): Connection;
+  dial(from: Endpoint, host: string, port: number, handler: ConnectionHandler): Connection;
 }
 
 /** One process's view of the network. It is bound to the node's peer address before the node starts. */
-export class Host implements Network {
+export class Endpoint implements Network {
   readonly node: NodeId;
   readonly address: string;
   readonly connections: Set<SimConnection> = new Set();

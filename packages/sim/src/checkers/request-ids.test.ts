@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { Numbers } from "./numbers.ts";
+import { RequestIds } from "./request-ids.ts";
 
 test("a request id may be reused by the same process, but not by a later one", () => {
-  const numbers = new Numbers("n1");
+  const numbers = new RequestIds("n1");
   numbers.given("request", 7, 1);
   numbers.given("request", 7n, 1);
   numbers.given("round", 7, 2);

@@ -2,7 +2,7 @@ import { encodeCommand } from "@sherd/client/protocol";
 import { latin1, latin1Bytes } from "sherd/core/base";
 import type { Reply } from "sherd/core/command";
 import type { Addition, SeenEntry, StreamHistory } from "../checkers/index.ts";
-import type { Machine } from "../node/index.ts";
+import type { SimHost } from "../node/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
 import { ClientConnection } from "./connection.ts";
 import type { Recorder } from "./recorder.ts";
@@ -12,11 +12,11 @@ export const STREAM_KEY = "stream:all";
 const GROUP = "group";
 
 const THINK_MS = [1, 60] as const;
-const AGAIN_MS = [20, 400] as const;
+const RETRY_MS = [20, 400] as const;
 /** The probability of switching to a random node before a command. */
 const MOVE_PROBABILITY = 0.03;
 
-export type StreamHabit = "adds" | "reads" | "consumes";
+export type StreamRole = "adds" | "reads" | "consumes";
 
 /** The request in flight. */
 type Asked =
@@ -26,12 +26,12 @@ type Asked =
   | { readonly what: "make group" };
 
 /** A client of the forwarding port that adds entries to a stream, reads all of them, or is a consumer of a group. */
-export class StreamUser {
+export class StreamClient {
   readonly name: string;
-  readonly #habit: StreamHabit;
+  readonly #role: StreamRole;
   readonly #world: World;
   readonly #random: Random;
-  readonly #machines: readonly Machine[];
+  readonly #hosts: readonly SimHost[];
   readonly #recorder: Recorder;
   #connection: ClientConnection | undefined;
   #asked: Asked | undefined;
@@ -42,12 +42,12 @@ export class StreamUser {
   /** The ids that were delivered to the client and are not yet acknowledged. */
   #given: readonly string[] = [];
 
-  constructor(name: string, habit: StreamHabit, world: World, machines: readonly Machine[], recorder: Recorder) {
+  constructor(name: string, role: StreamRole, world: World, hosts: readonly SimHost[], recorder: Recorder) {
     this.name = name;
-    this.#habit = habit;
+    this.#role = role;
     this.#world = world;
     this.#random = world.random.stream(`stream user ${name}`);
-    this.#machines = machines;
+    this.#hosts = hosts;
     this.#recorder = recorder;
   }
 
@@ -64,20 +64,20 @@ export class StreamUser {
   }
 
   #later(delayMs: readonly [number, number]): void {
-    this.#world.after(this.#random.between(...delayMs), () => this.#turn());
+    this.#world.after(this.#random.between(...delayMs), () => this.#sendNext());
   }
 
-  #turn(): void {
+  #sendNext(): void {
     if (this.#stopped) return;
     if (this.#random.chance(MOVE_PROBABILITY)) {
       this.#connection?.close();
       this.#connection = undefined;
     }
-    this.#connection ??= ClientConnection.open(this.#world, this.#random, this.#random.pick(this.#machines), false, {
+    this.#connection ??= ClientConnection.open(this.#world, this.#random, this.#random.pick(this.#hosts), false, {
       onReply: (reply) => this.#onReply(reply),
       onBroken: () => this.#onBroken(),
     });
-    if (this.#connection === undefined) return this.#later(AGAIN_MS);
+    if (this.#connection === undefined) return this.#later(RETRY_MS);
     this.#recorder.addUnjudged(1);
     const [name = "", ...args] = this.#choose().split(" ");
     this.#connection.send(encodeCommand([name, ...args.map(latin1Bytes)]));
@@ -85,7 +85,7 @@ export class StreamUser {
 
   #choose(): string {
     const began = this.#world.moment();
-    if (this.#habit === "adds") {
+    if (this.#role === "adds") {
       this.#added += 1;
       const value = `${this.name}-${this.#added}`;
       const addition = { value, began, ended: Number.POSITIVE_INFINITY, id: undefined, refused: false };
@@ -99,7 +99,7 @@ export class StreamUser {
     }
     const options = `count ${this.#random.pick(["1", "10", "100"])}${this.#random.pick(["", " block 30", " block 900"])}`;
     this.#asked = { what: "read", began };
-    if (this.#habit === "reads") return `xread ${options} streams ${STREAM_KEY} ${this.#last}`;
+    if (this.#role === "reads") return `xread ${options} streams ${STREAM_KEY} ${this.#last}`;
     return `xreadgroup group ${GROUP} ${this.name} ${options} streams ${STREAM_KEY} >`;
   }
 
@@ -120,7 +120,7 @@ export class StreamUser {
     if (asked.what === "add" && kind !== "INDETERMINATE") asked.addition.refused = true;
     // Do not retry, because a second XACK may find fewer pending entries.
     if (asked.what === "acknowledge") this.#given = [];
-    if (kind !== "NOGROUP" || this.#connection === undefined) return this.#later(AGAIN_MS);
+    if (kind !== "NOGROUP" || this.#connection === undefined) return this.#later(RETRY_MS);
     this.#asked = { what: "make group" };
     const args = ["create", STREAM_KEY, GROUP, "0", "mkstream"];
     this.#connection.send(encodeCommand(["xgroup", ...args.map(latin1Bytes)]));
@@ -141,7 +141,7 @@ export class StreamUser {
 
   #read(began: number, reply: Reply): void {
     const entries = reply.type === "nil" ? [] : entriesOf(reply);
-    const isShared = this.#habit === "consumes";
+    const isShared = this.#role === "consumes";
     this.#history.reads.push({ reader: this.name, isShared, began, ended: this.#world.moment(), entries });
     this.#last = entries.at(-1)?.id ?? this.#last;
     if (isShared) this.#given = entries.map(({ id }) => id);
@@ -153,7 +153,7 @@ export class StreamUser {
     this.#asked = undefined;
     // It is unknown whether these entries are still pending.
     this.#given = [];
-    if (isOpen) this.#later(AGAIN_MS);
+    if (isOpen) this.#later(RETRY_MS);
   }
 }
 

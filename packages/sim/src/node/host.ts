@@ -14,7 +14,7 @@ import { SimDisk } from "../disk/index.ts";
 import { type EngineKind, LevelStorage, MemoryStorage, type Storage } from "../engine/index.ts";
 import type { SimNetwork } from "../network/index.ts";
 import { type Random, Violation, type World } from "../world/index.ts";
-import { BOOTSTRAPPED, Boot, type Knocks } from "./boot.ts";
+import { BOOTSTRAPPED, Boot, type JoinState } from "./boot.ts";
 import { type Clocks, ObservedEngine } from "./env.ts";
 import { observeReads } from "./observe.ts";
 import { type CrashKind, SimProcess } from "./process.ts";
@@ -41,7 +41,7 @@ export interface Sizes {
   readonly pageRowsMax?: number;
 }
 
-export interface MachineOptions {
+export interface SimHostOptions {
   readonly world: World;
   readonly network: SimNetwork;
   readonly plan: ClusterMap;
@@ -93,12 +93,12 @@ const REFUSALS: ReadonlySet<string> = new Set([
 ]);
 
 /** A simulated host: the state that outlives its node's processes, and the running process, if any. */
-export class Machine {
+export class SimHost {
   readonly name: string;
   /** The peer addresses that the next process gets, as from a cluster file or `--seeds`. */
   seeds: readonly string[] = [];
   /** If set, a node with a new data directory sends join requests before it bootstraps. */
-  knocks: Knocks | undefined;
+  joinState: JoinState | undefined;
   readonly disk: SimDisk;
   readonly clocks: Clocks = { steadyRate: 1, steadyOffsetMs: 0, wallOffsetMs: 0 };
   /** The codes of the disk errors that the running process has seen. It may exit with one of them. */
@@ -117,7 +117,7 @@ export class Machine {
   refusal: SherdError | undefined;
   /** Called after each exit of a process. */
   onEnded: (() => void) | undefined;
-  readonly #options: MachineOptions;
+  readonly #options: SimHostOptions;
   readonly #world: World;
   readonly #random: Random;
   readonly #storage: Storage;
@@ -132,7 +132,7 @@ export class Machine {
   #store: Store | undefined;
   #connections: Connections | undefined;
 
-  constructor(options: MachineOptions) {
+  constructor(options: SimHostOptions) {
     this.#options = options;
     this.#world = options.world;
     this.#info = options.info;
@@ -336,7 +336,7 @@ export class Machine {
       speaks: this.speaks,
       self: this.info,
       seeds: this.seeds,
-      knocks: this.knocks,
+      joinState: this.joinState,
       serves: (node, store) => {
         this.#node = node;
         this.#store = store;
