@@ -115,10 +115,10 @@ test("two nodes that swap addresses are not mistaken for each other", () => {
   const story = new Story(6n);
   const written = write(story, story.leader(), KEYS);
   const [left, right] = story.cluster.hosts as [SimHost, SimHost];
-  const hosts = [left, right].map(({ info }) => info.addresses.host) as [string, string];
+  const names = [left, right].map(({ info }) => info.addresses.host) as [string, string];
   for (const host of [left, right]) host.process?.crash("process");
-  left.moveTo(hosts[1]);
-  right.moveTo(hosts[0]);
+  left.moveTo(names[1]);
+  right.moveTo(names[0]);
   left.start();
   right.start();
   story.waitUntil("a leader", () => story.leaders().length === 1);

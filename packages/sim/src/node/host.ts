@@ -185,7 +185,7 @@ export class SimHost {
   }
 
   start(): void {
-    assert(!this.alive, "a machine runs one process of the node");
+    assert(!this.alive, "a host runs one process of the node");
     this.#starts += 1;
     this.refusal = undefined;
     this.clocks.steadyOffsetMs = this.#random.between(0, 1e6);
