@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { COMMANDS } from "../workload/index.ts";
+import { COMMANDS, OWN_CLIENTS } from "../workload/index.ts";
 import { bugs, wordsOf } from "./index.ts";
 
-test.each(bugs)("every command in the list of $name runs on a shard", (bug) => {
-  expect(COMMANDS).toEqual(expect.arrayContaining([...wordsOf(bug)]));
+test.each(bugs)("every command in the list of $name runs on a shard or has a dedicated client", (bug) => {
+  expect([...COMMANDS, ...OWN_CLIENTS]).toEqual(expect.arrayContaining([...wordsOf(bug)]));
 });

@@ -51,7 +51,7 @@ const hasAtomicReads = (random: Random, words: Load["words"]): boolean =>
   words === undefined ? random.chance(0.3) : words.includes("get");
 
 /** These commands cannot be sent with random arguments. A run that lists one gets a dedicated client for it. */
-const OWN_CLIENTS: readonly string[] = ["sherd.once", "watch"];
+export const OWN_CLIENTS: readonly string[] = ["sherd.once", "watch"];
 
 /** Creates the clients of one run, with behaviour that is drawn from the seed. */
 export function makeClients(world: World, hosts: readonly SimHost[], recorder: Recorder, load: Load): SimClient[] {

@@ -11,7 +11,7 @@
 
 export { ATOMIC_KEYS } from "./atomic-read-client.ts";
 export { call, judge, slotOf } from "./call.ts";
-export { type Load, makeClients } from "./clients.ts";
+export { type Load, makeClients, OWN_CLIENTS } from "./clients.ts";
 export { KeyspaceScanner } from "./keyspace-scanner.ts";
 export { ModelledClients } from "./modelled-clients.ts";
 export { Recorder } from "./recorder.ts";
