@@ -98,10 +98,14 @@ compared("MONITOR shows the commands of a script on the node that the script was
     await wire.send(script("redis.call('select', 2) return redis.call('get', KEYS[1])"));
     await wire.send(script("redis.pcall('del', KEYS[1]) return redis.call('strlen', KEYS[1])", "eval_ro"));
     await wire.send("multi", script("return redis.call('del', KEYS[1])"), "ping", script("redis.call('time')"), "exec");
+    await wire.send("swapdb 7 6");
+    await wire.send("select 6");
+    for (const name of ["eval", "eval_ro"]) await wire.send(script("return redis.call('get', KEYS[1])", name));
+    await wire.send(script("return redis.call('select', 7)"));
     await wire.send("echo last");
     const lines = (await monitor.until('"last"')).split("\r\n").map((line) => line.slice(line.indexOf("[")));
     const shown = lines.filter((line) => line.includes(" lua]"));
-    expect(shown).toHaveLength(8);
+    expect(shown).toHaveLength(11);
     return shown;
   }),
 );

@@ -1,5 +1,5 @@
 import { denialOf, isAlwaysAllowed, type User } from "../access/index.ts";
-import { assert, databaseOf, inDatabase, Pieces, type Slot, u32At } from "../base/index.ts";
+import { assert, DATABASES, databaseOf, inDatabase, Pieces, type Slot, u32At } from "../base/index.ts";
 import {
   admit,
   arityFits,
@@ -146,8 +146,16 @@ export class Calls implements LuaHost {
     if (readOnly && (isWrite(spec) || isPublish(spec))) return NO_WRITES;
     const reply =
       spec.opcode === 0 ? this.#executeWithoutOpcode(spec, args) : this.#executeOnShard(spec, name as Uint8Array, args);
-    if (reply !== NOT_FROM_SCRIPT && reply !== NOT_LOCAL) trace?.called(databaseOf(this.#slot), given);
+    if (reply !== NOT_FROM_SCRIPT && reply !== NOT_LOCAL) trace?.called(this.#selectedDatabase(), given);
     return reply;
+  }
+
+  /** The number by which clients know the selected database. After SWAPDB it differs from the number in the slot. */
+  #selectedDatabase(): number {
+    for (let database = 0; ; database += 1) {
+      assert(database < DATABASES, "every stored database has a number for clients");
+      if (this.#run.context.slotIn(database, this.#slot) === this.#slot) return database;
+    }
   }
 
   #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
