@@ -41,3 +41,19 @@ test("an unavailable store is announced once, and fails all requests after the t
   expect(notices).toEqual([`waiting up to 1 s for ${store.name}: CLUSTERDOWN no leader.\n`]);
   await expect(store.call(key, ["PING"])).rejects.toThrow(failure);
 });
+
+// The cases run concurrently, because each waits for the TLS probe that follows a failed connection.
+test.concurrent.for<[string, string, RegExp]>([
+  ["SELECT", "ERR DB index is out of range", /^SHERD_CONFIG_INVALID: .* database 16 cannot be selected: ERR DB index/],
+  ["SELECT", "ERR SELECT is not allowed in cluster mode", /^SHERD_CONFIG_INVALID: .* cannot be selected/],
+  ["SELECT", "NOPERM this user may not run SELECT", /^SHERD_NOT_ADMITTED/],
+  ["AUTH", "WRONGPASS invalid username-password pair", /^SHERD_NOT_ADMITTED: .*--to-password/],
+  ["AUTH", "LOADING the node has not loaded the ACL users", /^SHERD_UNREACHABLE/],
+  ["AUTH", "ERR wrong number of arguments for 'auth' command", /^SHERD_NOT_ADMITTED/],
+])("a handshake whose %s fails with %s is diagnosed", async ([refused, error, diagnosis], context) => {
+  const server = await FakeServer.start(([name]) => (name === refused ? `-${error}\r\n` : OK));
+  context.onTestFinished(() => server.stop());
+  const credentials = { username: "default", password: "pw" };
+  const address = { host: "127.0.0.1", port: server.port, database: 16, credentials };
+  await expect(Store.open(address, { timeoutMs: 200, notify: () => undefined })).rejects.toThrow(diagnosis);
+});

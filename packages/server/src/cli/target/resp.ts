@@ -41,12 +41,21 @@ async function openAndProbe({ host, port, tls, credentials, database }: RespAddr
     const { cause } = error;
     const reason = cause instanceof Error || cause instanceof RespError ? cause.message : error.code;
     const detail = `RESP at ${host}:${port}: ${sentence(reason)}`;
-    if (error.code !== "SHERD_CLIENT_HANDSHAKE") throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error });
+    const isLoading = cause instanceof RespError && cause.kind === "LOADING";
+    if (error.code !== "SHERD_CLIENT_HANDSHAKE" || isLoading)
+      throw new SherdError("SHERD_UNREACHABLE", detail, { cause: error });
+    if (cause instanceof RespError && !isAboutCredentials(cause) && (database ?? 0) !== 0) {
+      const refused = `RESP at ${host}:${port}: database ${database} cannot be selected: ${sentence(reason)}`;
+      throw new SherdError("SHERD_CONFIG_INVALID", refused, { cause: error });
+    }
     const oddity = oddityOf(credentials?.password ?? "");
     const hint = oddity === undefined ? "" : ` The password may contain an unintended character: ${oddity}.`;
     throw new SherdError("SHERD_NOT_ADMITTED", detail + hint, { cause: error });
   }
 }
+
+/** Tells a rejected AUTH from a rejected SELECT, whose error is an ERR that mentions no credentials. */
+const isAboutCredentials = ({ kind, message }: RespError): boolean => kind !== "ERR" || /auth|password/i.test(message);
 
 /** Works with both RESP ports. It sends all commands to one node until the first MOVED, and then routes by slot. */
 class RespTarget implements KeyValueTarget {

@@ -86,7 +86,7 @@ export const errorCatalogue = {
   SHERD_TLS_MISMATCH:
     "If the port uses TLS, pass --tls, or --ca FILE for a private certificate authority. Otherwise omit --tls, --ca, --cert and --key.",
   SHERD_NOT_ADMITTED:
-    "The server requires authentication. Set SHERD_USER and SHERD_PASSWORD (or pass --user and --password) to the credentials of a user created with ACL SETUSER.",
+    "The server requires authentication. Set SHERD_USER and SHERD_PASSWORD (or pass --user and --password) to the credentials of a user created with ACL SETUSER. For `sherd copy`, use --from-user and --from-password, or --to-user and --to-password.",
   SHERD_CHECK_FAILED: "A reply from the store differs from the reference model. Please report it, with the seed.",
   SHERD_OPERATION_FAILED:
     "After a timeout or INDETERMINATE, a write may have taken effect. After any other error it has not.",
