@@ -3,6 +3,7 @@ import { type AddressInfo, createServer, type Server } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { LEVEL_FIRST, LEVEL_NEWEST, type Level, type NodeId } from "../core/base/index.ts";
 import { type ClusterMap, FIRST_MARKS } from "../core/cluster/index.ts";
+import { Role } from "../core/raft/index.ts";
 import { bootstrapPlan } from "../daemon/plan.ts";
 import { clusterMapToJson } from "../daemon/plan-json.ts";
 import { fileWith, statusOf } from "../daemon/testing/status-answers.ts";
@@ -18,7 +19,7 @@ async function listening(server: Server): Promise<number> {
 }
 
 /** Starts three fake nodes that support the levels `newest`. They record CLUSTER FINISH-UPGRADE and send `reply`. */
-async function cluster(newest: readonly Level[], reply = "+OK") {
+async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = true) {
   const asked: string[] = [];
   let level = LEVEL_FIRST;
   const resp = createServer((socket) =>
@@ -43,6 +44,7 @@ async function cluster(newest: readonly Level[], reply = "+OK") {
           const { levels: _levels, ...status } = statusOf(known, [...known.nodes.keys()][at] as NodeId, (group) => ({
             ...group,
             level,
+            ...(hasLeaders ? {} : { role: Role.follower, leader: undefined }),
           }));
           const levels = { ...FIRST_MARKS, marked: level, newest: speaks, inForce: level };
           const says = speaks === LEVEL_FIRST ? status : { ...status, levels };
@@ -84,4 +86,13 @@ test("--finish prints the node's reason for a rejection", async () => {
     err: "Nothing was changed: node-3 cannot be reached.\n",
   });
   expect(await runCli(register, [...flags, "--without", "x"])).toMatchObject({ code: 2 });
+});
+
+test.each([
+  [false, /^Nothing was changed: the cluster map has no quorum/],
+  [true, /^Nothing was changed: (?!.*quorum)/],
+])("LOADING is explained as a missing quorum unless the map has a leader (%s)", async (hasLeaders, message) => {
+  const { flags } = await cluster([3, 3, 3], "-LOADING the node has not loaded the ACL users", hasLeaders);
+  const { code, err } = await runCli(register, ["cluster", "drain", "node-2", ...flags.slice(2)]);
+  expect([code, err]).toEqual([1, expect.stringMatching(message)]);
 });

@@ -129,7 +129,9 @@ function describeRefusal(refusal: string, status: ClusterStatus, args: readonly 
   if (refusal.startsWith("INDETERMINATE ")) {
     return `The change may or may not take effect: ${noQuorum(status)}. It is safe to run the command again`;
   }
-  if (refusal.startsWith("CLUSTERDOWN ")) return `Nothing was changed: ${noQuorum(status)}`;
+  // A node that restarts without a quorum cannot load the ACL users, and replies LOADING to every command.
+  const cannotLoad = refusal.startsWith("LOADING ") && mapLeader(status) === undefined;
+  if (refusal.startsWith("CLUSTERDOWN ") || cannotLoad) return `Nothing was changed: ${noQuorum(status)}`;
   return `Nothing was changed: ${needsUpgradeTo(LEVEL_2, status) ? finishFirst(args) : refusal}`;
 }
 
