@@ -306,12 +306,12 @@ test("without a quorum, export, import and copy say what they wait for and give 
   const down = ["node-2", "node-3"];
   for (const name of down) await cluster.kill(name);
   const results = await Promise.all([
-    sherd("export", file, "--port", `${port}`, "--timeout", "1"),
-    sherd("import", file, "--port", `${port}`, "--timeout", "1"),
-    sherd("copy", "--from", `127.0.0.1:${port}`, "--to", `127.0.0.1:${port}`, "--timeout", "1"),
+    sherd("export", file, "--port", `${port}`, "--timeout", "4"),
+    sherd("import", file, "--port", `${port}`, "--timeout", "4"),
+    sherd("copy", "--from", `127.0.0.1:${port}`, "--to", `127.0.0.1:${port}`, "--timeout", "4"),
   ]);
   for (const name of down) await cluster.start(name);
-  const output = expect.stringMatching(/^waiting up to 1 s for .*unavailable for 1 s.*quorum/s) as string;
+  const output = expect.stringMatching(/^waiting up to \d s for .*unavailable for 4 s.*quorum/s) as string;
   for (const result of results) expect(result).toEqual({ code: 2, output });
   expect(readFileSync(file, "utf8")).toBe(backup);
 });

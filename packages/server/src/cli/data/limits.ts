@@ -66,6 +66,10 @@ export const COMMANDS_MAX = 65_536;
 export const QUIET_RETRY_MS = 1_000;
 /** The pause before a retry. */
 export const RETRY_DELAY_MS = 100;
+/** A store that has requests and replies to none of them for this long counts as unavailable since its last reply. */
+export const SILENCE_MS = 3_000;
+/** The interval at which pending requests are checked against the timeout. */
+export const OUTAGE_CHECK_MS = 100;
 /** While a store is unavailable, the notice about it is repeated at this interval. */
 export const NOTICE_INTERVAL_MS = 15_000;
 /** Time to find out whether a node is reachable at the address that the cluster announces, also when its host is busy. */

@@ -152,15 +152,18 @@ async function topologyOf(address: RespAddress, patience: Patience): Promise<Top
   const name = addressName(address);
   // The first connection is not retried: a user who mistyped the address wants to know at once.
   let first: RespConnection | undefined = await openConnection(address);
-  const [hello, slotsReply = null] = await patience.run(async () => {
+  let latest = first;
+  const ask = async (): Promise<RespValue[]> => {
     const connection = first ?? new RespConnection({ ...connectionOptions(address), ...address });
     first = undefined;
+    latest = connection;
     try {
       return withCoverage(await connection.call(["HELLO"]), await connection.call(["CLUSTER", "SLOTS"]));
     } finally {
       connection.destroy();
     }
-  });
+  };
+  const [hello, slotsReply = null] = await patience.run(ask).finally(() => latest.destroy());
   if (hello instanceof RespError && ["NOAUTH", "NOPERM", "WRONGPASS"].includes(hello.kind)) {
     throw new SherdError("SHERD_NOT_ADMITTED", `RESP at ${name}: ${sentence(hello.message)}`);
   }
