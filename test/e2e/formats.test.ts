@@ -107,5 +107,6 @@ test("a data directory of level 2 opens whole, and its duplicate value id does n
   await redis.rpush("{t}b", ...Array.from({ length: 100 }, () => "b".repeat(100)));
   expect(await redis.lrange("{t}c", 0, -1)).toEqual(before);
   await directory.stop();
+  // No note precedes the summary, so no page has leaked.
   expect(await directory.check()).toMatchObject({ code: 0, output: expect.stringMatching(/^ok: /) });
 });

@@ -6,12 +6,9 @@ import { dataPaths } from "../../daemon/identity.ts";
 import { lockDirectory } from "../../platform/disk/index.ts";
 import { platformEnv } from "../../platform/env.ts";
 import { openLevelEngine } from "../../platform/leveldb/index.ts";
-import { describeBytes } from "../target/types.ts";
+import { Findings } from "./findings.ts";
 import { checkValueIds } from "./shared-ids.ts";
-import { StoredValues, type ValueProblem } from "./stored-values.ts";
-
-/** Further problems are counted but not printed. */
-const PRINTED_MAX = 100;
+import { StoredValues } from "./stored-values.ts";
 
 /** An error that would stop a node also stops the check. */
 const env: Env = platformEnv({
@@ -46,27 +43,10 @@ export async function checkData(directory: string): Promise<boolean> {
 }
 
 async function checkRows(rows: StoredRows): Promise<boolean> {
-  let problems = 0;
-  let notes = 0;
-  const report = (problem: ValueProblem): void => {
-    const isNote = problem.isHarmless === true;
-    if (isNote) notes += 1;
-    else problems += 1;
-    if ((isNote ? notes : problems) <= PRINTED_MAX)
-      process.stdout.write(`${isNote ? "note: " : ""}${describeProblem(problem)}\n`);
-  };
-  const values = new StoredValues(rows, report);
+  const findings = new Findings((line) => process.stdout.write(line));
+  const values = new StoredValues(rows, (problem) => findings.add(problem));
   await values.run();
-  await checkValueIds(rows, report);
-  const { keys, values: large, pages } = values.checked;
-  const looked = `${keys.toLocaleString("en")} keys, ${large.toLocaleString("en")} of them with ${pages.toLocaleString("en")} pages`;
-  process.stdout.write(
-    problems === 0 ? `ok: ${looked}\n` : `${problems.toLocaleString("en")} problems; checked ${looked}\n`,
-  );
-  return problems === 0;
-}
-
-function describeProblem({ space: { group, database }, slot, key, what }: ValueProblem): string {
-  const where = `shard ${group}, database ${database}, slot ${slot}`;
-  return key === undefined ? `${where}: ${what}` : `key ${describeBytes(key)} (${where}): ${what}`;
+  await checkValueIds(rows, (problem) => findings.add(problem));
+  process.stdout.write(findings.summary(values.checked));
+  return findings.isOk;
 }

@@ -59,7 +59,7 @@ export async function checkValueIds(rows: StoredRows, report: (problem: ValuePro
             ? `its value id ${id} was not recorded as used`
             : `it has the same value id (${id}) as key ${describeBytes(partner.key)} in database ${partner.space.database}`;
         const effect = isHarmless ? "This is harmless at the shard's format level" : `It is intact so far. ${FINISH}`;
-        report({ space, slot, key, what: `${cause}. ${effect}`, isHarmless });
+        report({ space, slot, key, what: `${cause}. ${effect}`, severity: isHarmless ? "note" : "at risk" });
       }
     }
   }

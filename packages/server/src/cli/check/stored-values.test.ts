@@ -24,8 +24,8 @@ const answering = (world: World): Engine =>
 async function check({ world }: Replica): Promise<{ problems: string[]; checked: ValuesChecked }> {
   const problems: string[] = [];
   const rows = new StoredRows(world.env, answering(world));
-  const report = ({ key, what, isHarmless }: ValueProblem): number =>
-    problems.push(`${isHarmless === true ? "note: " : ""}${key === undefined ? "-" : latin1(key)}: ${what}`);
+  const report = ({ key, what, severity }: ValueProblem): number =>
+    problems.push(`${severity === undefined ? "" : `${severity}: `}${key === undefined ? "-" : latin1(key)}: ${what}`);
   const values = new StoredValues(rows, report);
   await values.run();
   await checkValueIds(rows, report);
@@ -92,7 +92,7 @@ test("a missing page is reported with its key", async () => {
   expect(problems).toEqual([expect.stringMatching(/^\{k\}hash: its page \d+ is missing or corrupt$/)]);
 });
 
-test("a leaked page is reported", async () => {
+test("a leaked page is reported as a note", async () => {
   const replica = filled();
   const [[key, value]] = (await pagesOf(replica)) as [[Uint8Array, Uint8Array]];
   const other = key.slice();
@@ -100,7 +100,7 @@ test("a leaked page is reported", async () => {
   other[15] = 255;
   write(replica, (batch) => batch.put(other, value));
   const { problems } = await check(replica);
-  expect(problems).toEqual([expect.stringMatching(/^-: 1 of \d+ pages of value \d+ belong to no key/)]);
+  expect(problems).toEqual([expect.stringMatching(/^note: -: 1 of \d+ pages of value \d+ belong to no key/)]);
 });
 
 test("a misplaced page is reported as a wrong order or element count", async () => {
@@ -130,15 +130,15 @@ test("value ids that format level 2 assigned twice are reported with their effec
   };
   const push = (key: string): string => `rpush ${key} ${numbered(100, () => key.repeat(100))}`;
   expect(await after(push("a"), "ltrim a 0 0", "copy a b", "copy a d")).toEqual([
-    expect.stringMatching(/^b: it has the same value id \(2\) as key .?d.? .*upgrade --finish/),
-    expect.stringMatching(/^d: it has the same value id/),
+    expect.stringMatching(/^at risk: b: it has the same value id \(2\) as key .?d.? .*upgrade --finish/),
+    expect.stringMatching(/^at risk: d: it has the same value id/),
   ]);
-  expect(await after("del d")).toEqual([expect.stringMatching(/^b: its value id 2 was not recorded as used/)]);
+  expect(await after("del d")).toEqual([expect.stringMatching(/^at risk: b: its value id 2 was not recorded as used/)]);
   expect(await after(push("c"), "copy a e", "move e 1", push("f"), push("b"))).toEqual(
     expect.arrayContaining([
       expect.stringMatching(/^b: it shares pages with key .?c/),
       expect.stringMatching(/^c: it shares pages with key .?b/),
-      expect.stringMatching(/^f: it has the same value id \(3\) as key .?e.? in database 1/),
+      expect.stringMatching(/^at risk: f: it has the same value id \(3\) as key .?e.? in database 1/),
     ]),
   );
   log.raise();

@@ -25,8 +25,11 @@ export interface ValueProblem {
   /** Undefined if the problem does not belong to a key. */
   readonly key: Uint8Array | undefined;
   readonly what: string;
-  /** It is reported, but does not make the check fail. */
-  readonly isHarmless?: boolean;
+  /**
+   * Undefined if data is damaged. A key that is `at risk` is intact until it is written below format level 3. A `note`
+   * does not make the check fail.
+   */
+  readonly severity?: "at risk" | "note";
 }
 
 export interface ValuesChecked {
@@ -115,8 +118,8 @@ class KeyspaceCheck {
     for (const [id, count] of found) {
       const left = count - (values.get(id) ?? 0) - (unlinked?.get(id) ?? 0);
       if (left <= 0) continue;
-      const what = `${left} of ${count} pages of value ${id} belong to no key and are not queued for garbage collection`;
-      this.#report({ space: this.#space, slot, key: undefined, what });
+      const what = `${left} of ${count} pages of value ${id} belong to no key and are not queued for garbage collection. They only take up disk space; no data is lost`;
+      this.#report({ space: this.#space, slot, key: undefined, what, severity: "note" });
     }
   }
 

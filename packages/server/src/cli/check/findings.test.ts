@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { latin1Bytes, slot } from "../../core/base/index.ts";
+import type { StoredSpace } from "../../core/store/index.ts";
+import { Findings } from "./findings.ts";
+import type { ValueProblem } from "./stored-values.ts";
+
+function report(...problems: readonly (readonly [key: string | undefined, severity?: "at risk" | "note"])[]) {
+  const lines: string[] = [];
+  const findings = new Findings((line) => lines.push(line));
+  for (const [key, severity] of problems) {
+    const space = { group: 1, database: 0 } as StoredSpace;
+    const problem: ValueProblem = { space, slot: slot(5), key: key === undefined ? key : latin1Bytes(key), what: "x" };
+    findings.add(severity === undefined ? problem : { ...problem, severity });
+  }
+  const labels = lines.map((line) => line.slice(0, line.indexOf(":")));
+  return { labels, isOk: findings.isOk, summary: findings.summary({ keys: 9, values: 4, pages: 12 }) };
+}
+
+test("notes do not make the check fail", () => {
+  expect(report([undefined, "note"])).toEqual({
+    labels: ["note"],
+    isOk: true,
+    summary: expect.stringMatching(/^ok: /),
+  });
+});
+
+test("the summary counts each damaged key once, and apart from the keys at risk", () => {
+  expect(report(["a"], ["a"], [undefined], ["a", "at risk"], ["b", "at risk"], ["c", "at risk"])).toEqual({
+    labels: ["damaged", "damaged", "damaged", "at risk", "at risk"],
+    isOk: false,
+    summary:
+      "1 damaged key, 2 intact keys at risk until the upgrade is finished, 1 other problem; checked 9 keys, 4 of them with 12 pages\n",
+  });
+});

@@ -1,0 +1,52 @@
+import { latin1 } from "../../core/base/index.ts";
+import { describeBytes } from "../target/types.ts";
+import type { ValueProblem, ValuesChecked } from "./stored-values.ts";
+
+/** Further lines of one severity are counted but not printed. */
+const PRINTED_MAX = 100;
+
+/** Prints what `sherd check --data` finds, and counts it for the summary. */
+export class Findings {
+  readonly #write: (line: string) => void;
+  readonly #lines = { damaged: 0, "at risk": 0, note: 0 };
+  /** A key can have several lines, and counts once. */
+  readonly #damagedKeys: Set<string> = new Set();
+  #keysAtRisk = 0;
+  #otherProblems = 0;
+
+  constructor(write: (line: string) => void) {
+    this.#write = write;
+  }
+
+  get isOk(): boolean {
+    return this.#lines.damaged + this.#lines["at risk"] === 0;
+  }
+
+  /** A key's damage must be added before its risk, which is then left out because the key is not intact. */
+  add({ space: { group, database }, slot, key, what, severity }: ValueProblem): void {
+    const where = `shard ${group}, database ${database}, slot ${slot}`;
+    if (key !== undefined) {
+      const id = `${where} ${latin1(key)}`;
+      if (severity === undefined) this.#damagedKeys.add(id);
+      else if (this.#damagedKeys.has(id)) return;
+      else if (severity === "at risk") this.#keysAtRisk += 1;
+    } else if (severity === undefined) this.#otherProblems += 1;
+    const label = severity ?? "damaged";
+    this.#lines[label] += 1;
+    if (this.#lines[label] > PRINTED_MAX) return;
+    this.#write(`${label}: ${key === undefined ? where : `key ${describeBytes(key)} (${where})`}: ${what}\n`);
+  }
+
+  summary({ keys, values, pages }: ValuesChecked): string {
+    const checked = `${count(keys, "key")}, ${values.toLocaleString("en")} of them with ${count(pages, "page")}`;
+    if (this.isOk) return `ok: ${checked}\n`;
+    const found = [count(this.#damagedKeys.size, "damaged key")];
+    if (this.#keysAtRisk > 0)
+      found.push(`${count(this.#keysAtRisk, "intact key")} at risk until the upgrade is finished`);
+    if (this.#otherProblems > 0) found.push(count(this.#otherProblems, "other problem"));
+    return `${found.join(", ")}; checked ${checked}\n`;
+  }
+}
+
+const count = (number: number, noun: string): string =>
+  `${number.toLocaleString("en")} ${noun}${number === 1 ? "" : "s"}`;
