@@ -6,7 +6,7 @@ export const once: CommandSpec = defineCommand("sessions", {
   name: "sherd.once",
   syntax: "SHERD.ONCE session number acknowledged-below command [argument ...]",
   summary:
-    "Runs a write or EXEC at most once, however often it is resent with the same number. `@sherd/client` uses it for " +
+    "Runs a write or EXEC at most once, however often it is resent with the same number. `sherd/client` uses it for " +
     "retries.",
   since: "",
   arity: -5,
