@@ -30,7 +30,7 @@ async function startNode(): Promise<{ process: SherdProcess; cluster: TestCluste
 test("a node whose disk hangs says so and ends, although a thread of it is still writing", async () => {
   const { process, cluster, hang } = await startNode();
   hang();
-  expect(await process.ended).toEqual({ code: null, signal: "SIGKILL" });
+  expect(await process.exited).toEqual({ code: null, signal: "SIGKILL" });
   expect(process.output).toMatch(/SHERD_DISK_HANGS: A write to log\/\S+ has been running for \d+ ms/);
   expect(cluster.log("node-1").trimEnd().split("\n").at(-1)).toContain('"code":"SHERD_DISK_HANGS"');
 });
@@ -41,7 +41,7 @@ test("a second signal ends it at once, also when its disk hangs", async () => {
   await eventually("the node to notice", 60_000, () => process.output.includes("a log write is slow") || undefined);
   // What follows the first one closely counts as the same.
   const signals = setInterval(() => void process.signal("SIGTERM"), 100);
-  expect(await process.ended).toEqual({ code: null, signal: "SIGKILL" });
+  expect(await process.exited).toEqual({ code: null, signal: "SIGKILL" });
   clearInterval(signals);
   expect(process.output).toContain("stopped immediately by a second SIGTERM");
 });

@@ -29,7 +29,7 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 /** What a node says that refuses to start. One that starts after all is not waited for. */
 async function refusalOf(node: SherdProcess): Promise<string> {
-  const end = await Promise.race([node.ended, node.ready.then(() => "it started")]);
+  const end = await Promise.race([node.exited, node.ready.then(() => "it started")]);
   expect(end).toEqual({ code: REFUSED, signal: null });
   return node.output;
 }
@@ -49,7 +49,7 @@ test("a data directory of another cluster, of another node or of another format 
   const original = cluster.file;
 
   cluster.writeFile({ ...original, cluster: "0".repeat(40) });
-  const otherCluster = await refusalOf(cluster.begin("node-1"));
+  const otherCluster = await refusalOf(cluster.spawn("node-1"));
   expect(otherCluster).toMatch(
     /SHERD_DATA_OTHER_CLUSTER: .*node-1 belongs to cluster .*\. Start with that cluster's file/s,
   );
@@ -57,7 +57,7 @@ test("a data directory of another cluster, of another node or of another format 
   cluster.writeFile(original);
   renameSync(cluster.dataOf("node-1"), join(cluster.data, "moved"));
   cluster.writeFile({ ...original, nodes: original.nodes.map((node) => ({ ...node, name: "moved" })) });
-  const otherNode = await refusalOf(cluster.begin("moved"));
+  const otherNode = await refusalOf(cluster.spawn("moved"));
   expect(otherNode).toMatch(/SHERD_DATA_OTHER_NODE: .* belongs to node-1, not to moved/);
   renameSync(join(cluster.data, "moved"), cluster.dataOf("node-1"));
   cluster.writeFile(original);
@@ -65,7 +65,7 @@ test("a data directory of another cluster, of another node or of another format 
   const identityPath = join(cluster.dataOf("node-1"), "identity.json");
   const identity = readFileSync(identityPath, "utf8");
   writeFileSync(identityPath, identity.replace(/"format": \d+/, '"format": 99'));
-  const otherFormat = await refusalOf(cluster.begin("node-1"));
+  const otherFormat = await refusalOf(cluster.spawn("node-1"));
   expect(otherFormat).toMatch(/SHERD_DATA_FORMAT: .*identity\.json has format 99; this version reads formats/);
   writeFileSync(identityPath, identity);
 
@@ -124,7 +124,7 @@ test("a second process on the same directory is refused while the first serves",
     cluster.data,
     "--supervised",
   ]);
-  expect((await second.ended).code).not.toBe(0);
+  expect((await second.exited).code).not.toBe(0);
   expect(second.output).toMatch(new RegExp(`SHERD_DATA_IN_USE: Process ${first.pid} uses .*node-1`));
   expect(await cluster.connect().call(bytes("a"), ["SET", "a", "1"])).toBe("OK");
 });
@@ -138,13 +138,13 @@ test("damage in the middle of the log refuses the start, names file and offset; 
   damageMiddle(segment);
 
   await Promise.all([cluster.start("node-1"), cluster.start("node-3")]);
-  const damaged = await refusalOf(cluster.begin("node-2"));
+  const damaged = await refusalOf(cluster.spawn("node-2"));
   expect(damaged).toMatch(/SHERD_LOG_DAMAGED: .*\d+/);
   expect(damaged).toContain("A lost node");
 
   // It does not come back under its old name.
   rmSync(cluster.dataOf("node-2"), { recursive: true });
-  expect(await refusalOf(cluster.begin("node-2"))).toMatch(/SHERD_DATA_EMPTIED/);
+  expect(await refusalOf(cluster.spawn("node-2"))).toMatch(/SHERD_DATA_EMPTIED/);
   await load.verify(cluster.connect());
   expect(load.violations).toEqual([]);
 });

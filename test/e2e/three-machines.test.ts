@@ -20,7 +20,7 @@ test("three machines started by hand, each with its own copy of a file that `she
     const nodes = [...cluster.file.nodes.slice(at), ...cluster.file.nodes.slice(0, at)];
     writeFileSync(join(cluster.directory, `${name}.json`), JSON.stringify({ ...cluster.file, nodes }));
   }
-  const begun = cluster.names.map((name) => cluster.begin(name, "--cluster", join(cluster.directory, `${name}.json`)));
+  const begun = cluster.names.map((name) => cluster.spawn(name, "--cluster", join(cluster.directory, `${name}.json`)));
   await Promise.all(begun.map((process) => process.ready));
 
   const status = await cluster.status();
@@ -41,14 +41,14 @@ test("a node whose file would make another plan is not let in; shards that have 
   const other = join(cluster.directory, "other.json");
   writeFileSync(other, JSON.stringify({ ...cluster.file, shards: cluster.file.shards + 1 }));
   const stranger = async (): Promise<void> => {
-    cluster.begin("node-3", "--cluster", other);
+    cluster.spawn("node-3", "--cluster", other);
     const heard = (): true | undefined =>
       cluster.log("node-3").includes("SHERD_PEER_OTHER_CLUSTER") ? true : undefined;
     await eventually("the stranger to hear why", 60_000, heard);
     await cluster.kill("node-3");
     rmSync(cluster.dataOf("node-3"), { recursive: true });
   };
-  const begun = ["node-1", "node-2"].map((name) => cluster.begin(name));
+  const begun = ["node-1", "node-2"].map((name) => cluster.spawn(name));
   await stranger();
   for (const name of ["node-1", "node-2"]) {
     await eventually(`${name} to listen`, 60_000, () => cluster.log(name).includes(`${name} listens`) || undefined);

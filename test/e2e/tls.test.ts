@@ -121,7 +121,7 @@ test("a node whose certificate is of another authority is not let in, the others
   const theirs = await TestAuthority.create("somebody else's authority");
   const right = files.get("node-3") as IssuedFiles;
   files.set("node-3", await theirs.issue("node-3"));
-  const intruder = cluster.begin("node-3");
+  const intruder = cluster.spawn("node-3");
 
   const load = new Load(cluster);
   load.start();
@@ -173,7 +173,7 @@ test("a node that strangers could reach refuses to start, and says what to do; s
   const common = ["node", "--cluster", cluster.clusterFile, "--name", "node-1", "--data", cluster.data];
   const refused = async (...args: string[]): Promise<string> => {
     const child = new SherdProcess([...common, ...args]);
-    expect(await child.ended).toEqual({ code: 3, signal: null });
+    expect(await child.exited).toEqual({ code: 3, signal: null });
     return child.output;
   };
   expect(await refused("--listen", "0.0.0.0")).toMatch(

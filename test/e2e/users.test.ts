@@ -124,7 +124,7 @@ test(
     const other = names.find((name) => !holders.includes(name)) as string;
     await cluster.killAll();
     for (const name of [holders[0] as string, other]) {
-      cluster.begin(name);
+      cluster.spawn(name);
       await eventually(`${name} to let alice in`, 60_000, async () => {
         expect(await admitting(cluster, ALICE, [name])).toEqual([name]);
         return true;
@@ -145,7 +145,7 @@ test("a password that was made while a node was down is wanted there, too, also 
   await cluster.killAll();
 
   // Alone, as it was before there was a password.
-  cluster.begin("node-3");
+  cluster.spawn("node-3");
   const stranger = await eventually("node-3 to listen", 60_000, () => dial(cluster, "node-3").catch(() => undefined));
   for (const command of [
     ["GET", "a"],

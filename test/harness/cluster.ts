@@ -36,7 +36,7 @@ export class TestCluster extends ProcessCluster {
 
   static async create(options: TestClusterOptions = {}): Promise<TestCluster> {
     const { data: _, ...places } = options;
-    const file = checkClusterFile(await ProcessCluster.place(places), "the test's cluster");
+    const file = checkClusterFile(await ProcessCluster.plan(places), "the test's cluster");
     const cluster = new TestCluster(file, options);
     onTestFinished(async ({ task }) => {
       if (task.result?.state === "fail") cluster.printLogs();
@@ -48,10 +48,7 @@ export class TestCluster extends ProcessCluster {
   /** Starts a cluster that several tests share. The caller must call `dispose`. */
   static async shared(options: TestClusterOptions = {}): Promise<TestCluster> {
     const { data: _, ...places } = options;
-    const cluster = new TestCluster(
-      checkClusterFile(await ProcessCluster.place(places), "the tests' cluster"),
-      options,
-    );
+    const cluster = new TestCluster(checkClusterFile(await ProcessCluster.plan(places), "the tests' cluster"), options);
     await cluster.startAll();
     return cluster;
   }

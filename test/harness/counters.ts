@@ -48,7 +48,7 @@ export class Counters {
     this.#counters = keysOfShards(cluster.file, PER_SHARD).map(({ key }) => new Counter(`count ${key} {${key}}`));
   }
 
-  get told(): number {
+  get acknowledged(): number {
     return this.#counters.reduce((sum, { count }) => sum + count, 0);
   }
 
@@ -82,9 +82,9 @@ export class Counters {
   /** Resolves when `count` more increments have been acknowledged. */
   more(count: number): Promise<void> {
     return new Promise((resolve) => {
-      const target = this.told + count;
+      const target = this.acknowledged + count;
       const look = (): void => {
-        if (this.told < target) return;
+        if (this.acknowledged < target) return;
         this.#listeners.delete(look);
         resolve();
       };

@@ -25,6 +25,6 @@ export async function countOnce(kills: number): Promise<void> {
 
   expect(counters.wrong).toEqual([]);
   expect(await counters.differences(cluster.connect())).toEqual([]);
-  console.log(`${counters.told} increments, each once; ${counters.refused} refused as certainly not done`);
-  expect(counters.told).toBeGreaterThanOrEqual(2 * kills * BETWEEN);
+  console.log(`${counters.acknowledged} increments, each once; ${counters.refused} refused as certainly not done`);
+  expect(counters.acknowledged).toBeGreaterThanOrEqual(2 * kills * BETWEEN);
 }

@@ -7,7 +7,7 @@ const PAUSE_MS = 3_000;
  * Repeatedly kills the leader of the meta group with SIGKILL. Each killed node is restarted, and is ready before the
  * next kill.
  */
-export class MapLeaderKills {
+export class MetaLeaderKiller {
   /** The names of the killed nodes, in order. */
   readonly killed: string[] = [];
   readonly #cluster: TestCluster;
@@ -31,7 +31,7 @@ export class MapLeaderKills {
       if (name === undefined || !this.#cluster.isRunning(name)) continue;
       await this.#cluster.kill(name);
       this.killed.push(name);
-      const { ready, ended } = this.#cluster.begin(name);
+      const { ready, exited: ended } = this.#cluster.spawn(name);
       // A node that was removed from the cluster in the meantime exits instead of becoming ready.
       await Promise.race([ready, ended]).catch(() => {});
     }

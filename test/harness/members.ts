@@ -5,7 +5,7 @@ import { run } from "./foreign.ts";
 import { eventually } from "./wait.ts";
 
 /** The replication factor in the membership tests. */
-export const COPIES = 3;
+export const REPLICAS = 3;
 /**
  * The timeout for a cluster to accept a membership change or to move replicas. Either can take minutes on a busy host.
  */
@@ -17,7 +17,7 @@ const ATTEMPT_MS_MAX = 60_000;
  * Returns whether exactly the named nodes are members and ready, every group has a leader, and every shard has three
  * healthy replicas. The meta group may have more replicas in a larger cluster.
  */
-function isWhole({ groups, nodes }: ClusterStatus, names: readonly string[]): boolean {
+function isHealthy({ groups, nodes }: ClusterStatus, names: readonly string[]): boolean {
   const members = nodes.filter(({ state }) => state === "ready").map(({ name }) => name);
   return (
     String(members.sort()) === String([...names].sort()) &&
@@ -25,21 +25,21 @@ function isWhole({ groups, nodes }: ClusterStatus, names: readonly string[]): bo
     groups.every(
       ({ leader, replicas, slots }) =>
         leader !== undefined &&
-        (replicas.length === COPIES || slots.length === 0) &&
+        (replicas.length === REPLICAS || slots.length === 0) &&
         replicas.every(({ lag, stopped, damaged }) => lag !== undefined && !stopped && !damaged),
     )
   );
 }
 
 /** Waits until the cluster is healthy and consists of exactly the named nodes. */
-export async function becomesWhole(cluster: TestCluster, names: readonly string[] = cluster.names): Promise<void> {
+export async function waitUntilHealthy(cluster: TestCluster, names: readonly string[] = cluster.names): Promise<void> {
   await eventually(`${names.join(", ")} to be a whole cluster`, SETTLE_MS, async () =>
-    isWhole(await cluster.status(), names) ? true : undefined,
+    isHealthy(await cluster.status(), names) ? true : undefined,
   );
 }
 
 /** Runs `sherd cluster` with the given arguments, and retries until the command succeeds. Resolves with its output. */
-export async function say(cluster: TestCluster, ...words: readonly string[]): Promise<string> {
+export async function runClusterCommand(cluster: TestCluster, ...words: readonly string[]): Promise<string> {
   let before = "";
   return await eventually(`"${words.join(" ")}" to be taken`, SETTLE_MS, async () => {
     // The command goes to the last running node, because the tests remove nodes from the start of the list.

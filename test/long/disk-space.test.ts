@@ -4,7 +4,7 @@ import { RespError } from "@sherd/client";
 import { expect, test } from "vitest";
 import { LOG_SEGMENT_BYTES } from "../../packages/server/src/core/log/log.ts";
 import { TestCluster } from "../harness/cluster.ts";
-import { say } from "../harness/members.ts";
+import { runClusterCommand } from "../harness/members.ts";
 import { eventually } from "../harness/wait.ts";
 
 const KIB = 1024;
@@ -120,7 +120,7 @@ test("expiry does", { timeout: TEST_MS_MAX }, async () => {
 
 test("a drained node gives back the space of its replicas", { timeout: TEST_MS_MAX }, async () => {
   const cluster = await filled({ nodes: 2, replicas: 1 }, 16 * KIB);
-  await say(cluster, "drain", "node-1");
+  await runClusterCommand(cluster, "drain", "node-1");
   await eventually("the replicas to have moved", TEST_MS_MAX / 2, async () => {
     const { nodes } = await cluster.status();
     return nodes.find(({ name }) => name === "node-1")?.replicas === 0 ? true : undefined;

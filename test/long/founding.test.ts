@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { Load } from "../harness/load.ts";
-import { becomesWhole } from "../harness/members.ts";
+import { waitUntilHealthy } from "../harness/members.ts";
 
 const SHARDS = [1, 2, 3, 4, 5];
 
@@ -19,7 +19,7 @@ test("of five new nodes four begin without the fifth, which joins them later, bu
   // Of the newest level, which is in force without it.
   expect(await cluster.connect().call(new TextEncoder().encode("hash"), ["HSET", "hash", "field", "value"])).toBe(1);
   await cluster.start(late);
-  await becomesWhole(cluster);
+  await waitUntilHealthy(cluster);
   await first.everyShardWrites(SHARDS);
   await first.stop();
   await first.verify(cluster.connect());
@@ -32,12 +32,12 @@ test("of five new nodes four begin without the fifth, which joins them later, bu
   const second = new Load(cluster, 1, 20);
   second.start();
   await second.everyShardWrites(SHARDS);
-  expect((await cluster.begin(late).ended).code).toBe(3);
+  expect((await cluster.spawn(late).exited).code).toBe(3);
   expect(cluster.output(late)).toMatch(/SHERD_DATA_OUTLIVED: .*Start the node with an empty directory/);
   await second.everyShardWrites(SHARDS);
   rmSync(cluster.dataOf(late), { recursive: true });
   await cluster.start(late);
-  await becomesWhole(cluster);
+  await waitUntilHealthy(cluster);
   await second.stop();
   await second.verify(cluster.connect());
   expect(second.violations).toEqual([]);
@@ -49,8 +49,8 @@ test("a cluster file that says that the cluster has begun founds nothing", async
   await cluster.killAll();
   for (const name of cluster.names) rmSync(cluster.dataOf(name), { recursive: true });
   cluster.writeFile({ ...cluster.file, begun: true });
-  const begun = cluster.names.map((name) => cluster.begin(name));
+  const begun = cluster.names.map((name) => cluster.spawn(name));
   // Another start may find the cluster.
-  expect((await Promise.all(begun.map(({ ended }) => ended))).map(({ code }) => code)).toEqual([1, 1, 1]);
+  expect((await Promise.all(begun.map(({ exited: ended }) => ended))).map(({ code }) => code)).toEqual([1, 1, 1]);
   expect(cluster.output("node-1")).toMatch(/SHERD_UNREACHABLE: .*could admit node-1/);
 }, 300_000);

@@ -96,7 +96,7 @@ class Machines {
     const missing = this.#hosts.map((_, at) => at).filter((at) => this.#daemons[at]?.running !== true);
     await Promise.all(missing.map((at) => this.startDaemon(at)));
     await this.ask("shutdown");
-    await Promise.all(this.#daemons.map((daemon) => daemon.ended));
+    await Promise.all(this.#daemons.map((daemon) => daemon.exited));
     rmSync(this.#directory, { recursive: true });
   }
 }

@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { ClusterPortClients } from "../harness/cluster-port-clients.ts";
 import { Load } from "../harness/load.ts";
-import { MapLeaderKills } from "../harness/map-leader-kills.ts";
-import { becomesWhole, COPIES, SETTLE_MS, say } from "../harness/members.ts";
+import { MetaLeaderKiller } from "../harness/map-leader-kills.ts";
+import { REPLICAS, runClusterCommand, SETTLE_MS, waitUntilHealthy } from "../harness/members.ts";
 import { eventually } from "../harness/wait.ts";
 
 /** Twelve starts of nodes and some thirty moves of replicas, one after the other. */
@@ -25,9 +25,9 @@ test(
     // Under its hands, and before it could notice.
     renameSync(cluster.dataOf("node-2"), `${cluster.dataOf("node-2")}.lost`);
     await cluster.kill("node-2");
-    await say(cluster, "replace", "node-2");
+    await runClusterCommand(cluster, "replace", "node-2");
     await cluster.start("node-2");
-    await becomesWhole(cluster);
+    await waitUntilHealthy(cluster);
     await load.acknowledge(200);
     await others.stop();
     expect(others.writes).toBeGreaterThan(0);
@@ -53,7 +53,7 @@ test(
 test(
   "a drained node has no data until it is given some again, and one that is gone for long is given up by itself",
   async () => {
-    const cluster = await TestCluster.start({ nodes: 4, replicas: COPIES, shards: 3 });
+    const cluster = await TestCluster.start({ nodes: 4, replicas: REPLICAS, shards: 3 });
     const load = new Load(cluster, 1, PAUSE_MS);
     load.start();
     await load.acknowledge(200);
@@ -64,19 +64,19 @@ test(
         const sound = groups.every(
           ({ leader, slots, replicas }) =>
             leader !== undefined &&
-            (slots.length === 0 || replicas.length === COPIES) &&
+            (slots.length === 0 || replicas.length === REPLICAS) &&
             replicas.every(({ lag, stopped }) => lag !== undefined && !stopped),
         );
         const replicas = nodes.find((node) => node.name === name)?.replicas ?? 0;
         return sound && replicas > 0 === (has === "some") ? true : undefined;
       });
-    await say(cluster, "drain", "node-2");
+    await runClusterCommand(cluster, "drain", "node-2");
     await settled("node-2", "none");
     await load.acknowledge(200);
-    await say(cluster, "drain", "node-2", "--undo");
+    await runClusterCommand(cluster, "drain", "node-2", "--undo");
     await settled("node-2", "some");
     expect([...load.errors.keys()]).toEqual([]);
-    await say(cluster, "heal", "--replace-after", "10s");
+    await runClusterCommand(cluster, "heal", "--replace-after", "10s");
     await cluster.kill("node-1");
     await settled("node-1", "none");
     await load.acknowledge(200);
@@ -93,24 +93,24 @@ test(
   "three nodes become five and three again while whoever leads the map is killed every few seconds",
   async () => {
     const cluster = await TestCluster.start({ shards: 2 });
-    const { nodes } = await TestCluster.place({ nodes: 2 });
+    const { nodes } = await TestCluster.plan({ nodes: 2 });
     const later = nodes.map((node, at) => ({ ...node, name: `new-${at + 1}`, joined: true }));
     cluster.writeFile({ ...cluster.file, nodes: [...cluster.file.nodes, ...later] });
     const load = new Load(cluster, 1, PAUSE_MS);
     load.start();
     await load.acknowledge(100);
-    const kills = new MapLeaderKills(cluster);
+    const kills = new MetaLeaderKiller(cluster);
     await Promise.all(later.map(({ name }) => cluster.start(name)));
-    await becomesWhole(cluster);
+    await waitUntilHealthy(cluster);
     const leaving = ["node-1", "node-3"];
-    for (const name of leaving) await say(cluster, "remove", name);
+    for (const name of leaving) await runClusterCommand(cluster, "remove", name);
     const names = cluster.names.filter((name) => !leaving.includes(name));
-    await becomesWhole(cluster, names);
+    await waitUntilHealthy(cluster, names);
     await kills.stop();
-    await becomesWhole(cluster, names);
+    await waitUntilHealthy(cluster, names);
     for (const name of leaving) {
-      if (!cluster.isRunning(name)) cluster.begin(name);
-      expect((await cluster.process(name).ended).code).toBe(3);
+      if (!cluster.isRunning(name)) cluster.spawn(name);
+      expect((await cluster.process(name).exited).code).toBe(3);
     }
     await load.acknowledge(100);
     await load.stop();
@@ -127,18 +127,18 @@ test(
   async () => {
     const cluster = await TestCluster.start({ shards: 3 });
     const first = cluster.names;
-    const { nodes } = await TestCluster.place({ nodes: 3 });
+    const { nodes } = await TestCluster.plan({ nodes: 3 });
     const later = nodes.map((node, at) => ({ ...node, name: `new-${at + 1}`, joined: true }));
     cluster.writeFile({ ...cluster.file, nodes: [...cluster.file.nodes, ...later] });
     const load = new Load(cluster, 1, PAUSE_MS);
     load.start();
     await load.acknowledge(200);
     await Promise.all(later.map(({ name }) => cluster.start(name)));
-    await becomesWhole(cluster);
-    for (const name of first) await say(cluster, "remove", name);
-    await Promise.all(first.map((name) => cluster.process(name).ended));
+    await waitUntilHealthy(cluster);
+    for (const name of first) await runClusterCommand(cluster, "remove", name);
+    await Promise.all(first.map((name) => cluster.process(name).exited));
     const names = later.map(({ name }) => name);
-    await becomesWhole(cluster, names);
+    await waitUntilHealthy(cluster, names);
     await load.acknowledge(200);
     await load.stop();
     await load.verify(cluster.connect());
@@ -147,11 +147,11 @@ test(
     for (const name of first) rmSync(cluster.dataOf(name), { recursive: true });
     // The old machines with empty disks, and a file that names the others: they found nothing, and are not let in by themselves.
     const end = async (processes: readonly SherdProcess[], exitCode: number): Promise<void> => {
-      const codes = (await Promise.all(processes.map(({ ended }) => ended))).map(({ code }) => code);
+      const codes = (await Promise.all(processes.map(({ exited: ended }) => ended))).map(({ code }) => code);
       expect(codes).toEqual(processes.map(() => exitCode));
     };
     await end(
-      first.map((name) => cluster.begin(name)),
+      first.map((name) => cluster.spawn(name)),
       3,
     );
     expect(cluster.output(first[0] as string)).toMatch(/SHERD_DATA_EMPTIED: .*was removed/);
@@ -160,7 +160,7 @@ test(
     writeFileSync(old, JSON.stringify({ ...cluster.file, nodes: cluster.file.nodes.slice(0, first.length) }));
     const beginAnew = (): SherdProcess[] => {
       for (const name of first) rmSync(cluster.dataOf(name), { recursive: true });
-      return first.map((name) => cluster.begin(name, "--cluster", old));
+      return first.map((name) => cluster.spawn(name, "--cluster", old));
     };
     await end(beginAnew(), 1);
     expect(cluster.output(first[0] as string)).toMatch(
@@ -177,7 +177,7 @@ test(
     await cluster.start("new-1");
     await end(anew, 3);
     expect(cluster.output(first[0] as string)).toMatch(/SHERD_(DATA_EMPTIED|NODE_REMOVED): /);
-    await becomesWhole(cluster, names);
+    await waitUntilHealthy(cluster, names);
     await load.verify(cluster.connect());
     expect(load.violations).toEqual([]);
   },

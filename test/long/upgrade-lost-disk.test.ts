@@ -3,7 +3,7 @@ import { sherd } from "@sherd/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { TestCluster } from "../harness/cluster.ts";
 import { Load } from "../harness/load.ts";
-import { becomesWhole, say } from "../harness/members.ts";
+import { runClusterCommand, waitUntilHealthy } from "../harness/members.ts";
 import { historyHasRelease, releasedSherd } from "../harness/released.ts";
 
 const SHARDS = [1, 2, 3];
@@ -40,11 +40,11 @@ test("a cluster of the first release that has lost a disk is upgraded, and then 
     code: 1,
     output: expect.stringMatching(/`sherd cluster upgrade --finish --without node-2`/),
   });
-  await say(cluster, "upgrade", "--finish", "--without", "node-2");
-  await say(cluster, "replace", "node-2");
+  await runClusterCommand(cluster, "upgrade", "--finish", "--without", "node-2");
+  await runClusterCommand(cluster, "replace", "node-2");
   const told = new Map(load.errors);
   await cluster.start("node-2");
-  await becomesWhole(cluster);
+  await waitUntilHealthy(cluster);
   await load.everyShardWrites(SHARDS);
   expect(new Map(load.errors)).toEqual(told);
 
@@ -52,8 +52,8 @@ test("a cluster of the first release that has lost a disk is upgraded, and then 
   await cluster.kill("node-1");
   await load.everyShardWrites(SHARDS);
   await cluster.start("node-1");
-  await becomesWhole(cluster);
-  expect(await say(cluster, "upgrade")).toMatch(/Format level 3 is enabled/);
+  await waitUntilHealthy(cluster);
+  expect(await runClusterCommand(cluster, "upgrade")).toMatch(/Format level 3 is enabled/);
   await load.stop();
   await load.verify(cluster.connect());
   expect(load.violations).toEqual([]);

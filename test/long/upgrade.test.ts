@@ -122,7 +122,7 @@ test.for(RELEASES)(
 
     // Who comes back with the old version after all is told what to do, and harms nobody; with the new one it serves again.
     upgrade.choose("node-3", "old");
-    expect((await cluster.begin("node-3").ended).code).toBe(3);
+    expect((await cluster.spawn("node-3").exited).code).toBe(3);
     expect(cluster.output("node-3")).toMatch(tooOld);
     await upgrade.restart("node-3", "new");
 
@@ -133,7 +133,7 @@ test.for(RELEASES)(
     await cluster.terminate("node-1");
     const before = readFileSync(identities[0] as string, "utf8");
     upgrade.choose("node-1", "old");
-    expect((await cluster.begin("node-1").ended).code).toBe(3);
+    expect((await cluster.spawn("node-1").exited).code).toBe(3);
     expect(cluster.output("node-1")).toMatch(/SHERD_DATA_FORMAT: .*identity.json says format 3/);
     expect(readFileSync(identities[0] as string, "utf8")).toBe(before);
     upgrade.choose("node-1", "new");

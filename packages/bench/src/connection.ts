@@ -44,7 +44,7 @@ class FakeNode {
       exists: (_slot, key) => rows.has(toLatin1(key)),
       delete: (_slot, key) => rows.delete(toLatin1(key)),
       change: () => undefined,
-      lives: () => true,
+      isUnexpired: () => true,
       values: undefined as never,
       slotIn: (_database, slot) => slot,
       lastSwapOf: () => 0,
@@ -52,8 +52,8 @@ class FakeNode {
       keysOf: () => [],
       keyCount: () => rows.size,
       lengthOf: (_slot, key) => rows.get(toLatin1(key))?.payload.length ?? 0,
-      usesOf: () => 0,
-      walk: () => true,
+      accessCountOf: () => 0,
+      charge: () => true,
       workLeft: Number.POSITIVE_INFINITY,
       scripts: undefined as never,
     };
@@ -67,12 +67,12 @@ class FakeNode {
       shardOf: () => groupId(1),
       leaderOf: () => undefined,
       isUp: () => true,
-      abstains: () => false,
+      isVoteOnly: () => false,
       execute: (request) => {
         if (this.#kind.deferred) this.#waiting.push(request);
         else this.#run(request);
       },
-      gate: { run: (_turn, work) => work(), begin: () => true, end: () => {} },
+      admission: { run: (_turn, work) => work(), begin: () => true, end: () => {} },
       costOf: () => 0,
       status: () => undefined as never,
       nowMs: 0,
@@ -85,11 +85,11 @@ class FakeNode {
       changeUsers: () => {},
       publish: () => {},
       onPublished: () => {},
-      complain: () => {},
-      requestPass: () => {},
+      warnRateLimited: () => {},
+      requestIteration: () => {},
       changeMembers: () => undefined,
       finishUpgrade: () => undefined,
-      onPassEnd: (listener) => void this.#listeners.push(listener),
+      onIterationEnd: (listener) => void this.#listeners.push(listener),
     };
   }
 

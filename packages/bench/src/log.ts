@@ -49,7 +49,7 @@ const env: Env = {
   latin1,
   deflate: () => fatal(new Error("the log does not compress")),
   inflate: () => fatal(new Error("the log does not compress")),
-  requestPass: () => {},
+  requestIteration: () => {},
   fatal,
   log: () => {},
 };

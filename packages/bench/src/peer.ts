@@ -57,7 +57,7 @@ function environment(): Env {
     latin1: absent,
     deflate: absent,
     inflate: absent,
-    requestPass: absent,
+    requestIteration: absent,
     fatal: (error) => {
       throw error;
     },

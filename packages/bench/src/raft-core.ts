@@ -97,8 +97,8 @@ class BenchNode implements RaftEvents {
   onReadReady(): void {}
   onReadDropped(): void {}
   onRole(): void {}
-  onEntriesWanted(): void {}
-  onSnapshotWanted(): void {}
+  onEntriesNeeded(): void {}
+  onSnapshotNeeded(): void {}
   onConfState(): void {}
 }
 

@@ -23,12 +23,12 @@ import { mainThreadCpuSeconds, memoryMib } from "@sherd/testkit";
 import { groupId, index, latin1Bytes, replicaId, type Slot, slot } from "sherd/core/base";
 import type { Engine, Env } from "sherd/core/env";
 import {
+  type Keyspace,
   openStore,
   type Pins,
   type RowKey,
   RowKind,
   type SnapshotReader,
-  type Space,
   type Store,
 } from "sherd/core/store";
 import { openLevelEngine } from "sherd/platform/leveldb";
@@ -74,7 +74,7 @@ class Loop {
     deflate: (bytes, done) => deflateRaw(bytes, { level: 1 }, (_, compressed) => done(compressed)),
     inflate: (bytes, maxOutputLength, done) =>
       inflateRaw(bytes, { maxOutputLength }, (error, plain) => done(error === null ? plain : undefined)),
-    requestPass: () => {
+    requestIteration: () => {
       if (this.#requested) return;
       this.#requested = true;
       setImmediate(this.#pass);
@@ -89,7 +89,7 @@ class Loop {
 
   readonly #pass = (): void => {
     this.#requested = false;
-    this.store?.pass();
+    this.store?.runIteration();
   };
 
   async open(): Promise<{ readonly engine: Engine; readonly store: Store }> {
@@ -192,7 +192,7 @@ async function phase(name: string, operations: number, run: () => Promise<void>)
   ]);
 }
 
-const fetchRows = (space: Space, keys: readonly RowKey[]): Promise<Pins> =>
+const fetchRows = (space: Keyspace, keys: readonly RowKey[]): Promise<Pins> =>
   new Promise((done) => space.fetch(keys, done));
 
 /**
@@ -204,16 +204,16 @@ async function entries(
   total: number,
   batch: number,
   pick: (i: number) => number,
-  apply: (space: Space, n: number) => void,
+  apply: (space: Keyspace, n: number) => void,
 ): Promise<void> {
   let next = 0;
   const worker = async (): Promise<void> => {
     while (next < total) {
       while (store.full) await new Promise((resolve) => setImmediate(resolve));
-      const bySpace = new Map<Space, number[]>();
+      const bySpace = new Map<Keyspace, number[]>();
       for (let i = 0; i < batch && next < total; i += 1, next += 1) {
         const n = pick(next);
-        const space = store.spaces[spaceOf(n)] as Space;
+        const space = store.keyspaces[spaceOf(n)] as Keyspace;
         bySpace.set(space, [...(bySpace.get(space) ?? []), n]);
       }
       await Promise.all(
@@ -229,7 +229,7 @@ async function entries(
   await Promise.all(Array.from({ length: WINDOW }, worker));
 }
 
-const put = (space: Space, n: number): void => {
+const put = (space: Keyspace, n: number): void => {
   space.put(slotOf(n), latin1Bytes(nameOf(n)), {
     kind: RowKind.string,
     version: 1,
@@ -238,7 +238,7 @@ const put = (space: Space, n: number): void => {
   });
 };
 
-const read = (space: Space, n: number): void => {
+const read = (space: Keyspace, n: number): void => {
   if (space.get(slotOf(n), latin1Bytes(nameOf(n))) === undefined) throw new Error("a fetched row is not in memory");
 };
 
@@ -247,7 +247,7 @@ const flush = (store: Store): Promise<void> => new Promise((done) => store.flush
 /** Measures the main-thread time of a single call on rows that are in memory. */
 function resident(store: Store): void {
   const count = 20_000;
-  const space = store.spaces[0] as Space;
+  const space = store.keyspaces[0] as Keyspace;
   const keys = Array.from({ length: count }, (_, i) => keyOf(KEYS * 9 + i));
   const names = keys.map(({ key }) => latin1Bytes(key));
   const rows = keys.map((_, i) => ({ kind: RowKind.string, version: 1, expiresAtMs: 0, payload: payloadOf(i) }));
@@ -275,7 +275,7 @@ const random = (): number => Math.floor(Math.random() * KEYS);
 
 async function load(store: Store): Promise<void> {
   for (let i = 0; i < SPACES; i += 1) {
-    await new Promise((done) => store.createSpace(groupId(i + 1), replicaId(i + 1), new Map(), done));
+    await new Promise((done) => store.createKeyspace(groupId(i + 1), replicaId(i + 1), new Map(), done));
   }
   let bytesMade = 0;
   await phase("making keys and values, for comparison", KEYS >> 1, async () => {
@@ -292,7 +292,7 @@ async function load(store: Store): Promise<void> {
 async function measureOpen(loop: Loop, name: string): Promise<{ readonly engine: Engine; readonly store: Store }> {
   const start = performance.now();
   const found = await loop.open();
-  const space = found.store.spaces[0];
+  const space = found.store.keyspaces[0];
   if (space !== undefined) (await fetchRows(space, [keyOf(5)])).release();
   const { anonymousMib, mappedMib, heapMib, buffersMib } = memory();
   const took = `${(performance.now() - start).toFixed(0)} ms`;
@@ -307,7 +307,7 @@ async function main(): Promise<void> {
   );
   print(COLUMNS);
   const { engine, store } = await measureOpen(loop, "open");
-  if (store.spaces.length === 0) await load(store);
+  if (store.keyspaces.length === 0) await load(store);
   if (!options["load-only"]) await used(store);
   const bytes = await sizeBytes(engine);
   await loop.close();
@@ -356,7 +356,7 @@ async function measureClear(engine: Engine, store: Store): Promise<void> {
   const delays = monitorEventLoopDelay({ resolution: 1 });
   delays.enable();
   await phase("reclaim the space of all keys", KEYS, async () => {
-    for (const space of store.spaces) {
+    for (const space of store.keyspaces) {
       space.clear();
       space.applied(index(space.appliedIndex + 1));
     }
@@ -374,7 +374,7 @@ async function measureClear(engine: Engine, store: Store): Promise<void> {
 }
 
 async function readSnapshot(store: Store): Promise<void> {
-  const reader = await new Promise<SnapshotReader>((done) => store.openSnapshot(store.spaces[0] as Space, done));
+  const reader = await new Promise<SnapshotReader>((done) => store.openSnapshot(store.keyspaces[0] as Keyspace, done));
   while ((await new Promise((done) => reader.next(done))) !== undefined);
   reader.close();
 }

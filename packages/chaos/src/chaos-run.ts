@@ -96,7 +96,7 @@ export class ChaosRun {
     this.#environment = environment;
     this.#skipped.push(...environment.skipped);
     const hosts = names.map((name) => environment.host(name, 0));
-    const file = await ProcessCluster.place({ nodes: count, shards, replicas, hosts });
+    const file = await ProcessCluster.plan({ nodes: count, shards, replicas, hosts });
     // There is no await from here until the nodes are spawned, so `clean` sees either all of them or none.
     this.#failed.throwIfAborted();
     const cluster = new ProcessCluster(file, {

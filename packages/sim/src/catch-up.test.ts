@@ -68,6 +68,6 @@ test("a node that is asked to stop is not ready from that moment on", () => {
   const story = new Story(43n);
   const leader = story.leader();
   expect(isReady(leader)).toBe(true);
-  leader.process?.run(() => leader.node?.handOver());
+  leader.process?.run(() => leader.node?.beginShutdown());
   expect([isReady(leader), problems(leader)]).toEqual([false, ["stopping"]]);
 });

@@ -81,7 +81,7 @@ test("a corrupt replica never leads, even if it is preferred and told to", () =>
   const leader = story.leader();
   leader.process?.run(() => {
     leader.node?.raft.transferLeader(story.group, replicaAt(story, damaged)?.id as never);
-    leader.node?.env.requestPass();
+    leader.node?.env.requestIteration();
   });
   story.pass(3_000);
   expect(story.leaders()).toHaveLength(1);
@@ -172,7 +172,7 @@ test("a corrupt replica of the meta group is rebuilt, whichever node leads the g
   const leads = ({ node }: SimHost): boolean => node?.replicaOf(META_GROUP)?.leads === true;
   const damaged = story.cluster.hosts.find(leads) as SimHost;
   const replica = damaged.node?.replicaOf(META_GROUP) as Replica;
-  damaged.process?.run(() => replica.space.giveUp(new SherdError("SHERD_STORE_DAMAGED", "A block.")));
+  damaged.process?.run(() => replica.space.discardRows(new SherdError("SHERD_STORE_DAMAGED", "A block.")));
   story.waitUntil("another one votes and serves", () => {
     const next = damaged.node?.replicaOf(META_GROUP);
     return next !== undefined && next.id !== replica.id && next.serves && votes(next);
@@ -186,7 +186,10 @@ const resumesEarly: Sabotage = {
   engine: (engine) => {
     const watch = engine.watch.bind(engine);
     engine.watch = (watcher) =>
-      watch({ onSettled: (log) => watcher.onSettled(log), onDamage: (_damages, resume) => resume() });
+      watch({
+        onFlushedToTables: (log) => watcher.onFlushedToTables(log),
+        onCorruption: (_damages, resume) => resume(),
+      });
     return engine;
   },
 };

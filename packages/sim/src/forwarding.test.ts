@@ -115,7 +115,7 @@ test("a duplicate of a forwarded write has no effect, even long after its reply 
   observeMarks((name) => seen.push(name));
   other.process?.run(() => {
     first?.send();
-    other.node?.env.requestPass();
+    other.node?.env.requestIteration();
   });
   story.pass(100);
   observeMarks(undefined);

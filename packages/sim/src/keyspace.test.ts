@@ -33,7 +33,7 @@ class Troubled extends Story {
     if (this.random.chance(0.25) && leader !== undefined && replica !== undefined) {
       leader.process?.run(() => {
         leader.node?.raft.transferLeader(this.group, replica.id);
-        leader.node?.env.requestPass();
+        leader.node?.env.requestIteration();
       });
     }
     const down = this.cluster.hosts.filter(({ process }) => process === undefined);

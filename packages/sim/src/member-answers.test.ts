@@ -1,14 +1,14 @@
 import { META_GROUP, type NodeId } from "sherd/core/base";
 import {
   addToken,
+  admitNode,
   type ClusterMap,
-  fillNode,
-  letIn,
-  type MembersDraft,
+  type MembershipDraft,
   membershipOf,
   type NodeInfo,
   replaceAfter,
   replaceNode,
+  undrainNode,
 } from "sherd/core/cluster";
 import type { Reply } from "sherd/core/command";
 import type { ChangeMembers } from "sherd/core/node";
@@ -20,9 +20,9 @@ const TOKEN = { hash: "ab".repeat(32), untilMs: 1_000 };
 const CLAIM = { certified: false, tokenHash: TOKEN.hash, nowMs: 0 };
 const NEW_ID = "cd".repeat(20) as NodeId;
 
-function letNewIn(draft: MembersDraft): string | undefined {
+function letNewIn(draft: MembershipDraft): string | undefined {
   const [known] = draft.map.nodes.values();
-  return letIn(draft, { ...(known as NodeInfo), id: NEW_ID, name: "new" }, CLAIM);
+  return admitNode(draft, { ...(known as NodeInfo), id: NEW_ID, name: "new" }, CLAIM);
 }
 
 interface Case {
@@ -43,7 +43,7 @@ const CASES: readonly Case[] = [
   {
     what: "a node keeps its place after all",
     first: (draft) => replaceNode(draft, "n3", () => false),
-    second: (draft) => fillNode(draft, "n3"),
+    second: (draft) => undrainNode(draft, "n3"),
     isSo: (map) => membershipOf(map).leaving.length === 0,
   },
   {

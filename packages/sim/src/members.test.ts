@@ -1,5 +1,5 @@
 import { META_GROUP, type ReplicaId } from "sherd/core/base";
-import { type ClusterMap, emptyMap, emptyNode, letIn, placementsOf, replaceNode } from "sherd/core/cluster";
+import { admitNode, type ClusterMap, drainNode, emptyMap, placementsOf, replaceNode } from "sherd/core/cluster";
 import type { ChangeMembers } from "sherd/core/node";
 import { encodeConfChange } from "sherd/core/raft";
 import { expect, test } from "vitest";
@@ -20,7 +20,7 @@ function say(story: Story, at: SimHost, make: ChangeMembers): void {
 
 function join(story: Story, spare: SimHost, name = spare.name): void {
   const [at] = story.cluster.hosts.filter(({ node }) => node !== undefined);
-  say(story, at as SimHost, (draft) => letIn(draft, { ...spare.info, name }, CERTIFIED));
+  say(story, at as SimHost, (draft) => admitNode(draft, { ...spare.info, name }, CERTIFIED));
   const map = (): ClusterMap | undefined => at?.node?.map;
   story.waitUntil("its place in the map", () => map()?.nodes.has(spare.info.id) === true);
   spare.plan = emptyMap((map() as ClusterMap).clusterId);
@@ -94,7 +94,7 @@ test("three nodes grow to five and shrink to three others while the meta leader 
   killLeaders(() => isWhole(all, 3));
   for (const host of [first, second]) {
     story.waitUntil("a leader of the map", () => all.some(({ node }) => node?.replicaOf(META_GROUP)?.leads === true));
-    say(story, third, (draft) => emptyNode(draft, host.name, "removed"));
+    say(story, third, (draft) => drainNode(draft, host.name, "removed"));
   }
   const left = [third, ...spares];
   killLeaders(() => isWhole(left, 3) && namesAt(third).length === 3);
@@ -164,7 +164,7 @@ test("a node without replicas keeps no idle group awake while it is away", () =>
   join(story, spare);
   const all = [first, second, drained, spare];
   story.waitUntil("whole", () => isWhole(all, 3));
-  say(story, first, (draft) => emptyNode(draft, drained.name, "drained"));
+  say(story, first, (draft) => drainNode(draft, drained.name, "drained"));
   story.waitUntil("it has nothing", () => isWhole(all, 3) && [...(drained.node?.replicas() ?? [])].length === 0);
   drained.process?.crash("power");
   story.pass(15_000);
@@ -192,7 +192,7 @@ test("all initial hosts are replaced, and do not bootstrap a second cluster when
   for (const spare of later) join(story, spare);
   const [at] = later as [SimHost];
   story.waitUntil("new nodes", () => later.every(({ node }) => node !== undefined));
-  for (const host of first) say(story, at, (draft) => emptyNode(draft, host.name, "removed"));
+  for (const host of first) say(story, at, (draft) => drainNode(draft, host.name, "removed"));
   story.waitUntil("the new ones alone", () => isWhole(later, 3) && namesAt(at).length === 3);
   expect(beside.map(({ changed }) => changed)).toEqual([true, true, false]);
 

@@ -1,9 +1,9 @@
 import { META_GROUP } from "sherd/core/base";
 import {
+  admitNode,
+  drainNode,
   emptyMap,
-  emptyNode,
-  letIn,
-  type MembersDraft,
+  type MembershipDraft,
   membershipOf,
   placementsOf,
   replaceNode,
@@ -117,7 +117,7 @@ export class Members {
     this.#replace(host, spare);
   }
 
-  #promise(draft: MembersDraft): undefined {
+  #promise(draft: MembershipDraft): undefined {
     if (draft.membership.replaceAfterMs === undefined) draft.set({ replaceAfterMs: REPLACE_AFTER_MS });
   }
 
@@ -158,7 +158,7 @@ export class Members {
     this.#members.delete(host);
     this.#operator.say(
       `remove ${host.name}`,
-      once(host, (draft) => emptyNode(draft, host.label, "removed")),
+      once(host, (draft) => drainNode(draft, host.label, "removed")),
       () => {},
     );
   }
@@ -190,7 +190,7 @@ export class Members {
     this.#members.add(spare);
     this.#operator.say(
       `let ${spare.name} in as ${label}`,
-      (draft) => letIn(draft, { ...spare.info, name: label }, CLAIM),
+      (draft) => admitNode(draft, { ...spare.info, name: label }, CLAIM),
       () => this.#enter(spare),
     );
   }

@@ -93,7 +93,7 @@ function keepOutside(random: Random, profile: Profile): Profile {
   const sizes = {
     ...profile.sizes,
     log: { ...log, lentBytesMin: bytesMin },
-    raft: { ...raft, keptBytesMin: bytesMin },
+    raft: { ...raft, externalPayloadBytesMin: bytesMin },
   };
   return { ...profile, sizes };
 }
@@ -113,7 +113,7 @@ function drawSessionLimits(random: Random): ClientSessionLimits {
 function drawTinyLimits(
   random: Random,
   calm: boolean,
-): Pick<Sizes, "sessions" | "command" | "lookBytes" | "pageRowsMax" | "gate"> {
+): Pick<Sizes, "sessions" | "command" | "lookBytes" | "pageRowsMax" | "admission"> {
   return {
     sessions: {
       // An evicted session may still be in use, which is not acceptable in a run without faults.
@@ -124,19 +124,19 @@ function drawTinyLimits(
     // Pages are read sequentially from a possibly slow engine while the shard's writes wait.
     pageRowsMax: (calm ? 10 : 1) * (3 + random.below(20)),
     // Admission control queues every read of two or more rows, and every write that inspects a value.
-    gate: {
+    admission: {
       // With 0, a time slice may end after any command, even within a transaction.
       applyMs: random.stream("apply").chance(0.5) ? 0 : 20,
-      passMs: random.pick([0, 10]),
+      iterationMs: random.pick([0, 10]),
       freeReadBytes: ROW_WORK_BYTES,
       // One command per time slice. Each slice may be followed by a pause, so runs without faults, which must reply
       // quickly, use larger slices.
-      partBytes: (calm ? 16 : 1) * ROW_WORK_BYTES,
+      sliceBytes: (calm ? 16 : 1) * ROW_WORK_BYTES,
       longBytes: random.pick([1, 8]) * ROW_WORK_BYTES,
-      costlyWriteBytes: 1,
+      expensiveWriteBytes: 1,
       writesBytesMax: 100,
       memtableBytesMax: calm ? 1_000 * KIB : KIB,
-      restMsMax: 100,
+      cooldownMsMax: 100,
     },
     // These limits still admit the commands that the models check.
     command: { rowsMax: 16, valuesBytesMax: 24 * KIB, workBytesMax: 40 * KIB },
@@ -156,7 +156,7 @@ function tighten(random: Random, profile: Profile): Profile {
         frameBytesMax: 56 * KIB,
         retainedBytesMax: 60 * KIB,
         pinnedBytesMax: 60 * KIB,
-        carryBytesMax: 10 * KIB,
+        rewriteBytesMax: 10 * KIB,
       },
       store: {
         cacheBytesMax: KIB,
@@ -166,8 +166,8 @@ function tighten(random: Random, profile: Profile): Profile {
         fetchedBytesMax: KIB,
         engineReadBytes: KIB / 8,
         headValueBytesMax: 0,
-        directoryBytesMax: 0,
-        pageWords: 1_024,
+        keyIndexBytesMax: 0,
+        blockWords: 1_024,
         snapshotChunkBytes: KIB,
       },
       raft: {
@@ -238,7 +238,7 @@ function drawSizes(random: Random, compacting: boolean): Sizes {
       segmentBytes: small ? 64 * KIB : 512 * KIB,
       frameBytesMax: small ? 56 * KIB : 256 * KIB,
       retainedBytesMax: small ? 64 * KIB : 2048 * KIB,
-      carryBytesMax: small ? 24 * KIB : 128 * KIB,
+      rewriteBytesMax: small ? 24 * KIB : 128 * KIB,
       // With 0, the WAL counts as idle in every tick that finds no write in flight.
       quietMs: random.stream("quiet log").pick([0, 300, 30_000]),
     },

@@ -1,5 +1,5 @@
 import type { NodeId } from "sherd/core/base";
-import { addToken, emptyNode, fillNode, type MembersDraft } from "sherd/core/cluster";
+import { addToken, drainNode, type MembershipDraft, undrainNode } from "sherd/core/cluster";
 import type { SimHost } from "./node/index.ts";
 import { Operator } from "./operator.ts";
 import { type Random, Violation, type World } from "./world/index.ts";
@@ -91,7 +91,7 @@ class Rival {
     this.#drained = id;
     this.#change(`drain ${name}`, (draft) => {
       const node = draft.map.nodes.get(id);
-      if (node !== undefined && whyLeaving(draft, id) === undefined) emptyNode(draft, node.name, "drained");
+      if (node !== undefined && whyLeaving(draft, id) === undefined) drainNode(draft, node.name, "drained");
     });
   }
 
@@ -99,13 +99,13 @@ class Rival {
     this.#drained = undefined;
     this.#change(`fill ${id}`, (draft) => {
       const node = draft.map.nodes.get(id);
-      if (node !== undefined && whyLeaving(draft, id) === "drained") fillNode(draft, node.name);
+      if (node !== undefined && whyLeaving(draft, id) === "drained") undrainNode(draft, node.name);
     });
   }
 
-  #change(what: string, change: (draft: MembersDraft) => void): void {
+  #change(what: string, change: (draft: MembershipDraft) => void): void {
     const number = this.#acknowledged + 1;
-    const make = (draft: MembersDraft): undefined => {
+    const make = (draft: MembershipDraft): undefined => {
       const found = draft.membership.tokens.find(({ hash }) => hash === this.#name)?.untilMs ?? 0;
       if (found < number - 1) {
         const detail = `change ${number - 1} of ${this.#name} was acknowledged, and map ${draft.map.version} has change ${found}`;
@@ -124,5 +124,5 @@ class Rival {
   }
 }
 
-const whyLeaving = ({ membership }: MembersDraft, id: NodeId): string | undefined =>
+const whyLeaving = ({ membership }: MembershipDraft, id: NodeId): string | undefined =>
   membership.leaving.find(({ node }) => node === id)?.why;

@@ -1,6 +1,6 @@
-import { crc32, type GroupId, LEVEL_FIRST, LEVEL_NEWEST, observeMarks, slot } from "sherd/core/base";
+import { crc32, type GroupId, LEVEL_1, LEVEL_NEWEST, observeMarks, slot } from "sherd/core/base";
 import { type ClusterMap, NEW_MARKS } from "sherd/core/cluster";
-import type { SnapshotReader, Space } from "sherd/core/store";
+import type { Keyspace, SnapshotReader } from "sherd/core/store";
 import {
   checkAborts,
   checkCalm,
@@ -270,9 +270,7 @@ class Run {
     const dead = this.#hosts.filter(({ unsound }) => unsound);
     const operator = this.#upgrade ?? new RollingUpgrade(this.#world, this.#hosts, false);
     this.#until("the newest format level becomes active everywhere", this.#world.nowMs, "finishing the upgrade", () => {
-      const levels = this.#sound.flatMap(
-        ({ node }) => node?.status().groups.map(({ level }) => level) ?? [LEVEL_FIRST],
-      );
+      const levels = this.#sound.flatMap(({ node }) => node?.status().groups.map(({ level }) => level) ?? [LEVEL_1]);
       if (levels.every((level) => level === LEVEL_NEWEST)) return true;
       const away = dead.filter(({ node }) => node === undefined);
       for (const host of this.#sound) if (operator.ask(host, away)) break;
@@ -402,16 +400,16 @@ class Run {
   #checkReplicas(): void {
     const states: ReplicaState[] = [];
     for (const host of this.#sound) {
-      for (const space of host.store?.spaces ?? []) {
+      for (const space of host.store?.keyspaces ?? []) {
         // Time passes while a replica is read, so the next replica may have been removed meanwhile.
-        if (host.store?.spaces.includes(space) === true) states.push(this.#stateOf(host, space));
+        if (host.store?.keyspaces.includes(space) === true) states.push(this.#stateOf(host, space));
       }
     }
     compareStates(states);
   }
 
   /** Computes a checksum of the replica's snapshot, which contains all rows, sessions and counts. */
-  #stateOf(host: SimHost, space: Space): ReplicaState {
+  #stateOf(host: SimHost, space: Keyspace): ReplicaState {
     let state: ReplicaState | undefined;
     let digest = 0;
     const read = (reader: SnapshotReader): void =>

@@ -1,4 +1,4 @@
-import { LEVEL_2, LEVEL_FIRST, LEVEL_NEWEST, type Level } from "sherd/core/base";
+import { LEVEL_1, LEVEL_2, LEVEL_NEWEST, type Level } from "sherd/core/base";
 import { FIRST_MARKS, type LevelMarks, NEW_MARKS } from "sherd/core/cluster";
 import type { SimHost } from "./node/index.ts";
 import type { Random, World } from "./world/index.ts";
@@ -28,7 +28,7 @@ export class RollingUpgrade {
   readonly #older: Level;
   #over = false;
 
-  constructor(world: World, hosts: readonly SimHost[], restarts: boolean, older: Level = LEVEL_FIRST) {
+  constructor(world: World, hosts: readonly SimHost[], restarts: boolean, older: Level = LEVEL_1) {
     this.#world = world;
     this.#hosts = hosts;
     this.#random = world.random.stream("upgrade");

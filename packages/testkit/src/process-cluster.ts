@@ -61,7 +61,7 @@ export class ProcessCluster {
   }
 
   /** Builds the cluster file of a new cluster, with ports that are currently free. */
-  static async place(options: ProcessClusterOptions = {}): Promise<ClusterSpec> {
+  static async plan(options: ProcessClusterOptions = {}): Promise<ClusterSpec> {
     const count = options.nodes ?? 3;
     const nodes = await assignPorts(
       Array.from({ length: count }, (_, at) => ({
@@ -98,7 +98,7 @@ export class ProcessCluster {
   }
 
   /** Spawns a node without waiting for it to become ready. */
-  begin(name: string, ...args: string[]): SherdProcess {
+  spawn(name: string, ...args: string[]): SherdProcess {
     if (this.isRunning(name)) throw new Error(`${name} is already running`);
     const common = ["--cluster", this.clusterFile, "--name", name, "--data", this.#parentOf(name), "--supervised"];
     // A non-loopback address requires --insecure. Such addresses are in the test's private network namespaces.
@@ -112,11 +112,11 @@ export class ProcessCluster {
 
   /** Starts a node, and resolves when it is ready. */
   async start(name: string, ...args: string[]): Promise<void> {
-    await this.begin(name, ...args).ready;
+    await this.spawn(name, ...args).ready;
   }
 
   async startAll(): Promise<void> {
-    const begun = this.names.map((name) => this.begin(name));
+    const begun = this.names.map((name) => this.spawn(name));
     await Promise.all(begun.map((process) => process.ready));
   }
 

@@ -14,7 +14,7 @@ export class SherdProcess {
   readonly #child: ChildProcess;
   /** The combined standard output and standard error. */
   output = "";
-  readonly ended: Promise<ExitStatus>;
+  readonly exited: Promise<ExitStatus>;
   /** Resolves when the node reports that it is ready. Rejects with the output if the process exits before that. */
   readonly ready: Promise<void>;
 
@@ -30,12 +30,12 @@ export class SherdProcess {
         this.output += text;
       });
     }
-    this.ended = new Promise((resolve) => this.#child.on("close", (code, signal) => resolve({ code, signal })));
+    this.exited = new Promise((resolve) => this.#child.on("close", (code, signal) => resolve({ code, signal })));
     this.ready = new Promise((resolve, reject) => {
       this.#child.on("message", (message: { kind: string }) => {
         if (message.kind === "ready") resolve();
       });
-      void this.ended.then(({ code, signal }) =>
+      void this.exited.then(({ code, signal }) =>
         reject(new Error(`sherd ${args.join(" ")} ended (${signal ?? code}) before it was ready:\n${this.output}`)),
       );
     });
@@ -61,7 +61,7 @@ export class SherdProcess {
       };
       this.#child.stdout?.on("data", check);
       check();
-      void this.ended.then(() => reject(new Error(`sherd exited before it printed "${text}":\n${this.output}`)));
+      void this.exited.then(() => reject(new Error(`sherd exited before it printed "${text}":\n${this.output}`)));
     });
   }
 
@@ -73,13 +73,13 @@ export class SherdProcess {
   /** Sends a signal, and resolves when the process has exited. */
   signal(signal: NodeJS.Signals): Promise<ExitStatus> {
     if (this.running) this.#child.kill(signal);
-    return this.ended;
+    return this.exited;
   }
 }
 
 /** Runs a `sherd` subcommand, and resolves when it has exited. */
 export async function sherd(...args: readonly string[]): Promise<{ code: number | null; output: string }> {
   const child = new SherdProcess(args);
-  const { code } = await child.ended;
+  const { code } = await child.exited;
   return { code, output: child.output };
 }

@@ -54,7 +54,7 @@ export class NodeSupervisor {
   async hasExited(name: string, withinMs: number, why: string): Promise<boolean> {
     const timeout = new AbortController();
     const waited = sleep(withinMs, false, { signal: timeout.signal }).catch(() => false);
-    const { ended } = this.#cluster.process(name);
+    const { exited: ended } = this.#cluster.process(name);
     const gone = await Promise.race([ended.then(() => true), waited]).finally(() => timeout.abort());
     const logTail = this.#cluster.log(name).slice(-LOG_TAIL_CHARACTERS);
     if (gone && !this.#closed && !logTail.includes(why)) {
@@ -77,8 +77,8 @@ export class NodeSupervisor {
     if (this.#closed) return;
     this.#mayExit.delete(name);
     if (this.isRunning(name)) return;
-    const node = this.#cluster.begin(name);
-    void node.ended.then(({ code, signal }) => {
+    const node = this.#cluster.spawn(name);
+    void node.exited.then(({ code, signal }) => {
       if (this.#closed || this.#mayExit.has(name)) return;
       const how = signal === null ? `with exit code ${code}` : `by ${signal}`;
       this.#onViolation(new Violation("a node does not exit unexpectedly", `${name} exited ${how}:\n${node.output}`));

@@ -46,7 +46,7 @@ export interface HostileResult {
 
 /** Starts three nodes with bystanders on all of them, and runs the attacks in sequence against the first node. */
 export async function runHostile(options: HostileOptions, print: (line: string) => void): Promise<HostileResult> {
-  const cluster = new ProcessCluster(await ProcessCluster.place());
+  const cluster = new ProcessCluster(await ProcessCluster.plan());
   const attacker = new AttackerProcess();
   try {
     await cluster.startAll();

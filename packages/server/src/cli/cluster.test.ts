@@ -1,7 +1,7 @@
 import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { LEVEL_FIRST, LEVEL_NEWEST, type Level, type NodeId } from "../core/base/index.ts";
+import { LEVEL_1, LEVEL_NEWEST, type Level, type NodeId } from "../core/base/index.ts";
 import { type ClusterMap, FIRST_MARKS } from "../core/cluster/index.ts";
 import { Role } from "../core/raft/index.ts";
 import { bootstrapPlan } from "../daemon/plan.ts";
@@ -21,7 +21,7 @@ async function listening(server: Server): Promise<number> {
 /** Starts three fake nodes that support the levels `newest`. They record CLUSTER FINISH-UPGRADE and send `reply`. */
 async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = true) {
   const asked: string[] = [];
-  let level = LEVEL_FIRST;
+  let level = LEVEL_1;
   const resp = createServer((socket) =>
     socket.on("data", (bytes) => {
       const words = bytes
@@ -47,7 +47,7 @@ async function cluster(newest: readonly Level[], reply = "+OK", hasLeaders = tru
             ...(hasLeaders ? {} : { role: Role.follower, leader: undefined }),
           }));
           const levels = { ...FIRST_MARKS, marked: level, newest: speaks, inForce: level };
-          const says = speaks === LEVEL_FIRST ? status : { ...status, levels };
+          const says = speaks === LEVEL_1 ? status : { ...status, levels };
           response.end(JSON.stringify({ ...says, map: clusterMapToJson(known) }));
         }),
       ),

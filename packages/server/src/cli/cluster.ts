@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import { LEVEL_FIRST, LEVEL_NEWEST, SherdError } from "../core/base/index.ts";
+import { LEVEL_1, LEVEL_NEWEST, SherdError } from "../core/base/index.ts";
 import type { ClusterStatus, NodeSummary } from "../daemon/status-summary.ts";
 import { registerCreate } from "./cluster-create.ts";
 import { registerGrow } from "./cluster-grow.ts";
@@ -77,7 +77,7 @@ async function finish({ nodes }: ClusterStatus, options: UpgradeOptions): Promis
 function describe(status: ClusterStatus): string {
   const rows = status.nodes.map(({ name, state, levels }) => {
     if (state === "unreachable") return [name, state, "?", "?"];
-    return [name, state, `${levels?.newest ?? LEVEL_FIRST}`, `${levels?.marked ?? LEVEL_FIRST}`];
+    return [name, state, `${levels?.newest ?? LEVEL_1}`, `${levels?.marked ?? LEVEL_1}`];
   });
   return [
     ...table([["NODE", "STATE", "SUPPORTED LEVEL", "DIRECTORY LEVEL"], ...rows]),
@@ -106,6 +106,6 @@ function verdict(status: ClusterStatus): string[] {
 
 function whatIsMissing({ state, levels }: Pick<NodeSummary, "state" | "levels">): string | undefined {
   if (state === "unreachable") return "unreachable: start it or, if it is permanently lost, finish with --without";
-  if ((levels?.newest ?? LEVEL_FIRST) >= LEVEL_NEWEST) return undefined;
+  if ((levels?.newest ?? LEVEL_1) >= LEVEL_NEWEST) return undefined;
   return "runs an older version of sherd: restart it with this version";
 }

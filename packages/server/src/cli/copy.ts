@@ -8,7 +8,7 @@ import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import type { RespAddress } from "./options.ts";
 import { startProgress } from "./progress.ts";
 import { addTlsOptions, clientTls, type TlsOptions } from "./tls-options.ts";
-import { addTransferOptions, patienceOf, type TransferOptions, withProgress } from "./transfer.ts";
+import { addTransferOptions, retryOptionsOf, type TransferOptions, withProgress } from "./transfer.ts";
 
 /** The TLS and credential options exist once for each side, with names such as `fromUser`. */
 interface CopyOptions extends ExistingOptions, TransferOptions {
@@ -44,10 +44,10 @@ function addressOf(options: CopyOptions, side: Side): RespAddress {
 async function copyKeys(options: CopyOptions): Promise<ExitCode> {
   const data = await import("./data/index.ts");
   const [from, to] = [addressOf(options, "from"), addressOf(options, "to")];
-  const source = await data.Store.open(from, patienceOf(options));
+  const source = await data.Store.open(from, retryOptionsOf(options));
   let target: Store | undefined;
   try {
-    target = await data.Store.open(to, patienceOf(options));
+    target = await data.Store.open(to, retryOptionsOf(options));
     return await copyStore(source, target, existingOf(options));
   } finally {
     source.destroy();

@@ -5,7 +5,7 @@ import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { stoppable } from "./interrupt.ts";
 import { addRespOptions, type RespOptions, respAddress } from "./options.ts";
 import { startProgress } from "./progress.ts";
-import { addTransferOptions, patienceOf, type TransferOptions, withProgress } from "./transfer.ts";
+import { addTransferOptions, retryOptionsOf, type TransferOptions, withProgress } from "./transfer.ts";
 
 type ExportOptions = RespOptions & TransferOptions;
 
@@ -18,7 +18,7 @@ export function register(program: Command): void {
 
 async function exportKeys(file: string, options: ExportOptions): Promise<ExitCode> {
   const data = await import("./data/index.ts");
-  const store = await data.Store.open(respAddress(options), patienceOf(options));
+  const store = await data.Store.open(respAddress(options), retryOptionsOf(options));
   let isInterrupted = false;
   const stop = (): void => {
     isInterrupted = true;

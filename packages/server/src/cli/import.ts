@@ -4,7 +4,7 @@ import { addExistingOptions, type ExistingOptions, existingOf } from "./existing
 import { EXIT, type ExitCode, runSubcommand } from "./exit.ts";
 import { addRespOptions, type RespOptions, respAddress } from "./options.ts";
 import { startProgress } from "./progress.ts";
-import { addTransferOptions, patienceOf, type TransferOptions } from "./transfer.ts";
+import { addTransferOptions, retryOptionsOf, type TransferOptions } from "./transfer.ts";
 
 type ImportOptions = RespOptions & ExistingOptions & TransferOptions;
 
@@ -23,7 +23,7 @@ export function register(program: Command): void {
 async function importKeys(file: string, options: ImportOptions): Promise<ExitCode> {
   const data = await import("./data/index.ts");
   const startedMs = performance.now();
-  const store = await data.Store.open(respAddress(options), patienceOf(options));
+  const store = await data.Store.open(respAddress(options), retryOptionsOf(options));
   let progress = startProgress("import", undefined);
   try {
     const writer = await data.Writer.open(store, existingOf(options));

@@ -21,7 +21,7 @@ export const addTransferOptions = (command: Command): Command =>
     TIMEOUT_S,
   );
 
-export const patienceOf = ({ timeout }: TransferOptions): PatienceOptions => ({
+export const retryOptionsOf = ({ timeout }: TransferOptions): PatienceOptions => ({
   timeoutMs: timeout * 1_000,
   notify: (line) => process.stderr.write(line),
 });

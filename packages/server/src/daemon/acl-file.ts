@@ -3,7 +3,7 @@ import { SherdError, utf8Bytes } from "../core/base/index.ts";
 import { type UserInfo, usersProblem } from "../core/cluster/index.ts";
 import { platformSecrets } from "../platform/secrets.ts";
 import { readTextFile } from "../platform/text-file.ts";
-import { oddityOf } from "../platform/unseen.ts";
+import { hiddenDifferenceOf } from "../platform/unseen.ts";
 
 export interface AclFile {
   readonly users: readonly UserInfo[];
@@ -43,7 +43,7 @@ function suspiciousWords(text: string): SuspiciousWord[] {
     if (/^[ \t]*#/.test(line)) continue;
     // The `>` or `<` before a password is not part of the password.
     for (const { 1: word = "", index, 0: whole } of line.matchAll(/[<>]?([^ \t]+)/g)) {
-      const oddity = oddityOf(word);
+      const oddity = hiddenDifferenceOf(word);
       if (oddity !== undefined) odd.push({ line: at + 1, column: index + whole.length - word.length + 1, oddity });
     }
   }

@@ -15,7 +15,7 @@ import {
 } from "../core/base/index.ts";
 import type { NodeAddresses } from "../core/cluster/index.ts";
 import { readTextFile } from "../platform/text-file.ts";
-import { oddityOf } from "../platform/unseen.ts";
+import { hiddenDifferenceOf } from "../platform/unseen.ts";
 import { YamlText } from "./yaml-text.ts";
 
 /** The default ports of a node in a cluster file. `sherd start` uses them for its first node. */
@@ -161,7 +161,7 @@ export function parseClusterFile(text: string, from: string): ClusterFile {
   throw refused(
     result.error.issues.map((issue) => {
       const value = json.document.getIn(issue.path);
-      const oddity = typeof value === "string" ? oddityOf(value) : undefined;
+      const oddity = typeof value === "string" ? hiddenDifferenceOf(value) : undefined;
       return `${json.placeOf(issue.path)}: ${described(issue)}${oddity === undefined ? "" : ` (${oddity})`}`;
     }),
   );

@@ -19,7 +19,7 @@ import { createRaftCore, RAFT_CORE_OPTIONS, type RaftCore } from "../core/raft/i
 import { ScriptEngine } from "../core/script/index.ts";
 import { openStore, type Store } from "../core/store/index.ts";
 import { openPlatformDisk } from "../platform/disk/index.ts";
-import { checkPlatform, PassScheduler, platformEnv } from "../platform/env.ts";
+import { checkPlatform, IterationScheduler, platformEnv } from "../platform/env.ts";
 import { openLevelEngine } from "../platform/leveldb/index.ts";
 import { LoopTimer } from "../platform/loop-timer.ts";
 import { bindNetwork, type PlatformNetwork } from "../platform/net/index.ts";
@@ -47,7 +47,7 @@ const LEADERSHIP_TRANSFER_POLL_MS = TICK_MS;
 interface Parts {
   readonly config: NodeConfig;
   readonly env: Env;
-  readonly scheduler: PassScheduler;
+  readonly scheduler: IterationScheduler;
   readonly tls: NodeTls;
   readonly disk: Disk;
   readonly network: PlatformNetwork;
@@ -94,12 +94,12 @@ async function cleanUpFailedStart(cleanup: CleanupStack, logger: NodeConfig["log
 
 async function openParts(given: NodeConfig, cleanup: CleanupStack): Promise<Parts> {
   const { logger, fatal } = given;
-  const scheduler = new PassScheduler();
+  const scheduler = new IterationScheduler();
   cleanup.add("the event loop scheduler", () => scheduler.stop());
   const env = platformEnv({
     fatal,
     log: logTo(logger),
-    requestPass: scheduler.request,
+    requestIteration: scheduler.request,
   });
   const disk = openPlatformDisk(given.dataDirectory, env);
   const savedMap = new SavedMap(disk);
@@ -171,17 +171,22 @@ const SCAN_AFTER_MS = 10_000;
  * Opens the store and runs its event-loop iterations. The store needs them before the node exists, while the first
  * replicas are created.
  */
-async function openStoreOn(env: Env, engine: Engine, cacheBytesMax: number, scheduler: PassScheduler): Promise<Store> {
+async function openStoreOn(
+  env: Env,
+  engine: Engine,
+  cacheBytesMax: number,
+  scheduler: IterationScheduler,
+): Promise<Store> {
   const options = { cacheBytesMax, scanAfterMs: SCAN_AFTER_MS };
   const store = await new Promise<Store>((resolve) => openStore(env, engine, options, resolve));
-  scheduler.start(() => store.pass());
+  scheduler.start(() => store.runIteration());
   scheduler.request();
   return store;
 }
 
 /** Flushes the store. From now on, event-loop iterations run only the store and not the node. */
-function flushStore(store: Store, scheduler: PassScheduler): Promise<void> {
-  scheduler.start(() => store.pass());
+function flushStore(store: Store, scheduler: IterationScheduler): Promise<void> {
+  scheduler.start(() => store.runIteration());
   return new Promise((resolve) => store.flush(resolve));
 }
 
@@ -283,14 +288,15 @@ class EventForwarder implements LogHandler, PeersHandler {
   readonly onUp: PeersHandler["onUp"] = (peer) => this.#components?.peerEvents.onUp(peer);
   readonly onDown: PeersHandler["onDown"] = (peer, gone) => this.#components?.peerEvents.onDown(peer, gone);
   readonly onAddresses = (info: NodeInfo): void => this.#components?.peerEvents.onAddresses(info);
-  readonly hasBegun = (): boolean => this.#bootstrapped || this.#components?.bootstrapBarrier.missingNodes.length === 0;
-  readonly onKnock: NonNullable<PeersHandler["onKnock"]> = (knock, answer) => {
+  readonly isBootstrapped = (): boolean =>
+    this.#bootstrapped || this.#components?.bootstrapBarrier.missingNodes.length === 0;
+  readonly onJoinRequest: NonNullable<PeersHandler["onJoinRequest"]> = (knock, answer) => {
     const { token } = knock;
     const tokenHash = token === undefined ? undefined : platformSecrets.sha256Hex(utf8Bytes(token));
     // With peer TLS, the sender has already presented a certificate signed by the cluster's CA.
     const certified = this.#config.tls?.peers !== undefined || (token !== undefined && token === this.#config.proof);
     const claim = { certified, tokenHash, nowMs: Date.now() };
-    this.#components?.mapChanges.onJoinRequest(knock, claim, this.hasBegun(), answer);
+    this.#components?.mapChanges.onJoinRequest(knock, claim, this.isBootstrapped(), answer);
   };
   readonly onRefused: PeersHandler["onRefused"] = (code, detail) => {
     if (code === "SHERD_NODE_REMOVED") this.#disk.writeFile(REMOVED, new Uint8Array(0));
@@ -346,7 +352,7 @@ class ComposedNode implements RunningNode {
   }
 
   async transferLeadership(): Promise<void> {
-    while (!this.#closing && this.#parts.node.handOver() > 0) {
+    while (!this.#closing && this.#parts.node.beginShutdown() > 0) {
       await new Promise((resolve) => setTimeout(resolve, LEADERSHIP_TRANSFER_POLL_MS));
     }
   }

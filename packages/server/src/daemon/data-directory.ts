@@ -3,15 +3,15 @@ import { dirname, join, relative, resolve } from "node:path";
 import { type ClusterId, SherdError } from "../core/base/index.ts";
 import { DirectoryLevels, type NodeAddresses } from "../core/cluster/index.ts";
 import { lockDirectory } from "../platform/disk/index.ts";
-import { ownersBehind } from "../platform/owner.ts";
+import { explainPermissionError } from "../platform/owner.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { ensureDirectory, writeFileDurably } from "./durable-file.ts";
 import {
   asMember,
   checkForeign,
   dataPaths,
-  hasBegun,
   type Identity,
+  isBootstrapped,
   isMember,
   LOCK_DIRECTORY,
   openIdentity,
@@ -79,7 +79,7 @@ export async function openDataDirectory(
       return {
         path,
         identity: opened,
-        isNew: !isMember(opened) && !hasBegun(path),
+        isNew: !isMember(opened) && !isBootstrapped(path),
         levels: new DirectoryLevels(opened.levels, (levels) => void write({ ...identity, levels })),
         enter: (cluster) => write(asMember(identity, cluster)),
         writeRunFile: (news) => {
@@ -128,7 +128,7 @@ function directoryError(path: string, error: unknown): unknown {
   if (code === "ENOSPC" || code === "EDQUOT") {
     return new SherdError("SHERD_DISK_FULL", `${path}: ${message}.`, { cause: error });
   }
-  const owners = ownersBehind(error, path);
+  const owners = explainPermissionError(error, path);
   if (owners !== undefined) {
     const missing = existsSync(path) ? "" : `${path} cannot be created: `;
     return new SherdError("SHERD_DATA_OWNER", `${missing}${owners}.`, { cause: error });

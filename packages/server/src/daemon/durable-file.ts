@@ -16,14 +16,14 @@ export type FileSystem = Pick<
 >;
 
 /** The suffix of the temporary file. An interrupted write can leave such a file behind. */
-export const BESIDE = ".new";
+export const TEMP_SUFFIX = ".new";
 
 /**
  * Atomically replaces a small file. After a crash the file has either its old or its new content, because the temporary
  * file is synced before the rename, and the directory is synced before this function returns.
  */
 export function writeFileDurably(path: string, text: string, fs: FileSystem = nodeFs): void {
-  const beside = path + BESIDE;
+  const beside = path + TEMP_SUFFIX;
   const file = fs.openSync(beside, "w", 0o644);
   try {
     const bytes = Buffer.from(text);

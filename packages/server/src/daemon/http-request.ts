@@ -12,17 +12,17 @@ export interface HttpRequest {
   readonly tls?: SecureContextOptions | undefined;
   /** The timeout for the whole exchange. */
   readonly timeoutMs: number;
-  readonly answerBytesMax: number;
+  readonly replyBytesMax: number;
 }
 
-export interface HttpAnswer {
+export interface HttpReply {
   readonly status: number;
   readonly text: string;
 }
 
 /** Sends one request on a new connection, without retries. `fetch` is not used because it takes no custom CAs. */
-export async function askHttp(asked: HttpRequest): Promise<HttpAnswer> {
-  const { post, tls, timeoutMs, answerBytesMax, ...address } = asked;
+export async function sendHttpRequest(asked: HttpRequest): Promise<HttpReply> {
+  const { post, tls, timeoutMs, replyBytesMax, ...address } = asked;
   const signal = AbortSignal.timeout(timeoutMs);
   const options = { ...address, method: post === undefined ? "GET" : "POST", agent: false, signal, ...tls };
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
@@ -39,7 +39,7 @@ export async function askHttp(asked: HttpRequest): Promise<HttpAnswer> {
   for await (const part of response) {
     parts.push(part as Buffer);
     length += (part as Buffer).length;
-    if (length > answerBytesMax) throw new Error(`the reply is longer than ${answerBytesMax} bytes`);
+    if (length > replyBytesMax) throw new Error(`the reply is longer than ${replyBytesMax} bytes`);
   }
   return { status: response.statusCode ?? 0, text: Buffer.concat(parts, length).toString("utf8") };
 }

@@ -10,7 +10,7 @@ import {
   type DirectoryId,
   directoryId,
   isHexId,
-  LEVEL_FIRST,
+  LEVEL_1,
   LEVEL_NEWEST,
   type NodeId,
   nodeId,
@@ -18,7 +18,7 @@ import {
 } from "../core/base/index.ts";
 import { type ClusterMap, emptyMap, type LevelMarks, NEW_MARKS } from "../core/cluster/index.ts";
 import { type ClusterFile, clusterIdOf, describeIssues, nodeIdOf, originalNodesOf } from "./cluster-file.ts";
-import { BESIDE, ensureDirectory, type FileSystem, writeFileDurably } from "./durable-file.ts";
+import { ensureDirectory, type FileSystem, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import { bootstrapPlan } from "./plan.ts";
 import { clusterMapSchema, clusterMapToJson } from "./plan-json.ts";
 
@@ -51,10 +51,10 @@ export interface Identity {
 }
 
 const hexId = z.string().refine(isHexId, "40 lower-case hex digits");
-const level = z.int().min(LEVEL_FIRST).max(LEVEL_NEWEST);
+const level = z.int().min(LEVEL_1).max(LEVEL_NEWEST);
 const identitySchema = z.object({
   format: level,
-  least: level.default(LEVEL_FIRST),
+  least: level.default(LEVEL_1),
   without: z.array(hexId.transform(nodeId)).default([]),
   cluster: hexId,
   node: hexId.transform(nodeId),
@@ -79,12 +79,12 @@ export const dataPaths = (
 export const wasRemoved = (path: string): boolean => nodeFs.existsSync(join(path, REMOVED));
 
 /** Returns whether the directory's node has completed the bootstrap, and so may hold data. */
-export const hasBegun = (path: string): boolean => nodeFs.existsSync(join(path, BOOTSTRAPPED));
+export const isBootstrapped = (path: string): boolean => nodeFs.existsSync(join(path, BOOTSTRAPPED));
 
 /** Rejects a directory that contains files of another program. Call it before writing anything. */
 export function checkForeign(path: string, fs: FileSystem = nodeFs): void {
   if (!fs.existsSync(path) || fs.existsSync(join(path, IDENTITY_FILE))) return;
-  const ours = new Set(["log", "store", "logs", LOCK_DIRECTORY, IDENTITY_FILE + BESIDE]);
+  const ours = new Set(["log", "store", "logs", LOCK_DIRECTORY, IDENTITY_FILE + TEMP_SUFFIX]);
   const foreign = fs.readdirSync(path).filter((name) => !ours.has(name));
   if (foreign.length > 0) {
     throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${path} has no ${IDENTITY_FILE}, but contains ${foreign[0]}.`);
@@ -152,7 +152,7 @@ function newIdentity(file: ClusterFile | undefined, name: string): Identity {
 export function writeIdentity(path: string, { levels, ...identity }: Identity, fs: FileSystem = nodeFs): void {
   const { marked: format, least, without } = levels;
   // Keep the layout of release 0.1.0 for as long as that release may open the directory.
-  const marks = format === LEVEL_FIRST ? { format } : { format, least, without };
+  const marks = format === LEVEL_1 ? { format } : { format, least, without };
   const json = { ...marks, ...identity, plan: clusterMapToJson(identity.plan) };
   writeFileDurably(dataPaths(path).identity, `${JSON.stringify(json, undefined, 2)}\n`, fs);
 }
@@ -167,7 +167,7 @@ function readIdentity(path: string, fs: FileSystem): Identity {
   }
   const format = z.object({ format: z.number() }).safeParse(json);
   if (format.success && !level.safeParse(format.data.format).success) {
-    const detail = `${path} has format ${format.data.format}; this version reads formats ${LEVEL_FIRST} to ${LEVEL_NEWEST}.`;
+    const detail = `${path} has format ${format.data.format}; this version reads formats ${LEVEL_1} to ${LEVEL_NEWEST}.`;
     throw new SherdError("SHERD_DATA_FORMAT", detail);
   }
   const result = identitySchema.safeParse(json);

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { SherdError, TICK_MS } from "../core/base/index.ts";
-import { mayFound, type Verdict } from "../core/cluster/index.ts";
+import { type JoinReply, mayBootstrap } from "../core/cluster/index.ts";
 import type { Env, Network } from "../core/env/index.ts";
-import { Knocking } from "../core/peer/index.ts";
+import { JoinClient } from "../core/peer/index.ts";
 import { memberIdOf } from "./identity.ts";
 import type { JoinState, NodeConfig } from "./node-config.ts";
 
@@ -44,7 +44,7 @@ export async function joinOrBootstrap(
     } else if (other !== undefined) {
       const detail = `${other.detail}, a node of cluster ${other.cluster}, uses an address listed in the cluster file of ${config.name}.`;
       throw new SherdError("SHERD_PEER_OTHER_CLUSTER", detail);
-    } else if (joinState.plan !== undefined && mayFound(verdicts, joinState.begun !== undefined)) return config;
+    } else if (joinState.plan !== undefined && mayBootstrap(verdicts, joinState.begun !== undefined)) return config;
     else if (alone || attempts >= ATTEMPTS_MAX) {
       const asked = alone
         ? `${config.name} has no address of another node (--seeds)`
@@ -61,13 +61,13 @@ async function ask(
   { plan, token }: JoinState,
   env: Env,
   network: Pick<Network, "dial">,
-): Promise<readonly Verdict[]> {
+): Promise<readonly JoinReply[]> {
   const info = { id: memberIdOf(directory), name, addresses, bootCounter, directory };
   const knock = { info, ...(plan && { plan }), ...(token !== undefined && { token }) };
   let ticks: NodeJS.Timeout | undefined;
   try {
     return await new Promise((resolve) => {
-      const knocking = new Knocking(env, network, seeds, knock, resolve);
+      const knocking = new JoinClient(env, network, seeds, knock, resolve);
       ticks = setInterval(() => knocking.tick(), TICK_MS);
     });
   } finally {

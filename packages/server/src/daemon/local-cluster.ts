@@ -15,7 +15,7 @@ import {
   readClusterFile,
 } from "./cluster-file.ts";
 import { usingDirectory } from "./data-directory.ts";
-import { BESIDE, ensureDirectory, writeFileDurably } from "./durable-file.ts";
+import { ensureDirectory, TEMP_SUFFIX, writeFileDurably } from "./durable-file.ts";
 import { LOCK_DIRECTORY, wasRemoved } from "./identity.ts";
 import { isMembershipMarker } from "./membership-marker.ts";
 import { ANY_PORT, withFreePorts } from "./ports.ts";
@@ -81,7 +81,7 @@ export async function openLocalCluster(options: LocalClusterOptions): Promise<Lo
 function checkForeign(data: string): void {
   if (!existsSync(data) || existsSync(join(data, CLUSTER_FILE))) return;
   const ours = (name: string): boolean =>
-    name === LOCK_DIRECTORY || name === CLUSTER_FILE + BESIDE || isMembershipMarker(name);
+    name === LOCK_DIRECTORY || name === CLUSTER_FILE + TEMP_SUFFIX || isMembershipMarker(name);
   const foreign = readdirSync(data).filter((name) => !ours(name));
   if (foreign.length === 0) return;
   throw new SherdError("SHERD_DATA_FOREIGN_FILE", `${data} has no ${CLUSTER_FILE}, but contains ${foreign[0]}.`);

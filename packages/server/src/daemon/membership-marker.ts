@@ -1,7 +1,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { ClusterId } from "../core/base/index.ts";
-import { type ClusterMap, firstIdOf } from "../core/cluster/index.ts";
+import { type ClusterMap, originalIdOf } from "../core/cluster/index.ts";
 import type { Env } from "../core/env/index.ts";
 import { syncDirectory } from "./durable-file.ts";
 
@@ -35,7 +35,7 @@ export class MembershipMarker {
   onMap(map: ClusterMap): void {
     if (this.#done || map.membership === undefined) return;
     this.#done = true;
-    const path = membershipMarkerPath(this.#data, firstIdOf(map));
+    const path = membershipMarkerPath(this.#data, originalIdOf(map));
     try {
       // Other nodes on this host may write the file concurrently. That is harmless, because only its existence matters.
       if (!existsSync(path)) writeFileSync(path, TEXT, { flush: true });

@@ -1,7 +1,7 @@
 import type { Logger } from "pino";
 import type { DebugCommand } from "../core/admin/index.ts";
 import type { BootCounter, ClusterId, DirectoryId, NodeId } from "../core/base/index.ts";
-import type { ClusterMap, DirectoryLevels, Knock, NodeAddresses, UserInfo } from "../core/cluster/index.ts";
+import type { ClusterMap, DirectoryLevels, JoinRequest, NodeAddresses, UserInfo } from "../core/cluster/index.ts";
 import type { NodeStatus } from "../core/node/index.ts";
 import type { CertificateFacts } from "../platform/tls/index.ts";
 import type { TlsSettings } from "./tls.ts";
@@ -30,7 +30,7 @@ export interface GivenSettings {
 /** The state of a node whose directory is not part of a cluster yet. */
 export interface JoinState {
   /** The ids from the node's cluster file, if it has one. */
-  readonly plan: Knock["plan"];
+  readonly plan: JoinRequest["plan"];
   readonly token: string | undefined;
   /** The evidence that the cluster is already bootstrapped, so this node must join it. Undefined if there is none. */
   readonly begun: string | undefined;

@@ -1,15 +1,15 @@
 import { expect, test } from "vitest";
 import { META_GROUP, type NodeId } from "../core/base/index.ts";
-import { type ClusterMap, changeMembers, MembersDraft } from "../core/cluster/index.ts";
+import { type ClusterMap, changeMembers, MembershipDraft } from "../core/cluster/index.ts";
 import { hasPendingMoves } from "./pending-moves.ts";
 import { bootstrapPlan } from "./plan.ts";
 import { summarize } from "./status-summary.ts";
 import { fileWith, statusOf } from "./testing/status-answers.ts";
 
-function changed(map: ClusterMap, change: (draft: MembersDraft) => void): ClusterMap {
-  const draft = new MembersDraft(map);
+function changed(map: ClusterMap, change: (draft: MembershipDraft) => void): ClusterMap {
+  const draft = new MembershipDraft(map);
   change(draft);
-  return changeMembers(map, draft.change as NonNullable<MembersDraft["change"]>, map.version + 1);
+  return changeMembers(map, draft.change as NonNullable<MembershipDraft["change"]>, map.version + 1);
 }
 
 const allUp = (): boolean => true;
@@ -40,7 +40,7 @@ test("a move is pending while a group has both the old replica and the new one",
   const spare = [...plan.nodes.keys()].find((id) => plan.metaReplicas.every(({ node }) => node !== id)) as NodeId;
   expect(
     hasPendingMoves(
-      changed(plan, (draft) => draft.allot(META_GROUP, spare)),
+      changed(plan, (draft) => draft.assignReplica(META_GROUP, spare)),
       allUp,
     ),
   ).toBe(true);

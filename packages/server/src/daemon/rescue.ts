@@ -31,10 +31,10 @@ const RESCUE_MS_MAX: number = REQUEST_MS_MAX + 5_000;
 /** Polls for a rescue request on behalf of a running node. */
 export class RescueWatch {
   readonly #path: string;
-  readonly #node: Pick<NodeApi, "changeUsers" | "complain">;
+  readonly #node: Pick<NodeApi, "changeUsers" | "warnRateLimited">;
   #polling = false;
 
-  constructor(dataDirectory: string, node: Pick<NodeApi, "changeUsers" | "complain">) {
+  constructor(dataDirectory: string, node: Pick<NodeApi, "changeUsers" | "warnRateLimited">) {
     this.#path = dataPaths(dataDirectory).rescue;
     this.#node = node;
   }
@@ -68,7 +68,7 @@ export class RescueWatch {
   }
 
   #complain(message: string): void {
-    this.#node.complain(message, message, {});
+    this.#node.warnRateLimited(message, message, {});
   }
 }
 

@@ -1,5 +1,5 @@
 import type { GroupId, Level, NodeId } from "../core/base/index.ts";
-import { LEVEL_FIRST, META_GROUP } from "../core/base/index.ts";
+import { LEVEL_1, META_GROUP } from "../core/base/index.ts";
 import type { ClusterMap, NodeAddresses, NodeLevels, ReplicaInfo, SlotRange } from "../core/cluster/index.ts";
 import type { GroupStatus, NodeStatus, Problem } from "../core/node/index.ts";
 import { Role } from "../core/raft/index.ts";
@@ -137,11 +137,11 @@ export function summarize(
  */
 export function needsUpgradeTo(level: Level, { ok, nodes, groups }: ClusterStatus): boolean {
   if (!groups.some((group) => group.level !== undefined && group.level < level)) return false;
-  return nodes.some(({ state, levels }) => (state === "unreachable" ? ok : (levels?.marked ?? LEVEL_FIRST) < level));
+  return nodes.some(({ state, levels }) => (state === "unreachable" ? ok : (levels?.marked ?? LEVEL_1) < level));
 }
 
 function highestLevel(replicas: readonly (ReplicaReport | undefined)[]): Level | undefined {
-  const levels = replicas.flatMap((replica) => (replica === undefined ? [] : [replica.level ?? LEVEL_FIRST]));
+  const levels = replicas.flatMap((replica) => (replica === undefined ? [] : [replica.level ?? LEVEL_1]));
   return levels.length === 0 ? undefined : Math.max(...levels);
 }
 

@@ -2,7 +2,7 @@ import type { SecureContextOptions } from "node:tls";
 import { z } from "zod";
 import { type NodeId, nodeId, SherdError } from "../core/base/index.ts";
 import { type ClusterMap, type Membership, membershipOf } from "../core/cluster/index.ts";
-import { askHttp } from "./http-request.ts";
+import { sendHttpRequest } from "./http-request.ts";
 import { STATUS_BYTES_MAX, STATUS_TIMEOUT_MS } from "./limits.ts";
 import { clusterMapSchema } from "./plan-json.ts";
 import { socketText } from "./ports.ts";
@@ -126,8 +126,8 @@ const NOT_ADMITTED: Readonly<Record<number, string>> = {
 
 async function get(host: string, port: number, { tls, authorization }: AskOptions): Promise<string> {
   const headers = authorization === undefined ? {} : { authorization };
-  const limits = { timeoutMs: STATUS_TIMEOUT_MS, answerBytesMax: STATUS_BYTES_MAX };
-  const { status, text } = await askHttp({ host, port, path: "/status", headers, tls, ...limits });
+  const limits = { timeoutMs: STATUS_TIMEOUT_MS, replyBytesMax: STATUS_BYTES_MAX };
+  const { status, text } = await sendHttpRequest({ host, port, path: "/status", headers, tls, ...limits });
   if (status === 200) return text;
   const notAdmitted = NOT_ADMITTED[status];
   throw notAdmitted === undefined ? new Error(`HTTP ${status}`) : new NotAdmitted(notAdmitted);

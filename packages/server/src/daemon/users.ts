@@ -1,4 +1,4 @@
-import { changeRules, DEFAULT_USER, DEFAULT_USER_RULES, hidePassword, readUser } from "../core/access/index.ts";
+import { changeRules, DEFAULT_USER, DEFAULT_USER_RULES, hashPasswordModifier, readUser } from "../core/access/index.ts";
 import { latin1Bytes, SherdError, utf8, utf8Bytes } from "../core/base/index.ts";
 import { type ClusterMap, isUserList, type UserInfo, type UserList } from "../core/cluster/index.ts";
 import type { Disk } from "../core/env/index.ts";
@@ -31,7 +31,7 @@ export function usersOfSettings(
       `requirePass is set, and ${aclFile} also defines the default user: use only one of them.`,
     );
   }
-  const words = ["resetpass", hidePassword(utf8Bytes(`>${requirePass}`), platformSecrets)];
+  const words = ["resetpass", hashPasswordModifier(utf8Bytes(`>${requirePass}`), platformSecrets)];
   const changed = changeRules(DEFAULT_USER_RULES, words);
   if ("problem" in changed) throw new SherdError("SHERD_CONFIG_INVALID", `requirePass: ${changed.problem}.`);
   return [...(users ?? []), { name: DEFAULT_USER, rules: changed.rules }];

@@ -1,5 +1,5 @@
 import { type Document, isNode, LineCounter, type ParsedNode, parseDocument, visit } from "yaml";
-import { firstUnseen } from "../platform/unseen.ts";
+import { firstInvisible } from "../platform/unseen.ts";
 
 interface Fault {
   readonly offset: number;
@@ -54,7 +54,7 @@ export class YamlText {
     const from = this.#text.lastIndexOf("\n", this.#text.lastIndexOf("\n", offset - 1) - 1) + 1;
     const end = this.#text.indexOf("\n", offset);
     const near = this.#text.slice(from, end < 0 ? undefined : end).replace(/[\n\t]/g, " ");
-    const unseen = firstUnseen(near);
+    const unseen = firstInvisible(near);
     return unseen === undefined ? "" : `; ${unseen.name} at ${this.place(from + unseen.at)} is not an ordinary space`;
   }
 

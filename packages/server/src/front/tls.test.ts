@@ -61,7 +61,7 @@ test("the largest value there and back over TLS, in a pipeline with others; TLS 
     ciphers: "DEFAULT@SECLEVEL=0",
   });
   expect(await old.call(["PING"])).toEqual([]);
-  expect(ports.tls.identity.facts).toMatchObject({ handshakes: 2, failedHandshakes: 1, handshakesUnderWay: 0 });
+  expect(ports.tls.identity.facts).toMatchObject({ handshakes: 2, failedHandshakes: 1, handshakesInFlight: 0 });
 });
 
 test("ioredis and node-redis over TLS; a client that does not trust the certificate does not connect", async () => {
@@ -236,11 +236,11 @@ test("a client that never finishes its handshake holds nothing up, and closing d
   const fronts = [await ports.resp(), await ports.http(), await ports.grpc()];
   const silent = fronts.map(({ port }) => connectPlain(port, HOST));
   const closed = silent.map(ended);
-  await expect.poll(() => ports.tls.identity.facts.handshakesUnderWay).toBe(3);
+  await expect.poll(() => ports.tls.identity.facts.handshakesInFlight).toBe(3);
   const client = new Client((fronts[0] as Front).port, { ca: ports.ca });
   expect(await client.call(["PING"])).toEqual(["PONG"]);
   await Promise.all([...fronts.map((front) => front.close()), ...closed]);
-  await expect.poll(() => ports.tls.identity.facts.handshakesUnderWay).toBe(0);
+  await expect.poll(() => ports.tls.identity.facts.handshakesInFlight).toBe(0);
 });
 
 test("handshakes in flight are bounded; established connections continue, and places are freed", async () => {
@@ -249,36 +249,36 @@ test("handshakes in flight are bounded; established connections continue, and pl
   const client = new Client(port, { ca: ports.ca });
   await client.call(["PING"]);
   // Simulates this many handshakes in flight.
-  ports.tls.identity.counts.handshakesUnderWay = TLS_HANDSHAKES_MAX;
+  ports.tls.identity.counts.handshakesInFlight = TLS_HANDSHAKES_MAX;
   const turnedAway = new Client(port, { ca: ports.ca });
   expect(await turnedAway.call(["PING"])).toEqual([]);
   expect(ports.warnings[0]?.fields["kind"]).toBe("TOO_MANY");
   expect(ports.tls.identity.facts.failedHandshakes).toBe(1);
   expect(await client.call(["PING"])).toEqual(["PONG"]);
-  ports.tls.identity.counts.handshakesUnderWay = 0;
+  ports.tls.identity.counts.handshakesInFlight = 0;
   expect(await new Client(port, { ca: ports.ca }).call(["PING"])).toEqual(["PONG"]);
 });
 
 test("handshakes in flight from one address leave room for other addresses", async () => {
   const ports = await Ports.open();
   const { port } = await ports.resp();
-  const { underWayFrom } = ports.tls.identity;
+  const { inFlightByAddress } = ports.tls.identity;
   const open = new Client(port, { ca: ports.ca });
   await open.call(["PING"]);
-  expect([...underWayFrom]).toEqual([]);
+  expect([...inFlightByAddress]).toEqual([]);
   // Simulates this many handshakes in flight.
-  underWayFrom.set(HOST, TLS_HANDSHAKES_PER_ADDRESS_MAX);
+  inFlightByAddress.set(HOST, TLS_HANDSHAKES_PER_ADDRESS_MAX);
   expect(await new Client(port, { ca: ports.ca }).call(["PING"])).toEqual([]);
   expect(ports.warnings[0]?.message).toMatch(/512 TLS handshakes from its address are under way/);
   expect(await open.call(["PING"])).toEqual(["PONG"]);
-  underWayFrom.set("192.0.2.1", TLS_HANDSHAKES_PER_ADDRESS_MAX);
+  inFlightByAddress.set("192.0.2.1", TLS_HANDSHAKES_PER_ADDRESS_MAX);
   // A handshake that ends in any way frees its place.
-  underWayFrom.set(HOST, TLS_HANDSHAKES_PER_ADDRESS_MAX - 1);
+  inFlightByAddress.set(HOST, TLS_HANDSHAKES_PER_ADDRESS_MAX - 1);
   const noise = connectPlain({ port, host: HOST });
   await once(noise, "connect");
-  await expect.poll(() => underWayFrom.get(HOST), { timeout: 10_000 }).toBe(TLS_HANDSHAKES_PER_ADDRESS_MAX);
+  await expect.poll(() => inFlightByAddress.get(HOST), { timeout: 10_000 }).toBe(TLS_HANDSHAKES_PER_ADDRESS_MAX);
   noise.destroy();
-  await expect.poll(() => underWayFrom.get(HOST), { timeout: 10_000 }).toBe(TLS_HANDSHAKES_PER_ADDRESS_MAX - 1);
+  await expect.poll(() => inFlightByAddress.get(HOST), { timeout: 10_000 }).toBe(TLS_HANDSHAKES_PER_ADDRESS_MAX - 1);
   expect(await new Client(port, { ca: ports.ca }).call(["PING"])).toEqual(["PONG"]);
 });
 
@@ -307,7 +307,7 @@ test("garbage in every phase of a handshake closes its own connection and no oth
   const reset = connectPlain(port, HOST);
   await once(reset, "connect");
   reset.resetAndDestroy();
-  await expect.poll(() => ports.tls.identity.facts.handshakesUnderWay).toBe(0);
+  await expect.poll(() => ports.tls.identity.facts.handshakesInFlight).toBe(0);
   expect(ports.connections.size).toBe(1);
 });
 

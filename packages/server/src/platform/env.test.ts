@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PassScheduler } from "./env.ts";
+import { IterationScheduler } from "./env.ts";
 
 /**
  * Counts the turns of Node's event loop until an iteration runs, if `busyLooks` of the turns bring another request and
@@ -7,7 +7,7 @@ import { PassScheduler } from "./env.ts";
  */
 async function roundsUntilPass(busyLooks: number, roundMs = 0): Promise<number> {
   let nowMs = 0;
-  const scheduler = new PassScheduler(() => nowMs);
+  const scheduler = new IterationScheduler(() => nowMs);
   let passes = 0;
   scheduler.start(() => {
     passes += 1;
@@ -39,7 +39,7 @@ test("a request does not wait long for clients that send a lot", async () => {
 });
 
 test("a request made before start runs once afterwards", async () => {
-  const scheduler = new PassScheduler();
+  const scheduler = new IterationScheduler();
   scheduler.request();
   scheduler.request();
   let passes = 0;

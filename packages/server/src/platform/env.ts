@@ -8,7 +8,7 @@ export interface HostEnvOptions {
   /** Logs the error and ends the process before any other code runs. */
   readonly fatal: (error: Error) => never;
   readonly log: Env["log"];
-  readonly requestPass: () => void;
+  readonly requestIteration: () => void;
 }
 
 /** The fastest setting, because clients wait while chunks are compressed. */
@@ -32,7 +32,7 @@ export function platformEnv(options: HostEnvOptions): Env {
       // Corrupt or oversized input is the sender's fault, so it is reported to the caller and is not fatal.
       inflateRaw(bytes, { maxOutputLength: bytesMax }, (error, plain) => done(error === null ? plain : undefined));
     },
-    requestPass: options.requestPass,
+    requestIteration: options.requestIteration,
     fatal: options.fatal,
     log: options.log,
   };
@@ -50,7 +50,7 @@ const LOOKING_MS_MAX = 2;
  * nothing new. An event-loop iteration costs nearly the same for one command as for ten, and under load more commands
  * have already arrived.
  */
-export class PassScheduler {
+export class IterationScheduler {
   #run: (() => void) | undefined;
   #requested = false;
   /** True if there was another request since the last poll. */

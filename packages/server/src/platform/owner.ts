@@ -6,7 +6,7 @@ import { dirname } from "node:path";
  * app`. If the path is missing or inaccessible, describes its nearest accessible ancestor. Returns undefined for other
  * errors, and on systems without Unix file ownership (Windows).
  */
-export function ownersBehind(error: unknown, path: string): string | undefined {
+export function explainPermissionError(error: unknown, path: string): string | undefined {
   const { code, path: exact } = error as NodeJS.ErrnoException;
   const self = process.geteuid?.();
   if ((code !== "EACCES" && code !== "EPERM") || self === undefined) return undefined;

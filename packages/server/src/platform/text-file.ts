@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { readFileSync, statSync } from "node:fs";
 import { TextDecoder } from "node:util";
 import { type ErrorCode, SherdError } from "../core/base/index.ts";
-import { ownersBehind } from "./owner.ts";
+import { explainPermissionError } from "./owner.ts";
 
 /**
  * Reads the text files that users write: settings, cluster files, ACL files, certificates and data to import. All of
@@ -169,7 +169,7 @@ export function readTextFile(
     if (size > TEXT_FILE_BYTES_MAX) throw new Error(`it has ${size} bytes, and ${TEXT_FILE_BYTES_MAX} are allowed`);
     bytes = readFileSync(path);
   } catch (cause) {
-    const why = ownersBehind(cause, path) ?? (cause as Error).message;
+    const why = explainPermissionError(cause, path) ?? (cause as Error).message;
     throw new SherdError(code, `${from} cannot be read: ${why}.`, { cause });
   }
   return textOf(bytes, { from, code });

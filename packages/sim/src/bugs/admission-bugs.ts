@@ -3,13 +3,13 @@ import type { Sabotage } from "../node/index.ts";
 /** A time-sliced read transaction keeps its earlier results even if the keys have changed since. */
 export const slicedReadNotRestarted: Sabotage = {
   node(node) {
-    const { gate } = node;
-    const wait = gate.wait.bind(gate);
-    gate.wait = (turn, ...rest) => {
-      const takeTurn = turn.takeTurn.bind(turn);
-      turn.takeTurn = (workMax) => {
+    const { admission } = node;
+    const wait = admission.wait.bind(admission);
+    admission.wait = (turn, ...rest) => {
+      const runTimeSlice = turn.runTimeSlice.bind(turn);
+      turn.runTimeSlice = (workMax) => {
         if ("partsPlace" in turn) turn.partsPlace = Number.MAX_SAFE_INTEGER;
-        return takeTurn(workMax);
+        return runTimeSlice(workMax);
       };
       wait(turn, ...rest);
     };
@@ -20,9 +20,9 @@ export const slicedReadNotRestarted: Sabotage = {
 /** Admission control queues each request twice. */
 export const readQueuedTwice: Sabotage = {
   node(node) {
-    const { gate } = node;
-    const wait = gate.wait.bind(gate);
-    gate.wait = (...waiting) => {
+    const { admission } = node;
+    const wait = admission.wait.bind(admission);
+    admission.wait = (...waiting) => {
       wait(...waiting);
       wait(...waiting);
     };

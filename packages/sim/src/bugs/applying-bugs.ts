@@ -18,7 +18,7 @@ const BETWEEN_ENTRIES = 1;
 /** A restarted replica forgets which commands of a partly applied entry are done, and applies them again. */
 export const entryPositionLost: Sabotage = {
   store(store) {
-    for (const space of store.spaces) {
+    for (const space of store.keyspaces) {
       const system = space.system.bind(space);
       space.system = (name) => {
         const row = system(name)?.slice();

@@ -36,16 +36,16 @@ function judgedBy(wallMs: () => number, run: NonNullable<CommandSpec["run"]>): N
         return context.delete(...place) && !ended;
       },
       change: (changes) => context.change(changes),
-      lives: (endsAtMs) => endsAtMs === 0 || endsAtMs > wallMs(),
+      isUnexpired: (expiresAtMs) => expiresAtMs === 0 || expiresAtMs > wallMs(),
       values: context.values,
-      usesOf: (key) => context.usesOf(key),
+      accessCountOf: (key) => context.accessCountOf(key),
       slotIn: (database, slot) => context.slotIn(database, slot),
       lastSwapOf: (slot) => context.lastSwapOf(slot),
       latin1: (bytes) => context.latin1(bytes),
       keysOf: (slot) => context.keysOf(slot),
       keyCount: (slot) => context.keyCount(slot),
       lengthOf: (...place) => context.lengthOf(...place),
-      walk: (bytes) => context.walk(bytes),
+      charge: (bytes) => context.charge(bytes),
       get workLeft() {
         return context.workLeft;
       },

@@ -27,7 +27,7 @@ const NEVER_IDLE = 2n ** 50n;
 /** A restarted replica never expires the sessions that it loaded, while the other replicas do. */
 export const sessionsKept: Sabotage = {
   store(store) {
-    for (const space of store.spaces) {
+    for (const space of store.keyspaces) {
       const system = space.system.bind(space);
       space.system = (name) => {
         const row = system(name)?.slice();

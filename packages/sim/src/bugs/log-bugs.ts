@@ -1,7 +1,7 @@
 import { type Index, NO_REPLICA } from "sherd/core/base";
 import type { Disk, DiskFile } from "sherd/core/env";
 import type { Log } from "sherd/core/log";
-import type { Space } from "sherd/core/store";
+import type { Keyspace } from "sherd/core/store";
 import { replaceMethods, type Sabotage, type Sabotaged } from "../node/index.ts";
 
 const EARLY_MS = 0.05;
@@ -103,31 +103,31 @@ export const logLosesLastEntry: Sabotage = {
 /** The WAL is truncated before the rows are in an SSTable, although the engine may silently lose its log's tail. */
 export const truncatedBeforeSstable: Sabotage = {
   store(store) {
-    const watched = (space: Space): Space => {
+    const watched = (space: Keyspace): Keyspace => {
       const setOwner = space.setOwner.bind(space);
       space.setOwner = (owner) =>
         setOwner(
           replaceMethods(owner, {
             onDurable(applied) {
               owner.onDurable(applied);
-              owner.onSettled(applied);
+              owner.onFlushedToTables(applied);
             },
-            onSettled: () => undefined,
+            onFlushedToTables: () => undefined,
           }),
         );
       return space;
     };
-    let begun = store.spaces.length > 0;
-    for (const space of store.spaces) watched(space);
+    let begun = store.keyspaces.length > 0;
+    for (const space of store.keyspaces) watched(space);
     return replaceMethods(store, {
-      settle(done) {
+      flushToTables(done) {
         // A new node's initial state is in no WAL and could not be recovered, so the first call works correctly.
         if (begun) return store.flush(done);
         begun = true;
-        store.settle(done);
+        store.flushToTables(done);
       },
-      createSpace: (group, replica, system, done) =>
-        store.createSpace(group, replica, system, (space) => done(watched(space))),
+      createKeyspace: (group, replica, system, done) =>
+        store.createKeyspace(group, replica, system, (space) => done(watched(space))),
     });
   },
 };

@@ -1,6 +1,6 @@
 import { type GroupId, META_GROUP, utf8, utf8Bytes } from "sherd/core/base";
 import { MAP_CONFLICT, type MembersChange } from "sherd/core/cluster";
-import { decodeMessage, encodeAnswer, encodeMembers, MessageTag } from "sherd/core/messages";
+import { decodeMessage, encodeForwardReply, encodeMembers, MessageTag } from "sherd/core/messages";
 import { decodeConfChange, type Entry, EntryKind, encodeConfChange } from "sherd/core/raft";
 import { replaceMethods, type Sabotage } from "../node/index.ts";
 import type { Bug } from "./bug.ts";
@@ -180,11 +180,11 @@ const conflictAcknowledged: Sabotage = {
   links: (links) =>
     replaceMethods(links, {
       send(to, bytes, ...rest) {
-        const message = bytes[0] === MessageTag.answer ? decodeMessage(bytes) : undefined;
-        const answer = message?.tag === MessageTag.answer ? message.answer : undefined;
+        const message = bytes[0] === MessageTag.forwardReply ? decodeMessage(bytes) : undefined;
+        const answer = message?.tag === MessageTag.forwardReply ? message.answer : undefined;
         if (answer?.reply?.type !== "error" || answer.reply.kind !== MAP_CONFLICT)
           return links.send(to, bytes, ...rest);
-        links.send(to, encodeAnswer({ ...answer, reply: { type: "integer", value: Number(answer.reply.text) } }));
+        links.send(to, encodeForwardReply({ ...answer, reply: { type: "integer", value: Number(answer.reply.text) } }));
       },
     }),
 };

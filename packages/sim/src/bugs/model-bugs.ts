@@ -1,6 +1,6 @@
 import { latin1, latin1Bytes } from "sherd/core/base";
-import { type CommandSpec, NIL_ARRAY, NOT_RESIDENT, type ValueRows } from "sherd/core/command";
-import { decodeKeyTold, KEY_WAIT } from "sherd/core/machine";
+import { type CollectionPages, type CommandSpec, NIL_ARRAY, NOT_RESIDENT } from "sherd/core/command";
+import { decodeKeyOffer, KEY_WAIT } from "sherd/core/machine";
 import type { Request } from "sherd/core/node";
 import { RowKind } from "sherd/core/store";
 import { idOf } from "sherd/core/tree";
@@ -36,9 +36,9 @@ const trimKeepsOneMore = commands(["ltrim"], (run) => (context, slot, args) => {
 
 const failedScriptUndone = commands(["eval", "evalsha"], (run) => (context, slot, args) => {
   const writes: (() => unknown)[] = [];
-  const values = replaceMethods<ValueRows>(context.values, {
+  const values = replaceMethods<CollectionPages>(context.values, {
     putPage: (...page) => void writes.push(() => context.values.putPage(...page)),
-    cut: (...cut) => void writes.push(() => context.values.cut(...cut)),
+    unlink: (...cut) => void writes.push(() => context.values.unlink(...cut)),
   });
   const deferring = replaceMethods(context, { values, change: (rows) => void writes.push(() => context.change(rows)) });
   const reply = run(deferring, slot, args);
@@ -59,7 +59,7 @@ const waitedTimeForgotten = keyWaits(({ args: [first, ...keys] }) => ({
 
 const waitNotRenewed = keyWaits((request) => ({
   complete(reply) {
-    if (decodeKeyTold(reply) !== undefined) request.complete(reply);
+    if (decodeKeyOffer(reply) !== undefined) request.complete(reply);
   },
 }));
 

@@ -71,7 +71,7 @@ function rotateReplies(row: Uint8Array): Uint8Array {
  */
 const loadedRepliesMixed: Sabotage = {
   store(store) {
-    for (const space of store.spaces) {
+    for (const space of store.keyspaces) {
       const system = space.system.bind(space);
       space.system = (name) => {
         const row = system(name);

@@ -1,7 +1,7 @@
 import { latin1 } from "sherd/core/base";
 import type { Engine, EngineBatch } from "sherd/core/env";
 import { decodeMessage, MessageTag } from "sherd/core/messages";
-import type { Space } from "sherd/core/store";
+import type { Keyspace } from "sherd/core/store";
 import { replaceMethods, type Sabotage, type Sabotaged } from "../node/index.ts";
 
 /** Some write batches lose rows, so the data and the applied index are no longer written atomically. */
@@ -145,9 +145,9 @@ export const indexFalseNegative: Sabotage = {
       forgotten.set(key, known);
       return known;
     };
-    const createSpace = store.createSpace.bind(store);
-    store.createSpace = (group, replica, system, done) =>
-      createSpace(group, replica, system, (space) => {
+    const createKeyspace = store.createKeyspace.bind(store);
+    store.createKeyspace = (group, replica, system, done) =>
+      createKeyspace(group, replica, system, (space) => {
         const head = space.head.bind(space);
         space.head = (slot, key) => {
           const row = head(slot, key);
@@ -278,12 +278,12 @@ export function snapshotsMixed(): Sabotage {
 }
 
 /** Applies `spoil` to every live keyspace of the store, including those that are created later. */
-export const inSpaces = (spoil: (space: Space) => void): Sabotage => ({
+export const inSpaces = (spoil: (space: Keyspace) => void): Sabotage => ({
   store: (store) => {
-    for (const space of store.spaces) spoil(space);
-    const createSpace = store.createSpace.bind(store);
-    store.createSpace = (group, replica, system, done) =>
-      createSpace(group, replica, system, (space) => {
+    for (const space of store.keyspaces) spoil(space);
+    const createKeyspace = store.createKeyspace.bind(store);
+    store.createKeyspace = (group, replica, system, done) =>
+      createKeyspace(group, replica, system, (space) => {
         spoil(space);
         done(space);
       });
@@ -293,18 +293,18 @@ export const inSpaces = (spoil: (space: Space) => void): Sabotage => ({
 
 /** A page of a collection is modified in place even while a flush is writing it. */
 export const changedInFlush: Sabotage = inSpaces((space) => {
-  const roomIn = space.roomIn.bind(space);
-  space.roomIn = (slot, name, length, version) => {
+  const editInPlace = space.editInPlace.bind(space);
+  space.editInPlace = (slot, name, length, version) => {
     const page = version === undefined ? space.page(slot, name, false) : undefined;
-    return page?.length === length ? page : roomIn(slot, name, length, version);
+    return page?.length === length ? page : editInPlace(slot, name, length, version);
   };
 });
 
 /** A row that is modified in place keeps its version, so WATCH misses the change. */
 export const versionKept: Sabotage = inSpaces((space) => {
-  const roomIn = space.roomIn.bind(space);
-  space.roomIn = (slot, name, length, version) =>
-    roomIn(slot, name, length, version === undefined ? undefined : space.head(slot, name)?.version);
+  const editInPlace = space.editInPlace.bind(space);
+  space.editInPlace = (slot, name, length, version) =>
+    editInPlace(slot, name, length, version === undefined ? undefined : space.head(slot, name)?.version);
 });
 
 /** Rows that replies reference are not pinned, so they can be modified or overwritten before the replies are sent. */
@@ -316,7 +316,7 @@ export const repliesOverwritten: Sabotage = inSpaces((space) => {
 });
 
 /**
- * A batch that bypassed the engine's log counts as durable, even for `Store.settle`, before its SSTable exists. The
+ * A batch that bypassed the engine's log counts as durable, even for `Store.flushToTables`, before its SSTable exists. The
  * table is delayed until the next batch needs the memory. Otherwise it would be written before the WAL drops anything.
  */
 export const tableNotAwaited: Sabotage = {

@@ -1,6 +1,6 @@
 import { ByteReader, bytesEqual, concatBytes } from "sherd/core/base";
 import type { CommandContext, CommandSpec } from "sherd/core/command";
-import { Parts } from "sherd/core/machine";
+import { SlicedTransaction } from "sherd/core/machine";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 
 type Run = NonNullable<CommandSpec["run"]>;
@@ -54,16 +54,16 @@ export const transactionHalfDone: Sabotage = {
       put: (at, key, row) => (once(key) ? context.put(at, key, row) : undefined),
       delete: (at, key) => once(key) && context.delete(at, key),
       change: (changes) => context.change(changes.filter(({ key }) => once(key))),
-      lives: (endsAtMs) => context.lives(endsAtMs),
+      isUnexpired: (expiresAtMs) => context.isUnexpired(expiresAtMs),
       values: context.values,
-      usesOf: (key) => context.usesOf(key),
+      accessCountOf: (key) => context.accessCountOf(key),
       slotIn: (database, slot) => context.slotIn(database, slot),
       lastSwapOf: (slot) => context.lastSwapOf(slot),
       latin1: (bytes) => context.latin1(bytes),
       keysOf: (slot) => context.keysOf(slot),
       keyCount: (slot) => context.keyCount(slot),
       lengthOf: (...place) => context.lengthOf(...place),
-      walk: (bytes) => context.walk(bytes),
+      charge: (bytes) => context.charge(bytes),
       get workLeft() {
         return context.workLeft;
       },
@@ -90,8 +90,8 @@ export const transactionLimitsReset: Sabotage = {
     return execs((run) => (context, slot, args) => {
       const reply = run(context, slot, args);
       const { parts } = context;
-      if (!(parts instanceof Parts) || !parts.isStopped) return reply;
-      const begin = Parts.prototype.begin.bind(parts);
+      if (!(parts instanceof SlicedTransaction) || !parts.isStopped) return reply;
+      const begin = SlicedTransaction.prototype.begin.bind(parts);
       parts.begin = (rows, scripts) => {
         const { rowsLeft, valuesLeft, workLeft } = rows;
         begin(rows, scripts);

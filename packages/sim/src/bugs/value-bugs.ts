@@ -1,13 +1,13 @@
-import type { CommandContext, CommandSpec, RowEdit, ValueRows } from "sherd/core/command";
+import type { CollectionPages, CommandContext, CommandSpec, RowEdit } from "sherd/core/command";
 import { type CommandOf, replaceMethods, type Sabotage } from "../node/index.ts";
 
-type Make = (values: ValueRows, wallMs: () => number) => Partial<ValueRows>;
+type Make = (values: CollectionPages, wallMs: () => number) => Partial<CollectionPages>;
 
 /** Overrides page operations with those of `make` for one command family. Each process has one wrapper object. */
 const family = (name: string, make: Make): Sabotage => ({
   commands: (commandOf: CommandOf, wallMs) => {
-    const changed = new WeakMap<ValueRows, ValueRows>();
-    const valuesOf = ({ values }: CommandContext): ValueRows => {
+    const changed = new WeakMap<CollectionPages, CollectionPages>();
+    const valuesOf = ({ values }: CommandContext): CollectionPages => {
       const known = changed.get(values) ?? replaceMethods(values, make(values, wallMs));
       changed.set(values, known);
       return known;
@@ -33,8 +33,8 @@ export const fieldsByLocalClock: Sabotage = {
     const spec = commandOf(opcode);
     const { run } = spec ?? {};
     if (spec === undefined || run === undefined || spec.family !== "hash") return spec;
-    const lives = (endsAtMs: number): boolean => endsAtMs === 0 || endsAtMs > wallMs();
-    return { ...spec, run: (context, slot, args) => run(replaceMethods(context, { lives }), slot, args) };
+    const lives = (expiresAtMs: number): boolean => expiresAtMs === 0 || expiresAtMs > wallMs();
+    return { ...spec, run: (context, slot, args) => run(replaceMethods(context, { isUnexpired: lives }), slot, args) };
   },
 };
 
@@ -45,7 +45,7 @@ export const pageForgotten: Sabotage = family("set", (values, wallMs) => ({
 
 /** Only some hosts free the pages that LTRIM unlinks. */
 export const unlinkedPagesKept: Sabotage = family("list", (values, wallMs) => ({
-  cut: (...cut) => (Math.floor(wallMs()) % 2 === 0 ? values.cut(...cut) : undefined),
+  unlink: (...cut) => (Math.floor(wallMs()) % 2 === 0 ? values.unlink(...cut) : undefined),
 }));
 
 /** COPY, MOVE and RENAME reuse the most recently allocated value id, identically on every replica. */
@@ -54,7 +54,7 @@ export const copyReusesId: Sabotage = family("generic", (values) => ({
 }));
 
 /** No replica frees the pages that LTRIM unlinks. */
-export const pagesLeaked: Sabotage = family("list", () => ({ cut: () => undefined }));
+export const pagesLeaked: Sabotage = family("list", () => ({ unlink: () => undefined }));
 
 /** Value ids come from a counter of the process instead of replicated state. */
 export const valueIdsPerProcess: Sabotage = family("sorted-set", (_, wallMs) => {
@@ -94,9 +94,9 @@ export const lastIdForgotten: Sabotage = {
     if (spec === undefined || run === undefined || spec.name !== "xadd") return spec;
     const forgetful = (edit: RowEdit): RowEdit =>
       replaceMethods(edit, {
-        makeIn(room) {
+        applyInPlace(room) {
           const added = room.slice(edit.before - STREAM_ADDED_BYTES, edit.before);
-          edit.makeIn(room);
+          edit.applyInPlace(room);
           room.set(added, edit.after - STREAM_ADDED_BYTES);
         },
       });
@@ -122,7 +122,7 @@ export const deliveryForgotten: Sabotage = {
       ...spec,
       run(context, slot, args) {
         if (!isEighth(context)) return run(context, slot, args);
-        const values = replaceMethods(context.values, { putPage: nothing, editPage: nothing, cut: nothing });
+        const values = replaceMethods(context.values, { putPage: nothing, editPage: nothing, unlink: nothing });
         return run(replaceMethods(context, { values, put: nothing }), slot, args);
       },
     };

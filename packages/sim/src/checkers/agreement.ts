@@ -2,7 +2,7 @@ import {
   crc32,
   type GroupId,
   type Index,
-  LEVEL_FIRST,
+  LEVEL_1,
   type Level,
   META_GROUP,
   type ReplicaId,
@@ -225,7 +225,7 @@ class Watcher implements NodeWatcher {
     this.#applying.changes.push(...changes);
   }
 
-  onPassEnd(node: Node): void {
+  onIterationEnd(node: Node): void {
     const { map } = node;
     for (const replica of node.replicas()) {
       if (replica.stopped !== undefined) continue;
@@ -258,7 +258,7 @@ class Watcher implements NodeWatcher {
     if (step === undefined) return;
     const { group, place, level, commands } = step;
     this.#applying = undefined;
-    if (level === LEVEL_FIRST) this.#agreement.sessions.appliedEntry(group, place / PLACES, commands, this.#name);
+    if (level === LEVEL_1) this.#agreement.sessions.appliedEntry(group, place / PLACES, commands, this.#name);
     else this.#agreement.sessions.applied(group, place, commands[0] as string, this.#name, this.#last.get(group));
     if (!this.#jumping.has(group)) this.#last.set(group, place);
     this.#agreement.effects(group, place, step.effects, this.#name);

@@ -1,5 +1,5 @@
 import { ByteReader } from "sherd/core/base";
-import { type CutPage, idOf, pagesBelow, valuePages } from "sherd/core/tree";
+import { idOf, pagesBelow, type UnlinkedPage, valuePages } from "sherd/core/tree";
 import { Violation } from "../world/index.ts";
 
 /** The name of an item of the garbage collection queue has 8 bytes. That of a page has 10. */
@@ -11,8 +11,12 @@ const HAS_EXCLUSIVE_ID = 8;
 export class StoredPages {
   /** By slot, value id and page number. */
   readonly #pages: Map<string, Uint8Array> = new Map();
-  readonly #owners: { readonly name: string; readonly slot: number; readonly id: number; readonly roots: CutPage[] }[] =
-    [];
+  readonly #owners: {
+    readonly name: string;
+    readonly slot: number;
+    readonly id: number;
+    readonly roots: UnlinkedPage[];
+  }[] = [];
   readonly #keysById: Map<number, string[]> = new Map();
   /** From the system row `values`. */
   nextId = 1;
@@ -35,10 +39,10 @@ export class StoredPages {
 
   #addGarbage(item: ByteReader): void {
     const [slot, id] = [item.u32(), item.u64()];
-    const roots: CutPage[] = [];
+    const roots: UnlinkedPage[] = [];
     while (item.remaining > 0) {
       const [page, flags] = [item.u32(), item.u8()];
-      roots.push({ page, hasMore: (flags & 1) !== 0, hasRests: (flags & 2) !== 0 });
+      roots.push({ page, hasMore: (flags & 1) !== 0, hasOverflowPages: (flags & 2) !== 0 });
     }
     this.#owners.push({ name: "the garbage collection queue", slot, id, roots });
   }
@@ -64,7 +68,7 @@ export class StoredPages {
         if (bytes === undefined) throw broken(`${name} names the page ${page}, which does not exist`);
         if (reached.has(page)) throw broken(`the page ${page} belongs to ${reached.get(page)} and to ${name}`);
         reached.set(page, name);
-        if (next.hasMore) unread.push(...pagesBelow(bytes, next.hasRests));
+        if (next.hasMore) unread.push(...pagesBelow(bytes, next.hasOverflowPages));
       }
     }
     for (const page of this.#pages.keys()) {

@@ -15,22 +15,22 @@ function key(space: number, slot: number, kind: number, name: string): string {
   return latin1(bytes);
 }
 
-function row(version: number, payload: string, endsAtMs = 0): Uint8Array {
-  const header = endsAtMs === 0 ? 10 : 18;
+function row(version: number, payload: string, expiresAtMs = 0): Uint8Array {
+  const header = expiresAtMs === 0 ? 10 : 18;
   const bytes = new Uint8Array(header + payload.length + 4);
   const view = new DataView(bytes.buffer);
   bytes[0] = 1;
-  bytes[1] = endsAtMs === 0 ? 0 : 1;
+  bytes[1] = expiresAtMs === 0 ? 0 : 1;
   view.setBigUint64(2, BigInt(version), true);
-  if (endsAtMs !== 0) view.setBigUint64(10, BigInt(endsAtMs), true);
+  if (expiresAtMs !== 0) view.setBigUint64(10, BigInt(expiresAtMs), true);
   bytes.set(latin1Bytes(payload), header);
   return bytes;
 }
 
 /** The index row that says when a key of slot 5 ends. */
-function ending(endsAtMs: number, name: string): [string, Uint8Array] {
+function ending(expiresAtMs: number, name: string): [string, Uint8Array] {
   const place = new Uint8Array(10);
-  new DataView(place.buffer).setBigUint64(0, BigInt(endsAtMs));
+  new DataView(place.buffer).setBigUint64(0, BigInt(expiresAtMs));
   new DataView(place.buffer).setUint16(8, 5);
   return [key(SPACE, 0xffff, 0x42, latin1(place) + name), new Uint8Array(4)];
 }

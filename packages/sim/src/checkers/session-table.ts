@@ -1,5 +1,5 @@
 import type { GroupId } from "sherd/core/base";
-import { DATABASES, databaseOf, saysAnySlots } from "sherd/core/base";
+import { DATABASES, databaseOf, isInAnySlots } from "sherd/core/base";
 import { commandByOpcode } from "sherd/core/command";
 import {
   CLIENT_SESSION_LIMITS,
@@ -170,7 +170,7 @@ function effective(group: Group, entry: Entry): { readonly commands: Effective[]
       group.clients.close(id as number, base as number);
     }
     if (opcode === Opcode.flush) {
-      flushes.push({ place, database: saysAnySlots(slot) ? group.databases[databaseOf(slot)] : undefined });
+      flushes.push({ place, database: isInAnySlots(slot) ? group.databases[databaseOf(slot)] : undefined });
     }
     if (opcode === Opcode.swap) swap(group.databases, ...(args[0] as unknown as [number, number]));
     const spec = commandByOpcode(opcode);

@@ -21,7 +21,7 @@ export const operatorActions: Readonly<Record<string, Fault>> = {
           const to = others[heir % Math.max(1, others.length)];
           if (to !== undefined) node.raft.transferLeader(replica.group, to.peer);
         }
-        node.env.requestPass();
+        node.env.requestIteration();
       });
       return true;
     },
@@ -38,7 +38,7 @@ export const operatorActions: Readonly<Record<string, Fault>> = {
       const host = context.host(node);
       const { process } = host;
       if (process === undefined || host.node === undefined) return false;
-      process.run(() => host.node?.handOver());
+      process.run(() => host.node?.beginShutdown());
       context.after(withinMs, () => {
         if (process === host.process) crash(context, host, "process", awayMs);
       });

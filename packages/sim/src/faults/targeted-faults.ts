@@ -58,7 +58,7 @@ export const targetedFaults: Readonly<Record<string, Fault>> = {
       };
       process.run(() => {
         store.flush(() => context.after(0, restart));
-        host.node?.requestPass();
+        host.node?.requestIteration();
       });
       return true;
     },
@@ -111,7 +111,7 @@ function transferTo({ hosts }: FaultContext, heir: SimHost): boolean {
     const from = hosts.find(({ node }) => node?.replicaOf(group)?.id === leader);
     from?.process?.run(() => {
       from.node?.raft.transferLeader(group, id);
-      from.node?.requestPass();
+      from.node?.requestIteration();
     });
   }
   return following.length === 0;

@@ -31,7 +31,8 @@ export function faultyLinks(
     send(to, message) {
       const { lossProbability, reorderProbability, duplicateProbability } = network.options;
       if (random.chance(lossProbability)) return world.coverage.count("message lost");
-      if (message[0] === MessageTag.answer && network.repliesLostTo.has(to)) return world.coverage.count("reply lost");
+      if (message[0] === MessageTag.forwardReply && network.repliesLostTo.has(to))
+        return world.coverage.count("reply lost");
       const raft = message[0] === MessageTag.raft;
       if (raft && random.chance(duplicateProbability)) {
         world.coverage.count("message duplicated");

@@ -11,12 +11,12 @@ import {
   utf8,
   utf8Bytes,
 } from "sherd/core/base";
-import { DirectoryLevels, type LevelMarks, mayFound, type NodeInfo, SavedMap } from "sherd/core/cluster";
+import { DirectoryLevels, type LevelMarks, mayBootstrap, type NodeInfo, SavedMap } from "sherd/core/cluster";
 import { commandByOpcode } from "sherd/core/command";
 import type { Disk, Network } from "sherd/core/env";
 import { type Log, type LogHandler, openLog } from "sherd/core/log";
 import { type Node, openNode, TickClock } from "sherd/core/node";
-import { Knocking, openPeers, type Peers, type PeersHandler } from "sherd/core/peer";
+import { JoinClient, openPeers, type Peers, type PeersHandler } from "sherd/core/peer";
 import { createRaftCore, RAFT_CORE_OPTIONS } from "sherd/core/raft";
 import { openStore, type Store } from "sherd/core/store";
 import { faultyLinks } from "../network/index.ts";
@@ -87,9 +87,9 @@ export class Boot {
       const log = watcher.watchLog(sabotage?.log?.(opened, this.#at) ?? opened);
       openStore(env, engine, sizes.store, (found) => {
         const store = sabotage?.store?.(found, this.#at) ?? found;
-        env.pass = () => store.pass();
+        env.pass = () => store.runIteration();
         this.#open({ env, log, store, self, levels, events });
-        env.requestPass();
+        env.requestIteration();
       });
     });
   }
@@ -138,9 +138,9 @@ export class Boot {
     const info = { ...self, id: nodeId(self.directory) };
     const knock = { info, plan: { cluster: plan.clusterId, node: self.id } };
     let over = false;
-    const knocking = new Knocking(env, network, seeds, knock, (verdicts) => {
+    const knocking = new JoinClient(env, network, seeds, knock, (verdicts) => {
       over = true;
-      if (mayFound(verdicts, joinState.changed)) begin();
+      if (mayBootstrap(verdicts, joinState.changed)) begin();
       else this.#after(JOIN_RETRY_MS, () => this.#findPlace(at, network, joinState, begin));
     });
     const tick = (): void => {
@@ -199,7 +199,7 @@ export class Boot {
           lookBytes: sizes.lookBytes,
           warmedFromKeys: 0,
         },
-        gateLimits: sizes.gate,
+        admissionLimits: sizes.admission,
       },
       ready,
       (error) => {
@@ -229,12 +229,12 @@ export class Boot {
       node.components.loop.runIteration();
       clock.afterIteration();
       checkLevels(node);
-      watcher.onPassEnd(node);
+      watcher.onIterationEnd(node);
     };
     world.trace.event(`${self.name} serves`);
     serves(node, store);
     this.#checkSpaces(node);
-    env.requestPass();
+    env.requestIteration();
   }
 
   /** Sets a timer that follows the process's own clock. */
@@ -321,13 +321,13 @@ class LateEvents implements LogHandler, PeersHandler {
     this.#components?.peerEvents.onAddresses(info);
   };
 
-  readonly hasBegun = (): boolean =>
+  readonly isBootstrapped = (): boolean =>
     this.#options.disk.readFile(BOOTSTRAPPED) !== undefined ||
     this.#components?.bootstrapBarrier.missingNodes.length === 0;
 
-  readonly onKnock: NonNullable<PeersHandler["onKnock"]> = (knock, answer) => {
+  readonly onJoinRequest: NonNullable<PeersHandler["onJoinRequest"]> = (knock, answer) => {
     const claim = { certified: true, tokenHash: undefined, nowMs: 0 };
-    this.#components?.mapChanges.onJoinRequest(knock, claim, this.hasBegun(), answer);
+    this.#components?.mapChanges.onJoinRequest(knock, claim, this.isBootstrapped(), answer);
   };
 
   readonly onRefused: PeersHandler["onRefused"] = (code, detail) => {

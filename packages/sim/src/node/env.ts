@@ -76,8 +76,8 @@ export class SimEnv implements Env {
     this.#later(COMPRESS_MS, () => done(plain));
   }
 
-  requestPass(): void {
-    this.#process.request("requestPass");
+  requestIteration(): void {
+    this.#process.request("requestIteration");
     if (this.#passWanted) return;
     this.#passWanted = true;
     this.#later(PASS_MS, () => {
@@ -170,9 +170,9 @@ export class ObservedEngine implements Engine {
     this.#engine.watch(...args);
   }
 
-  settle(...args: Parameters<Engine["settle"]>): void {
+  flushMemtable(...args: Parameters<Engine["flushMemtable"]>): void {
     this.#process.request("engine settle");
-    this.#engine.settle(...args);
+    this.#engine.flushMemtable(...args);
   }
 
   sizeBytes(...args: Parameters<Engine["sizeBytes"]>): void {

@@ -3,7 +3,7 @@ import type { ServerFacts } from "sherd/core/admin";
 import { assert, LEVEL_NEWEST, type Level, SherdError } from "sherd/core/base";
 import { Connections } from "sherd/core/client";
 import type { ClusterMap, LevelMarks, NodeInfo } from "sherd/core/cluster";
-import type { GateLimits } from "sherd/core/gate";
+import type { AdmissionLimits } from "sherd/core/gate";
 import type { LogOptions } from "sherd/core/log";
 import type { ClientSessionLimits, CommandLimits, SessionLimits } from "sherd/core/machine";
 import type { Node } from "sherd/core/node";
@@ -33,7 +33,7 @@ export interface Sizes {
   readonly raft?: Partial<RaftCoreOptions>;
   readonly sessions?: SessionLimits;
   readonly clientSessions?: ClientSessionLimits;
-  readonly gate?: GateLimits;
+  readonly admission?: AdmissionLimits;
   readonly command?: CommandLimits;
   /** The amount of work after which a replica that applies an entry checks whether its time slice is over. */
   readonly lookBytes?: number;

@@ -1,17 +1,17 @@
-import { crc32, LEVEL_FIRST, latin1, type Slot } from "sherd/core/base";
+import { crc32, LEVEL_1, latin1, type Slot } from "sherd/core/base";
 import {
+  type CollectionPages,
   type CommandContext,
   type CommandSpec,
   NOT_RESIDENT,
   type RowEdit,
   slotFor,
-  type TransactionParts,
-  type ValueRows,
+  type TransactionSlices,
 } from "sherd/core/command";
 import type { PeerLinks } from "sherd/core/env";
 import type { Node } from "sherd/core/node";
 import { type Row, RowKind } from "sherd/core/store";
-import { nextEndOf } from "sherd/core/tree";
+import { nextExpiryOf } from "sherd/core/tree";
 import { type Coverage, Violation } from "../world/index.ts";
 import { replaceMethods } from "./observed-raft.ts";
 import type { SimProcess } from "./process.ts";
@@ -43,15 +43,15 @@ function asText(_name: string, value: unknown): unknown {
 
 interface Wanting {
   readonly missing?: readonly unknown[];
-  readonly keysWanted?: number | undefined;
+  readonly keysNeeded?: number | undefined;
 }
 
 /**
  * Whether a NOT_RESIDENT result means that the command exceeded its limits, since no rows or keys are missing. The
  * state machine then replies with an error.
  */
-const isRefused = ({ missing, keysWanted }: CommandContext & Wanting): boolean =>
-  missing?.length === 0 && keysWanted === undefined;
+const isRefused = ({ missing, keysNeeded }: CommandContext & Wanting): boolean =>
+  missing?.length === 0 && keysNeeded === undefined;
 
 /** The recorded effects of a command on its rows. */
 interface Watched {
@@ -68,7 +68,7 @@ function watched(context: CommandContext): Watched {
 
 function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
   /** The recordings of transactions that are suspended between two time slices. */
-  const begun = new WeakMap<TransactionParts, Watched>();
+  const begun = new WeakMap<TransactionSlices, Watched>();
   return (context, slot, args) => {
     const { parts } = context;
     const known = parts?.progress === undefined ? undefined : begun.get(parts);
@@ -81,7 +81,7 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
     const { rows, changes } = seen;
     if (reply !== NOT_RESIDENT || isRefused(context)) {
       const effect = `${JSON.stringify(reply, asText)} ${context.nowMs} ${rows.join(" ")}`;
-      const place = context.level === LEVEL_FIRST ? context.version * PLACES : context.version;
+      const place = context.level === LEVEL_1 ? context.version * PLACES : context.version;
       watcher.onEffect(place, context.level, slot, name, effect, changes);
     }
     return reply;
@@ -89,7 +89,7 @@ function observeRun(name: string, run: Run, watcher: NodeWatcher): Run {
 }
 
 /** Records page writes, because replicas must agree on every page too. */
-function watchValues(values: ValueRows, rows: string[]): ValueRows {
+function watchValues(values: CollectionPages, rows: string[]): CollectionPages {
   return {
     page: (...place) => values.page(...place),
     hasPage: (...place) => values.hasPage(...place),
@@ -105,9 +105,9 @@ function watchValues(values: ValueRows, rows: string[]): ValueRows {
       rows.push(`edit ${slot} ${value} ${number} ${at} ${after} ${entry} ${counts?.join()}`);
       values.editPage(slot, value, edit);
     },
-    cut(slot, value, pages) {
+    unlink(slot, value, pages) {
       rows.push(`cut ${slot} ${value} ${JSON.stringify(pages)}`);
-      values.cut(slot, value, pages);
+      values.unlink(slot, value, pages);
     },
     newValue: () => values.newValue(),
     random: () => values.random(),
@@ -125,8 +125,8 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
     const checksum = crc32(row.payload);
     rows.push(`put ${slot} ${key} ${row.kind} ${row.expiresAtMs} ${row.version} ${checksum}`);
     // Record the earliest expiry of the key or its fields, because expiry changes the row without a command.
-    const nextEndMs = row.kind === RowKind.string ? 0 : nextEndOf(row.payload);
-    changes.push({ slot, key, row: { version: row.version, checksum, expiresAtMs: row.expiresAtMs || nextEndMs } });
+    const nextExpiryMs = row.kind === RowKind.string ? 0 : nextExpiryOf(row.payload);
+    changes.push({ slot, key, row: { version: row.version, checksum, expiresAtMs: row.expiresAtMs || nextExpiryMs } });
   };
   const noteDelete = (slot: Slot, key: string, deleted: boolean): void => {
     rows.push(`delete ${slot} ${key} ${deleted}`);
@@ -136,12 +136,12 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
   let found: Row | null | undefined;
   const editRow = (slot: Slot, keyBytes: Uint8Array, edit: RowEdit): void => {
     const { before, after, bytes } = edit;
-    const makeIn = (room: Uint8Array): void => {
-      edit.makeIn(room);
+    const applyInPlace = (room: Uint8Array): void => {
+      edit.applyInPlace(room);
       const row = { ...(found as Row), version: context.version, payload: room.slice(0, after) };
       notePut(slotFor(slot, keyBytes), context.latin1(keyBytes), row);
     };
-    context.editRow?.(slot, keyBytes, { before, after, bytes, makeIn });
+    context.editRow?.(slot, keyBytes, { before, after, bytes, applyInPlace });
   };
   return {
     nowMs: context.nowMs,
@@ -171,16 +171,16 @@ function watchContext(context: CommandContext, rows: string[], changes: RowChang
       }
       context.change(moved);
     },
-    lives: (endsAtMs) => context.lives(endsAtMs),
+    isUnexpired: (expiresAtMs) => context.isUnexpired(expiresAtMs),
     values: watchValues(context.values, rows),
-    usesOf: (key) => context.usesOf(key),
+    accessCountOf: (key) => context.accessCountOf(key),
     slotIn: (database, slot) => context.slotIn(database, slot),
     lastSwapOf: (slot) => context.lastSwapOf(slot),
     latin1: (bytes) => context.latin1(bytes),
     keysOf: (slot) => context.keysOf(slot),
     keyCount: (slot) => context.keyCount(slot),
     lengthOf: (slot, key) => context.lengthOf(slot, key),
-    walk: (bytes) => context.walk(bytes),
+    charge: (bytes) => context.charge(bytes),
     get workLeft() {
       return context.workLeft;
     },

@@ -73,12 +73,12 @@ class ObservedEvents implements RaftEvents {
     this.#events.onRole(group, role, leader, term);
   }
 
-  onEntriesWanted(group: GroupId, peer: ReplicaId, from: Index, to: Index, bytesMax: number): void {
-    this.#events.onEntriesWanted(group, peer, from, to, bytesMax);
+  onEntriesNeeded(group: GroupId, peer: ReplicaId, from: Index, to: Index, bytesMax: number): void {
+    this.#events.onEntriesNeeded(group, peer, from, to, bytesMax);
   }
 
-  onSnapshotWanted(group: GroupId, peer: ReplicaId, atLeast: Index): void {
-    this.#events.onSnapshotWanted(group, peer, atLeast);
+  onSnapshotNeeded(group: GroupId, peer: ReplicaId, atLeast: Index): void {
+    this.#events.onSnapshotNeeded(group, peer, atLeast);
   }
 
   onConfState(group: GroupId, confState: ConfState): void {

@@ -35,7 +35,7 @@ export interface NodeWatcher extends RaftWatcher {
   onRead(slot: Slot, what: string): () => void;
   /** A message is sent to another node. `request` is its request id, if it expects a reply. */
   onSent(message: Uint8Array, request: bigint | undefined): void;
-  onPassEnd(node: Node): void;
+  onIterationEnd(node: Node): void;
   onProcessEnd(): void;
   /** The rows that the next process will find in the engine. */
   onImage(rows: ReadonlyMap<string, Uint8Array>): void;

@@ -1,5 +1,5 @@
 import { type GroupId, groupId, META_GROUP } from "sherd/core/base";
-import { addToken, emptyMap, emptyNode, letIn } from "sherd/core/cluster";
+import { addToken, admitNode, drainNode, emptyMap } from "sherd/core/cluster";
 import type { ChangeMembers } from "sherd/core/node";
 import { EntryKind } from "sherd/core/raft";
 import { expect, test } from "vitest";
@@ -8,7 +8,7 @@ import { Story } from "../testing/story.ts";
 
 const KIB = 1024;
 /** A node that is away for a while needs a snapshot. */
-const SMALL_LOG = { segmentBytes: 64 * KIB, frameBytesMax: 56 * KIB, retainedBytesMax: 64 * KIB, carryBytesMax: 0 };
+const SMALL_LOG = { segmentBytes: 64 * KIB, frameBytesMax: 56 * KIB, retainedBytesMax: 64 * KIB, rewriteBytesMax: 0 };
 const CERTIFIED = { certified: true, tokenHash: undefined, nowMs: 0 };
 
 /** Stalls applying on node n3, as a full memtable does, until its Raft core accepts a snapshot of the group. */
@@ -76,11 +76,11 @@ function leaveBehind(story: Story, stall: Stall, group: GroupId): void {
   const [n1, n2, n3, n4] = [...story.cluster.hosts, ...story.cluster.spares] as [SimHost, SimHost, SimHost, SimHost];
   story.waitUntil("n3 leads nothing", () => [...n3.node!.replicas()].every(({ leads }) => !leads));
   stall.isStalled = true;
-  change(story, n1, (draft) => letIn(draft, n4.info, CERTIFIED));
+  change(story, n1, (draft) => admitNode(draft, n4.info, CERTIFIED));
   story.waitUntil("n4 is in the map", () => n1.node!.map.nodes.has(n4.info.id));
   n4.plan = emptyMap(n1.node!.map.clusterId);
   n4.start();
-  change(story, n1, (draft) => emptyNode(draft, n2.name, "removed"));
+  change(story, n1, (draft) => drainNode(draft, n2.name, "removed"));
   story.waitUntil("a membership entry is queued", () => stall.hasQueuedChange);
   // The commit index becomes durable with the next entry.
   change(story, n1, (draft) => addToken(draft, { hash: "token", untilMs: 1 }, 0));

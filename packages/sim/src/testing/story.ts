@@ -80,7 +80,7 @@ export class Story {
     const replica = to.node?.replicaOf(this.group);
     from.process?.run(() => {
       if (replica !== undefined) from.node?.raft.transferLeader(this.group, replica.id);
-      from.node?.env.requestPass();
+      from.node?.env.requestIteration();
     });
     this.waitUntil(`${to.name} leads`, () => this.leaders().includes(to) && this.leaders().length === 1);
   }

@@ -1,4 +1,4 @@
-import { type GroupId, LEVEL_2, LEVEL_3, LEVEL_FIRST, type Level, type Slot } from "sherd/core/base";
+import { type GroupId, LEVEL_1, LEVEL_2, LEVEL_3, type Level, type Slot } from "sherd/core/base";
 import type { SimHost } from "../node/index.ts";
 import { Violation, type World } from "../world/index.ts";
 import { slotOf } from "./call.ts";
@@ -94,7 +94,7 @@ export class ModelledClients {
 
   #hasLevel(key: string, wanted: Level): boolean {
     const shard = this.#shardOf(key);
-    const known = this.#levels.get(shard) ?? LEVEL_FIRST;
+    const known = this.#levels.get(shard) ?? LEVEL_1;
     if (known >= wanted) return true;
     const reached = Math.max(known, ...this.#replicasOf(key).map(({ level }) => level));
     this.#levels.set(shard, reached);

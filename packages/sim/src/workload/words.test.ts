@@ -1,5 +1,5 @@
 import { latin1Bytes } from "sherd/core/base";
-import { admit, allCommands, type CommandSpec } from "sherd/core/command";
+import { allCommands, type CommandSpec, validateCommand } from "sherd/core/command";
 import { expect, test } from "vitest";
 import { Random } from "../world/index.ts";
 import { COMMANDS, vocabularyOf, Words } from "./words.ts";
@@ -10,5 +10,7 @@ test.each(COMMANDS)("most generated %s commands are valid", (name) => {
   const random = new Random(1n);
   const spec = all.find((one) => one.name === name) as CommandSpec;
   const made = Array.from({ length: 100 }, () => new Words(random, vocabularyOf(COMMANDS)).command(name).slice(1));
-  expect(made.filter((args) => typeof admit(spec, args.map(latin1Bytes)) === "number").length).toBeGreaterThan(50);
+  expect(
+    made.filter((args) => typeof validateCommand(spec, args.map(latin1Bytes)) === "number").length,
+  ).toBeGreaterThan(50);
 });

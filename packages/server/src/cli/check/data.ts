@@ -17,7 +17,7 @@ const env: Env = platformEnv({
     process.exit(2);
   },
   log: (_level, message) => process.stderr.write(`${message}\n`),
-  requestPass: () => undefined,
+  requestIteration: () => undefined,
 });
 
 /**

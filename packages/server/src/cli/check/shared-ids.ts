@@ -1,11 +1,11 @@
-import { ByteReader, LEVEL_3, LEVEL_FIRST, type Slot } from "../../core/base/index.ts";
-import { RowKind, type StoredPart, type StoredRows, type StoredSpace } from "../../core/store/index.ts";
+import { ByteReader, LEVEL_1, LEVEL_3, type Slot } from "../../core/base/index.ts";
+import { RowKind, type StoredKeyspace, type StoredPart, type StoredRows } from "../../core/store/index.ts";
 import { hasLegacyId, idOf, pagesBelow, valuePages } from "../../core/tree/index.ts";
 import { describeBytes } from "../target/types.ts";
 import { pageName, type ValueProblem } from "./stored-values.ts";
 
 interface Holder {
-  readonly space: StoredSpace;
+  readonly space: StoredKeyspace;
   readonly slot: Slot;
   readonly key: Uint8Array;
   readonly payload: Uint8Array;
@@ -35,12 +35,12 @@ const FINISH = "Run `sherd cluster upgrade --finish` before it is written again"
  * level 3 and safe from then on.
  */
 export async function checkValueIds(rows: StoredRows, report: (problem: ValueProblem) => void): Promise<void> {
-  const spaces = await new Promise<readonly StoredSpace[]>((resolve) => rows.spaces(resolve));
+  const spaces = await new Promise<readonly StoredKeyspace[]>((resolve) => rows.keyspaces(resolve));
   for (const first of spaces.filter(({ database }) => database === 0)) {
     const system = (name: string): Promise<Uint8Array | undefined> =>
-      new Promise((resolve) => rows.system(first.space, name, resolve));
+      new Promise((resolve) => rows.system(first.keyspace, name, resolve));
     const [levelRow, valuesRow] = [await system("level"), await system("values")];
-    const isHarmless = (levelRow === undefined ? LEVEL_FIRST : new ByteReader(levelRow).u16()) >= LEVEL_3;
+    const isHarmless = (levelRow === undefined ? LEVEL_1 : new ByteReader(levelRow).u16()) >= LEVEL_3;
     const nextId = valuesRow === undefined ? 1 : new ByteReader(valuesRow).u64();
     const databases = spaces.filter(({ group }) => group === first.group);
     for (const [id, holders] of await suspects(rows, databases, nextId)) {
@@ -71,7 +71,7 @@ export async function checkValueIds(rows: StoredRows, report: (problem: ValuePro
  */
 async function suspects(
   rows: StoredRows,
-  databases: readonly StoredSpace[],
+  databases: readonly StoredKeyspace[],
   nextId: number,
 ): Promise<Map<number, Holder[]>> {
   const found = new Map<number, Holder[]>();
@@ -89,11 +89,11 @@ async function suspects(
 }
 
 /** Rows that cannot be read are skipped here, because `StoredValues` reports them. */
-async function* holdersIn(rows: StoredRows, databases: readonly StoredSpace[]): AsyncGenerator<Holder> {
+async function* holdersIn(rows: StoredRows, databases: readonly StoredKeyspace[]): AsyncGenerator<Holder> {
   for (const space of databases) {
     let from: Uint8Array | undefined;
     do {
-      const part = await new Promise<StoredPart>((resolve) => rows.part(space.space, "keys", from, resolve));
+      const part = await new Promise<StoredPart>((resolve) => rows.part(space.keyspace, "keys", from, resolve));
       for (const { slot, name, row } of part.rows) {
         if (row !== undefined && row.kind !== RowKind.string && idOf(row.payload) !== 0) {
           yield { space, slot, key: name, payload: row.payload };
@@ -120,9 +120,9 @@ async function withCommonPages(rows: StoredRows, id: number, holders: readonly H
       if (!next.hasMore) continue;
       const names = [pageName(id, next.page)];
       const [bytes] = await new Promise<readonly (Uint8Array | undefined)[]>((resolve) =>
-        rows.pages(space.space, slot, names, resolve),
+        rows.pages(space.keyspace, slot, names, resolve),
       );
-      if (bytes !== undefined) unread.push(...pagesBelow(bytes, next.hasRests));
+      if (bytes !== undefined) unread.push(...pagesBelow(bytes, next.hasOverflowPages));
     }
   }
   return overlapping;

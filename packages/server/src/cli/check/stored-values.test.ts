@@ -65,7 +65,7 @@ test("intact values pass, even while pages await garbage collection", async () =
   expect(problems).toEqual([]);
   expect(checked).toMatchObject({ keys: 7, values: 6 });
   expect(checked.pages).toBeGreaterThan(300);
-  expect(replica.machine.hasCutPages).toBe(true);
+  expect(replica.machine.hasUnlinkedPages).toBe(true);
 });
 
 /** Returns the engine's key and value of every page. */

@@ -1,14 +1,14 @@
 import { hashSlotOf, type Slot } from "../../core/base/index.ts";
-import { type Row, RowKind, type StoredPart, type StoredRows, type StoredSpace } from "../../core/store/index.ts";
+import { type Row, RowKind, type StoredKeyspace, type StoredPart, type StoredRows } from "../../core/store/index.ts";
 import {
-  type CutPage,
-  type EntryPlace,
+  type EntrySortKey,
   hasClaimPage,
   idOf,
   inspectPage,
-  isBehind,
+  mayFollow,
   pagesBelow,
   rootsOf,
+  type UnlinkedPage,
 } from "../../core/tree/index.ts";
 
 /** The number of B+tree pages that are read in one batch. */
@@ -20,7 +20,7 @@ const ITEM_NAME_BYTES = 8;
 
 /** A problem found in the stored data, with its location. */
 export interface ValueProblem {
-  readonly space: StoredSpace;
+  readonly space: StoredKeyspace;
   readonly slot: Slot;
   /** Undefined if the problem does not belong to a key. */
   readonly key: Uint8Array | undefined;
@@ -65,7 +65,7 @@ export class StoredValues {
   }
 
   async run(onProgress: (keys: number) => void = () => undefined): Promise<void> {
-    const spaces = await new Promise<readonly StoredSpace[]>((resolve) => this.#rows.spaces(resolve));
+    const spaces = await new Promise<readonly StoredKeyspace[]>((resolve) => this.#rows.keyspaces(resolve));
     for (const space of spaces)
       await new KeyspaceCheck(this.#rows, space, this.checked, this.#report, onProgress).run();
   }
@@ -76,7 +76,7 @@ type Pages = Map<number, number>;
 
 class KeyspaceCheck {
   readonly #rows: StoredRows;
-  readonly #space: StoredSpace;
+  readonly #space: StoredKeyspace;
   readonly #checked: ValuesChecked;
   readonly #report: (problem: ValueProblem) => void;
   readonly #onProgress: (keys: number) => void;
@@ -85,7 +85,7 @@ class KeyspaceCheck {
 
   constructor(
     rows: StoredRows,
-    space: StoredSpace,
+    space: StoredKeyspace,
     checked: ValuesChecked,
     report: (problem: ValueProblem) => void,
     onProgress: (keys: number) => void,
@@ -126,13 +126,15 @@ class KeyspaceCheck {
   async *#parts(what: "keys" | "pages"): AsyncGenerator<StoredPart["rows"]> {
     let from: Uint8Array | undefined;
     do {
-      const part = await new Promise<StoredPart>((resolve) => this.#rows.part(this.#space.space, what, from, resolve));
-      if (part.damage !== undefined) {
+      const part = await new Promise<StoredPart>((resolve) =>
+        this.#rows.part(this.#space.keyspace, what, from, resolve),
+      );
+      if (part.corruption !== undefined) {
         this.#report({
           space: this.#space,
           slot: 0 as Slot,
           key: undefined,
-          what: `rows cannot be read: ${part.damage}`,
+          what: `rows cannot be read: ${part.corruption}`,
         });
       }
       yield part.rows;
@@ -200,7 +202,7 @@ class KeyspaceCheck {
 
   #read(slot: Slot, id: number, pages: readonly number[]): Promise<readonly (Uint8Array | undefined)[]> {
     const names = pages.map((page) => pageName(id, page));
-    return new Promise((resolve) => this.#rows.pages(this.#space.space, slot, names, resolve));
+    return new Promise((resolve) => this.#rows.pages(this.#space.keyspace, slot, names, resolve));
   }
 
   /** Counts the pages in the garbage collection queue, including their descendants. */
@@ -209,7 +211,7 @@ class KeyspaceCheck {
       const items = rows.filter(({ name }) => name.length === ITEM_NAME_BYTES);
       const names = items.map(({ name }) => Buffer.from(name).toString("latin1"));
       const found = await new Promise<readonly (Uint8Array | undefined)[]>((resolve) =>
-        this.#rows.pages(this.#space.space, 0 as Slot, names, resolve),
+        this.#rows.pages(this.#space.keyspace, 0 as Slot, names, resolve),
       );
       for (const item of found) if (item !== undefined) await this.#countUnlinked(Buffer.from(item));
       // The queue's items are stored in slot 0, among the pages of collections.
@@ -220,16 +222,16 @@ class KeyspaceCheck {
   async #countUnlinked(item: Buffer): Promise<void> {
     const slot = hashSlotOf(item.readUInt32LE(0) as Slot);
     const id = Number(item.readBigUInt64LE(4));
-    let pages: CutPage[] = [];
+    let pages: UnlinkedPage[] = [];
     for (let at = 12; at < item.length; at += 5) {
       const flags = item[at + 4] as number;
-      pages.push({ page: item.readUInt32LE(at), hasMore: (flags & 1) !== 0, hasRests: (flags & 2) !== 0 });
+      pages.push({ page: item.readUInt32LE(at), hasMore: (flags & 1) !== 0, hasOverflowPages: (flags & 2) !== 0 });
     }
     const counts = this.#unlinked.get(slot) ?? new Map<number, number>();
     this.#unlinked.set(slot, counts);
     while (pages.length > 0) {
       counts.set(id, (counts.get(id) ?? 0) + pages.length);
-      const more: CutPage[] = [];
+      const more: UnlinkedPage[] = [];
       const inner = pages.filter(({ hasMore }) => hasMore);
       for (let at = 0; at < inner.length; at += PAGES_AT_ONCE) {
         const some = inner.slice(at, at + PAGES_AT_ONCE);
@@ -239,7 +241,7 @@ class KeyspaceCheck {
           some.map(({ page }) => page),
         );
         for (const [n, bytes] of read.entries()) {
-          if (bytes !== undefined) more.push(...pagesBelow(bytes, (some[n] as CutPage).hasRests));
+          if (bytes !== undefined) more.push(...pagesBelow(bytes, (some[n] as UnlinkedPage).hasOverflowPages));
         }
       }
       pages = more;
@@ -252,7 +254,7 @@ class TreeCheck {
   /** The number of pages visited. */
   pages = 0;
   readonly #read: (pages: readonly number[]) => Promise<readonly (Uint8Array | undefined)[]>;
-  #last: EntryPlace | undefined;
+  #last: EntrySortKey | undefined;
 
   constructor(read: (pages: readonly number[]) => Promise<readonly (Uint8Array | undefined)[]>) {
     this.#read = read;
@@ -282,11 +284,11 @@ class TreeCheck {
 
   /** Verifies a subtree and returns its number of elements. */
   async #subtree(number: number, page: Uint8Array): Promise<number> {
-    const { level, entries, children, rests, places } = inspectPage(page);
+    const { level, entries, children, overflowPages: rests, sortKeys: places } = inspectPage(page);
     await this.#pagesOf(rests, OVERFLOW_PAGES_AT_ONCE);
     if (level === 0) {
       for (const place of places) {
-        if (this.#last !== undefined && !isBehind(place, this.#last)) {
+        if (this.#last !== undefined && !mayFollow(place, this.#last)) {
           throw new CorruptValue(`the elements of its page ${number} are out of order`);
         }
         this.#last = place;

@@ -4,7 +4,7 @@ import { Reader } from "./read.ts";
 import type { Sink } from "./record.ts";
 import { Source } from "./source.ts";
 import type { Store } from "./store.ts";
-import { walkAllKeys } from "./walk.ts";
+import { scanAllKeys } from "./walk.ts";
 
 /** Gives all keys of all databases to the sink, one database after the other. */
 export async function readStore(store: Store, sink: Sink): Promise<void> {
@@ -23,12 +23,12 @@ export async function readStore(store: Store, sink: Sink): Promise<void> {
 /** Gives the keys of the store's own database to the sink. */
 export async function readDatabase(store: Store, sink: Sink): Promise<void> {
   const reader = new Reader(await Source.open(store));
-  await walkAllKeys(store, (keys) => reader.read(keys, sink));
+  await scanAllKeys(store, (keys) => reader.read(keys, sink));
 }
 
 function leaveOutDatabase(store: Store, sink: Sink): Promise<void> {
   const reason = `only databases 0 to ${DATABASES - 1} are supported`;
-  return walkAllKeys(store, async (keys) => {
+  return scanAllKeys(store, async (keys) => {
     for (const key of keys) await sink.leaveOut({ database: store.database, key, reason });
   });
 }

@@ -22,7 +22,7 @@ type Walk = () => Promise<void>;
  * Calls `take` with every key that exists from the start to the end of the scan, with several pages in flight. Each key comes
  * once, unless a Redis shrinks its hash table meanwhile.
  */
-export async function walkAllKeys(store: Store, take: TakeKeys): Promise<void> {
+export async function scanAllKeys(store: Store, take: TakeKeys): Promise<void> {
   const isRedisCluster = store.topology.kind === "cluster";
   if (isRedisCluster) await mustNotMoveSlots(store);
   const walks = walksOf(store, take);

@@ -1,7 +1,7 @@
 import { createWriteStream, existsSync, realpathSync, rmSync, statSync } from "node:fs";
 import { finished } from "node:stream/promises";
 import { SherdError } from "../../core/base/index.ts";
-import { BESIDE, renameDurably } from "../../daemon/durable-file.ts";
+import { renameDurably, TEMP_SUFFIX } from "../../daemon/durable-file.ts";
 import { Budget } from "./budget.ts";
 import { fileError, namingFile, STANDARD } from "./file-errors.ts";
 import { UNSPOOLED_BYTES_MAX } from "./limits.ts";
@@ -33,7 +33,7 @@ export function writeExport(path: string, fill: Fill, scripts: readonly Uint8Arr
     // A device or a pipe cannot be replaced. Of a symbolic link, the target is replaced.
     const isFile = stats === undefined || stats.isFile();
     const target = stats?.isFile() === true ? realpathSync(path) : path;
-    const temporary = isFile ? `${target}.${process.pid}${BESIDE}` : target;
+    const temporary = isFile ? `${target}.${process.pid}${TEMP_SUFFIX}` : target;
     const output = createWriteStream(temporary, { flush: isFile });
     try {
       const written = await writeSections(writerTo(output, path), fill, scripts);

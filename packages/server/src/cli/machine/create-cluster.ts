@@ -74,8 +74,8 @@ export class ClusterCreation {
     const { machines, location } = this.#desired;
     // Wait for all hosts even if one fails, so that `undo` knows every directory that was created.
     const added = await Promise.allSettled(
-      machines.map(async (machine, site) => {
-        const nodes = this.#spread.filter((one) => one.site === site).map(({ node }) => node.name);
+      machines.map(async (machine, dependencies) => {
+        const nodes = this.#spread.filter((one) => one.dependencies === dependencies).map(({ node }) => node.name);
         const { made } = await this.#request(machine, "add", { location, file: this.file, nodes });
         if (made) this.#made.push(machine);
       }),
@@ -95,9 +95,9 @@ export class ClusterCreation {
     if (this.#made.length === 0) return stays;
     try {
       const nodes = await this.#nodes(this.#made);
-      if (hasBegun(nodes)) return stays;
+      if (isBootstrapped(nodes)) return stays;
       await Promise.all(nodes.map((found) => this.#request(found.machine, "stop", placeOf(found))));
-      if (hasBegun(await this.#nodes(this.#made))) {
+      if (isBootstrapped(await this.#nodes(this.#made))) {
         await this.#startAll(nodes);
         return stays;
       }
@@ -120,7 +120,7 @@ export class ClusterCreation {
   }
 }
 
-const hasBegun = (nodes: readonly FoundNode[]): boolean => nodes.some(({ report }) => report.begun);
+const isBootstrapped = (nodes: readonly FoundNode[]): boolean => nodes.some(({ report }) => report.begun);
 
 /** Compares two cluster files, ignoring the cluster id and the ports, which the first attempt chose. */
 function isSameShape(there: ClusterFile, desired: ClusterFile): boolean {

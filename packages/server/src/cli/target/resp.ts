@@ -1,6 +1,6 @@
 import { type Answer as ClientAnswer, ClientError, ClusterConnections, RespConnection, RespError } from "@sherd/client";
 import { SherdError, utf8Bytes } from "../../core/base/index.ts";
-import { oddityOf } from "../../platform/unseen.ts";
+import { hiddenDifferenceOf } from "../../platform/unseen.ts";
 import type { RespAddress, TargetAddress } from "../options.ts";
 import { diagnoseTlsMismatch } from "../tls-mismatch.ts";
 import {
@@ -48,7 +48,7 @@ async function openAndProbe({ host, port, tls, credentials, database }: RespAddr
       const refused = `RESP at ${host}:${port}: database ${database} cannot be selected: ${sentence(reason)}`;
       throw new SherdError("SHERD_CONFIG_INVALID", refused, { cause: error });
     }
-    const oddity = oddityOf(credentials?.password ?? "");
+    const oddity = hiddenDifferenceOf(credentials?.password ?? "");
     const hint = oddity === undefined ? "" : ` The password may contain an unintended character: ${oddity}.`;
     throw new SherdError("SHERD_NOT_ADMITTED", detail + hint, { cause: error });
   }

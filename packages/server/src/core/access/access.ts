@@ -1,7 +1,7 @@
 import { latin1 } from "../base/index.ts";
 import { AccessLog } from "./access-log.ts";
 import { PASSWORD_BYTES_MAX } from "./rules.ts";
-import { type Secrets, sameText } from "./secrets.ts";
+import { constantTimeEqual, type Secrets } from "./secrets.ts";
 import { DEFAULT_USER, DEFAULT_USER_RULES, readUser, type StoredUser, type User } from "./user.ts";
 
 const DEFAULT: User = readUser({ name: DEFAULT_USER, rules: DEFAULT_USER_RULES });
@@ -126,7 +126,7 @@ export class Access {
     let right = this.#current && user?.nopass === true;
     for (const known of user?.passwords ?? []) {
       // Compare with every password, so that timing does not reveal which one matched.
-      if (sameText(known, hash)) right = true;
+      if (constantTimeEqual(known, hash)) right = true;
     }
     return right && user?.enabled === true ? user : undefined;
   }

@@ -1,5 +1,5 @@
 import { latin1, latin1Bytes, USERS_MAX } from "../base/index.ts";
-import { hidePassword, userName } from "./rules.ts";
+import { hashPasswordModifier, userName } from "./rules.ts";
 import type { Secrets } from "./secrets.ts";
 import { changeRules, type StoredUser } from "./user.ts";
 
@@ -22,7 +22,7 @@ export function parseAclFile(
     if (name === undefined) return wrong("the user name is missing or invalid");
     if (users.some((other) => other.name === name)) return wrong("the user is defined twice");
     if (users.length >= USERS_MAX) return wrong(`there are more than ${USERS_MAX} users`);
-    const modifiers = words.slice(2).map((word) => hidePassword(latin1Bytes(word), secrets));
+    const modifiers = words.slice(2).map((word) => hashPasswordModifier(latin1Bytes(word), secrets));
     const changed = changeRules(undefined, modifiers);
     // Report the position, not the text: the text may be part of a password that contains a space.
     if ("problem" in changed) return wrong(`${changed.problem} (word ${changed.at + 3} of the line)`);

@@ -14,8 +14,8 @@ export { AccessLog, type AccessLogEntry } from "./access-log.ts";
 export { type Denial, denialOf, denialText, isAlwaysAllowed } from "./denial.ts";
 export { parseAclFile } from "./file.ts";
 export { categoryNames, commandsOf } from "./known-commands.ts";
-export { hidePassword, userName } from "./rules.ts";
-export { type Secrets, sameText } from "./secrets.ts";
+export { hashPasswordModifier, userName } from "./rules.ts";
+export { constantTimeEqual, type Secrets } from "./secrets.ts";
 export {
   changeRules,
   DEFAULT_USER,

@@ -6,8 +6,8 @@ import {
   Access,
   changeRules,
   describeUser,
+  hashPasswordModifier,
   hasPasswords,
-  hidePassword,
   parseAclFile,
   readUser,
   type StoredUser,
@@ -17,7 +17,7 @@ import { rulesOf, testSecrets } from "./testing/rules.ts";
 const HASH = testSecrets.sha256Hex(utf8Bytes("pw"));
 
 const problemOf = (text: string): string | undefined => {
-  const changed = changeRules(undefined, [hidePassword(utf8Bytes(text), testSecrets)]);
+  const changed = changeRules(undefined, [hashPasswordModifier(utf8Bytes(text), testSecrets)]);
   return "problem" in changed ? changed.problem : undefined;
 };
 
@@ -106,7 +106,7 @@ const modifier = fc.oneof(
 function applied(modifiers: readonly string[]): string {
   let rules = rulesOf("off");
   for (const one of modifiers) {
-    const changed = changeRules(rules, [hidePassword(Buffer.from(one, "latin1"), testSecrets)]);
+    const changed = changeRules(rules, [hashPasswordModifier(Buffer.from(one, "latin1"), testSecrets)]);
     if ("rules" in changed) rules = changed.rules;
   }
   return rules;

@@ -54,7 +54,7 @@ export class Rules {
   }
 
   /**
-   * Applies one modifier of ACL SETUSER, which must have passed through `hidePassword`. Returns an error message if it
+   * Applies one modifier of ACL SETUSER, which must have passed through `hashPasswordModifier`. Returns an error message if it
    * is invalid.
    */
   apply(text: string): string | undefined {
@@ -239,7 +239,7 @@ export class Rules {
  * Returns a modifier of ACL SETUSER as latin1, with any password replaced by its hash: `>pw` becomes `#hash`, and `<pw`
  * becomes `!hash`. If the password is too long, only the sign is returned.
  */
-export function hidePassword(modifier: Uint8Array, secrets: Secrets): string {
+export function hashPasswordModifier(modifier: Uint8Array, secrets: Secrets): string {
   const text = latin1(modifier);
   const sign = text.slice(0, 1);
   if (sign !== ">" && sign !== "<") return text;

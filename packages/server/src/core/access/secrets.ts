@@ -7,7 +7,7 @@ export interface Secrets {
 }
 
 /** Compares two strings in constant time, so that timing does not reveal where they differ. */
-export function sameText(left: string, right: string): boolean {
+export function constantTimeEqual(left: string, right: string): boolean {
   if (left.length !== right.length) return false;
   let difference = 0;
   for (let at = 0; at < left.length; at += 1) difference |= left.charCodeAt(at) ^ right.charCodeAt(at);

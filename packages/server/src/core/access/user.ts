@@ -68,7 +68,7 @@ export function readUser({ name, rules }: StoredUser): User {
 /**
  * Applies the modifiers of ACL SETUSER to `rules`, which is undefined for a new user. Returns the new rules in
  * canonical form, or Redis' error message and the index of the invalid modifier. Passwords must already be hashed
- * (`hidePassword`).
+ * (`hashPasswordModifier`).
  */
 export function changeRules(
   rules: string | undefined,

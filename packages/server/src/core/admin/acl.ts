@@ -8,13 +8,13 @@ import {
   denialOf,
   denialText,
   describeUser,
-  hidePassword,
+  hashPasswordModifier,
   userLine,
   userName,
 } from "../access/index.ts";
 import { latin1, latin1Bytes, USER_RULES_BYTES_MAX, utf8, utf8Bytes } from "../base/index.ts";
 import {
-  type Answers,
+  AsyncReply,
   arityFits,
   array,
   type CommandSpec,
@@ -22,9 +22,9 @@ import {
   err,
   findSubcommand,
   integer,
-  Later,
   NIL,
   NOT_AN_INTEGER,
+  type NodeHandlers,
   OK,
   parseInt64,
   type Reply,
@@ -33,7 +33,7 @@ import {
   wrongForm,
 } from "../command/index.ts";
 import type { ChangeUsers, NodeApi } from "../node/index.ts";
-import type { Caller, Sources } from "./sources.ts";
+import type { AdminSources, Caller } from "./sources.ts";
 
 /** User names and rules are stored as the latin1 decoding of their bytes. */
 const bulk = (text: string): Reply => ({ type: "bulk", bytes: latin1Bytes(text) });
@@ -60,8 +60,8 @@ const BITS_PER_HEX_DIGIT = 4;
 /** The number of entries that ACL LOG shows by default. */
 const LOG_COUNT_DEFAULT = 10;
 
-function change(node: NodeApi, make: ChangeUsers, done: () => Reply): Later {
-  const later = new Later();
+function change(node: NodeApi, make: ChangeUsers, done: () => Reply): AsyncReply {
+  const later = new AsyncReply();
   node.changeUsers(make, (reply) => later.complete(reply === OK ? done() : reply));
   return later;
 }
@@ -79,13 +79,13 @@ function storedBytes(modifiers: readonly Uint8Array[]): number {
 
 const isPassword = (modifier: Uint8Array): boolean => /^[<>]/.test(latin1(modifier.subarray(0, 1)));
 
-function setUser(args: readonly Uint8Array[], { node, access }: Sources): Reply | Later {
+function setUser(args: readonly Uint8Array[], { node, access }: AdminSources): Reply | AsyncReply {
   const [nameBytes, ...modifiers] = args as [Uint8Array, ...Uint8Array[]];
   const name = userName(nameBytes);
   if (name === undefined) return BAD_NAME;
   if (storedBytes(modifiers) > USER_RULES_BYTES_MAX) return TOO_MANY_RULES;
   // Hash the passwords now, because the rules are retained after this call and plaintext passwords must not be.
-  const hidden = modifiers.map((modifier) => hidePassword(modifier, access.secrets));
+  const hidden = modifiers.map((modifier) => hashPasswordModifier(modifier, access.secrets));
   const shown = modifiers.map((modifier) => quoted(isPassword(modifier) ? modifier.subarray(0, 1) : modifier));
   return change(
     node,
@@ -99,7 +99,7 @@ function setUser(args: readonly Uint8Array[], { node, access }: Sources): Reply 
   );
 }
 
-function deleteUsers(args: readonly Uint8Array[], { node }: Sources): Reply | Later {
+function deleteUsers(args: readonly Uint8Array[], { node }: AdminSources): Reply | AsyncReply {
   const names = new Set(args.map((arg) => latin1(arg)));
   if (names.has(DEFAULT_USER)) return DEFAULT_NOT_REMOVABLE;
   const deleted = new Set<string>();
@@ -114,7 +114,7 @@ function deleteUsers(args: readonly Uint8Array[], { node }: Sources): Reply | La
   );
 }
 
-function getUser(args: readonly Uint8Array[], { access }: Sources): Reply {
+function getUser(args: readonly Uint8Array[], { access }: AdminSources): Reply {
   const user = access.users.get(latin1(args[0] as Uint8Array));
   if (user === undefined) return NIL;
   const { flags, passwords, commands, keys, channels } = describeUser(user);
@@ -136,7 +136,7 @@ function categories([category, ...more]: readonly Uint8Array[]): Reply {
   return array(commands.map(({ name }) => bulk(name)));
 }
 
-function generatePassword([requested, ...more]: readonly Uint8Array[], { access }: Sources): Reply {
+function generatePassword([requested, ...more]: readonly Uint8Array[], { access }: AdminSources): Reply {
   if (more.length > 0) return wrongForm("ACL", "genpass");
   const given = requested === undefined ? BigInt(GENPASS_BITS_DEFAULT) : parseInt64(requested);
   if (given === undefined) return NOT_AN_INTEGER;
@@ -148,7 +148,7 @@ function generatePassword([requested, ...more]: readonly Uint8Array[], { access 
   return bulk(hex.slice(0, digits));
 }
 
-function dryRun(args: readonly Uint8Array[], { access }: Sources): Reply {
+function dryRun(args: readonly Uint8Array[], { access }: AdminSources): Reply {
   const [userBytes, nameBytes, ...own] = args as [Uint8Array, Uint8Array, ...Uint8Array[]];
   const user = access.users.get(latin1(userBytes));
   if (user === undefined) return err(`User '${quoted(userBytes)}' not found`);
@@ -162,7 +162,7 @@ function dryRun(args: readonly Uint8Array[], { access }: Sources): Reply {
   return denial === undefined ? OK : { type: "bulk", bytes: utf8Bytes(denialText(user, denial, true)) };
 }
 
-function logOf([requested, ...more]: readonly Uint8Array[], { access: { log }, facts }: Sources): Reply {
+function logOf([requested, ...more]: readonly Uint8Array[], { access: { log }, facts }: AdminSources): Reply {
   if (more.length > 0) return wrongForm("ACL", "log");
   if (requested !== undefined && word(requested) === "reset") {
     log.reset();
@@ -188,7 +188,7 @@ const logEntry = (entry: AccessLogEntry, nowMs: number): Reply =>
     ["timestamp-last-updated", integer(entry.updatedMs)],
   ]);
 
-export const aclAnswers = (sources: Sources): Answers<Caller> => ({
+export const aclHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   "acl|cat": categories,
   "acl|deluser": (args) => deleteUsers(args, sources),
   "acl|dryrun": (args) => dryRun(args, sources),

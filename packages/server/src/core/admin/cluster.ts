@@ -1,10 +1,10 @@
 import { keySlot } from "@sherd/client/protocol";
 import { type GroupId, latin1, type NodeId, SLOT_COUNT, utf8 } from "../base/index.ts";
 import type { NodeInfo, ShardInfo, SlotRange } from "../cluster/index.ts";
-import { type Answers, array, bulkText, err, integer, mapOf, OK, type Reply, verbatim } from "../command/index.ts";
+import { array, bulkText, err, integer, mapOf, type NodeHandlers, OK, type Reply, verbatim } from "../command/index.ts";
 import type { NodeApi } from "../node/index.ts";
-import { memberAnswers, NODE_NAME_BYTES_MAX } from "./members.ts";
-import type { Sources } from "./sources.ts";
+import { memberHandlers, NODE_NAME_BYTES_MAX } from "./members.ts";
+import type { AdminSources } from "./sources.ts";
 
 /** Returns the nodes of a shard: first the leader, then the reachable nodes, then the others. */
 function membersOf(node: NodeApi, shard: ShardInfo): NodeInfo[] {
@@ -33,7 +33,7 @@ function slots(node: NodeApi): Reply {
   const items: Reply[] = [];
   for (const shard of node.map.shards) {
     const members = membersOf(node, shard)
-      .filter(({ id }, at) => at === 0 || !(leaders.has(id) || node.abstains(id, shard.group)))
+      .filter(({ id }, at) => at === 0 || !(leaders.has(id) || node.isVoteOnly(id, shard.group)))
       .map(({ id, addresses }) =>
         array([bulkText(addresses.host), integer(addresses.clusterPort), bulkText(id), array([])]),
       );
@@ -53,7 +53,7 @@ const hostFields = (host: string): [string, Reply][] =>
         ["hostname", bulkText(host)],
       ];
 
-function shards({ node, facts }: Sources): Reply {
+function shards({ node, facts }: AdminSources): Reply {
   // Redis uses a different field name for a TLS port.
   const port = facts.tls === true ? "tls-port" : "port";
   const offsets = new Map<GroupId, number>(node.inspect().replicas.map(({ group, applied }) => [group, applied]));
@@ -74,7 +74,7 @@ function shards({ node, facts }: Sources): Reply {
                 ["role", bulkText(id === leader ? "master" : "replica")],
                 // A node knows the applied index only of its own replicas.
                 ["replication-offset", integer(id === node.id ? (offsets.get(shard.group) ?? 0) : 0)],
-                ["health", bulkText(isReachable(node, id) && !node.abstains(id, shard.group) ? "online" : "fail")],
+                ["health", bulkText(isReachable(node, id) && !node.isVoteOnly(id, shard.group) ? "online" : "fail")],
               ]),
             ),
           ),
@@ -200,10 +200,10 @@ function finishUpgrade(names: readonly Uint8Array[], node: NodeApi): Reply {
   return problem === undefined ? OK : err(problem);
 }
 
-export function clusterAnswers(sources: Sources): Answers<unknown> {
+export function clusterHandlers(sources: AdminSources): NodeHandlers<unknown> {
   const { node } = sources;
   return {
-    ...memberAnswers(sources),
+    ...memberHandlers(sources),
     "cluster|count-failure-reports": ([name]) => failureReports(name as Uint8Array, node),
     "cluster|finish-upgrade": (names) => finishUpgrade(names, node),
     "cluster|info": () => verbatim(info(node)),

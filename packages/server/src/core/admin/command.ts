@@ -1,5 +1,4 @@
 import {
-  type Answers,
   allCommands,
   arityFits,
   array,
@@ -15,6 +14,7 @@ import {
   keysAndFlags,
   keysOf,
   NIL,
+  type NodeHandlers,
   type Reply,
   SYNTAX_ERROR,
   shardCommandOf,
@@ -88,7 +88,7 @@ function commandDocsOf(args: readonly Uint8Array[]): Reply {
   return { type: "map", entries: [...specs].map(commandDocs) };
 }
 
-export const commandAnswers: Answers<unknown> = {
+export const commandHandlers: NodeHandlers<unknown> = {
   command: () => array(allCommands.map(commandEntry)),
   "command|count": () => ({ type: "integer", value: allCommands.length }),
   "command|docs": commandDocsOf,

@@ -1,6 +1,6 @@
 import { Glob, latin1, utf8 } from "../base/index.ts";
-import { type Answers, bulkText, err, OK, type Reply, SYNTAX_ERROR } from "../command/index.ts";
-import type { Caller, Sources } from "./sources.ts";
+import { bulkText, err, type NodeHandlers, OK, type Reply, SYNTAX_ERROR } from "../command/index.ts";
+import type { AdminSources, Caller } from "./sources.ts";
 
 /** Patterns and names are truncated to this length. No useful pattern for a setting's name is longer. */
 const PATTERN_LENGTH_MAX = 128;
@@ -8,7 +8,7 @@ const PATTERN_LENGTH_MAX = 128;
 export const namePattern = (pattern: Uint8Array): Glob =>
   new Glob(latin1(pattern.subarray(0, PATTERN_LENGTH_MAX)).toLowerCase());
 
-function get(args: readonly Uint8Array[], { redirect }: Caller, { settings, node }: Sources): Reply {
+function get(args: readonly Uint8Array[], { redirect }: Caller, { settings, node }: AdminSources): Reply {
   const patterns = args.map(namePattern);
   const found = settings.matching(patterns).map(([name, value]) => [bulkText(name), bulkText(value)] as const);
   const addresses = node.map.nodes.get(node.id)?.addresses;
@@ -20,7 +20,7 @@ function get(args: readonly Uint8Array[], { redirect }: Caller, { settings, node
   return { type: "map", entries: found };
 }
 
-function set(args: readonly Uint8Array[], { settings, slow }: Sources): Reply {
+function set(args: readonly Uint8Array[], { settings, slow }: AdminSources): Reply {
   if (args.length % 2 === 1) return SYNTAX_ERROR;
   const pairs: [string, string][] = [];
   for (let at = 0; at < args.length; at += 2) {
@@ -32,7 +32,7 @@ function set(args: readonly Uint8Array[], { settings, slow }: Sources): Reply {
   return OK;
 }
 
-export const configAnswers = (sources: Sources): Answers<Caller> => ({
+export const configHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   "config|get": (args, client) => get(args, client, sources),
   "config|resetstat"() {
     sources.sinceReset.reset(sources.clients.counts);

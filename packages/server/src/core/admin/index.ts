@@ -9,32 +9,32 @@
  *
  * It does not: handle connections. CLIENT, HELLO and the other commands that change or list them are in `client/`.
  */
-import type { Answers } from "../command/index.ts";
-import { aclAnswers } from "./acl.ts";
-import { clusterAnswers } from "./cluster.ts";
-import { commandAnswers } from "./command.ts";
-import { configAnswers } from "./config.ts";
-import { infoAnswers } from "./info.ts";
-import { latencyAnswers } from "./latency.ts";
-import { memoryAnswers } from "./memory.ts";
-import { operationsAnswers } from "./operations.ts";
-import { scriptingAnswers } from "./scripting.ts";
-import { slowlogAnswers } from "./slowlog.ts";
-import type { Caller, Sources } from "./sources.ts";
+import type { NodeHandlers } from "../command/index.ts";
+import { aclHandlers } from "./acl.ts";
+import { clusterHandlers } from "./cluster.ts";
+import { commandHandlers } from "./command.ts";
+import { configHandlers } from "./config.ts";
+import { infoHandlers } from "./info.ts";
+import { latencyHandlers } from "./latency.ts";
+import { memoryHandlers } from "./memory.ts";
+import { operationsHandlers } from "./operations.ts";
+import { scriptingHandlers } from "./scripting.ts";
+import { slowlogHandlers } from "./slowlog.ts";
+import type { AdminSources, Caller } from "./sources.ts";
 
 export { REDIS_COMPATIBLE_VERSION } from "./info.ts";
 export { CONNECTIONS_MAX, Settings } from "./settings/index.ts";
-export type { ClientBuffers, ClientFigures, DebugCommand, ServerFacts, Sources } from "./sources.ts";
+export type { AdminSources, ClientBuffers, ClientStatisticsSource, DebugCommand, ServerFacts } from "./sources.ts";
 
-export const adminAnswers = (sources: Sources): Answers<Caller> => ({
-  ...aclAnswers(sources),
-  ...clusterAnswers(sources),
-  ...commandAnswers,
-  ...configAnswers(sources),
-  ...infoAnswers(sources),
-  ...latencyAnswers(sources),
-  ...memoryAnswers(sources),
-  ...operationsAnswers(sources),
-  ...scriptingAnswers,
-  ...slowlogAnswers(sources),
+export const adminHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
+  ...aclHandlers(sources),
+  ...clusterHandlers(sources),
+  ...commandHandlers,
+  ...configHandlers(sources),
+  ...infoHandlers(sources),
+  ...latencyHandlers(sources),
+  ...memoryHandlers(sources),
+  ...operationsHandlers(sources),
+  ...scriptingHandlers,
+  ...slowlogHandlers(sources),
 });

@@ -1,8 +1,8 @@
 import { latin1, SLOT_COUNT, TICK_MS } from "../base/index.ts";
-import { type Answers, verbatim } from "../command/index.ts";
+import { type NodeHandlers, verbatim } from "../command/index.ts";
 import { type StatusModel, statusNumbers } from "../node/index.ts";
 import { constantFields } from "./info-constants.ts";
-import type { Caller, Sources } from "./sources.ts";
+import type { AdminSources, Caller } from "./sources.ts";
 
 /** The version of Redis whose commands and replies sherd follows. Client libraries enable features based on it. */
 export const REDIS_COMPATIBLE_VERSION = "7.2.0";
@@ -10,7 +10,7 @@ export const REDIS_COMPATIBLE_VERSION = "7.2.0";
 type Field = readonly [name: string, value: string | number];
 
 /** The inputs of one INFO reply. */
-interface InfoSources extends Sources {
+interface InfoSources extends AdminSources {
   readonly status: StatusModel;
   /**
    * A cluster client sends INFO to every node and adds up the keys, so it is shown those of the shards that this node
@@ -39,7 +39,7 @@ function humanBytes(bytes: number): string {
 
 const seconds = (ms: number): number => Math.floor(ms / 1000);
 
-function serverFields({ facts, node }: Sources): Field[] {
+function serverFields({ facts, node }: AdminSources): Field[] {
   const addresses = node.map.nodes.get(node.id)?.addresses;
   return [
     ["redis_version", REDIS_COMPATIBLE_VERSION],
@@ -108,7 +108,7 @@ function memoryFields({ facts, clients, status }: InfoSources): Field[] {
   ];
 }
 
-function statsFields({ clients, sinceReset, access, pubsub }: Sources): Field[] {
+function statsFields({ clients, sinceReset, access, pubsub }: AdminSources): Field[] {
   const counts = sinceReset.countsOf(clients.counts);
   const { statistics } = sinceReset;
   return [
@@ -179,7 +179,7 @@ function sherdFields({ node, clients, status }: InfoSources): Field[] {
   ];
 }
 
-function commandFields({ sinceReset }: Sources): Field[] {
+function commandFields({ sinceReset }: AdminSources): Field[] {
   const fields: Field[] = [];
   sinceReset.statistics.forEach(({ name, calls, failed, rejected, durations }) => {
     const perCall = calls === 0 ? 0 : durations.sumUs / calls;
@@ -189,7 +189,7 @@ function commandFields({ sinceReset }: Sources): Field[] {
   return fields;
 }
 
-function latencyFields({ sinceReset, settings }: Sources): Field[] {
+function latencyFields({ sinceReset, settings }: AdminSources): Field[] {
   const fields: Field[] = [];
   sinceReset.statistics.forEach(({ name, calls, durations }) => {
     if (calls === 0) return;
@@ -284,7 +284,7 @@ function infoText(sources: InfoSources, requested: readonly string[]): string {
   return texts.join("\r\n");
 }
 
-export const infoAnswers = (sources: Sources): Answers<Caller> => ({
+export const infoHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   info(args, { redirect }) {
     const requested = args.map((arg) => latin1(arg).toLowerCase());
     const status = sources.node.inspect();

@@ -1,7 +1,7 @@
 import { latin1, utf8 } from "../base/index.ts";
-import { type Answers, array, bulkText, err, integer, type Reply, verbatim } from "../command/index.ts";
-import type { CommandStatistic, LatencyEvent, SinceReset } from "../statistics/index.ts";
-import type { Sources } from "./sources.ts";
+import { array, bulkText, err, integer, type NodeHandlers, type Reply, verbatim } from "../command/index.ts";
+import type { CommandStatistic, LatencyEvent, ResetBaseline } from "../statistics/index.ts";
+import type { AdminSources } from "./sources.ts";
 
 const nameOf = (arg: Uint8Array): string => latin1(arg.subarray(0, 64)).toLowerCase();
 
@@ -24,7 +24,7 @@ function periodSeconds({ samples }: LatencyEvent): number {
   return (last.atSeconds - first.atSeconds) / (samples.length - 1);
 }
 
-function doctor({ slow: { latency }, settings }: Sources): Reply {
+function doctor({ slow: { latency }, settings }: AdminSources): Reply {
   if (settings.latencyThresholdMs === 0) {
     return verbatim(
       'Latency monitoring is off on this node. "CONFIG SET latency-monitor-threshold <milliseconds>" turns it on.\n',
@@ -49,7 +49,7 @@ const GRAPH_ROWS = 4;
 const GRAPH_WIDTH = 80;
 
 /** Draws a column for each of the latest samples, scaled between their minimum and maximum, with its age below it. */
-function graph(args: readonly Uint8Array[], { slow, facts }: Sources): Reply {
+function graph(args: readonly Uint8Array[], { slow, facts }: AdminSources): Reply {
   const name = nameOf(args[0] as Uint8Array);
   const event = slow.latency.events.get(name);
   if (event === undefined) return err(`No samples available for event '${utf8(args[0] as Uint8Array).slice(0, 64)}'`);
@@ -102,7 +102,7 @@ function histogramOf({ calls, durations }: CommandStatistic): Reply {
   };
 }
 
-function histogram(args: readonly Uint8Array[], { statistics }: SinceReset): Reply {
+function histogram(args: readonly Uint8Array[], { statistics }: ResetBaseline): Reply {
   const requested = new Set(args.map(nameOf));
   const entries: [Reply, Reply][] = [];
   statistics.forEach((statistic) => {
@@ -113,7 +113,7 @@ function histogram(args: readonly Uint8Array[], { statistics }: SinceReset): Rep
   return { type: "map", entries };
 }
 
-export const latencyAnswers = (sources: Sources): Answers<unknown> => ({
+export const latencyHandlers = (sources: AdminSources): NodeHandlers<unknown> => ({
   "latency|doctor": () => doctor(sources),
   "latency|graph": (args) => graph(args, sources),
   "latency|histogram": (args) => histogram(args, sources.sinceReset),

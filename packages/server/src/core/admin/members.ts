@@ -1,8 +1,8 @@
 import { latin1, utf8, utf8Bytes } from "../base/index.ts";
-import { addToken, emptyNode, fillNode, replaceAfter, replaceNode } from "../cluster/index.ts";
-import { type Answers, bulkText, Later, OK, type Reply } from "../command/index.ts";
+import { addToken, drainNode, replaceAfter, replaceNode, undrainNode } from "../cluster/index.ts";
+import { AsyncReply, bulkText, type NodeHandlers, OK, type Reply } from "../command/index.ts";
 import type { ChangeMembers, NodeApi } from "../node/index.ts";
-import type { Sources } from "./sources.ts";
+import type { AdminSources } from "./sources.ts";
 
 /** No node has a longer name, so an argument can be truncated to this length before it is looked up or quoted. */
 export const NODE_NAME_BYTES_MAX = 255;
@@ -13,13 +13,13 @@ const TOKEN_BYTES = 20;
 const textOf = (name: Uint8Array | undefined): string =>
   utf8((name ?? new Uint8Array(0)).subarray(0, NODE_NAME_BYTES_MAX));
 
-function change(node: NodeApi, make: ChangeMembers, done: Reply = OK): Later {
-  const later = new Later();
+function change(node: NodeApi, make: ChangeMembers, done: Reply = OK): AsyncReply {
+  const later = new AsyncReply();
   node.changeMembers(make, (reply) => later.complete(reply === OK ? done : reply));
   return later;
 }
 
-function joinToken({ node, access, facts }: Sources): Later {
+function joinToken({ node, access, facts }: AdminSources): AsyncReply {
   const token = Array.from(access.secrets.randomBytes(TOKEN_BYTES), (byte) => byte.toString(16).padStart(2, "0")).join(
     "",
   );
@@ -29,13 +29,13 @@ function joinToken({ node, access, facts }: Sources): Later {
 }
 
 /** The commands that change the membership, which `sherd cluster` sends. Replicas then move in the background. */
-export function memberAnswers(sources: Sources): Answers<unknown> {
+export function memberHandlers(sources: AdminSources): NodeHandlers<unknown> {
   const { node } = sources;
   return {
-    "cluster|drain-node": ([name]) => change(node, (draft) => emptyNode(draft, textOf(name), "drained")),
-    "cluster|fill-node": ([name]) => change(node, (draft) => fillNode(draft, textOf(name))),
+    "cluster|drain-node": ([name]) => change(node, (draft) => drainNode(draft, textOf(name), "drained")),
+    "cluster|fill-node": ([name]) => change(node, (draft) => undrainNode(draft, textOf(name))),
     "cluster|join-token": () => joinToken(sources),
-    "cluster|remove-node": ([name]) => change(node, (draft) => emptyNode(draft, textOf(name), "removed")),
+    "cluster|remove-node": ([name]) => change(node, (draft) => drainNode(draft, textOf(name), "removed")),
     "cluster|replace-after": ([seconds]) => {
       const text = textOf(seconds);
       if (text === "off") return change(node, (draft) => replaceAfter(draft, undefined));

@@ -1,7 +1,7 @@
-import { type Answers, integer, mapOf, OK, type Reply, verbatim } from "../command/index.ts";
-import type { Sources } from "./sources.ts";
+import { integer, mapOf, type NodeHandlers, OK, type Reply, verbatim } from "../command/index.ts";
+import type { AdminSources } from "./sources.ts";
 
-function stats({ facts, node, clients }: Sources): Reply {
+function stats({ facts, node, clients }: AdminSources): Reply {
   const { residentBytes, heapBytes } = facts.memory();
   const { keysLed, raftMemoryBytes, store } = node.inspect();
   const fields: [string, number][] = [
@@ -22,7 +22,7 @@ const SMALL_BYTES = 256 * 1024 * 1024;
 /** MEMORY DOCTOR reports it if the client buffers hold more than this. */
 const UNUSUAL_CLIENTS_BYTES = 64 * 1024 * 1024;
 
-function doctor({ facts, clients }: Sources): Reply {
+function doctor({ facts, clients }: AdminSources): Reply {
   const { residentBytes, heapBytes } = facts.memory();
   const findings: string[] = [];
   const { totalBytes } = clients.buffers();
@@ -42,7 +42,7 @@ function doctor({ facts, clients }: Sources): Reply {
   );
 }
 
-export const memoryAnswers = (sources: Sources): Answers<unknown> => ({
+export const memoryHandlers = (sources: AdminSources): NodeHandlers<unknown> => ({
   "memory|doctor": () => doctor(sources),
   "memory|malloc-stats": () => verbatim("Stats not supported for the current allocator"),
   // V8's garbage collector decides when to release memory.

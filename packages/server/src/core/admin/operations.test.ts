@@ -288,7 +288,7 @@ test("when unread replies exceed the total limit, the clients with the most are 
   const part = UNREAD_REPLIES_BYTES_MAX / 4;
   const [small, most, many] = [unread(part / 2), unread(2 * part), unread(part)];
   after(UNREAD_REPLIES_CHECK_MS);
-  expect(connections.upkeep.unreadBytes).toBe(3.5 * part);
+  expect(connections.reaper.unreadBytes).toBe(3.5 * part);
   expect([small, most, many].some(({ destroyed }) => destroyed)).toBe(false);
   const more = unread(part);
   after(UNREAD_REPLIES_CHECK_MS);
@@ -318,7 +318,7 @@ test("near the connection limit, clients that send a command too slowly are disc
   send();
   after(10_000);
   expect([slow.destroyed, brisk.destroyed, idle.destroyed, client.destroyed]).toEqual([true, false, false, false]);
-  expect(connections.upkeep.closedSlow).toBe(1);
+  expect(connections.reaper.closedSlow).toBe(1);
   // The number of connections is below the threshold again.
   for (let n = 0; n < 4; n += 1) after(10_000);
   expect(brisk.destroyed).toBe(false);

@@ -1,10 +1,10 @@
 import { latin1 } from "../base/index.ts";
 import {
-  type Answers,
   array,
   bulkText,
   err,
   integer,
+  type NodeHandlers,
   OK,
   type Reply,
   SYNTAX_ERROR,
@@ -12,7 +12,7 @@ import {
   word,
   wrongArity,
 } from "../command/index.ts";
-import type { Caller, Sources } from "./sources.ts";
+import type { AdminSources, Caller } from "./sources.ts";
 
 /** The longest time for which DEBUG SLEEP may block the node. */
 const DEBUG_SLEEP_MS_MAX = 60_000;
@@ -25,7 +25,7 @@ const DEBUG_REFUSED = err(
 const isLocal = (address: string): boolean =>
   address.startsWith("127.") || address.startsWith("[::1]") || address.startsWith("[::ffff:127.");
 
-function debug(args: readonly Uint8Array[], client: Caller, { facts, node }: Sources): Reply {
+function debug(args: readonly Uint8Array[], client: Caller, { facts, node }: AdminSources): Reply {
   const { debugCommand } = facts;
   const allowed = debugCommand === "yes" || (debugCommand === "local" && isLocal(client.socket.remoteAddress));
   if (!allowed) return DEBUG_REFUSED;
@@ -52,7 +52,7 @@ function debug(args: readonly Uint8Array[], client: Caller, { facts, node }: Sou
  * Replies as a Redis master does, with its own replication offset and those of its replicas. An offset is the sum of
  * the log indexes of the shards that this node leads.
  */
-function role({ node }: Sources): Reply {
+function role({ node }: AdminSources): Reply {
   const { applied, followers } = node.inspect().replicationOffsets();
   const shown: Reply[] = [];
   for (const [id, matched] of followers) {
@@ -64,12 +64,12 @@ function role({ node }: Sources): Reply {
 }
 
 /** Replies with the Unix time in seconds, and the microseconds within that second. */
-function time({ facts }: Sources): Reply {
+function time({ facts }: AdminSources): Reply {
   const microseconds = Math.floor(facts.wallMs() * 1000);
   return array([bulkText(String(Math.floor(microseconds / 1e6))), bulkText(String(microseconds % 1e6))]);
 }
 
-export const operationsAnswers = (sources: Sources): Answers<Caller> => ({
+export const operationsHandlers = (sources: AdminSources): NodeHandlers<Caller> => ({
   debug: (args, client) => debug(args, client, sources),
   // Every acknowledged write is already on disk.
   lastsave: () => integer(Math.floor(sources.facts.wallMs() / 1000)),

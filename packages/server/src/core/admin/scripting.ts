@@ -1,13 +1,13 @@
 import { latin1 } from "../base/index.ts";
 import {
-  type Answer,
-  type Answers,
   array,
   bulkText,
   type ErrorReply,
   err,
   errorReply,
   NIL,
+  type NodeHandler,
+  type NodeHandlers,
   OK,
   type Reply,
   word,
@@ -18,7 +18,7 @@ const NO_FUNCTIONS = err("sherd does not support functions. Use Lua scripts with
 const NOT_BUSY = errorReply("NOTBUSY", "No scripts in execution right now.");
 
 const flush =
-  (problem: ErrorReply, misused: ErrorReply): Answer<unknown> =>
+  (problem: ErrorReply, misused: ErrorReply): NodeHandler<unknown> =>
   ([mode, ...rest]) => {
     if (rest.length > 0) return misused;
     return mode === undefined || /^(a?sync)$/.test(word(mode)) ? OK : problem;
@@ -42,7 +42,7 @@ function functionList(args: readonly Uint8Array[]): Reply {
   return array([]);
 }
 
-export const scriptingAnswers: Answers<unknown> = {
+export const scriptingHandlers: NodeHandlers<unknown> = {
   "function|delete": () => err("Library not found"),
   "function|flush": flush(BAD_FUNCTION_FLUSH, wrongForm("FUNCTION", "flush")),
   "function|kill": () => NOT_BUSY,

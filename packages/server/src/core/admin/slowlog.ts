@@ -1,7 +1,7 @@
 import { latin1 } from "../base/index.ts";
-import { type Answers, array, bulk, bulkText, err, integer, OK, type Reply, wrongForm } from "../command/index.ts";
+import { array, bulk, bulkText, err, integer, type NodeHandlers, OK, type Reply, wrongForm } from "../command/index.ts";
 import type { SlowCommands } from "../statistics/index.ts";
-import type { Sources } from "./sources.ts";
+import type { AdminSources } from "./sources.ts";
 
 const COUNT_DEFAULT = 10;
 
@@ -26,7 +26,7 @@ function get([given, ...rest]: readonly Uint8Array[], { log }: SlowCommands): Re
   );
 }
 
-export const slowlogAnswers = ({ slow }: Sources): Answers<unknown> => ({
+export const slowlogHandlers = ({ slow }: AdminSources): NodeHandlers<unknown> => ({
   "slowlog|get": (args) => get(args, slow),
   "slowlog|len": () => integer(slow.log.length),
   "slowlog|reset"() {

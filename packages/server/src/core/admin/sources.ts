@@ -1,7 +1,7 @@
 import type { Access, Secrets, User } from "../access/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import type { PubSub } from "../pubsub/index.ts";
-import type { Counts, SinceReset, SlowCommands } from "../statistics/index.ts";
+import type { Counts, ResetBaseline, SlowCommands } from "../statistics/index.ts";
 import type { Settings } from "./settings/index.ts";
 
 /**
@@ -45,7 +45,7 @@ export interface ClientBuffers {
 }
 
 /** The statistics about a node's clients that INFO and MEMORY show. */
-export interface ClientFigures {
+export interface ClientStatisticsSource {
   readonly connected: number;
   /** The number of blocked clients. */
   readonly blocked: number;
@@ -68,15 +68,15 @@ export interface ClientFigures {
 }
 
 /** The state that the administrative commands read and change. */
-export interface Sources {
+export interface AdminSources {
   readonly node: NodeApi;
   readonly facts: ServerFacts;
   readonly access: Access;
   readonly settings: Settings;
   readonly slow: SlowCommands;
-  readonly sinceReset: SinceReset;
+  readonly sinceReset: ResetBaseline;
   readonly pubsub: PubSub;
-  readonly clients: ClientFigures;
+  readonly clients: ClientStatisticsSource;
 }
 
 /** The client that sent a command. */

@@ -4,7 +4,7 @@ import { BatchSize } from "./batch-size.ts";
 test("the batch size adapts to the duration of the previous batch, within its limits", () => {
   const batch = new BatchSize(10, 35, 5, 20);
   const after = (ms: number, filled = true): number => {
-    batch.took(ms, filled);
+    batch.record(ms, filled);
     return batch.size;
   };
   expect(batch.size).toBe(10);
@@ -14,9 +14,9 @@ test("the batch size adapts to the duration of the previous batch, within its li
 
 test("a batch that was not filled does not make the next one larger", () => {
   const batch = new BatchSize(10, 40, 5, 20);
-  batch.took(0, false);
+  batch.record(0, false);
   expect(batch.size).toBe(10);
-  batch.took(0, true);
-  batch.took(21, false);
+  batch.record(0, true);
+  batch.record(21, false);
   expect(batch.size).toBe(10);
 });

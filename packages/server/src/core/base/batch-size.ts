@@ -28,7 +28,7 @@ export class BatchSize {
    * Records the duration of a batch. A batch that was not `filled` says nothing about larger ones, so it cannot raise
    * the size.
    */
-  took(ms: number, filled: boolean): void {
+  record(ms: number, filled: boolean): void {
     if (ms > this.#longMs) this.#size = Math.max(this.#min, this.#size >> 1);
     else if (ms < this.#shortMs && filled) this.#size = Math.min(this.#max, this.#size << 1);
   }

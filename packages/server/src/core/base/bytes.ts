@@ -51,7 +51,7 @@ export const u32At = (bytes: Uint8Array, at: number): number =>
   0;
 
 /** Writes a 32-bit integer in big-endian order, so that numeric order and byte order agree. */
-export function putWord(bytes: Uint8Array, at: number, word: number): void {
+export function putU32BigEndian(bytes: Uint8Array, at: number, word: number): void {
   bytes[at] = word >>> 24;
   bytes[at + 1] = word >>> 16;
   bytes[at + 2] = word >>> 8;

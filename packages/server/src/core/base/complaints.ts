@@ -1,4 +1,4 @@
-import { COMPLAINT_KEYS_MAX, COMPLAINT_REPEAT_MS } from "./limits.ts";
+import { LOG_REPEAT_KEYS_MAX, LOG_REPEAT_MS } from "./limits.ts";
 
 type Level = "warn" | "error";
 type Fields = Readonly<Record<string, unknown>>;
@@ -8,7 +8,7 @@ interface Logger {
 }
 
 /** A rate-limited log for problems that peers or clients cause, so that a repeated problem cannot flood the log. */
-export class Complaints {
+export class RateLimitedLog {
   readonly #logger: Logger;
   readonly #lastMs = new Map<string, number>();
 
@@ -19,8 +19,8 @@ export class Complaints {
   /** Logs the message unless one with the same `key` was logged within the last `LOG_REPEAT_MS`. */
   log(nowMs: number, level: Level, key: string, message: string, fields: Fields): void {
     const last = this.#lastMs.get(key);
-    if (last !== undefined && nowMs - last < COMPLAINT_REPEAT_MS) return;
-    if (this.#lastMs.size >= COMPLAINT_KEYS_MAX) this.#lastMs.clear();
+    if (last !== undefined && nowMs - last < LOG_REPEAT_MS) return;
+    if (this.#lastMs.size >= LOG_REPEAT_KEYS_MAX) this.#lastMs.clear();
     this.#lastMs.set(key, nowMs);
     this.#logger.log(level, message, fields);
   }

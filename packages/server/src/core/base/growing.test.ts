@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { concatBytes } from "./bytes.ts";
-import { appended, hasOwnBuffer, neverChanges } from "./growing.ts";
+import { appended, hasOwnBuffer, markImmutable } from "./growing.ts";
 
 test("a large value grows in place without changing views of the shorter value", () => {
   const first = appended(new Uint8Array(100_000).fill(1), Uint8Array.of(2));
@@ -20,7 +20,7 @@ test("a value that fills most of its entry is retained without a copy", () => {
   const entry = new Uint8Array(100_000);
   const [large, small] = [entry.subarray(60, 99_000), entry.subarray(60, 50_000)];
   expect(hasOwnBuffer(large)).toBe(false);
-  neverChanges(entry);
+  markImmutable(entry);
   expect([large, small].map(hasOwnBuffer)).toEqual([true, false]);
   // The entry's buffer has no spare capacity.
   expect(appended(large, Uint8Array.of(1)).buffer).not.toBe(entry.buffer);

@@ -39,7 +39,7 @@ const immutableBuffers: WeakSet<ArrayBufferLike> = new WeakSet();
 const RETAINED_FRACTION_MIN = 7 / 8;
 
 /** Declares that the buffer underlying `bytes` will never be written again. */
-export function neverChanges(bytes: Uint8Array): void {
+export function markImmutable(bytes: Uint8Array): void {
   immutableBuffers.add(bytes.buffer);
 }
 

@@ -29,7 +29,7 @@ export type Term = Brand<number, "Term">;
 /**
  * The u32 id of one generation of a replica's keyspace in the storage engine. It is local to a node and never reused.
  */
-export type SpaceId = Brand<number, "SpaceId">;
+export type KeyspaceId = Brand<number, "SpaceId">;
 /**
  * The number of times a node has started on its data directory. It is made durable before the node sends any message.
  */
@@ -46,7 +46,7 @@ export const replicaId = (value: number): ReplicaId => value as ReplicaId;
 export const slot = (value: number): Slot => value as Slot;
 export const index = (value: number): Index => value as Index;
 export const term = (value: number): Term => value as Term;
-export const spaceId = (value: number): SpaceId => value as SpaceId;
+export const keyspaceId = (value: number): KeyspaceId => value as KeyspaceId;
 export const bootCounter = (value: number): BootCounter => value as BootCounter;
 
 /** The group that holds the cluster map. */

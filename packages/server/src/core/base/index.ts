@@ -22,25 +22,25 @@ export {
   concatBytes,
   copyPart,
   EMPTY_BYTES,
-  putWord,
+  putU32BigEndian,
   ShortInput,
   u16At,
   u32At,
   u64At,
 } from "./bytes.ts";
-export { Complaints } from "./complaints.ts";
+export { RateLimitedLog } from "./complaints.ts";
 export { crc32 } from "./crc32.ts";
 export { digitsOf, putDigits } from "./digits.ts";
 export { DurationHistogram } from "./duration-histogram.ts";
 export { type ErrorCode, errorCatalogue, SherdError } from "./errors.ts";
 export { Glob } from "./glob.ts";
-export { appended, hasOwnBuffer, neverChanges } from "./growing.ts";
+export { appended, hasOwnBuffer, markImmutable } from "./growing.ts";
 export * from "./ids.ts";
-export { LendingWriter } from "./lending-writer.ts";
-export { LEVEL_2, LEVEL_3, LEVEL_FIRST, LEVEL_NEWEST, type Level } from "./level.ts";
+export { ZeroCopyWriter } from "./lending-writer.ts";
+export { LEVEL_1, LEVEL_2, LEVEL_3, LEVEL_NEWEST, type Level } from "./level.ts";
 export * from "./limits.ts";
 export { MARKS, type Mark, mark, observeMarks } from "./marks.ts";
-export { DATABASES, databaseOf, hashSlotOf, inAnySlots, inDatabase, saysAnySlots } from "./slots.ts";
-export { Pieces, smallBytes, smallCopy } from "./small-buffers.ts";
+export { DATABASES, databaseOf, hashSlotOf, inAnySlots, inDatabase, isInAnySlots } from "./slots.ts";
+export { BumpAllocator, smallBytes, smallCopy } from "./small-buffers.ts";
 export { latin1, latin1Bytes, utf8, utf8Bytes } from "./text.ts";
 export * from "./work-limits.ts";

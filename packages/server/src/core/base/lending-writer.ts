@@ -8,7 +8,7 @@ const REFERENCED_BYTES_MIN = 64 * 1024;
  * many times longer if the target memory has never been touched. The caller must never modify a value that it has
  * passed to the writer.
  */
-export class LendingWriter extends ByteWriter {
+export class ZeroCopyWriter extends ByteWriter {
   readonly #referencedBytesMin: number;
   /** The referenced values, each with its insertion offset in the writer's own buffer. */
   #referenced: { readonly at: number; readonly bytes: Uint8Array }[] | undefined;

@@ -10,7 +10,7 @@
 export type Level = number;
 
 /** Written by release 0.1.0. State without a level row has this level. */
-export const LEVEL_FIRST: Level = 1;
+export const LEVEL_1: Level = 1;
 /** Written by release 0.2.0. */
 export const LEVEL_2: Level = 2;
 /** Written by this version. */

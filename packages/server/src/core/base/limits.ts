@@ -50,9 +50,9 @@ export const INPUT_BYTES_MAX: number = 256 * MIB;
  * The number of bytes read from all clients of a port in one event-loop iteration, which takes 2 to 10 ms. Above it,
  * sockets are paused and then resumed in round-robin order.
  */
-export const INPUT_TURN_BYTES_MAX: number = 4 * MIB;
+export const INPUT_ITERATION_BYTES_MAX: number = 4 * MIB;
 /** The number of paused sockets that are resumed per event-loop iteration. */
-export const INPUT_TURN_SOCKETS_MAX = 32;
+export const INPUT_ITERATION_SOCKETS_MAX = 32;
 
 // --- Client connections
 /**
@@ -106,9 +106,9 @@ export const PATTERN_BYTES_MAX: number = 8 * KIB;
 
 // --- Log entries and the Raft core
 /** After a cache miss while applying, the rows of this many further entries are prefetched when they are appended. */
-export const APPLY_LOOKS_AHEAD = 64;
+export const PREFETCH_ENTRIES = 64;
 /** The maximum number of rows prefetched at a time. One command can name thousands of keys. */
-export const APPLY_AHEAD_ROWS_MAX = 1_024;
+export const PREFETCH_ROWS_MAX = 1_024;
 /** The maximum size of a group's proposed but uncommitted entries (`max_uncommitted_size` in raft-rs). */
 export const GROUP_UNCOMMITTED_BYTES_MAX: number = 16 * MIB;
 
@@ -131,9 +131,9 @@ export const LOG_WRITE_HANG_MS = 10_000;
 
 // --- The rate-limited diagnostic log
 /** The same message about the same peer or client is logged at most once in this interval. */
-export const COMPLAINT_REPEAT_MS = 10_000;
+export const LOG_REPEAT_MS = 10_000;
 /** The number of recent messages that are remembered, which equals the maximum number of nodes. */
-export const COMPLAINT_KEYS_MAX = 256;
+export const LOG_REPEAT_KEYS_MAX = 256;
 
 // --- The store
 /** A flush starts when this many bytes are dirty. */
@@ -146,7 +146,7 @@ export const FLUSH_AGE_MS = 60_000;
  * Replaces FLUSH_AGE_MS after keys have expired or a database was cleared, because their rows are deleted only after a
  * flush.
  */
-export const FLUSH_ENDED_AGE_MS = 5_000;
+export const FLUSH_EXPIRED_AGE_MS = 5_000;
 /**
  * The row cache size of an embedded node, whose host program needs the memory, and the smallest default of any node.
  */

@@ -15,7 +15,7 @@ export const DATABASES = 16;
 /** Returns the slot with the `ANY_SLOTS` flag set. */
 export const inAnySlots = (slot: Slot): Slot => toSlot(slot | ANY_SLOTS);
 
-export const saysAnySlots = (slot: Slot): boolean => (slot & ANY_SLOTS) !== 0;
+export const isInAnySlots = (slot: Slot): boolean => (slot & ANY_SLOTS) !== 0;
 
 /** Returns the plain hash slot (0 to 16383), without the flag and the database number. */
 export const hashSlotOf = (slot: Slot): Slot => toSlot(slot & (SLOT_COUNT - 1));

@@ -1,7 +1,7 @@
 const KIB = 1024;
 
 /** A bump allocator that carves small arrays out of larger chunks. It never hands out the same bytes twice. */
-export class Pieces {
+export class BumpAllocator {
   readonly #chunkBytes: number;
   #chunk: ArrayBuffer;
   #taken = 0;
@@ -31,9 +31,9 @@ export class Pieces {
 }
 
 /** There are two chunk sizes, because a retained array keeps its whole chunk alive. */
-const short = new Pieces(8 * KIB);
-const long = new Pieces(32 * KIB);
-const allocatorFor = (length: number): Pieces => (length < KIB / 2 ? short : long);
+const short = new BumpAllocator(8 * KIB);
+const long = new BumpAllocator(32 * KIB);
+const allocatorFor = (length: number): BumpAllocator => (length < KIB / 2 ? short : long);
 
 /**
  * Allocates zeroed bytes for short-lived data. Small arrays share a chunk, because allocating a separate buffer costs

@@ -34,11 +34,11 @@ export const LCS_CELL_WORK_BYTES = 16;
  * value, so an entry holds 32 commands on such rows, which is the size of one batched engine read. A single command may
  * exceed the limit, and then gets its own entry.
  */
-export const ENTRY_WEIGHT_MAX: number = 256 * MIB;
+export const ENTRY_COST_MAX: number = 256 * MIB;
 /**
  * The maximum estimated cost of the entries that a leader has proposed but not applied, which one entry may exceed.
  * This amounts to seconds of work. Logged entries must be applied before any later request, including reads, even if
  * their clients have given up, whereas a write that has not been proposed can still be rejected in time. The limit
  * allows 256 commands on rows of unknown size, which take longer to read than an entry takes to replicate.
  */
-export const INFLIGHT_WEIGHT_MAX: number = 8 * ENTRY_WEIGHT_MAX;
+export const INFLIGHT_COST_MAX: number = 8 * ENTRY_COST_MAX;

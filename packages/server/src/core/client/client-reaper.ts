@@ -92,7 +92,7 @@ export class ClientReaper {
       // All clients share one rate-limit key, so a thousand disconnects produce one log line with a count.
       const why =
         "a client that does not read its replies was closed: the unread replies of all clients exceeded the limit, and this client had the most";
-      this.#shared.node.complain("unread replies", why, { ...fields, closedSinceStart: this.closedUnread });
+      this.#shared.node.warnRateLimited("unread replies", why, { ...fields, closedSinceStart: this.closedUnread });
       client.kill();
     }
   }

@@ -1,11 +1,11 @@
-import type { ClientBuffers, ClientFigures } from "../admin/index.ts";
+import type { ClientBuffers, ClientStatisticsSource } from "../admin/index.ts";
 import type { Counts } from "../statistics/index.ts";
 import type { ClientReaper } from "./client-reaper.ts";
 import { infoLimits } from "./info-limits.ts";
 import type { SharedState } from "./state/index.ts";
 
 /** The client statistics that INFO and MEMORY report. They are computed on demand. */
-export class ClientStatisticsView implements ClientFigures {
+export class ClientStatisticsView implements ClientStatisticsSource {
   readonly limits: Readonly<Record<string, number>>;
   readonly #shared: SharedState;
   readonly #reaper: ClientReaper;

@@ -14,7 +14,7 @@ import {
   wrongArity,
 } from "../command/index.ts";
 import { type Dispatcher, USE_HANDLER, withAclRules } from "../dispatch/index.ts";
-import type { Turn } from "../gate/index.ts";
+import type { ScheduledWork } from "../gate/index.ts";
 import type { CommandOrigin } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { Parsed, type RequestParser } from "../resp/index.ts";
@@ -71,7 +71,7 @@ interface HeldLocal {
  * ACL: each command is checked when it is parsed. A held command is checked again if the user's rules have changed.
  */
 export class CommandIntake {
-  readonly #client: Client & Turn;
+  readonly #client: Client & ScheduledWork;
   readonly #shared: SharedState;
   readonly #localCommands: LocalCommands;
   readonly #node: NodeApi;
@@ -91,7 +91,7 @@ export class CommandIntake {
   /** Undefined until the first MULTI or WATCH. */
   #transactions: Transactions | undefined;
 
-  constructor(client: Client & Turn, shared: SharedState, localCommands: LocalCommands) {
+  constructor(client: Client & ScheduledWork, shared: SharedState, localCommands: LocalCommands) {
     this.#client = client;
     this.#shared = shared;
     this.#localCommands = localCommands;
@@ -137,7 +137,7 @@ export class CommandIntake {
       const refusal = requestRefusalOf(request, this.#client, this.#shared);
       if (refusal === undefined) return this.#node.execute(request);
       request.complete(refusal);
-      this.#node.requestPass();
+      this.#node.requestIteration();
     });
   }
 
@@ -340,7 +340,7 @@ export class CommandIntake {
   }
 
   #runWhenAdmitted(held: HeldLocal, run: () => boolean): boolean {
-    return this.#node.gate.run(this.#client, run) ?? this.#hold(held);
+    return this.#node.admission.run(this.#client, run) ?? this.#hold(held);
   }
 
   /** Handles SHERD.OPEN and SHERD.CLOSE. A session is stored in a shard, so both are writes to that shard. */
@@ -373,10 +373,10 @@ export class CommandIntake {
     this.#client.deferredReply = undefined;
     this.#replies.removeOnly(deferred);
     const { timer } = this.#shared;
-    timer.answeredLocally(deferred.command, reply, timer.sinceUs(deferred.fromUs));
+    timer.completedLocally(deferred.command, reply, timer.sinceUs(deferred.fromUs));
     this.#reply(reply);
     this.#client.wake();
-    this.#node.requestPass();
+    this.#node.requestIteration();
   }
 
   #transact(spec: CommandSpec, args: readonly Uint8Array[], origin: CommandOrigin | undefined): boolean {

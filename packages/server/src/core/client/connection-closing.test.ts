@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decodeKeyWait, encodeKeyTold, KEY_WAIT } from "../machine/index.ts";
+import { decodeKeyWait, encodeKeyOffer, KEY_WAIT } from "../machine/index.ts";
 import type { Request } from "../replica/index.ts";
 import { DRAIN_IDLE_MS } from "./connection.ts";
 import { BACKLOG_BYTES_FREE } from "./state/index.ts";
@@ -62,7 +62,7 @@ test("a notification for a disconnected client is passed on to the next blocked 
   node.answer();
   const [asked] = node.waiting;
   client.connection.onEnd();
-  asked?.complete(encodeKeyTold({ at: 0, most: 1 }));
+  asked?.complete(encodeKeyOffer({ at: 0, most: 1 }));
   const passed = node.waiting.at(-1) as Request;
   expect([passed.spec, decodeKeyWait(passed.slot, passed.args).leftMs]).toEqual([KEY_WAIT, 0]);
   passed.complete({ type: "integer", value: 0 });

@@ -1,5 +1,5 @@
 import { NIL, type Reply } from "../command/index.ts";
-import type { Turn } from "../gate/index.ts";
+import type { ScheduledWork } from "../gate/index.ts";
 import type { PushedMessage } from "../pubsub/index.ts";
 import { CommandIntake } from "./command-intake.ts";
 import type { LocalCommands } from "./handlers/index.ts";
@@ -15,7 +15,7 @@ export const DRAIN_IDLE_MS = 200;
  * connection feeds input to `CommandIntake` as long as the client reads its replies and no limit is reached, and closes
  * only after every accepted command has its reply.
  */
-export class Connection extends Client implements Turn {
+export class Connection extends Client implements ScheduledWork {
   readonly #shared: SharedState;
   readonly #intake: CommandIntake;
   #running = false;
@@ -46,7 +46,7 @@ export class Connection extends Client implements Turn {
     if (!this.replies.push(message)) return;
     if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
     this.#schedule();
-    this.#shared.node.requestPass();
+    this.#shared.node.requestIteration();
   }
 
   override revokeAccess(): void {
@@ -54,7 +54,7 @@ export class Connection extends Client implements Turn {
     this.#intake.dropHeld();
     this.finish();
     this.#schedule();
-    this.#shared.node.requestPass();
+    this.#shared.node.requestIteration();
   }
 
   override get busy(): boolean {
@@ -64,7 +64,7 @@ export class Connection extends Client implements Turn {
   override sendUnsolicited(reply: Reply): void {
     this.replies.out.reply(reply);
     this.#schedule();
-    this.#shared.node.requestPass();
+    this.#shared.node.requestIteration();
   }
 
   override kill(): void {
@@ -86,7 +86,7 @@ export class Connection extends Client implements Turn {
    * Admission control calls this when the held command may ask again. If the command cannot start now, a later run
    * retries it.
    */
-  takeTurn(): boolean {
+  runTimeSlice(): boolean {
     this.#run();
     return true;
   }
@@ -162,7 +162,7 @@ export class Connection extends Client implements Turn {
   override onCompleted(request: InFlightRequest): void {
     this.#shared.requestsInFlight -= 1;
     if (!this.closed && this.replies.dropIfNeeded(request)) return this.#schedule();
-    this.#shared.timer.answered(request);
+    this.#shared.timer.completed(request);
     if (request.traced)
       this.#shared.monitors.showScriptCalls(this, request.reply as Reply, this.#shared.facts.wallMs());
     this.#intake.onCompleted(request);
@@ -212,7 +212,7 @@ export class Connection extends Client implements Turn {
       if (this.replies.out.length > CONNECTION_OUTPUT_BYTES_PAUSE) this.#flush();
       if (taken % COMMANDS_PER_CLOCK_CHECK === 0 && this.#shared.timeSlice.isOver) {
         this.#schedule();
-        this.#shared.node.requestPass();
+        this.#shared.node.requestIteration();
         break;
       }
     }

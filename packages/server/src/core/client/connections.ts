@@ -14,8 +14,8 @@ import { SharedState } from "./state/index.ts";
  * ticks and new cluster maps.
  */
 export class Connections extends SharedState {
-  readonly upkeep: ClientReaper = new ClientReaper(this);
-  readonly #localCommands: LocalCommands = new LocalCommands(this, new ClientStatisticsView(this, this.upkeep));
+  readonly reaper: ClientReaper = new ClientReaper(this);
+  readonly #localCommands: LocalCommands = new LocalCommands(this, new ClientStatisticsView(this, this.reaper));
   #lastId = 0;
   /**
    * Until this time, unauthenticated clients wait for the node to load the ACL users. Undefined before the first tick.
@@ -26,7 +26,7 @@ export class Connections extends SharedState {
     super(node, facts);
     this.access.update(node.map?.users?.list, node.mapIsCurrent);
     node.onMap(() => this.#onMap());
-    node.onPassEnd(() => this.#onIterationEnd());
+    node.onIterationEnd(() => this.#onIterationEnd());
     node.onTick((nowMs) => this.#onTick(nowMs));
   }
 
@@ -53,9 +53,9 @@ export class Connections extends SharedState {
     if (nowMs >= this.#usersDeadlineMs) this.stopAwaitingUsers();
     if (this.draining) this.wakeAll();
     this.waits.tick(nowMs);
-    this.upkeep.tick(nowMs);
+    this.reaper.tick(nowMs);
     this.slow.watch(this.node.latencySources);
-    const hasStalled = this.upkeep.stalled.tick(nowMs);
+    const hasStalled = this.reaper.stalled.tick(nowMs);
     return this.draining || hasStalled || this.waits.waiting > 0 ? nowMs : this.pause.endsMs;
   }
 
@@ -78,7 +78,7 @@ export class Connections extends SharedState {
   }
 
   #onIterationEnd(): void {
-    this.timer.onPassEnd();
+    this.timer.onIterationEnd();
     this.timeSlice.begin();
     if (this.scheduled.length > 0) {
       const { scheduled } = this;
@@ -86,7 +86,7 @@ export class Connections extends SharedState {
       this.scheduled = [];
       for (const client of scheduled) client.onIterationEnd();
     }
-    this.timer.onPassOver();
+    this.timer.afterIteration();
     this.timeSlice.begin();
   }
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ServerFacts } from "../admin/index.ts";
-import { GATE_LIMITS } from "../gate/index.ts";
+import { ADMISSION_LIMITS } from "../gate/index.ts";
 import type { FakeClient } from "./testing/fake-client.ts";
 import type { FakeNodeOptions } from "./testing/fake-node.ts";
 import { type World, world } from "./testing/world.ts";
@@ -28,7 +28,7 @@ function busy(tookMs: number, options: FakeNodeOptions = {}): World {
 const got = (...clients: readonly FakeClient[]): number[] => clients.map((client) => client.take().length);
 
 test("expensive local commands have a time budget per iteration, and then queue fairly", () => {
-  const { node, client, another } = busy(GATE_LIMITS.passMs);
+  const { node, client, another } = busy(ADMISSION_LIMITS.iterationMs);
   const other = another();
   client.sendRaw("INFO cpu\r\n".repeat(4));
   other.sendRaw("INFO cpu\r\nPING\r\n");
@@ -49,7 +49,7 @@ test("expensive local commands have a time budget per iteration, and then queue 
 });
 
 test("fast commands and shard commands do not wait for expensive local commands", () => {
-  const { client, another } = busy(GATE_LIMITS.passMs);
+  const { client, another } = busy(ADMISSION_LIMITS.iterationMs);
   client.sendRaw("INFO cpu\r\n".repeat(4));
   const other = another();
   expect(other.ask("PING")).toBe("PONG");
@@ -58,7 +58,7 @@ test("fast commands and shard commands do not wait for expensive local commands"
 });
 
 test("an EXEC with expensive local commands is expensive", () => {
-  const { node, client, another } = busy(GATE_LIMITS.passMs);
+  const { node, client, another } = busy(ADMISSION_LIMITS.iterationMs);
   client.sendRaw("INFO cpu\r\nINFO cpu\r\n");
   const other = another();
   other.sendRaw("MULTI\r\nINFO cpu\r\nPING\r\nEXEC\r\nMULTI\r\nPING\r\nEXEC\r\n");
@@ -70,7 +70,7 @@ test("an EXEC with expensive local commands is expensive", () => {
 });
 
 test("a connection that closes while it is queued gives its time slice to the others", () => {
-  const { node, client, another } = busy(GATE_LIMITS.passMs);
+  const { node, client, another } = busy(ADMISSION_LIMITS.iterationMs);
   const [gone, last] = [another(), another()];
   for (const each of [client, gone, last]) each.sendRaw("INFO cpu\r\nINFO cpu\r\n");
   gone.connection.onClose();
@@ -86,7 +86,7 @@ test("no command waits while the time budget lasts", () => {
 });
 
 test("PUBLISH is expensive while there are patterns that make it slow", () => {
-  const { node, client, another } = busy(GATE_LIMITS.passMs);
+  const { node, client, another } = busy(ADMISSION_LIMITS.iterationMs);
   const subscriber = another();
   const publish = "PUBLISH news x\r\n";
   subscriber.send("PSUBSCRIBE", "a*");
@@ -115,7 +115,7 @@ test("the PUBLISHes of one EXEC have a time limit, even if the patterns were add
 });
 
 test("the local commands of many EXECs are time-sliced, although a shard completes them all at once", () => {
-  const { node, client, another } = busy(GATE_LIMITS.passMs, { manual: true });
+  const { node, client, another } = busy(ADMISSION_LIMITS.iterationMs, { manual: true });
   const clients = [client, another(), another()];
   for (const each of clients) each.pipeline(["MULTI"], ["SET", "k", "v"], ["INFO", "cpu"], ["EXEC"]);
   got(...clients);

@@ -50,7 +50,7 @@ export class StalledClients {
     this.closed += 1;
     const cause = client.blockedBy === undefined ? UNREAD : BLOCKED;
     const message = `${CLOSED}: ${cause}, and the input buffer of ${limitOf} is full; ${ADVICE}`;
-    this.#shared.node.complain(`input backlog of ${limitOf}`, message, {
+    this.#shared.node.warnRateLimited(`input backlog of ${limitOf}`, message, {
       client: client.id,
       name: client.name,
       remote: client.socket.remoteAddress,

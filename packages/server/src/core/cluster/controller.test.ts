@@ -13,10 +13,10 @@ import {
   term,
 } from "../base/index.ts";
 import { type GroupReport, type GroupStep, nextSteps } from "./controller.ts";
-import { MembersDraft } from "./draft.ts";
+import { MembershipDraft } from "./draft.ts";
 import { announceNode } from "./map.ts";
 import { changeMembers, placementsOf } from "./membership.ts";
-import { letIn } from "./operators.ts";
+import { admitNode } from "./operators.ts";
 import type { ClusterMap, NodeInfo } from "./types.ts";
 
 const nodeNamed = (number: number): NodeInfo => ({
@@ -69,13 +69,13 @@ class Model {
     );
   }
 
-  operator(make: (draft: MembersDraft) => void): void {
-    const draft = new MembersDraft(this.map);
+  operator(make: (draft: MembershipDraft) => void): void {
+    const draft = new MembershipDraft(this.map);
     make(draft);
     this.#apply(draft);
   }
 
-  #apply({ change }: Pick<MembersDraft, "change">): void {
+  #apply({ change }: Pick<MembershipDraft, "change">): void {
     this.#version += 1;
     if (change !== undefined) this.map = changeMembers(this.map, change, this.#version);
   }
@@ -252,8 +252,8 @@ test("if no other node can host its replicas, a dead node keeps them until a nod
   expect(loadOf(model, 2)).toBe(0);
   model.expectWhole(3);
   // A new directory may join under the node's name, as if an operator had declared the old one lost.
-  const problem = (draft: MembersDraft): string | undefined =>
-    letIn(draft, { ...nodeNamed(5), name: "n2" }, { certified: false, tokenHash: undefined, nowMs: 0 });
+  const problem = (draft: MembershipDraft): string | undefined =>
+    admitNode(draft, { ...nodeNamed(5), name: "n2" }, { certified: false, tokenHash: undefined, nowMs: 0 });
   model.operator((draft) => expect(problem(draft)).toBeUndefined());
   model.settle();
   model.expectWhole(3);

@@ -1,5 +1,5 @@
 import { type GroupId, META_GROUP, type NodeId, type ReplicaId, type Term } from "../base/index.ts";
-import { MembersDraft } from "./draft.ts";
+import { MembershipDraft } from "./draft.ts";
 import { reinstateReturnedNode, replaceDeadNode } from "./healing.ts";
 import { type MembersChange, membershipOf } from "./membership.ts";
 import type { ClusterMap, ReplicaInfo } from "./types.ts";
@@ -78,7 +78,7 @@ export interface Steps {
  * corrupt replica is removed first, because a node can host only one replica of each group.
  */
 export function nextSteps(map: ClusterMap, seen: Observations): Steps {
-  const draft = new MembersDraft(map);
+  const draft = new MembershipDraft(map);
   if (map.membership === undefined) {
     // Leaders send reports only once the map has a membership, so create one.
     if (seen.damaged.size > 0) draft.set({});
@@ -117,13 +117,13 @@ type Step =
 
 /** The controller's view of the cluster: which nodes stay, which are up, and how many replicas each hosts. */
 class ClusterView {
-  readonly draft: MembersDraft;
+  readonly draft: MembershipDraft;
   readonly seen: Observations;
   readonly staying: readonly NodeId[];
   /** Number of replaced nodes whose successors have not joined yet. Their replicas are not moved until then. */
   readonly vacancies: number;
 
-  constructor(draft: MembersDraft, seen: Observations) {
+  constructor(draft: MembershipDraft, seen: Observations) {
     this.draft = draft;
     this.seen = seen;
     const { leaving } = membershipOf(draft.map);
@@ -202,7 +202,7 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
   const wanted = view.wanted(group);
   if (staying.length + report.learners.length > wanted) {
     const surplus = surplusOf(view, group, staying);
-    if (surplus !== undefined) draft.dismiss(group, surplus);
+    if (surplus !== undefined) draft.markLeaving(group, surplus);
     return "waits";
   }
   if (leaving !== undefined && (learner !== undefined || staying.length >= wanted)) {
@@ -218,7 +218,7 @@ function stepOf(view: ClusterView, group: GroupId, report: GroupReport): Step | 
       configured.has(member.replica) && view.staying.includes(member.node) && member.leaves && !member.damaged,
   );
   if (kept !== undefined) draft.keep(group, kept.replica);
-  else if (node !== undefined) draft.allot(group, node);
+  else if (node !== undefined) draft.assignReplica(group, node);
   return "waits";
 }
 
@@ -260,11 +260,11 @@ function replaceCorrupt(view: ClusterView): void {
     const found = replicas.filter(({ replica, damaged }) => seen.damaged.has(replica) && damaged === undefined);
     // A corrupt learner has no vote, so it can be dropped at once.
     const learner = found.find(({ replica }) => report.learners.includes(replica));
-    if (learner !== undefined) return draft.condemn(group, learner.replica);
+    if (learner !== undefined) return draft.markCorrupt(group, learner.replica);
     const moves = replicas.some(({ replica, damaged }) => damaged || !report.voters.includes(replica));
     if (moves || report.joint) return;
     const next = found.find(({ replica }) => view.nodeFor(group) !== undefined || view.mayTakeOut(report, replica));
-    if (next !== undefined) condemned ??= () => draft.condemn(group, next.replica);
+    if (next !== undefined) condemned ??= () => draft.markCorrupt(group, next.replica);
   }
   condemned?.();
 }
@@ -290,7 +290,7 @@ function balance(view: ClusterView): void {
   if (view.load(most) - view.load(least) > 1) {
     const has = (replicas: readonly ReplicaInfo[], node: NodeId): boolean => replicas.some((one) => one.node === node);
     const move = draft.placements.find(({ replicas }) => has(replicas, most) && !has(replicas, least));
-    if (move !== undefined) return draft.allot(move.group, least);
+    if (move !== undefined) return draft.assignReplica(move.group, least);
   }
   const leads = (node: NodeId): number => draft.placements.filter(({ replicas }) => replicas[0]?.node === node).length;
   const byLeads = [...staying].sort((left, right) => leads(left) - leads(right));

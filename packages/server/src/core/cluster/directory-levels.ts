@@ -1,4 +1,4 @@
-import { LEVEL_FIRST, LEVEL_NEWEST, type Level, type NodeId } from "../base/index.ts";
+import { LEVEL_1, LEVEL_NEWEST, type Level, type NodeId } from "../base/index.ts";
 
 /** The format levels recorded in a data directory. */
 export interface LevelMarks {
@@ -19,7 +19,7 @@ export interface NodeLevels extends LevelMarks {
 }
 
 /** The marks of a directory that release 0.1.0 created and can still open. */
-export const FIRST_MARKS: LevelMarks = { marked: LEVEL_FIRST, least: LEVEL_FIRST, without: [] };
+export const FIRST_MARKS: LevelMarks = { marked: LEVEL_1, least: LEVEL_1, without: [] };
 /**
  * The marks of a new directory. Other nodes of its cluster may run release 0.1.0, so peers of any level are accepted.
  */

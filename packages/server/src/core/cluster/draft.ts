@@ -10,7 +10,7 @@ import {
 import { type ClusterMap, type LeavingNode, type Membership, type NodeInfo, type ReplicaInfo } from "./types.ts";
 
 /** Builds a membership change from one version of the cluster map. */
-export class MembersDraft {
+export class MembershipDraft {
   readonly #map: ClusterMap;
   readonly #before: Membership;
   readonly #nodes: Map<NodeId, NodeInfo>;
@@ -67,19 +67,19 @@ export class MembersDraft {
   }
 
   /** Assigns a new replica of the group to the node, with a replica id that was never used before. */
-  allot(group: GroupId, node: NodeId): void {
+  assignReplica(group: GroupId, node: NodeId): void {
     const replica = this.#membership.nextReplica as ReplicaId;
     this.set({ nextReplica: replica + 1 });
     this.#placements.set(group, [...this.replicasOf(group), { replica, node }]);
   }
 
   /** Marks the replica as leaving, because another replica replaces it. */
-  dismiss(group: GroupId, replica: ReplicaId): void {
+  markLeaving(group: GroupId, replica: ReplicaId): void {
     this.#replace(group, replica, ({ node }) => ({ replica, node, leaves: true }));
   }
 
   /** Marks the replica as corrupt, so that it leaves permanently. */
-  condemn(group: GroupId, replica: ReplicaId): void {
+  markCorrupt(group: GroupId, replica: ReplicaId): void {
     this.#replace(group, replica, ({ node }) => ({ replica, node, leaves: true, damaged: true }));
   }
 

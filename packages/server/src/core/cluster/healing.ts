@@ -1,5 +1,5 @@
 import type { NodeId, ReplicaId } from "../base/index.ts";
-import type { MembersDraft } from "./draft.ts";
+import type { MembershipDraft } from "./draft.ts";
 import type { ClusterMap, LeavingNode } from "./types.ts";
 
 /** The observations used to decide whether a node is dead. */
@@ -18,7 +18,7 @@ const wasAutoReplaced = ({ why, elsewhere, successor }: LeavingNode): boolean =>
  * Reinstates a node that was replaced automatically and is reachable again, so that it receives replicas like any other
  * node. Returns true if there was such a node.
  */
-export function reinstateReturnedNode(draft: MembersDraft, { isUp }: Liveness): boolean {
+export function reinstateReturnedNode(draft: MembershipDraft, { isUp }: Liveness): boolean {
   const back = draft.membership.leaving.find((one) => wasAutoReplaced(one) && isUp(one.node));
   if (back !== undefined) draft.leave(back.node, undefined);
   return back !== undefined;
@@ -29,7 +29,7 @@ export function reinstateReturnedNode(draft: MembersDraft, { isUp }: Liveness): 
  * other nodes, provided that enough nodes remain for all replicas of a shard. Call only when every group has all its
  * replicas, so that one node is replaced at a time.
  */
-export function replaceDeadNode(draft: MembersDraft, { active, isUp, awayMs }: Liveness): void {
+export function replaceDeadNode(draft: MembershipDraft, { active, isUp, awayMs }: Liveness): void {
   const { replaceAfterMs, leaving, copies } = draft.membership;
   if (replaceAfterMs === undefined) return;
   const reasons = new Map(leaving.map((one) => [one.node, one]));

@@ -22,26 +22,41 @@ export {
   type Reconfiguration,
 } from "./controller.ts";
 export { DirectoryLevels, FIRST_MARKS, type LevelMarks, NEW_MARKS, type NodeLevels } from "./directory-levels.ts";
-export { MembersDraft } from "./draft.ts";
-export { contactsNeeded, emptiedMax, type Knock, mayBegin, mayFound, type Verdict } from "./join.ts";
+export { MembershipDraft } from "./draft.ts";
+export {
+  contactsNeeded,
+  type JoinReply,
+  type JoinRequest,
+  mayBootstrap,
+  mayTakePlannedId,
+  wipedNodesMax,
+} from "./join.ts";
 export { announceNode, changeUsers, decodeMap, emptyMap, encodeMap, usersVersion } from "./map.ts";
 export {
   changeMembers,
-  comesFrom,
   decodeMembersChange,
   encodeMembersChange,
-  firstIdOf,
   hostsOf,
   isRemoved,
+  isSuccessorOf,
   type MembersChange,
   membershipOf,
   membersOf,
   nodeOf,
+  originalIdOf,
   placementsOf,
   preferredLeader,
 } from "./membership.ts";
-export { MAP_CONFLICT, MetaMachine, metaSystemRows, waitingMetaRows } from "./meta-machine.ts";
-export { addToken, type Claim, emptyNode, fillNode, letIn, replaceAfter, replaceNode } from "./operators.ts";
+export { MAP_CONFLICT, MetaStateMachine, metaSystemRows, waitingMetaRows } from "./meta-machine.ts";
+export {
+  addToken,
+  admitNode,
+  drainNode,
+  type JoinCredentials,
+  replaceAfter,
+  replaceNode,
+  undrainNode,
+} from "./operators.ts";
 export { SavedMap } from "./saved-map.ts";
 export * from "./types.ts";
 export { decodeUsersChange, encodeUsersChange, isUserList, type UsersChange, usersProblem } from "./users.ts";

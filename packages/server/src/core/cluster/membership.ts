@@ -64,11 +64,11 @@ export function membershipOf(map: ClusterMap): Membership {
 }
 
 /** The original cluster id, which nodes present until they learn of a membership change. */
-export const firstIdOf = ({ clusterId, membership }: Pick<ClusterMap, "clusterId" | "membership">): ClusterId =>
+export const originalIdOf = ({ clusterId, membership }: Pick<ClusterMap, "clusterId" | "membership">): ClusterId =>
   membership?.firstId ?? clusterId;
 
 /** True if `map` can be a successor of `known`. The cluster id changes only once. */
-export const comesFrom = (map: ClusterMap, known: ClusterMap): boolean =>
+export const isSuccessorOf = (map: ClusterMap, known: ClusterMap): boolean =>
   map.clusterId === known.clusterId || (known.membership === undefined && map.membership?.firstId === known.clusterId);
 
 export function placementsOf(map: ClusterMap): Placement[] {

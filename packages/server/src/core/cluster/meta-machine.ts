@@ -4,14 +4,14 @@ import {
   decodeLevel,
   EntryDecoder,
   initialSystemRows,
-  KeylessMachine,
+  KeylessStateMachine,
   LevelState,
   Opcode,
   type ReplySink,
   waitingSystemRows,
 } from "../machine/index.ts";
 import type { Entry } from "../raft/index.ts";
-import type { Space } from "../store/index.ts";
+import type { Keyspace } from "../store/index.ts";
 import { decodeAnnouncement } from "./announcement.ts";
 import { announceNode, changeUsers, decodeMap, encodeMap, usersVersion } from "./map.ts";
 import { changeMembers, decodeMembersChange, type MembersChange, membershipOf } from "./membership.ts";
@@ -40,14 +40,14 @@ export function waitingMetaRows(map: ClusterMap): Map<string, Uint8Array> {
   return waitingSystemRows().set(MAP_ROW, encodeMap(map));
 }
 
-export class MetaMachine extends KeylessMachine {
+export class MetaStateMachine extends KeylessStateMachine {
   readonly #level: LevelState;
-  readonly #space: Space;
+  readonly #space: Keyspace;
   readonly #onMap: (map: ClusterMap) => void;
   readonly #decoder: EntryDecoder = new EntryDecoder();
   #map: ClusterMap;
 
-  constructor(space: Space, onMap: (map: ClusterMap) => void) {
+  constructor(space: Keyspace, onMap: (map: ClusterMap) => void) {
     super(space);
     this.#space = space;
     this.#onMap = onMap;

@@ -1,5 +1,5 @@
 import type { NodeId } from "../base/index.ts";
-import type { MembersDraft } from "./draft.ts";
+import type { MembershipDraft } from "./draft.ts";
 import type { JoinToken, NodeInfo } from "./types.ts";
 
 /**
@@ -15,7 +15,7 @@ const REPLACE_AFTER_MS_MAX = 365 * DAY_MS;
 export const JOIN_TOKENS_MAX = 16;
 
 /** The credentials with which a node asks to join. */
-export interface Claim {
+export interface JoinCredentials {
   /** True if the node's cluster file lists it as an initial node. Such a node can only join to replace a lost node. */
   readonly founder?: boolean;
   /** True if the node has a certificate from the cluster's certificate authority. */
@@ -26,7 +26,7 @@ export interface Claim {
 }
 
 /** Finds the member with this name. Once a replaced node has a successor, the name refers to the successor. */
-function named({ map, membership }: MembersDraft, name: string): NodeInfo | undefined {
+function named({ map, membership }: MembershipDraft, name: string): NodeInfo | undefined {
   const succeeded = new Set(
     membership.leaving.filter(({ successor }) => successor !== undefined).map(({ node }) => node),
   );
@@ -40,7 +40,7 @@ const unknown = (name: string): string => `no node of the cluster is called ${na
  *
  * Like the other operations in this file, it is idempotent, and returns the reason if it is rejected.
  */
-export function replaceNode(draft: MembersDraft, name: string, isUp: (node: NodeId) => boolean): string | undefined {
+export function replaceNode(draft: MembershipDraft, name: string, isUp: (node: NodeId) => boolean): string | undefined {
   const node = named(draft, name);
   if (node === undefined) return unknown(name);
   if (isUp(node.id)) {
@@ -52,7 +52,7 @@ export function replaceNode(draft: MembersDraft, name: string, isUp: (node: Node
 }
 
 /** Moves all replicas off the node. With `removed`, the node also leaves the cluster once its replicas have moved. */
-export function emptyNode(draft: MembersDraft, name: string, why: "removed" | "drained"): string | undefined {
+export function drainNode(draft: MembershipDraft, name: string, why: "removed" | "drained"): string | undefined {
   const node = named(draft, name);
   if (node === undefined) return unknown(name);
   const { leaving, copies } = draft.membership;
@@ -68,7 +68,7 @@ export function emptyNode(draft: MembersDraft, name: string, why: "removed" | "d
 }
 
 /** Lets a node host replicas again after it was drained, or after it was wrongly declared lost. */
-export function fillNode(draft: MembersDraft, name: string): string | undefined {
+export function undrainNode(draft: MembershipDraft, name: string): string | undefined {
   const node = named(draft, name);
   if (node === undefined) return unknown(name);
   const leaving = draft.membership.leaving.find((one) => one.node === node.id);
@@ -82,7 +82,7 @@ export function fillNode(draft: MembersDraft, name: string): string | undefined 
  * Sets how long a node may be unreachable before it is replaced automatically. Undefined disables automatic
  * replacement.
  */
-export function replaceAfter(draft: MembersDraft, ms: number | undefined): string | undefined {
+export function replaceAfter(draft: MembershipDraft, ms: number | undefined): string | undefined {
   if (ms !== undefined && !(ms >= REPLACE_AFTER_MS_MIN && ms <= REPLACE_AFTER_MS_MAX)) {
     return `the time must be between ${REPLACE_AFTER_MS_MIN / 1_000} seconds and ${REPLACE_AFTER_MS_MAX / DAY_MS} days`;
   }
@@ -90,7 +90,7 @@ export function replaceAfter(draft: MembersDraft, ms: number | undefined): strin
   return undefined;
 }
 
-export function addToken(draft: MembersDraft, token: JoinToken, nowMs: number): undefined {
+export function addToken(draft: MembershipDraft, token: JoinToken, nowMs: number): undefined {
   const valid = draft.membership.tokens.filter(({ untilMs, hash }) => untilMs > nowMs && hash !== token.hash);
   draft.set({ tokens: [...valid, token].slice(-JOIN_TOKENS_MAX) });
 }
@@ -99,7 +99,7 @@ export function addToken(draft: MembersDraft, token: JoinToken, nowMs: number): 
  * Admits a node with a new data directory, either as the successor of a replaced node or as an additional member. The
  * node has generated a new id, `info.id`, so peers cannot confuse it with its predecessor.
  */
-export function letIn(draft: MembersDraft, info: NodeInfo, claim: Claim): string | undefined {
+export function admitNode(draft: MembershipDraft, info: NodeInfo, claim: JoinCredentials): string | undefined {
   const { map, membership } = draft;
   if (map.nodes.has(info.id)) return undefined;
   if (membership.former.includes(info.id)) return `${info.name} was removed: start it with an empty directory`;

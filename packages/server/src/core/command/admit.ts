@@ -55,7 +55,7 @@ export interface KeyPlace {
 }
 
 /** Returns a CROSSSLOT error if one command cannot use both keys. */
-export function apart(first: KeyPlace, other: KeyPlace, shardOf: ShardOf | undefined): Reply | undefined {
+export function crossKeyError(first: KeyPlace, other: KeyPlace, shardOf: ShardOf | undefined): Reply | undefined {
   if (hashSlotOf(other.slot) === hashSlotOf(first.slot)) return undefined;
   if (shardOf === undefined) return crossSlot(first.key, first.slot, other.key, other.slot);
   const [shard, otherShard] = [shardOf(first.slot), shardOf(other.slot)];
@@ -78,7 +78,7 @@ function slotOfAll(args: readonly Uint8Array[], positions: KeyPositions, shardOf
     if (key.length > KEY_BYTES_MAX) return keyTooLong(key.length);
     const other = slotOfKey(key);
     if (other === slot) continue;
-    const refusal = apart({ key: first, slot }, { key, slot: other }, shardOf);
+    const refusal = crossKeyError({ key: first, slot }, { key, slot: other }, shardOf);
     if (refusal !== undefined) return refusal;
     isSpread = true;
   }
@@ -97,7 +97,7 @@ export function checkArguments(spec: CommandSpec, args: readonly Uint8Array[], l
  * For commands from clients, pass the newest `level`. The default accepts everything that a node of an older release
  * may have validated and forwarded.
  */
-export function admit(
+export function validateCommand(
   spec: CommandSpec,
   args: readonly Uint8Array[],
   shardOf?: ShardOf,

@@ -5,7 +5,7 @@ import type { Reply } from "./types.ts";
  * A deferred reply, for a command that waits for shards, other nodes or a timer. The connection processes no further
  * commands in the meantime, so the handler that creates a `AsyncReply` must complete it within a bounded time.
  */
-export class Later {
+export class AsyncReply {
   reply: Reply | undefined;
   /**
    * Implements CLIENT UNBLOCK: ends the wait with the given reply, or as if it had timed out. A pop that is already in
@@ -44,7 +44,7 @@ export class Later {
  * Handles a command that the node answers itself. `args` excludes the names of the command and subcommand. The handler
  * may return a `AsyncReply` only if the command is declared with `waits`.
  */
-export type Answer<Client> = (args: readonly Uint8Array[], client: Client) => Reply | Later;
+export type NodeHandler<Client> = (args: readonly Uint8Array[], client: Client) => Reply | AsyncReply;
 
 /** Handlers by full command name, such as `ping` or `cluster|slots`. */
-export type Answers<Client> = Readonly<Record<string, Answer<Client>>>;
+export type NodeHandlers<Client> = Readonly<Record<string, NodeHandler<Client>>>;

@@ -114,7 +114,7 @@ function count(context: CommandContext, slot: Slot, args: readonly Uint8Array[])
   if (row === null || isInverted(range.first, range.last)) return ZERO;
   const bits = bitsWithin(row.payload, range);
   if (bits === undefined) return ZERO;
-  if (!context.walk((bits.to - bits.from) >> 3)) return NOT_RESIDENT;
+  if (!context.charge((bits.to - bits.from) >> 3)) return NOT_RESIDENT;
   return integer(countOnes(row.payload, bits.from, bits.to));
 }
 
@@ -136,7 +136,7 @@ function find(context: CommandContext, slot: Slot, args: readonly Uint8Array[]):
   if (row === null) return bit === 1 ? NONE : ZERO;
   const bits = bitsWithin(row.payload, range);
   if (bits === undefined) return NONE;
-  if (!context.walk((bits.to - bits.from) >> 3)) return NOT_RESIDENT;
+  if (!context.charge((bits.to - bits.from) >> 3)) return NOT_RESIDENT;
   const found = findBit(row.payload, bit, bits.from, bits.to);
   // The bits past the end of the string also count as zeros, unless the range has an explicit end.
   if (found < 0 && bit === 0 && args.length < 4) return integer(row.payload.length * 8);

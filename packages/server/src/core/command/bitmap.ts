@@ -147,7 +147,7 @@ function combine(context: CommandContext, slot: Slot, args: readonly Uint8Array[
     if (sum > BITOP_BYTES_MAX) return SOURCES_TOO_LONG;
     longest = Math.max(longest, source.length);
   }
-  if (!resident || !context.walk(sum)) return NOT_RESIDENT;
+  if (!resident || !context.charge(sum)) return NOT_RESIDENT;
   if (longest === 0) {
     context.delete(slot, key);
     return ZERO;

@@ -1,5 +1,5 @@
 import { defineCommand, helpCommand } from "./define.ts";
-import { CHANGES } from "./tips.ts";
+import { NONDETERMINISTIC_OUTPUT } from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
 export const clientCommand: CommandSpec = defineCommand("connection", {
@@ -50,7 +50,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
       since: "6.2.0",
       arity: 2,
       flags: ["noscript", "loading", "stale"],
-      tips: [CHANGES],
+      tips: [NONDETERMINISTIC_OUTPUT],
     },
     {
       name: "client|kill",
@@ -67,7 +67,7 @@ export const clientCommand: CommandSpec = defineCommand("connection", {
       since: "2.4.0",
       arity: -2,
       flags: ["admin", "noscript", "loading", "stale"],
-      tips: [CHANGES],
+      tips: [NONDETERMINISTIC_OUTPUT],
     },
     {
       name: "client|no-evict",

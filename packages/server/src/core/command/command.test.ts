@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { KEY_BYTES_MAX, LEVEL_NEWEST, latin1, latin1Bytes, slot, VALUE_BYTES_MAX } from "../base/index.ts";
 import { testScripts } from "../script/testing/scripts.ts";
 import type { Row } from "../store/index.ts";
-import { admit, allCommands, commandByName, findCommand, findSubcommand, isWrite } from "./index.ts";
+import { allCommands, commandByName, findCommand, findSubcommand, isWrite, validateCommand } from "./index.ts";
 import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, OK, ONE, ZERO } from "./types.ts";
 
 const bytes = latin1Bytes;
@@ -29,19 +29,20 @@ test("command names are found inside a larger buffer, ignoring case, and nothing
 });
 
 test("validation checks the arity, the key lengths and the slot", () => {
-  expect(admit(spec("get"), [bytes("foo")])).toBe(12182);
-  expect(admit(spec("del"), [bytes("{foo}a"), bytes("{foo}b")])).toBe(12182);
-  const text = (name: string, ...args: Uint8Array[]): unknown => (admit(spec(name), args) as { text: string }).text;
+  expect(validateCommand(spec("get"), [bytes("foo")])).toBe(12182);
+  expect(validateCommand(spec("del"), [bytes("{foo}a"), bytes("{foo}b")])).toBe(12182);
+  const text = (name: string, ...args: Uint8Array[]): unknown =>
+    (validateCommand(spec(name), args) as { text: string }).text;
   expect(text("get")).toBe("wrong number of arguments for 'get' command");
   expect(text("set", bytes("k"))).toBe("wrong number of arguments for 'set' command");
   expect(text("exists", bytes("k"), new Uint8Array(KEY_BYTES_MAX + 1))).toBe(
     "key is 1025 bytes long; at most 1024 are allowed",
   );
-  expect(admit(spec("get"), [new Uint8Array(KEY_BYTES_MAX)])).toBeTypeOf("number");
+  expect(validateCommand(spec("get"), [new Uint8Array(KEY_BYTES_MAX)])).toBeTypeOf("number");
   expect(text("set", bytes("k"), new Uint8Array(VALUE_BYTES_MAX + 1))).toMatch(/^value is 8388609 bytes long/);
   expect(text("set", bytes("k"), bytes("v"), bytes("NY"))).toBe("syntax error");
   expect(text("del", bytes("foo"), bytes("bar"))).toMatch(/^Keys in request don't hash to the same slot/);
-  expect(admit(spec("get"), [new Uint8Array(0)])).toBe(0);
+  expect(validateCommand(spec("get"), [new Uint8Array(0)])).toBe(0);
 });
 
 test("exactly the shard commands with the write flag are writes", () => {
@@ -84,10 +85,10 @@ class Rows implements CommandContext {
     throw new Error("no command of these tests moves a row");
   }
   readonly values = undefined as never;
-  usesOf(): number {
+  accessCountOf(): number {
     return 0;
   }
-  lives(): boolean {
+  isUnexpired(): boolean {
     return true;
   }
   keysOf(): undefined {
@@ -96,7 +97,7 @@ class Rows implements CommandContext {
   keyCount(): undefined {
     return undefined;
   }
-  walk(): boolean {
+  charge(): boolean {
     return true;
   }
   run(name: string, ...args: string[]): unknown {

@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import { LCS_CELL_WORK_BYTES, latin1, latin1Bytes, VALUE_BYTES_MAX } from "../base/index.ts";
 import {
-  type CommandIn,
   type CommandSpec,
   commandByName,
   costsIn,
   growthOf,
+  type QueuedCommand,
   valueKeysOf,
   workAtMost,
 } from "./index.ts";
 
-function parse(line: string): CommandIn {
+function parse(line: string): QueuedCommand {
   const [name, ...args] = line.split(" ").map(latin1Bytes);
   return { spec: commandByName(name as Uint8Array) as CommandSpec, args };
 }

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { LEVEL_FIRST, latin1Bytes } from "../base/index.ts";
+import { LEVEL_1, latin1Bytes } from "../base/index.ts";
 import { addDecimals, type Decimal, decimalText, parseDecimal } from "./decimal.ts";
 import { NOT_RESIDENT } from "./index.ts";
 import { parseInt64, parseShortInteger } from "./integer-text.ts";
@@ -95,7 +95,7 @@ test("fractions have the range of a double, of either sign; level 1 rejects 1e30
     ["incrbyfloat g -1", NOT_FINITE],
   ]);
   const rows = new Rows();
-  rows.level = LEVEL_FIRST;
+  rows.level = LEVEL_1;
   expect(rows.ask("incrbyfloat f 1e308")).toBe(NOT_A_FLOAT);
   expect(rows.ask("incrbyfloat f 1e307")).toHaveLength(310);
   expect(rows.ask("incrbyfloat f 9e307")).toBe(NOT_FINITE);

@@ -5,7 +5,7 @@ import { err, NOT_AN_INTEGER } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { slotFor } from "./slots.ts";
 import { type CommandSpec, NOT_RESIDENT, ONE, ONE_KEY, type Reply, ZERO } from "./types.ts";
-import { copied } from "./values/copied.ts";
+import { copyValue } from "./values/copied.ts";
 
 /** From this format level on, databases other than 0 exist. */
 export const LEVEL_OF_DATABASES = 2;
@@ -47,7 +47,7 @@ export const databaseCommands: readonly CommandSpec[] = defineCommands("generic"
       if (row === undefined || target === undefined) return NOT_RESIDENT;
       if (row === null || target !== null) return ZERO;
       // A collection's pages are stored under its database, so they have to be copied.
-      const moved = copied(context, slotFor(slot, key), row, slotFor(to, key));
+      const moved = copyValue(context, slotFor(slot, key), row, slotFor(to, key));
       if (moved === undefined) return NOT_RESIDENT;
       context.put(to, key, newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload));
       context.delete(slot, key);

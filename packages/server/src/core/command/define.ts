@@ -2,7 +2,7 @@
 import { READS_NO_VALUE } from "./costs.ts";
 import { FAMILIES, type FamilyName } from "./families.ts";
 import { type CommandSpec, NO_KEYS, type ReplyType } from "./types.ts";
-import { checked, onValues } from "./values/value.ts";
+import { abortable, toCheck } from "./values/value.ts";
 
 type Mandatory<Field extends keyof CommandSpec> = Required<Pick<CommandSpec, Field>>;
 type Optional<Field extends keyof CommandSpec> = Partial<Pick<CommandSpec, Field>>;
@@ -80,9 +80,9 @@ function defineShardCommand(family: FamilyName, { parse, ...fields }: ShardComma
   return createSpec({
     ...fields,
     family,
-    ...(parse !== undefined && { check: checked(parse) }),
+    ...(parse !== undefined && { check: toCheck(parse) }),
     ...(FAMILIES[family].isCollection === true && {
-      run: onValues(fields.run),
+      run: abortable(fields.run),
       isOnCollection: true,
       isReplyOwn: fields.isReplyOwn ?? fields.replies.every((type) => REPLIES_WITHOUT_BYTES.includes(type)),
     }),

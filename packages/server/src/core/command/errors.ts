@@ -89,7 +89,7 @@ export const crossShard = (
   );
 
 /** Returns true for the error that a command's keys are not in the same slot or shard. */
-export const isCrossing = (reply: Reply): boolean => reply.type === "error" && reply.kind === "CROSSSLOT";
+export const isCrossSlotError = (reply: Reply): boolean => reply.type === "error" && reply.kind === "CROSSSLOT";
 
 /** The reply to a write that may or may not have taken effect, or may still do so. */
 export const INDETERMINATE: ErrorReply = errorReply(

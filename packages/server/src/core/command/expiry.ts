@@ -5,7 +5,7 @@ import { defineCommands, type ShardCommand } from "./define.ts";
 import { err, NOT_AN_INTEGER, quoted } from "./errors.ts";
 import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } from "./expire-time.ts";
 import { parseInt64 } from "./integer-text.ts";
-import { CHANGES } from "./tips.ts";
+import { NONDETERMINISTIC_OUTPUT } from "./tips.ts";
 import {
   type CommandContext,
   type CommandSpec,
@@ -179,7 +179,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     keyUses: ["RO access"],
     replies: ["integer"],
     cost: READS_NO_VALUE,
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     run: getExpiry(EX),
   },
   {
@@ -196,7 +196,7 @@ export const expiryCommands: readonly CommandSpec[] = defineCommands("generic", 
     keyUses: ["RO access"],
     replies: ["integer"],
     cost: READS_NO_VALUE,
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     run: getExpiry(PX),
   },
   {

@@ -1,4 +1,4 @@
-import { bytesEqual, databaseOf, LEVEL_FIRST, type Slot } from "../base/index.ts";
+import { bytesEqual, databaseOf, LEVEL_1, type Slot } from "../base/index.ts";
 import { newRow, RowKind } from "../store/index.ts";
 import { READS_NO_VALUE } from "./costs.ts";
 import { databaseNamed, LEVEL_OF_DATABASES, SAME_OBJECTS } from "./databases.ts";
@@ -19,8 +19,8 @@ import {
   TWO_KEYS,
   ZERO,
 } from "./types.ts";
-import { copied } from "./values/copied.ts";
-import { renamed } from "./values/exclusive-id.ts";
+import { copyValue } from "./values/copied.ts";
+import { moveValue } from "./values/exclusive-id.ts";
 import { word } from "./words.ts";
 
 const NO_SUCH_KEY: Reply = err("no such key");
@@ -84,7 +84,7 @@ function rename(
   if (!bytesEqual(from, to)) {
     const [before, after] = [slotFor(slot, from), slotFor(slot, to)];
     // A collection's pages are stored under the slot of its key, so they must be copied if the slot changes.
-    const moved = before === after ? renamed(context, before, from, row) : copied(context, before, row, after);
+    const moved = before === after ? moveValue(context, before, from, row) : copyValue(context, before, row, after);
     if (moved === undefined) return NOT_RESIDENT;
     context.change([
       { slot, key: to, row: newRow(moved.kind, moved.expiresAtMs, context.version, moved.payload) },
@@ -257,7 +257,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
     cost: { values: ONE_KEY },
     levelWith(args) {
       const { database = 0 } = copyOptions(args) as CopyOptions;
-      return database === 0 ? LEVEL_FIRST : LEVEL_OF_DATABASES;
+      return database === 0 ? LEVEL_1 : LEVEL_OF_DATABASES;
     },
     check(args) {
       const options = copyOptions(args);
@@ -274,7 +274,7 @@ export const genericCommands: readonly CommandSpec[] = defineCommands("generic",
       if (row === undefined || target === undefined) return NOT_RESIDENT;
       if (databaseOf(at) === databaseOf(slot) && bytesEqual(from, to)) return SAME_OBJECTS;
       if (row === null || (target !== null && !options.replaces)) return ZERO;
-      const copy = copied(context, slotFor(slot, from), row, slotFor(at, to));
+      const copy = copyValue(context, slotFor(slot, from), row, slotFor(at, to));
       if (copy === undefined) return NOT_RESIDENT;
       context.put(at, to, newRow(copy.kind, copy.expiresAtMs, context.version, copy.payload));
       return ONE;

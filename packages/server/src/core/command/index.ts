@@ -15,17 +15,17 @@
  * opcode are in `client/`, `admin/`, `keyspace/` and `pubsub/`.
  */
 export {
-  admit,
-  apart,
   arityFits,
   channelsOf,
   checkArguments,
+  crossKeyError,
   type KeyPlace,
   keysOf,
   lastKey,
   type ShardOf,
+  validateCommand,
 } from "./admit.ts";
-export { type Answer, type Answers, Later } from "./answer.ts";
+export { AsyncReply, type NodeHandler, type NodeHandlers } from "./answer.ts";
 export { readsValues, valueKeysOf } from "./costs.ts";
 export { databaseNamed } from "./databases.ts";
 export { NUMBER_BYTES_MAX } from "./decimal.ts";
@@ -38,7 +38,7 @@ export {
   err,
   errorReply,
   INDETERMINATE,
-  isCrossing,
+  isCrossSlotError,
   NOT_AN_INTEGER,
   quoted,
   SLOT_NOT_SERVED,
@@ -62,7 +62,7 @@ export { Packed } from "./packed.ts";
 export { array, bulk, bulkText, integer, mapOf, replyBytes, verbatim } from "./replies.ts";
 export { closeSession, once, openSession } from "./sessions.ts";
 export { isDivisible, slotFor, slotOfKey } from "./slots.ts";
-export { entriesReady, isForAll } from "./streams/waiting.ts";
+export { entriesReady, servesAllWaiters } from "./streams/waiting.ts";
 export {
   allCommands,
   commandByName,
@@ -75,9 +75,9 @@ export {
   transactions,
 } from "./table.ts";
 export { parseTimeoutMs } from "./timeouts.ts";
-export { CostsTogether, costsIn, growthOf, workAtMost } from "./transaction-costs.ts";
+export { CostAccumulator, costsIn, growthOf, workAtMost } from "./transaction-costs.ts";
 export { TransactionEncoder, type Watched } from "./transaction-format.ts";
 export * from "./types.ts";
-export { lookForEndedFields, removeEndedFields } from "./values/hash-ends.ts";
-export { type LengthsAhead, weightOf } from "./weight.ts";
+export { deleteExpiredFields, prefetchExpiredFields } from "./values/hash-ends.ts";
+export { estimatedCostOf, type FutureLengths } from "./weight.ts";
 export { word } from "./words.ts";

@@ -5,11 +5,11 @@ import { defineCommands, helpCommand } from "./define.ts";
 import { err, NOT_AN_INTEGER, SYNTAX_ERROR } from "./errors.ts";
 import { parseInt64 } from "./integer-text.ts";
 import { integer } from "./replies.ts";
-import { ALL_SHARDS, ALL_SUCCEEDED, CHANGES, SPECIAL_REPLY } from "./tips.ts";
+import { ALL_SHARDS, ALL_SUCCEEDED, NONDETERMINISTIC_OUTPUT, SPECIAL_REPLY } from "./tips.ts";
 import { type CommandContext, type CommandSpec, NIL, NOT_RESIDENT, ONE, type Reply, SUBCOMMAND_KEY } from "./types.ts";
 import { valueEncoding } from "./values/encoding.ts";
 import { pagesBytes } from "./values/memory.ts";
-import { type Answer, onValues } from "./values/value.ts";
+import { abortable, type HandlerResult } from "./values/value.ts";
 import { word } from "./words.ts";
 
 /** Up to this length, Redis uses the `embstr` encoding. */
@@ -36,7 +36,7 @@ function encodingOf(context: CommandContext, slot: Slot, key: Uint8Array, row: R
 }
 
 /** Runs an OBJECT subcommand. `args` starts with the name of the subcommand. */
-function describeObject(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function describeObject(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const row = context.get(slot, args[1] as Uint8Array);
   if (row === undefined) return NOT_RESIDENT;
   if (row === null) return NIL;
@@ -46,14 +46,14 @@ function describeObject(context: CommandContext, slot: Slot, args: readonly Uint
     case "refcount":
       return ONE;
     case "freq":
-      return frequencyOf(context.usesOf(args[1] as Uint8Array));
+      return frequencyOf(context.accessCountOf(args[1] as Uint8Array));
     default:
       return NO_IDLE_TIME;
   }
 }
 
 /** The OBJECT subcommands share one opcode and this handler, which dispatches on the first argument. */
-const runObject = onValues(describeObject);
+const runObject = abortable(describeObject);
 
 const SAMPLES_DEFAULT = 5;
 
@@ -63,7 +63,7 @@ const samplesOf = (args: readonly Uint8Array[]): number =>
 /**
  * Runs MEMORY USAGE. A string's length is in its metadata, so only the short head row of a collection has to be read.
  */
-function bytesOf(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): Answer {
+function bytesOf(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): HandlerResult {
   const key = args[1] as Uint8Array;
   const head = context.head(slot, key);
   if (head === undefined) return NOT_RESIDENT;
@@ -111,7 +111,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           keys: SUBCOMMAND_KEY,
           keyUses: ["RO"],
           replies: ["bulk", "nil"],
-          tips: [CHANGES],
+          tips: [NONDETERMINISTIC_OUTPUT],
           run: runObject,
         },
         {
@@ -127,7 +127,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           keys: SUBCOMMAND_KEY,
           keyUses: ["RO"],
           replies: ["integer", "nil"],
-          tips: [CHANGES],
+          tips: [NONDETERMINISTIC_OUTPUT],
           run: runObject,
         },
         helpCommand("object", "6.2.0"),
@@ -144,7 +144,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           keys: SUBCOMMAND_KEY,
           keyUses: ["RO"],
           replies: ["nil"],
-          tips: [CHANGES],
+          tips: [NONDETERMINISTIC_OUTPUT],
           run: runObject,
         },
         {
@@ -160,7 +160,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           keys: SUBCOMMAND_KEY,
           keyUses: ["RO"],
           replies: ["integer", "nil"],
-          tips: [CHANGES],
+          tips: [NONDETERMINISTIC_OUTPUT],
           run: runObject,
         },
       ],
@@ -182,7 +182,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           since: "4.0.0",
           arity: 2,
           flags: [],
-          tips: [CHANGES, ALL_SHARDS, SPECIAL_REPLY],
+          tips: [NONDETERMINISTIC_OUTPUT, ALL_SHARDS, SPECIAL_REPLY],
         },
         helpCommand("memory", "4.0.0"),
         {
@@ -192,7 +192,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           since: "4.0.0",
           arity: 2,
           flags: [],
-          tips: [CHANGES, ALL_SHARDS, SPECIAL_REPLY],
+          tips: [NONDETERMINISTIC_OUTPUT, ALL_SHARDS, SPECIAL_REPLY],
         },
         {
           name: "memory|purge",
@@ -210,7 +210,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           since: "4.0.0",
           arity: 2,
           flags: [],
-          tips: [CHANGES, ALL_SHARDS, SPECIAL_REPLY],
+          tips: [NONDETERMINISTIC_OUTPUT, ALL_SHARDS, SPECIAL_REPLY],
         },
         {
           name: "memory|usage",
@@ -229,7 +229,7 @@ export const inspectCommands: readonly CommandSpec[] = [
           replies: ["integer", "nil"],
           cost: READS_NO_VALUE,
           check: checkSamples,
-          run: onValues(bytesOf),
+          run: abortable(bytesOf),
         },
       ],
     },

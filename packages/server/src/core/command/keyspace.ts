@@ -1,5 +1,5 @@
 import { defineCommands } from "./define.ts";
-import { ALL_SHARDS, ALL_SUCCEEDED, CHANGES, SPECIAL_REQUEST, SUM, UNORDERED } from "./tips.ts";
+import { ALL_SHARDS, ALL_SUCCEEDED, NONDETERMINISTIC_OUTPUT, SPECIAL_REQUEST, SUM, UNORDERED } from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
 /**
@@ -15,7 +15,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       since: "2.8.0",
       arity: -2,
       flags: ["readonly"],
-      tips: [CHANGES, SPECIAL_REQUEST],
+      tips: [NONDETERMINISTIC_OUTPUT, SPECIAL_REQUEST],
       waits: true,
     },
     {
@@ -36,7 +36,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       since: "1.0.0",
       arity: 1,
       flags: ["readonly"],
-      tips: [ALL_SHARDS, CHANGES],
+      tips: [ALL_SHARDS, NONDETERMINISTIC_OUTPUT],
       waits: true,
     },
   ]),
@@ -91,7 +91,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
       since: "2.6.0",
       arity: 1,
       flags: ["loading", "stale", "fast"],
-      tips: [CHANGES],
+      tips: [NONDETERMINISTIC_OUTPUT],
     },
   ]),
 ];

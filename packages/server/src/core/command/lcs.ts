@@ -84,7 +84,7 @@ function run(context: CommandContext, slot: Slot, args: readonly Uint8Array[]): 
   const right = rightRow === null ? EMPTY_BYTES : rightRow.payload;
   const cells = cellsOf(left.length, right.length);
   if (isTooLarge(cells)) return TABLE_TOO_LARGE;
-  if (!context.walk(cells * LCS_CELL_WORK_BYTES)) return NOT_RESIDENT;
+  if (!context.charge(cells * LCS_CELL_WORK_BYTES)) return NOT_RESIDENT;
   const common = new CommonSubsequence(left, right, !options.len);
   const { length } = common;
   if (options.len) return integer(length);

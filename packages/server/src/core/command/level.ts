@@ -1,4 +1,4 @@
-import { databaseOf, type Level, type Slot, saysAnySlots } from "../base/index.ts";
+import { databaseOf, isInAnySlots, type Level, type Slot } from "../base/index.ts";
 import { LEVEL_OF_DATABASES } from "./databases.ts";
 import type { CommandSpec } from "./types.ts";
 
@@ -11,7 +11,7 @@ const hasKeys = ({ keys, keysIn }: CommandSpec): boolean => keys.first > 0 || ke
 export function levelOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): Level {
   let level = levelAlone(spec, args);
   if (databaseOf(slot) > 0) level = Math.max(level, LEVEL_OF_DATABASES);
-  if (saysAnySlots(slot) && hasKeys(spec)) level = Math.max(level, LEVEL_OF_ANY_SLOTS);
+  if (isInAnySlots(slot) && hasKeys(spec)) level = Math.max(level, LEVEL_OF_ANY_SLOTS);
   if (spec.commandsIn === undefined) return level;
   for (const part of spec.commandsIn(args)) level = Math.max(level, levelAlone(part.spec, part.args));
   return level;

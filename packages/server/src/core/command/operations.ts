@@ -1,5 +1,5 @@
 import { defineCommands, helpCommand } from "./define.ts";
-import { ALL_NODES, ALL_SUCCEEDED, CHANGES, SPECIAL_REPLY, SUM } from "./tips.ts";
+import { ALL_NODES, ALL_SUCCEEDED, NONDETERMINISTIC_OUTPUT, SPECIAL_REPLY, SUM } from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
 /** Diagnostic commands for operators. */
@@ -19,7 +19,7 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
         since: "2.2.12",
         arity: -2,
         flags: ["admin", "loading", "stale"],
-        tips: [ALL_NODES, CHANGES],
+        tips: [ALL_NODES, NONDETERMINISTIC_OUTPUT],
       },
       helpCommand("slowlog", "6.2.0"),
       {
@@ -29,7 +29,7 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
         since: "2.2.12",
         arity: 2,
         flags: ["admin", "loading", "stale"],
-        tips: [ALL_NODES, SUM, CHANGES],
+        tips: [ALL_NODES, SUM, NONDETERMINISTIC_OUTPUT],
       },
       {
         name: "slowlog|reset",
@@ -57,7 +57,7 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
         since: "2.8.13",
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
-        tips: [CHANGES, ALL_NODES, SPECIAL_REPLY],
+        tips: [NONDETERMINISTIC_OUTPUT, ALL_NODES, SPECIAL_REPLY],
       },
       {
         name: "latency|graph",
@@ -66,7 +66,7 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
         since: "2.8.13",
         arity: 3,
         flags: ["admin", "noscript", "loading", "stale"],
-        tips: [CHANGES, ALL_NODES, SPECIAL_REPLY],
+        tips: [NONDETERMINISTIC_OUTPUT, ALL_NODES, SPECIAL_REPLY],
       },
       helpCommand("latency", "2.8.13"),
       {
@@ -76,7 +76,7 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
         since: "7.0.0",
         arity: -2,
         flags: ["admin", "noscript", "loading", "stale"],
-        tips: [CHANGES, ALL_NODES, SPECIAL_REPLY],
+        tips: [NONDETERMINISTIC_OUTPUT, ALL_NODES, SPECIAL_REPLY],
       },
       {
         name: "latency|history",
@@ -85,7 +85,7 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
         since: "2.8.13",
         arity: 3,
         flags: ["admin", "noscript", "loading", "stale"],
-        tips: [CHANGES, ALL_NODES, SPECIAL_REPLY],
+        tips: [NONDETERMINISTIC_OUTPUT, ALL_NODES, SPECIAL_REPLY],
       },
       {
         name: "latency|latest",
@@ -94,7 +94,7 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
         since: "2.8.13",
         arity: 2,
         flags: ["admin", "noscript", "loading", "stale"],
-        tips: [CHANGES, ALL_NODES, SPECIAL_REPLY],
+        tips: [NONDETERMINISTIC_OUTPUT, ALL_NODES, SPECIAL_REPLY],
       },
       {
         name: "latency|reset",
@@ -125,7 +125,7 @@ export const operationsCommands: readonly CommandSpec[] = defineCommands("server
     arity: 1,
     flags: ["loading", "stale", "fast"],
     aclCategories: ["@admin", "@dangerous"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
   },
   {
     name: "lolwut",

@@ -1,21 +1,21 @@
 import { LEVEL_3, type Slot } from "../base/index.ts";
 import { RowKind } from "../store/index.ts";
-import { type CutPage, exclusiveIdOf, idOf, type PageEdit } from "../tree/index.ts";
+import { exclusiveIdOf, idOf, type PageEdit, type UnlinkedPage } from "../tree/index.ts";
 import { slotFor } from "./slots.ts";
-import type { CommandContext, RowChange, ValueRows } from "./types.ts";
+import type { CollectionPages, CommandContext, RowChange } from "./types.ts";
 
 interface ChangedValue {
   readonly slot: Slot;
   /** A page that is null has been deleted. */
   readonly pages: Map<number, Uint8Array | null>;
-  readonly cut: CutPage[];
+  readonly cut: UnlinkedPage[];
   /** Another changed value with the same id, in another slot. */
   readonly next: ChangedValue | undefined;
   isCommitted: boolean;
 }
 
 /** Buffers the page writes of a transaction or a script until it commits. */
-export class OverlayValues implements ValueRows {
+export class OverlayValues implements CollectionPages {
   readonly #under: Pick<CommandContext, "values">;
   /** False below level 3, where collections with the same id count as one even if they are in different slots. */
   readonly #isBySlot: boolean;
@@ -50,10 +50,10 @@ export class OverlayValues implements ValueRows {
   editPage(slot: Slot, value: number, edit: PageEdit): void {
     // The page is not read again, because the command may have reached its limits.
     const page = this.#find(slot, value)?.pages.get(edit.number) ?? edit.page;
-    this.putPage(slot, value, edit.number, edit.madeOf(page));
+    this.putPage(slot, value, edit.number, edit.applyToCopy(page));
   }
 
-  cut(slot: Slot, value: number, pages: readonly CutPage[]): void {
+  unlink(slot: Slot, value: number, pages: readonly UnlinkedPage[]): void {
     this.#findOrAdd(slot, value).cut.push(...pages);
   }
 
@@ -94,7 +94,7 @@ export class OverlayValues implements ValueRows {
       if (changed === undefined || changed.isCommitted) continue;
       changed.isCommitted = true;
       for (const [page, bytes] of changed.pages) under.putPage(changed.slot, id, page, bytes);
-      under.cut(changed.slot, id, changed.cut);
+      under.unlink(changed.slot, id, changed.cut);
     }
   }
 }

@@ -1,4 +1,4 @@
-import { assert, databaseOf, hashSlotOf, hasOwnBuffer, type Level, Pieces, type Slot } from "../base/index.ts";
+import { assert, BumpAllocator, databaseOf, hashSlotOf, hasOwnBuffer, type Level, type Slot } from "../base/index.ts";
 import { type FoundKey, newRow, type Row, type RowHead } from "../store/index.ts";
 import { OverlayValues } from "./overlay-values.ts";
 import { slotFor } from "./slots.ts";
@@ -11,7 +11,7 @@ import type { CommandContext, RowChange, Scripts, TransactionRows } from "./type
 const COPIED_BYTES_MAX = 1_024;
 
 /** The chunks are small, because each changed row may keep one alive until the command ends. */
-const pieces = new Pieces(2_048);
+const pieces = new BumpAllocator(2_048);
 
 interface Change extends RowChange {
   /** True if the transaction has written a value to the key, even if it deleted the key afterwards. */
@@ -67,7 +67,7 @@ export class Overlay implements TransactionRows {
     return changed === undefined ? this.#under.head(slot, key) : changed.row;
   }
 
-  usesOf(): undefined {
+  accessCountOf(): undefined {
     return undefined;
   }
 
@@ -78,7 +78,7 @@ export class Overlay implements TransactionRows {
 
   put(slot: Slot, key: Uint8Array, row: Row): void {
     const { payload } = row;
-    this.#under.walk(payload.length);
+    this.#under.charge(payload.length);
     // A payload that is a view of the log entry must be copied, because a later command may put it into a reply, which
     // outlives the entry. A payload with a buffer of its own is not such a view.
     const isWhole = this.own.has(payload) || (payload.length >= COPIED_BYTES_MAX && hasOwnBuffer(payload));
@@ -101,7 +101,7 @@ export class Overlay implements TransactionRows {
   delete(slot: Slot, key: Uint8Array): boolean {
     const before = this.exists(slot, key);
     // A command that has exceeded its work limit is discarded, so the result does not matter in that case.
-    assert(before !== undefined || !this.walk(0), "a command looks up a key before it deletes the key");
+    assert(before !== undefined || !this.charge(0), "a command looks up a key before it deletes the key");
     this.#change(slot, key, null);
     return before === true;
   }
@@ -110,8 +110,8 @@ export class Overlay implements TransactionRows {
     for (const { slot, key, row } of changes) this.#change(slot, key, row);
   }
 
-  lives(endsAtMs: number): boolean {
-    return this.#under.lives(endsAtMs);
+  isUnexpired(expiresAtMs: number): boolean {
+    return this.#under.isUnexpired(expiresAtMs);
   }
 
   slotIn(database: number, slot: Slot): Slot {
@@ -131,8 +131,8 @@ export class Overlay implements TransactionRows {
     return changed === undefined ? this.#under.lengthOf(slot, key) : (changed.row?.payload.length ?? 0);
   }
 
-  walk(bytes: number): boolean {
-    return this.#under.walk(bytes);
+  charge(bytes: number): boolean {
+    return this.#under.charge(bytes);
   }
 
   get workLeft(): number {

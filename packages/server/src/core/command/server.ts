@@ -1,5 +1,5 @@
 import { defineCommands, helpCommand } from "./define.ts";
-import { ALL_NODES, ALL_SHARDS, ALL_SUCCEEDED, CHANGES, SPECIAL_REPLY, UNORDERED } from "./tips.ts";
+import { ALL_NODES, ALL_SHARDS, ALL_SUCCEEDED, NONDETERMINISTIC_OUTPUT, SPECIAL_REPLY, UNORDERED } from "./tips.ts";
 import type { CommandSpec } from "./types.ts";
 
 /** Commands that describe and configure the node. */
@@ -120,7 +120,7 @@ export const serverCommands: readonly CommandSpec[] = defineCommands("server", [
     arity: -1,
     flags: ["loading", "stale"],
     aclCategories: ["@dangerous"],
-    tips: [CHANGES, ALL_SHARDS, SPECIAL_REPLY],
+    tips: [NONDETERMINISTIC_OUTPUT, ALL_SHARDS, SPECIAL_REPLY],
   },
   {
     name: "module",

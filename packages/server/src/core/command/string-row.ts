@@ -47,7 +47,7 @@ export function putChanged(
   if (row === null || payload !== row.payload)
     putString(context, slot, key, payload, row === null ? 0 : row.expiresAtMs);
   // The payload was changed in place. It is charged as if it had been written.
-  else context.walk(payload.length);
+  else context.charge(payload.length);
 }
 
 /** Stores a string, or deletes the key if the expiry has passed. `expiresAtMs` is in log time, and 0 means no TTL. */

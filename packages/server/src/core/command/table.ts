@@ -29,7 +29,7 @@ import { type TransactionCommands, transactionCommands } from "./transaction.ts"
 import type { CommandSpec } from "./types.ts";
 import { blockingCommands } from "./values/blocking.ts";
 import { hashCommands } from "./values/hash.ts";
-import { hashEndCommands } from "./values/hash-ends.ts";
+import { hashFieldTtlCommands } from "./values/hash-ends.ts";
 import { listCommands } from "./values/list.ts";
 import { setCommands } from "./values/set.ts";
 import { sortedSetCommands } from "./values/sorted-set-commands.ts";
@@ -45,7 +45,7 @@ export const allCommands: readonly CommandSpec[] = [
   ...bitmapCountCommands,
   ...bitfieldCommands,
   ...hashCommands,
-  ...hashEndCommands,
+  ...hashFieldTtlCommands,
   ...blockingCommands,
   ...listCommands,
   ...setCommands,

@@ -2,7 +2,7 @@
  * Redis' command tips. They tell cluster clients which nodes to send a command to, how to merge the replies, and
  * whether the reply is deterministic.
  */
-export const CHANGES = "nondeterministic_output";
+export const NONDETERMINISTIC_OUTPUT = "nondeterministic_output";
 export const UNORDERED = "nondeterministic_output_order";
 
 export const ALL_NODES = "request_policy:all_nodes";

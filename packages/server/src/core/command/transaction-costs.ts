@@ -1,7 +1,7 @@
 import { bytesEqual, WORK_PER_ARGUMENT_BYTES } from "../base/index.ts";
 import { lastKey } from "./admit.ts";
 import { NO_WORK, readsValues, valueKeysOf } from "./costs.ts";
-import type { CommandSpec, CommandsIn, TransactionCosts, ValueLookedAt } from "./types.ts";
+import type { CommandSpec, TransactionBody, TransactionCosts, ValueRead } from "./types.ts";
 
 /**
  * Returns the bytes that a command may add to rows beyond its own arguments. In a transaction, writes to the same key
@@ -10,9 +10,9 @@ import type { CommandSpec, CommandsIn, TransactionCosts, ValueLookedAt } from ".
 export const growthOf = (spec: CommandSpec, args: readonly Uint8Array[]): number =>
   spec.commandsIn === undefined ? (spec.cost.growth?.(args) ?? 0) : costsIn(spec.commandsIn(args)).growth;
 
-export function costsIn(commands: CommandsIn): TransactionCosts {
+export function costsIn(commands: TransactionBody): TransactionCosts {
   if (commands.costs === undefined) {
-    const costs = new CostsTogether();
+    const costs = new CostAccumulator();
     for (const { spec, args } of commands) costs.add(spec, args);
     commands.costs = costs;
   }
@@ -26,14 +26,14 @@ export function movesValues(spec: CommandSpec, args: readonly Uint8Array[]): boo
 }
 
 /** Accumulates the estimated cost of a transaction while its commands are being queued or validated. */
-export class CostsTogether implements TransactionCosts {
+export class CostAccumulator implements TransactionCosts {
   readonly #copies: boolean;
   growth = 0;
   growthMost = 0;
   argumentBytes = 0;
   work = 0;
   moves = false;
-  readonly values: ValueLookedAt[] = [];
+  readonly values: ValueRead[] = [];
   readonly others: { readonly most: (lengths: readonly number[]) => number; readonly at: readonly number[] }[] = [];
 
   /** Pass `copies` if the arguments are short-lived. Otherwise views of the keys are kept. */
@@ -79,7 +79,7 @@ export class CostsTogether implements TransactionCosts {
 /** Returns an upper bound on a transaction's work if its values have at most these lengths. */
 export function workAtMost({ work, values, others }: TransactionCosts, lengths: readonly number[]): number {
   let sum = work;
-  for (let at = 0; at < values.length; at += 1) sum += (values[at] as ValueLookedAt).work * (lengths[at] as number);
+  for (let at = 0; at < values.length; at += 1) sum += (values[at] as ValueRead).work * (lengths[at] as number);
   for (const { most, at } of others) sum += most(at.map((place) => lengths[place] as number));
   return sum;
 }

@@ -8,7 +8,7 @@ import {
   TRANSACTION_WATCHED_MAX,
 } from "../base/index.ts";
 import { lastKey } from "./admit.ts";
-import type { CommandIn, CommandSpec, CommandsIn, TransactionCosts } from "./types.ts";
+import type { CommandSpec, QueuedCommand, TransactionBody, TransactionCosts } from "./types.ts";
 
 /**
  * The encoding of a transaction as the single argument of an internal command (docs/formats/entry.md):
@@ -130,7 +130,7 @@ export function decodeTransaction(
  * Decodes the commands lazily. Keeping thousands of them in memory would cost more in garbage collection than running
  * them.
  */
-export class QueuedCommands implements CommandsIn {
+export class QueuedCommands implements TransactionBody {
   costs?: TransactionCosts;
   readonly #bytes: Uint8Array;
   readonly #at: number;
@@ -173,7 +173,7 @@ export class QueuedCommands implements CommandsIn {
     return keys;
   }
 
-  *[Symbol.iterator](): Generator<CommandIn, void> {
+  *[Symbol.iterator](): Generator<QueuedCommand, void> {
     const input = new ByteReader(this.#bytes, this.#at);
     for (let place = 0; place < this.#count; place += 1) {
       const spec = this.#commandOf(input.u16()) as CommandSpec;

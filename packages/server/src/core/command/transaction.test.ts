@@ -11,7 +11,6 @@ import {
   VALUE_BYTES_MAX,
 } from "../base/index.ts";
 import {
-  admit,
   type CommandSpec,
   commandByName,
   commandByOpcode,
@@ -22,6 +21,7 @@ import {
   shardCommandOf,
   TransactionEncoder,
   transactions,
+  validateCommand,
 } from "./index.ts";
 import { bitfields, bitmaps, counters, keys, strings } from "./testing/random-commands.ts";
 import { Rows, shown } from "./testing/rows.ts";
@@ -88,7 +88,7 @@ test("property: commands have the same replies and effects in a transaction as a
       for (const [name, ...args] of commands) {
         const given = args.map(bytes);
         const spec = shardCommandOf(specOf(name as string), given);
-        if (typeof admit(spec, given) !== "number") continue;
+        if (typeof validateCommand(spec, given) !== "number") continue;
         encoder.add(spec.opcode, given);
         answers.push(shown(single.run(name as string, ...given) as Reply));
       }
@@ -146,10 +146,11 @@ test("a transaction has no effect before every row is in memory", () => {
 });
 
 test("a forwarded transaction is validated as strictly as a queued one", () => {
-  const text = (spec: CommandSpec, argument: Uint8Array): unknown => (admit(spec, [argument]) as { text: string }).text;
-  expect(admit(transactions.grow, [blob(["set foo 1", "get foo"])])).toBe(12182);
-  expect(admit(transactions.read, [blob(["get foo"], { "{foo}x": 3 })])).toBe(12182);
-  expect(admit(transactions.read, [blob([], { foo: 3 })])).toBe(12182);
+  const text = (spec: CommandSpec, argument: Uint8Array): unknown =>
+    (validateCommand(spec, [argument]) as { text: string }).text;
+  expect(validateCommand(transactions.grow, [blob(["set foo 1", "get foo"])])).toBe(12182);
+  expect(validateCommand(transactions.read, [blob(["get foo"], { "{foo}x": 3 })])).toBe(12182);
+  expect(validateCommand(transactions.read, [blob([], { foo: 3 })])).toBe(12182);
   expect(text(transactions.grow, blob(["get foo", "get bar"]))).toMatch(/^Keys in request don't hash/);
   expect(text(transactions.grow, blob(["get foo"], { bar: 1 }))).toMatch(/^Keys in request don't hash/);
   expect(text(transactions.grow, blob(["get"]))).toBe("wrong number of arguments for 'get' command");

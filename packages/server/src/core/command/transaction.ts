@@ -1,11 +1,11 @@
-import { assert, LEVEL_FIRST, REPLY_BYTES_MAX, SherdError, type Slot, WORK_PER_ARGUMENT_BYTES } from "../base/index.ts";
+import { assert, LEVEL_1, REPLY_BYTES_MAX, SherdError, type Slot, WORK_PER_ARGUMENT_BYTES } from "../base/index.ts";
 import { arityFits } from "./admit.ts";
 import { defineInternalCommand } from "./define.ts";
 import { err, wrongArity } from "./errors.ts";
 import { runAtLevel1 } from "./level-1/transaction.ts";
 import { Overlay } from "./overlay.ts";
 import { replyBytes } from "./replies.ts";
-import { CostsTogether } from "./transaction-costs.ts";
+import { CostAccumulator } from "./transaction-costs.ts";
 import { decodeTransaction, type Transaction } from "./transaction-format.ts";
 import {
   ALL_KEYS,
@@ -75,7 +75,7 @@ export function transactionCommands(commandOf: CommandOf): TransactionCommands {
       commandsIn: (args) => decode(args).commands,
       check: (args) => check(decodeMaybe(args), flags.includes("write")),
       run: (context, slot, args) =>
-        context.level === LEVEL_FIRST ? runAtLevel1(context, slot, decode(args)) : run(context, slot, decode(args)),
+        context.level === LEVEL_1 ? runAtLevel1(context, slot, decode(args)) : run(context, slot, decode(args)),
     });
   return {
     read: internal(200, ["readonly"]),
@@ -101,7 +101,7 @@ function keysIn({ watched, commands }: Transaction): Uint8Array[] {
 function check(transaction: Transaction | undefined, writes: boolean): Reply | undefined {
   if (transaction === undefined) return MALFORMED;
   const { watched, commands } = transaction;
-  const costs = new CostsTogether();
+  const costs = new CostAccumulator();
   let isEmpty = watched.length === 0;
   for (const { spec, args } of commands) {
     isEmpty = false;
@@ -137,10 +137,10 @@ function run(context: CommandContext, slot: Slot, transaction: Transaction): Rep
     }
     const { spec, args, database } = progress.next.value;
     assert(spec.run !== undefined, "every queued command has a handler");
-    if (!rows.walk(args.length * WORK_PER_ARGUMENT_BYTES)) return NOT_RESIDENT;
+    if (!rows.charge(args.length * WORK_PER_ARGUMENT_BYTES)) return NOT_RESIDENT;
     const reply = spec.run(rows, database === undefined ? slot : context.slotIn(database, slot), args);
     // The command has exceeded the work limit, possibly through its writes.
-    if (!rows.walk(0)) return NOT_RESIDENT;
+    if (!rows.charge(0)) return NOT_RESIDENT;
     if (reply === NOT_RESIDENT) progress.isComplete = false;
     if (reply === NOT_RESIDENT || !progress.isComplete) continue;
     progress.bytes += replyBytes(reply);

@@ -1,6 +1,6 @@
 import type { Level, Slot } from "../base/index.ts";
 import type { FoundKey, Row, RowHead, RowKind } from "../store/index.ts";
-import type { CutPage, PageEdit } from "../tree/index.ts";
+import type { PageEdit, UnlinkedPage } from "../tree/index.ts";
 import type { FamilyName } from "./families.ts";
 
 /** A reply, independent of the protocol. RESP2, RESP3 and gRPC each have their own encoding of it. */
@@ -71,7 +71,7 @@ export interface RowChange {
 }
 
 /** Access to the B+tree pages of large collections (see `tree/`). Each page is stored as a row of its own. */
-export interface ValueRows {
+export interface CollectionPages {
   /** Returns undefined if the page is not in memory. The handler must then return `NOT_RESIDENT`. */
   page(slot: Slot, value: number, page: number): Uint8Array | undefined;
   /** Whether the page exists. Returns undefined if that is not in memory. The look-up is not charged to the command. */
@@ -85,7 +85,7 @@ export interface ValueRows {
   /** Works like `putPage`, for a small change to a page. */
   editPage(slot: Slot, value: number, edit: PageEdit): void;
   /** Unlinks pages from their collection. The garbage collector deletes them and their subtrees in the background. */
-  cut(slot: Slot, value: number, pages: readonly CutPage[]): void;
+  unlink(slot: Slot, value: number, pages: readonly UnlinkedPage[]): void;
   /** Allocates an id that no collection has had before. */
   newValue(): number;
   /** Returns a random number in [0, 1). In a write, every replica gets the same number. */
@@ -102,7 +102,7 @@ export interface RowEdit {
   /** The number of written bytes that the command is charged for. */
   readonly bytes: number;
   /** Applies the change to a buffer that starts with the payload and is large enough for the result. */
-  makeIn(room: Uint8Array): void;
+  applyInPlace(room: Uint8Array): void;
 }
 
 /** A handler's view of its shard. Handlers run synchronously, one at a time. */
@@ -128,7 +128,7 @@ export interface CommandContext {
   /**
    * Estimates how often the key was accessed recently. Returns undefined in a write, whose reply must be deterministic.
    */
-  usesOf(key: Uint8Array): number | undefined;
+  accessCountOf(key: Uint8Array): number | undefined;
   /**
    * Returns whether the key exists, or undefined if that is unknown. For most keys, the key index answers this without
    * a disk read. Use it in commands that only replace or delete a key.
@@ -154,8 +154,8 @@ export interface CommandContext {
    * Returns true if a hash field with this expiry has not expired yet; 0 means no TTL. As for keys, expiry is decided
    * by log time, and in a read also by the leader's clock.
    */
-  lives(endsAtMs: number): boolean;
-  readonly values: ValueRows;
+  isUnexpired(expiresAtMs: number): boolean;
+  readonly values: CollectionPages;
   latin1(bytes: Uint8Array): string;
   /** Translates the command's slot into the same slot of another database, given by the number that clients use. */
   slotIn(database: number, slot: Slot): Slot;
@@ -168,7 +168,7 @@ export interface CommandContext {
    * Charges the command for work that it is about to do, in bytes scanned or the equivalent. Row lookups are charged
    * automatically. If this returns false, the work limit is exceeded and the handler must return `NOT_RESIDENT`.
    */
-  walk(bytes: number): boolean;
+  charge(bytes: number): boolean;
   /**
    * Returns the length of a key's payload, 0 for a missing key, or undefined if its metadata is not in memory. This
    * does not count as an access to the key.
@@ -177,7 +177,7 @@ export interface CommandContext {
   /** The remaining budget of `charge`. */
   readonly workLeft: number;
   readonly scripts: Scripts;
-  readonly parts?: TransactionParts | undefined;
+  readonly parts?: TransactionSlices | undefined;
   /**
    * Returns all keys that this shard has in the slot's database, in the same order on every replica. Only writes may
    * call this. Returns undefined if the keys are not in memory.
@@ -203,12 +203,12 @@ export interface TransactionProgress {
   /** True if no command has missed a row so far. */
   isComplete: boolean;
   /** The next command to run. `left` yields the commands after it. */
-  next: IteratorResult<CommandIn, void> | undefined;
-  readonly left: Iterator<CommandIn, void>;
+  next: IteratorResult<QueuedCommand, void> | undefined;
+  readonly left: Iterator<QueuedCommand, void>;
 }
 
 /** Lets a long transaction run in several time slices. */
-export interface TransactionParts {
+export interface TransactionSlices {
   /** Undefined until the transaction has been suspended for the first time. */
   progress: TransactionProgress | undefined;
   /** True if the last time slice ended before the transaction did. */
@@ -284,7 +284,7 @@ export type KeyUse =
   `${"RO" | "RW" | "OW" | "RM"}${"" | " access"}${"" | " update" | " insert" | " delete"}${"" | " variable_flags"}`;
 
 /** Describes what a blocking command waits for. */
-export interface Blocking {
+export interface BlockingRequest {
   readonly kind: RowKind;
   readonly keys: readonly Uint8Array[];
   /** For streams, the condition that each key must meet (see `streams/waiting.ts`). */
@@ -310,7 +310,7 @@ export interface Blocking {
 }
 
 /** One command of a transaction. */
-export interface CommandIn {
+export interface QueuedCommand {
   /** The default is the database of the transaction. */
   readonly database?: number;
   readonly spec: CommandSpec;
@@ -318,7 +318,7 @@ export interface CommandIn {
 }
 
 /** A key whose value is read by consecutive commands of a transaction. */
-export interface ValueLookedAt {
+export interface ValueRead {
   readonly key: Uint8Array;
   /** The number of those commands. */
   times: number;
@@ -334,7 +334,7 @@ export interface TransactionCosts {
   readonly argumentBytes: number;
   /** The work that does not depend on the lengths of values. */
   readonly work: number;
-  readonly values: readonly ValueLookedAt[];
+  readonly values: readonly ValueRead[];
   /** The work that is not proportional to the lengths. `at` has the indexes in `values` whose lengths `most` takes. */
   readonly others: readonly { readonly most: (lengths: readonly number[]) => number; readonly at: readonly number[] }[];
   /** True if a command may copy or move a value to another key. */
@@ -342,7 +342,7 @@ export interface TransactionCosts {
 }
 
 /** The commands of an EXEC, in order. */
-export interface CommandsIn extends Iterable<CommandIn> {
+export interface TransactionBody extends Iterable<QueuedCommand> {
   /** Caches the result of `costsIn`, which is needed several times and is slow for thousands of commands. */
   costs?: TransactionCosts;
 }
@@ -428,12 +428,12 @@ export interface CommandSpec {
   /** The subcommands of a container such as CLUSTER. The first argument selects one. */
   readonly subcommands?: readonly CommandSpec[];
   /** Returns the commands inside a transaction, in order. Only the internal EXEC commands have this. */
-  readonly commandsIn?: (args: readonly Uint8Array[]) => CommandsIn;
+  readonly commandsIn?: (args: readonly Uint8Array[]) => TransactionBody;
   /**
    * Makes this a blocking command. `run` never blocks: it returns null if there is no data, and the client's node then
    * waits for what this function describes. It returns undefined if the command does not block with these arguments.
    */
-  readonly blocks?: (args: readonly Uint8Array[]) => Blocking | undefined;
+  readonly blocks?: (args: readonly Uint8Array[]) => BlockingRequest | undefined;
   /** True for a command without an opcode whose reply may be asynchronous. It cannot be queued in a transaction. */
   readonly waits?: boolean;
   /**

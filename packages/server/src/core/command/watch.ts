@@ -1,6 +1,6 @@
 import { LEVEL_3, type Slot } from "../base/index.ts";
 import { type RowHead, RowKind } from "../store/index.ts";
-import { nextEndOf, PageMissing } from "../tree/index.ts";
+import { nextExpiryOf, PageMissing } from "../tree/index.ts";
 import { integer } from "./replies.ts";
 import type { Transaction } from "./transaction-format.ts";
 import { type CommandContext, NOT_RESIDENT, type Reply } from "./types.ts";
@@ -20,8 +20,8 @@ const versionOf = (context: CommandContext, slot: Slot, row: RowHead | null): nu
 function nextFieldExpiry(context: CommandContext, slot: Slot, key: Uint8Array): number | undefined {
   const row = context.get(slot, key);
   if (!row) return undefined;
-  const firstMs = nextEndOf(row.payload);
-  if (context.lives(firstMs)) return firstMs;
+  const firstMs = nextExpiryOf(row.payload);
+  if (context.isUnexpired(firstMs)) return firstMs;
   try {
     return new Hash(context, slot, key, row).nextLiveExpiryMs;
   } catch (error) {
@@ -57,7 +57,7 @@ export function isUnchanged(
   slot: Slot,
   { watched, watchedUntilMs }: Transaction,
 ): boolean | undefined {
-  if (!context.lives(watchedUntilMs)) return false;
+  if (!context.isUnexpired(watchedUntilMs)) return false;
   let isKnown = true;
   for (const { key, version, database } of watched) {
     const at = database === undefined ? slot : context.slotIn(database, slot);

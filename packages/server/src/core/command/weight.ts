@@ -2,10 +2,10 @@ import { COMMAND_VALUES_BYTES_MAX, type Slot, TRANSACTION_WORK_MAX, VALUE_BYTES_
 import { lastKey } from "./admit.ts";
 import { valueKeyPositions } from "./costs.ts";
 import { costsIn, movesValues, workAtMost } from "./transaction-costs.ts";
-import type { CommandSpec, CommandsIn } from "./types.ts";
+import type { CommandSpec, TransactionBody } from "./types.ts";
 
 /** Predicts the lengths of values in the future state to which a pending write will be applied. */
-export interface LengthsAhead {
+export interface FutureLengths {
   /** Returns an upper bound on the length that the key's value will have then. */
   longest(slot: Slot, key: Uint8Array): number;
   /** Reports that the write may copy or move a value to another key. */
@@ -18,8 +18,13 @@ export interface LengthsAhead {
  * everything that its commands scan or copy, which can be much more. Any other command copies a value at most once, so
  * its work is at most twice the estimate.
  */
-export function weightOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], lengths: LengthsAhead): number {
-  if (spec.commandsIn !== undefined) return weightOfTransaction(spec.commandsIn(args), slot, args, lengths);
+export function estimatedCostOf(
+  spec: CommandSpec,
+  slot: Slot,
+  args: readonly Uint8Array[],
+  lengths: FutureLengths,
+): number {
+  if (spec.commandsIn !== undefined) return costOfTransaction(spec.commandsIn(args), slot, args, lengths);
   // A collection's head row is short at any size, and the pages that the command will touch cannot be predicted.
   if (spec.isOnCollection === true) return 0;
   const values = valueKeyPositions(spec, args);
@@ -31,11 +36,11 @@ export function weightOf(spec: CommandSpec, slot: Slot, args: readonly Uint8Arra
   return Math.min(COMMAND_VALUES_BYTES_MAX, looked);
 }
 
-function weightOfTransaction(
-  commands: CommandsIn,
+function costOfTransaction(
+  commands: TransactionBody,
   slot: Slot,
   args: readonly Uint8Array[],
-  lengths: LengthsAhead,
+  lengths: FutureLengths,
 ): number {
   const costs = costsIn(commands);
   // No value can grow by more than the size of the encoded transaction plus the `growth` of its commands.

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { databaseOf, hashSlotOf, type Slot, utf8Bytes } from "../base/index.ts";
 import { FakeNode } from "../client/testing/fake-node.ts";
 import { type CommandSpec, commandByName, type Reply } from "../command/index.ts";
-import { GATE_LIMITS } from "../gate/index.ts";
+import { ADMISSION_LIMITS } from "../gate/index.ts";
 import { Dispatcher, USE_HANDLER } from "./dispatcher.ts";
 
 /** With two shards, `bar` is in the first, and `foo` (slot 12182) and `a` are in the second. */
@@ -50,7 +50,7 @@ test("a blocking command of a client that may not block goes to its slot, in the
 
 test("an expensive write waits until the one in flight has completed", () => {
   const { node, dispatcher } = setUp();
-  node.costOf = () => GATE_LIMITS.writesBytesMax;
+  node.costOf = () => ADMISSION_LIMITS.writesBytesMax;
   const [spec, args] = parse("SET foo 1");
   const replies: Reply[] = [];
   const write = { spec, args, slot: 12182 as Slot, redirect: false, stale: false };

@@ -1,14 +1,14 @@
 import { inDatabase, LEVEL_NEWEST, type Slot } from "../base/index.ts";
 import {
-  type Answers,
-  admit,
   type CommandSpec,
-  isCrossing,
+  isCrossSlotError,
   isDivisible,
+  type NodeHandlers,
   type Reply,
   type ShardOf,
+  validateCommand,
 } from "../command/index.ts";
-import type { Turn } from "../gate/index.ts";
+import type { ScheduledWork } from "../gate/index.ts";
 import { type KeyspaceClient, keyspaceHandlers } from "../keyspace/index.ts";
 import type { NodeApi, Request } from "../node/index.ts";
 import { scatterGatherHandlers } from "./scatter-gather.ts";
@@ -25,7 +25,7 @@ export interface CostedRequest extends Request {
 /** Makes the decisions between a parsed command and `NodeApi.execute` that do not depend on the protocol. */
 export class Dispatcher {
   /** Handlers by command name, for multi-shard commands, blocking commands and commands on the whole keyspace. */
-  readonly handlers: Answers<KeyspaceClient>;
+  readonly handlers: NodeHandlers<KeyspaceClient>;
   readonly #node: NodeApi;
   readonly #shardOf: ShardOf;
 
@@ -57,7 +57,7 @@ export class Dispatcher {
   ): Slot | typeof USE_HANDLER | Reply {
     const slot = this.routeToOneShard(spec, args, database, shardOf);
     if (typeof slot === "number") return mayBlock && spec.blocks?.(args) !== undefined ? USE_HANDLER : slot;
-    return shardOf !== undefined && isCrossing(slot) && isDivisible(spec) ? USE_HANDLER : slot;
+    return shardOf !== undefined && isCrossSlotError(slot) && isDivisible(spec) ? USE_HANDLER : slot;
   }
 
   /** Like `route`, for a command that must be a single request, because it is part of a transaction or a session. */
@@ -67,22 +67,22 @@ export class Dispatcher {
     database: number,
     shardOf: ShardOf | undefined,
   ): Slot | Reply {
-    const slot = admit(spec, args, shardOf, LEVEL_NEWEST);
+    const slot = validateCommand(spec, args, shardOf, LEVEL_NEWEST);
     return typeof slot === "number" && database !== 0 ? inDatabase(database, slot) : slot;
   }
 
   /**
    * Asks admission control whether a write may start. If so, the caller must execute the write, and call `release` when
-   * it completes. If not, `waiter.takeTurn` is called when the caller should ask again.
+   * it completes. If not, `waiter.runTimeSlice` is called when the caller should ask again.
    */
-  admitWrite(request: CostedRequest, waiter: Turn): boolean {
+  admitWrite(request: CostedRequest, waiter: ScheduledWork): boolean {
     if (request.cost === 0) request.cost = this.#node.costOf(request);
-    return request.cost === 0 || this.#node.gate.begin(waiter, request.cost);
+    return request.cost === 0 || this.#node.admission.begin(waiter, request.cost);
   }
 
   /** Tells admission control that a request has completed. */
   release({ cost }: CostedRequest): void {
-    if (cost > 0) this.#node.gate.end(cost);
+    if (cost > 0) this.#node.admission.end(cost);
   }
 
   /**
@@ -95,13 +95,13 @@ export class Dispatcher {
       write.complete(reply);
     };
     const request: CostedRequest = { ...write, cost: 0, complete };
-    const waiter: Turn = {
+    const waiter: ScheduledWork = {
       client,
-      takeTurn: () => {
+      runTimeSlice: () => {
         if (this.admitWrite(request, waiter)) this.#node.execute(request);
         return true;
       },
     };
-    waiter.takeTurn(Number.POSITIVE_INFINITY);
+    waiter.runTimeSlice(Number.POSITIVE_INFINITY);
   }
 }

@@ -1,7 +1,6 @@
 import { assert, type GroupId, REPLY_BYTES_MAX, type Slot, utf8Bytes } from "../base/index.ts";
 import {
-  type Answers,
-  admit,
+  AsyncReply,
   array,
   type CommandSpec,
   commandByName,
@@ -9,13 +8,14 @@ import {
   integer,
   isWrite,
   keysOf,
-  Later,
   NIL,
+  type NodeHandlers,
   OK,
   type Reply,
   replyBytes,
   SLOT_NOT_SERVED,
   slotOfKey,
+  validateCommand,
 } from "../command/index.ts";
 import { failureOf, type KeyspaceClient, sendToShard } from "../keyspace/index.ts";
 import type { NodeApi } from "../node/index.ts";
@@ -76,7 +76,7 @@ function partsOf(spec: CommandSpec, args: readonly Uint8Array[], node: NodeApi):
     part.positions.push(position);
   }
   for (const part of parts.values()) {
-    const admitted = admit(spec, part.args, (slot) => node.shardOf(slot));
+    const admitted = validateCommand(spec, part.args, (slot) => node.shardOf(slot));
     if (typeof admitted !== "number") return admitted;
     part.slot = admitted;
   }
@@ -89,10 +89,10 @@ function scatterGather(
   args: readonly Uint8Array[],
   client: KeyspaceClient,
   node: NodeApi,
-): Reply | Later {
+): Reply | AsyncReply {
   const parts = partsOf(spec, args, node);
   if ("type" in parts) return parts;
-  const later = new Later();
+  const later = new AsyncReply();
   const replies = new Map<GroupId, Reply>();
   let bytes = 0;
   for (const [group, part] of parts) {
@@ -119,7 +119,7 @@ function scatterGather(
  * Returns the handlers for multi-key commands whose keys span several shards. These commands are atomic only within
  * each shard.
  */
-export const scatterGatherHandlers = (node: NodeApi): Answers<KeyspaceClient> =>
+export const scatterGatherHandlers = (node: NodeApi): NodeHandlers<KeyspaceClient> =>
   Object.fromEntries(
     Object.entries(JOINS).map(([name, join]) => {
       const spec = commandByName(utf8Bytes(name)) as CommandSpec;

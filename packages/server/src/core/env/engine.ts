@@ -33,7 +33,7 @@ export interface Engine {
    * Each call creates an SSTable, however small, so use it only for data that the node's write-ahead log cannot replay,
    * or when that log grows too long.
    */
-  settle(done: () => void): void;
+  flushMemtable(done: () => void): void;
   /** Reports the approximate size on disk. */
   sizeBytes(done: (bytes: number) => void): void;
   /** Waits for operations in flight, then closes the engine and its snapshots. */
@@ -48,17 +48,17 @@ export interface Engine {
  */
 export interface EngineWatcher {
   /** All writes in the engine's logs up to and including `log` are now in SSTables. */
-  onSettled(log: number): void;
+  onFlushedToTables(log: number): void;
   /**
    * A compaction found corrupt data. It pauses until `resume` is called, and then skips that data; reads and writes
    * continue meanwhile. Skipping can expose older versions of the lost rows, so the ranges must not be read after
    * `resume`.
    */
-  onDamage(damages: readonly Damage[], resume: () => void): void;
+  onCorruption(damages: readonly Corruption[], resume: () => void): void;
 }
 
 /** A key range of an SSTable that is corrupt. Rows outside the range are not affected. */
-export interface Damage {
+export interface Corruption {
   /** Inclusive. */
   readonly from: Uint8Array;
   /** Exclusive. */
@@ -95,7 +95,7 @@ export interface EngineBatch {
    * Writes the batch atomically. It is durable (synced) when `done` is called. Only one batch may be in flight.
    *
    * `log` is the number of the engine's log that holds the batch until it is flushed to SSTables. If the batch went
-   * directly to an SSTable, `log` is the number that `onSettled` reports next.
+   * directly to an SSTable, `log` is the number that `onFlushedToTables` reports next.
    */
   write(done: (log: number) => void): void;
 }

@@ -17,7 +17,7 @@ export interface Env {
   /** Decompresses. The result is undefined if the input is corrupt or would expand beyond `bytesMax`. */
   inflate(bytes: Uint8Array, bytesMax: number, done: (plain: Uint8Array | undefined) => void): void;
   /** Schedules one iteration of the node's event loop. Further calls before it runs have no effect. */
-  requestPass(): void;
+  requestIteration(): void;
   /** Ends the process, or the simulated node. Does not return. */
   fatal(error: SherdError | Error): never;
   log(level: "debug" | "info" | "warn" | "error", message: string, fields?: Readonly<Record<string, unknown>>): void;

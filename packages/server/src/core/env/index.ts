@@ -12,7 +12,7 @@
  */
 export type { Disk, DiskFile } from "./disk.ts";
 export type {
-  Damage,
+  Corruption,
   Engine,
   EngineBatch,
   EngineSnapshot,

@@ -1,20 +1,20 @@
-import { LONG_WORK_MS, NEWCOMERS_AHEAD, REMEMBERED_CLIENTS_MIN } from "./limits.ts";
+import { LONG_WORK_MS, NEW_CLIENT_PRIORITY, REMEMBERED_CLIENTS_MIN } from "./limits.ts";
 
 /** A unit of work that waits for a time slice. */
-export interface Turn {
+export interface ScheduledWork {
   /** Identifies the client. The work of one client runs in order. */
   readonly client: unknown;
   /**
    * Called when the work gets its time slice, to run, start or abandon it. Returns false if the work would cost more
    * than `workMax` bytes: it then had no effect and keeps its position in the queue.
    */
-  takeTurn(workMax: number): boolean;
+  runTimeSlice(workMax: number): boolean;
 }
 
 export interface QueuedWork {
-  readonly turn: Turn;
+  readonly turn: ScheduledWork;
   /** False for cheap work that waits only because it follows expensive work of the same client. */
-  readonly isCostly: boolean;
+  readonly isExpensive: boolean;
   /** The estimated cost of a write, or 0 for other work. */
   readonly bytes: number;
   isLong: boolean;
@@ -70,7 +70,7 @@ export class FairQueue {
     this.#enqueue(client);
   }
 
-  remove(which: (turn: Turn) => boolean): void {
+  remove(which: (turn: ScheduledWork) => boolean): void {
     for (const client of this.#clients.values()) client.waiting = client.waiting.filter(({ turn }) => !which(turn));
     this.#queue = this.#queue.filter(({ waiting }) => waiting.length > 0);
   }
@@ -94,7 +94,7 @@ export class FairQueue {
   charge(tookMs: number): void {
     if (this.#current === undefined) return;
     this.#current.virtualMs += tookMs;
-    this.#beginMs += tookMs / (NEWCOMERS_AHEAD * (this.#queue.length + 1));
+    this.#beginMs += tookMs / (NEW_CLIENT_PRIORITY * (this.#queue.length + 1));
   }
 
   /**
@@ -140,4 +140,4 @@ export class FairQueue {
 }
 
 const dueOf = ({ waiting, virtualMs }: Client): number =>
-  virtualMs + (waiting[0]?.isCostly === true ? LONG_WORK_MS : 0);
+  virtualMs + (waiting[0]?.isExpensive === true ? LONG_WORK_MS : 0);

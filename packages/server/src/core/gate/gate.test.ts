@@ -1,14 +1,21 @@
 import fc from "fast-check";
 import { beforeEach, expect, test } from "vitest";
-import { GATE_LIMITS, Gate, LONG_WORK_MS, LONG_WORK_RESTS, SMALL_REQUESTS_MIN, type Turn } from "./index.ts";
+import {
+  ADMISSION_LIMITS,
+  AdmissionControl,
+  COOLDOWN_FACTOR,
+  LONG_WORK_MS,
+  type ScheduledWork,
+  SMALL_REQUESTS_MIN,
+} from "./index.ts";
 
-const { longBytes, memtableBytesMax, passMs, restMsMax, writesBytesMax } = GATE_LIMITS;
+const { longBytes, memtableBytesMax, iterationMs, cooldownMsMax, writesBytesMax } = ADMISSION_LIMITS;
 let nowMs: number;
 let memtableBytes: number;
 let flushed: (() => void) | undefined;
 let passes: number;
 let taken: string[];
-let gate: Gate;
+let admission: AdmissionControl;
 
 beforeEach(() => {
   nowMs = 0;
@@ -16,8 +23,8 @@ beforeEach(() => {
   flushed = undefined;
   passes = 0;
   taken = [];
-  gate = new Gate({
-    env: { monotonicMs: () => nowMs, requestPass: () => void (passes += 1) },
+  admission = new AdmissionControl({
+    env: { monotonicMs: () => nowMs, requestIteration: () => void (passes += 1) },
     store: {
       get memtableBytes() {
         return memtableBytes;
@@ -33,9 +40,9 @@ beforeEach(() => {
 });
 
 /** Work of the given duration, at about a megabyte per half millisecond. Its cost is known only afterwards. */
-const work = (client: string, name: string, ms: number): Turn => ({
+const work = (client: string, name: string, ms: number): ScheduledWork => ({
   client,
-  takeTurn(workMax) {
+  runTimeSlice(workMax) {
     if (ms * 2e6 > workMax) return false;
     nowMs += ms;
     taken.push(name);
@@ -43,28 +50,28 @@ const work = (client: string, name: string, ms: number): Turn => ({
   },
 });
 const wait = (client: string, ms: number, count = 1, name = client): void => {
-  for (let n = 0; n < count; n += 1) gate.wait(work(client, name, ms), true);
+  for (let n = 0; n < count; n += 1) admission.wait(work(client, name, ms), true);
 };
 function pass(): string {
   taken = [];
-  gate.pass();
+  admission.runIteration();
   return taken.join(" ");
 }
 /** Starts a period of foreground load. */
 function othersAsk(): void {
-  gate.others.reads = SMALL_REQUESTS_MIN;
-  gate.others.tick(nowMs);
+  admission.foregroundLoad.reads = SMALL_REQUESTS_MIN;
+  admission.foregroundLoad.tick(nowMs);
 }
 /** A connection with a waiting command, which is recorded when it starts. */
-function connection(name: string, bytes: number): Turn & { ask(): boolean } {
+function connection(name: string, bytes: number): ScheduledWork & { ask(): boolean } {
   const one = {
     client: name,
     ask(): boolean {
-      const begins = gate.begin(one, bytes);
+      const begins = admission.begin(one, bytes);
       if (begins) taken.push(name);
       return begins;
     },
-    takeTurn(): boolean {
+    runTimeSlice(): boolean {
       one.ask();
       return true;
     },
@@ -73,11 +80,11 @@ function connection(name: string, bytes: number): Turn & { ask(): boolean } {
 }
 
 test("an iteration runs at least one time slice and what fits its budget; the rest runs later, in order", () => {
-  wait("a", passMs / 2, 3);
+  wait("a", iterationMs / 2, 3);
   passes = 0;
   expect([pass(), passes]).toEqual(["a a", 1]);
   expect([pass(), passes]).toEqual(["a", 1]);
-  wait("a", 50 * passMs, 2);
+  wait("a", 50 * iterationMs, 2);
   expect([pass(), pass()]).toEqual(["a", "a"]);
 });
 
@@ -92,36 +99,36 @@ test("no client waits for another's whole backlog, and a client with large reque
 test("work that needs several time slices gets them consecutively and is charged as a whole", () => {
   const inParts = (client: string, parts: number): void => {
     let left = parts;
-    const takeTurn = (): boolean => {
-      nowMs += passMs;
+    const runTimeSlice = (): boolean => {
+      nowMs += iterationMs;
       taken.push(client);
       left -= 1;
       return left === 0;
     };
-    gate.wait({ client, takeTurn }, true);
+    admission.wait({ client, runTimeSlice }, true);
   };
   for (const client of ["a", "b"]) inParts(client, 3);
   inParts("a", 1);
-  wait("c", passMs, 2);
+  wait("c", iterationMs, 2);
   expect(Array.from({ length: 9 }, pass).join("")).toBe("aaabbbcca");
 });
 
 test("a late client gets no credit for its absence and does not wait behind clients that were served", () => {
-  wait("a", passMs, 9);
-  wait("b", passMs, 9);
+  wait("a", iterationMs, 9);
+  wait("b", iterationMs, 9);
   for (let passes = 0; passes < 6; passes += 1) pass();
-  wait("late", passMs, 3);
+  wait("late", iterationMs, 3);
   const next = [pass(), pass(), pass(), pass(), pass(), pass()];
   expect(next.indexOf("late")).toBeLessThan(2);
   expect(next.filter((name) => name === "late")).toHaveLength(2);
 });
 
 test("new clients cannot starve a client that was served", () => {
-  wait("old", passMs, 2);
+  wait("old", iterationMs, 2);
   pass();
   let turns = 0;
   for (; turns < 1_000; turns += 1) {
-    wait(`new ${turns}`, passMs);
+    wait(`new ${turns}`, iterationMs);
     if (pass() === "old") break;
   }
   expect(turns).toBeLessThan(100);
@@ -129,11 +136,11 @@ test("new clients cannot starve a client that was served", () => {
 
 test("cheap work queued after a client's expensive work shares its time slice", () => {
   wait("a", 0.5);
-  for (let n = 0; n < 5; n += 1) gate.wait(work("a", "get", 0.01), false);
+  for (let n = 0; n < 5; n += 1) admission.wait(work("a", "get", 0.01), false);
   wait("b", 0.5);
-  expect(gate.holds("a")).toBe(true);
+  expect(admission.holds("a")).toBe(true);
   expect(pass()).toBe("a get get get get get b");
-  expect(gate.holds("a")).toBe(false);
+  expect(admission.holds("a")).toBe(false);
 });
 
 test("under foreground load, long work waits for a cooldown after long work, and short work continues", () => {
@@ -144,7 +151,7 @@ test("under foreground load, long work waits for a cooldown after long work, and
   wait("b", 1);
   expect(passes).toBe(1);
   expect([pass(), pass()]).toEqual(["b", ""]);
-  nowMs += LONG_WORK_MS * LONG_WORK_RESTS;
+  nowMs += LONG_WORK_MS * COOLDOWN_FACTOR;
   expect(pass()).toBe("a");
 });
 
@@ -153,18 +160,18 @@ test("a cooldown is bounded, and there is none without foreground load", () => {
   expect([pass(), pass()]).toEqual(["a", "a"]);
   othersAsk();
   expect(pass()).toBe("");
-  nowMs += restMsMax;
+  nowMs += cooldownMsMax;
   othersAsk();
   expect(pass()).toBe("a");
 });
 
 test("synchronous work has a time budget per iteration; beyond it, callers queue for time slices", () => {
   const asking = ["a", "b", "c"].map((client) => {
-    const one: Turn = {
+    const one: ScheduledWork = {
       client,
-      takeTurn(): boolean {
-        gate.run(one, () => {
-          nowMs += passMs;
+      runTimeSlice(): boolean {
+        admission.run(one, () => {
+          nowMs += iterationMs;
           taken.push(client);
         });
         return true;
@@ -172,7 +179,7 @@ test("synchronous work has a time budget per iteration; beyond it, callers queue
     };
     return one;
   });
-  for (const one of [...asking, ...asking]) one.takeTurn(0);
+  for (const one of [...asking, ...asking]) one.runTimeSlice(0);
   expect(taken).toEqual(["a"]);
   expect([pass(), pass(), pass(), pass()]).toEqual(["b", "c", "a", ""]);
 });
@@ -181,12 +188,12 @@ test("expensive writes in flight are limited; later writes wait in order, howeve
   const [a, b, c] = [connection("a", writesBytesMax), connection("b", longBytes), connection("c", 1)];
   expect([a.ask(), b.ask(), c.ask(), b.ask()]).toEqual([true, false, false, false]);
   expect(pass()).toBe("");
-  gate.end(writesBytesMax);
+  admission.end(writesBytesMax);
   expect(pass()).toBe("b c");
   expect(connection("large", 10 * writesBytesMax).ask()).toBe(false);
-  gate.end(longBytes);
+  admission.end(longBytes);
   expect(pass()).toBe("");
-  gate.end(1);
+  admission.end(1);
   expect(pass()).toBe("large");
 });
 
@@ -209,19 +216,19 @@ test("without foreground load, a write does not wait for a flush", () => {
 });
 
 test("removed work no longer waits, even if it is removed during a time slice", () => {
-  const leaving: Turn = {
+  const leaving: ScheduledWork = {
     client: "a",
-    takeTurn() {
-      gate.remove(({ client }) => client === "a");
+    runTimeSlice() {
+      admission.remove(({ client }) => client === "a");
       wait("a", 0, 1, "again");
       return true;
     },
   };
-  gate.wait(leaving, false);
+  admission.wait(leaving, false);
   wait("a", 0, 3);
   wait("b", 0, 1);
   expect(pass()).toBe("b again");
-  expect(gate.holds("a")).toBe(false);
+  expect(admission.holds("a")).toBe(false);
 });
 
 test("property: nothing is lost or run twice, each client's order holds, and waiting is bounded by a fair share", () => {
@@ -234,8 +241,8 @@ test("property: nothing is lost or run twice, each client's order holds, and wai
   fc.assert(
     fc.property(fc.array(one, { minLength: 1, maxLength: 60 }), (steps) => {
       nowMs = 0;
-      gate = new Gate({
-        env: { monotonicMs: () => nowMs, requestPass: () => {} },
+      admission = new AdmissionControl({
+        env: { monotonicMs: () => nowMs, requestIteration: () => {} },
         store: { memtableBytes: 0, flush: (done) => done() },
       });
       const sent: string[][] = Array.from({ length: 5 }, () => []);
@@ -252,7 +259,7 @@ test("property: nothing is lost or run twice, each client's order holds, and wai
       }
       for (let passes = 0; done.length < steps.length; passes += 1) {
         expect(passes).toBeLessThan(10 * steps.length);
-        nowMs += restMsMax;
+        nowMs += cooldownMsMax;
         runs();
       }
       for (const [client, own] of sent.entries()) {

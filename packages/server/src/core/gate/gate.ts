@@ -1,13 +1,13 @@
 import { mark } from "../base/index.ts";
-import { FairQueue, type Turn } from "./fair-queue.ts";
-import { Others } from "./foreground-load.ts";
-import { GATE_LIMITS, GATE_TURN_MS, type GateLimits, LONG_WORK_MS, LONG_WORK_RESTS } from "./limits.ts";
+import { FairQueue, type ScheduledWork } from "./fair-queue.ts";
+import { ForegroundLoad } from "./foreground-load.ts";
+import { ADMISSION_LIMITS, type AdmissionLimits, COOLDOWN_FACTOR, LONG_WORK_MS, TIME_SLICE_MS } from "./limits.ts";
 
 /** Converts estimated cost to time. See the measurements in `limits.ts`. */
 const MS_PER_BYTE = 0.5e-6;
 
-export interface GateSite {
-  readonly env: { monotonicMs(): number; requestPass(): void };
+export interface AdmissionDependencies {
+  readonly env: { monotonicMs(): number; requestIteration(): void };
   readonly store: { readonly memtableBytes: number; flush(done: () => void): void };
 }
 
@@ -22,15 +22,15 @@ export interface GateSite {
  * - Long work cannot be preempted, so it is throttled: while there is foreground load, long work is followed by a
  *   cooldown several times as long, in which no other long work starts.
  */
-export class Gate {
-  readonly limits: GateLimits;
-  readonly others: Others = new Others();
-  readonly #deps: GateSite;
+export class AdmissionControl {
+  readonly limits: AdmissionLimits;
+  readonly foregroundLoad: ForegroundLoad = new ForegroundLoad();
+  readonly #deps: AdmissionDependencies;
   readonly #queue: FairQueue = new FairQueue();
   /** The work that holds the current time slice, until it calls `run` or `begin`. */
-  #admitted: Turn | undefined;
+  #admitted: ScheduledWork | undefined;
   /** Work that `run` or `begin` has deferred and that is still waiting. */
-  readonly #refused: Set<Turn> = new Set();
+  readonly #refused: Set<ScheduledWork> = new Set();
   /** Time spent on expensive work in this event-loop iteration. */
   #usedMs = 0;
   #cooldownUntilMs = 0;
@@ -43,7 +43,7 @@ export class Gate {
    */
   #flushed = false;
 
-  constructor(deps: GateSite, limits: GateLimits = GATE_LIMITS) {
+  constructor(deps: AdmissionDependencies, limits: AdmissionLimits = ADMISSION_LIMITS) {
     this.#deps = deps;
     this.limits = limits;
   }
@@ -54,20 +54,20 @@ export class Gate {
   }
 
   /** Queues work for a time slice. Among clients that have received equal service, cheap work runs first. */
-  wait(turn: Turn, isCostly: boolean, bytes = 0): void {
+  wait(turn: ScheduledWork, isExpensive: boolean, bytes = 0): void {
     mark("gate: work waits for its turn");
-    this.#queue.add({ turn, isCostly, bytes, isLong: bytes >= this.limits.longBytes });
+    this.#queue.add({ turn, isExpensive, bytes, isLong: bytes >= this.limits.longBytes });
     // Needed even during an iteration, whose time slices may already be over.
-    this.#deps.env.requestPass();
+    this.#deps.env.requestIteration();
   }
 
   /**
-   * Runs expensive work now if it is admitted. Otherwise returns undefined, and calls `takeTurn` when the caller should
+   * Runs expensive work now if it is admitted. Otherwise returns undefined, and calls `runTimeSlice` when the caller should
    * retry.
    */
-  run<Result>(turn: Turn, work: () => Result): Result | undefined {
+  run<Result>(turn: ScheduledWork, work: () => Result): Result | undefined {
     if (this.#isAdmitted(turn)) return work();
-    if (this.#queue.current !== undefined || this.#refused.size > 0 || this.#usedMs >= this.limits.passMs) {
+    if (this.#queue.current !== undefined || this.#refused.size > 0 || this.#usedMs >= this.limits.iterationMs) {
       this.#refuse(turn, 0);
       return undefined;
     }
@@ -79,9 +79,9 @@ export class Gate {
 
   /**
    * Admits a write with an estimated cost of `bytes`. If this returns true, the caller must call `end` later. Otherwise
-   * `takeTurn` is called when the caller should retry.
+   * `runTimeSlice` is called when the caller should retry.
    */
-  begin(turn: Turn, bytes: number): boolean {
+  begin(turn: ScheduledWork, bytes: number): boolean {
     if (this.#isAdmitted(turn)) this.#queue.charge(bytes * MS_PER_BYTE);
     else if (
       this.#refused.size > 0 ||
@@ -99,13 +99,13 @@ export class Gate {
   /** Call when an admitted write has finished, whatever its outcome. */
   end(bytes: number): void {
     this.#inFlightBytes -= bytes;
-    this.others.costlyWrites += 1;
+    this.foregroundLoad.expensiveWrites += 1;
     this.#startCooldown(bytes * MS_PER_BYTE);
-    if (!this.#queue.isEmpty) this.#deps.env.requestPass();
+    if (!this.#queue.isEmpty) this.#deps.env.requestIteration();
   }
 
   /** Removes matching work from the queue. */
-  remove(which: (turn: Turn) => boolean): void {
+  remove(which: (turn: ScheduledWork) => boolean): void {
     this.#queue.remove(which);
   }
 
@@ -113,25 +113,25 @@ export class Gate {
    * Call once per event-loop iteration, after all other work. Runs one time slice, and more until the time budget is
    * used.
    */
-  pass(): void {
+  runIteration(): void {
     for (let position = this.#next(); position >= 0; position = this.#next()) {
-      this.#takeTurn(position);
-      if (this.#usedMs >= this.limits.passMs) break;
+      this.#runTimeSlice(position);
+      if (this.#usedMs >= this.limits.iterationMs) break;
     }
     this.#usedMs = 0;
     this.#queue.forget();
     // Work that waits for a cooldown or for write capacity runs in a later iteration, at the latest after the next
     // tick.
-    if (this.#next() >= 0) this.#deps.env.requestPass();
+    if (this.#next() >= 0) this.#deps.env.requestIteration();
   }
 
-  #isAdmitted(turn: Turn): boolean {
+  #isAdmitted(turn: ScheduledWork): boolean {
     const admitted = this.#admitted === turn;
     if (admitted) this.#admitted = undefined;
     return admitted;
   }
 
-  #refuse(turn: Turn, bytes: number): void {
+  #refuse(turn: ScheduledWork, bytes: number): void {
     if (this.#refused.has(turn)) return;
     this.#refused.add(turn);
     this.wait(turn, bytes > 0, bytes);
@@ -150,7 +150,7 @@ export class Gate {
     });
   }
 
-  #takeTurn(position: number): void {
+  #runTimeSlice(position: number): void {
     const client = this.#queue.begin(position);
     const beganMs = this.#deps.env.monotonicMs();
     let tookMs = 0;
@@ -160,7 +160,9 @@ export class Gate {
       if (waiting === undefined) break;
       this.#refused.delete(waiting.turn);
       this.#admitted = waiting.turn;
-      const isOver = waiting.turn.takeTurn(this.#isCoolingDown() ? this.limits.longBytes : Number.POSITIVE_INFINITY);
+      const isOver = waiting.turn.runTimeSlice(
+        this.#isCoolingDown() ? this.limits.longBytes : Number.POSITIVE_INFINITY,
+      );
       this.#admitted = undefined;
       tookMs = this.#deps.env.monotonicMs() - beganMs;
       if (isOver) continue;
@@ -168,7 +170,7 @@ export class Gate {
       client.waiting.unshift(waiting);
       continues = true;
       break;
-    } while (tookMs < GATE_TURN_MS && client.waiting[0]?.isCostly === false);
+    } while (tookMs < TIME_SLICE_MS && client.waiting[0]?.isExpensive === false);
     this.#took(beganMs);
     this.#queue.end(tookMs, continues);
   }
@@ -181,13 +183,13 @@ export class Gate {
 
   #startCooldown(tookMs: number): void {
     if (tookMs < LONG_WORK_MS) return;
-    const cooldownMs = Math.min(tookMs * LONG_WORK_RESTS, this.limits.restMsMax);
+    const cooldownMs = Math.min(tookMs * COOLDOWN_FACTOR, this.limits.cooldownMsMax);
     this.#cooldownUntilMs = Math.max(this.#cooldownUntilMs, this.#deps.env.monotonicMs() + cooldownMs);
   }
 
   #isCoolingDown(): boolean {
     const nowMs = this.#deps.env.monotonicMs();
-    return nowMs < this.#cooldownUntilMs && this.others.ask(nowMs);
+    return nowMs < this.#cooldownUntilMs && this.foregroundLoad.isActive(nowMs);
   }
 
   /** True if a write of this cost fits now. Starts a flush if the memtable is what prevents it. */
@@ -197,7 +199,7 @@ export class Gate {
     if (this.#flushing) return false;
     if (this.#flushed || store.memtableBytes < this.limits.memtableBytesMax) return true;
     const beganMs = env.monotonicMs();
-    if (!this.others.ask(beganMs)) return true;
+    if (!this.foregroundLoad.isActive(beganMs)) return true;
     mark("gate: writes wait for a flush");
     this.#flushing = true;
     store.flush(() => {
@@ -205,7 +207,7 @@ export class Gate {
       this.#flushed = true;
       // The flush also delayed the shared write-ahead log, so it counts as long work.
       this.#startCooldown(env.monotonicMs() - beganMs);
-      env.requestPass();
+      env.requestIteration();
     });
     return this.#flushed;
   }

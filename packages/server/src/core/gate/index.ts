@@ -9,7 +9,7 @@
  *
  * It does not: know about commands, rows or connections.
  */
-export type { Turn } from "./fair-queue.ts";
-export { Others } from "./foreground-load.ts";
-export { Gate, type GateSite } from "./gate.ts";
+export type { ScheduledWork } from "./fair-queue.ts";
+export { ForegroundLoad } from "./foreground-load.ts";
+export { AdmissionControl, type AdmissionDependencies } from "./gate.ts";
 export * from "./limits.ts";

@@ -5,7 +5,7 @@ const MIB = 1024 * KIB;
 /** The cost of looking up a row, whatever its size: about a microsecond. */
 export const ROW_WORK_BYTES: number = 2 * KIB;
 
-export interface GateLimits {
+export interface AdmissionLimits {
   /**
    * Time that a replica spends applying entries per event-loop iteration. It applies at least one command, or one slice
    * of a transaction, and continues in the next iteration. Sockets and heartbeats are served in between.
@@ -15,17 +15,17 @@ export interface GateLimits {
    * Time budget for synchronous expensive work per event-loop iteration; at least one time slice runs. Another client's
    * request waits for two or three iterations.
    */
-  readonly passMs: number;
+  readonly iterationMs: number;
   /** A read that costs more than this waits for a time slice. */
   readonly freeReadBytes: number;
   /**
    * A read-only transaction runs in slices of this cost, as long as the data that it reads does not change in between.
    */
-  readonly partBytes: number;
+  readonly sliceBytes: number;
   /** Work of at least this cost counts as long. */
   readonly longBytes: number;
   /** A write of at least this cost counts as expensive. */
-  readonly costlyWriteBytes: number;
+  readonly expensiveWriteBytes: number;
   /**
    * Limit on the total cost of a node's expensive writes in flight; a single write may exceed it. Entries are applied
    * in log order, so this limit bounds how long other writes wait.
@@ -37,30 +37,30 @@ export interface GateLimits {
    */
   readonly memtableBytesMax: number;
   /** Maximum cooldown after long work. The cooldown applies only under foreground load. */
-  readonly restMsMax: number;
+  readonly cooldownMsMax: number;
 }
 
-export const GATE_LIMITS: GateLimits = {
+export const ADMISSION_LIMITS: AdmissionLimits = {
   applyMs: 20,
-  passMs: 10,
+  iterationMs: 10,
   // 0.02 to 0.1 ms.
   freeReadBytes: 64 * KIB,
   // 2 to 11 ms.
-  partBytes: 8 * MIB,
+  sliceBytes: 8 * MIB,
   // 1 to 6 ms.
   longBytes: 4 * MIB,
   // 0.3 to 1.4 ms on every replica.
-  costlyWriteBytes: 1 * MIB,
+  expensiveWriteBytes: 1 * MIB,
   writesBytesMax: 8 * MIB,
   // Fits a value of 8 MiB that is rewritten continuously.
   memtableBytesMax: 24 * MIB,
-  restMsMax: 1_000,
+  cooldownMsMax: 1_000,
 };
 
 /** Work that takes at least this long noticeably delays other requests. */
 export const LONG_WORK_MS = 5;
 /** The cooldown after long work, as a multiple of the work's duration. */
-export const LONG_WORK_RESTS = 3;
+export const COOLDOWN_FACTOR = 3;
 /**
  * The cost of writing a large value, as a multiple of the cost of reading it. Every replica copies the value and writes
  * it to the engine's log and then to an SSTable.
@@ -69,15 +69,15 @@ export const LONG_WRITE_TIMES = 4;
 /** A node is under foreground load if it handles at least this many cheap requests in one tick. */
 export const SMALL_REQUESTS_MIN = 3;
 /** Foreground load is assumed to continue for this long after such a tick. */
-export const OTHERS_MS = 500;
+export const FOREGROUND_LOAD_MS = 500;
 
 /** Cheap requests queued after a client's expensive work share its time slice for up to this long. */
-export const GATE_TURN_MS = 1;
+export const TIME_SLICE_MS = 1;
 /**
  * New clients run before clients that have already had a time slice, but cannot starve them: after each slice, the
  * virtual time at which new clients start advances by the slice's duration, divided by this factor times the number of
  * waiting clients.
  */
-export const NEWCOMERS_AHEAD = 16;
+export const NEW_CLIENT_PRIORITY = 16;
 /** Below this number of remembered clients, a search for clients to forget is not worth its cost. */
 export const REMEMBERED_CLIENTS_MIN = 64;

@@ -1,15 +1,15 @@
 import { assert, inDatabase, type Slot } from "../base/index.ts";
 import {
-  type Answers,
-  admit,
+  AsyncReply,
   allCommands,
-  type Blocking,
+  type BlockingRequest,
   type CommandSpec,
-  Later,
   NIL_ARRAY,
+  type NodeHandlers,
   type Reply,
+  validateCommand,
 } from "../command/index.ts";
-import { decodeKeyTold, encodeKeyWait, KEY_WAIT, type KeyTold } from "../machine/index.ts";
+import { decodeKeyOffer, encodeKeyWait, KEY_WAIT, type KeyOffer } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { type KeyspaceClient, sendToShard } from "./shards.ts";
 
@@ -23,7 +23,7 @@ const RETRY_MS = 50;
  * whose reply goes to its client.
  */
 class BlockedClient {
-  readonly later: Later = new Later(
+  readonly later: AsyncReply = new AsyncReply(
     () => {
       this.#isOver = true;
     },
@@ -37,7 +37,7 @@ class BlockedClient {
   readonly #spec: CommandSpec;
   #args: readonly Uint8Array[];
   readonly #slot: Slot;
-  #blocking: Blocking;
+  #blocking: BlockingRequest;
   readonly #sinceMs: number;
   #isOver = false;
   /** A command that may remove an element is in flight, so a timeout must wait for its reply. */
@@ -53,7 +53,7 @@ class BlockedClient {
     spec: CommandSpec,
     args: readonly Uint8Array[],
     slot: Slot,
-    blocking: Blocking,
+    blocking: BlockingRequest,
   ) {
     this.#client = client;
     this.#all = waits;
@@ -70,13 +70,13 @@ class BlockedClient {
     this.#execute(before.spec, before.args, (reply) => {
       if (reply.type === "error") return this.#finish(reply);
       this.#args = before.then(reply);
-      this.#blocking = this.#spec.blocks?.(this.#args) as Blocking;
+      this.#blocking = this.#spec.blocks?.(this.#args) as BlockingRequest;
       this.attempt();
     });
   }
 
   /** Sends the command. After a notification, `told` restricts it to this client's share of one key. */
-  attempt(ready?: KeyTold): void {
+  attempt(ready?: KeyOffer): void {
     const args = ready === undefined ? this.#args : this.#blocking.from(ready.at, ready.most);
     this.#execute(this.#spec, args, (reply) => {
       if (reply.type !== "nil" && reply.type !== "nilArray") {
@@ -98,7 +98,7 @@ class BlockedClient {
   }
 
   /** Passes on a notification that this client will not use, so that the next blocked client is woken immediately. */
-  #passOn({ at }: KeyTold): void {
+  #passOn({ at }: KeyOffer): void {
     const { keys, marks } = this.#blocking;
     const only = { keys: keys.slice(at, at + 1), ...(marks && { marks: marks.slice(at, at + 1) }) };
     this.#askLeader({ ...this.#blocking, ...only }, 0, 0, () => undefined);
@@ -110,7 +110,7 @@ class BlockedClient {
     const askedMs = this.#all.nowMs;
     const waitedMs = askedMs - this.#sinceMs;
     this.#askLeader(this.#blocking, waitedMs, timeoutMs === 0 ? undefined : timeoutMs - waitedMs, (reply) => {
-      const ready = decodeKeyTold(reply);
+      const ready = decodeKeyOffer(reply);
       // The client may have disconnected meanwhile.
       if (this.#isOver) return ready && this.#passOn(ready);
       if (ready !== undefined) return this.attempt(ready);
@@ -120,7 +120,12 @@ class BlockedClient {
     });
   }
 
-  #askLeader(blocking: Blocking, waitedMs: number, leftMs: number | undefined, complete: (reply: Reply) => void): void {
+  #askLeader(
+    blocking: BlockingRequest,
+    waitedMs: number,
+    leftMs: number | undefined,
+    complete: (reply: Reply) => void,
+  ): void {
     const args = encodeKeyWait(blocking, waitedMs, leftMs);
     sendToShard({ ...this.#client, stale: false }, this.#all.node, KEY_WAIT, this.#slot, args, complete);
   }
@@ -173,8 +178,8 @@ class BlockedClients {
     return this.node.nowMs;
   }
 
-  begin(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient): Reply | Later {
-    const slot = admit(spec, args, client.redirect ? undefined : (at) => this.node.shardOf(at));
+  begin(spec: CommandSpec, args: readonly Uint8Array[], client: KeyspaceClient): Reply | AsyncReply {
+    const slot = validateCommand(spec, args, client.redirect ? undefined : (at) => this.node.shardOf(at));
     if (typeof slot !== "number") return slot;
     // Copy the arguments, which are views of the connection's input buffer.
     const kept = args.map((arg) => arg.slice());
@@ -188,7 +193,7 @@ class BlockedClients {
 }
 
 /** Returns the handlers of all blocking commands. */
-export function blockingHandlers(node: NodeApi): Answers<KeyspaceClient> {
+export function blockingHandlers(node: NodeApi): NodeHandlers<KeyspaceClient> {
   const waits = new BlockedClients(node);
   const those = allCommands.filter(({ blocks }) => blocks !== undefined);
   return Object.fromEntries(

@@ -1,5 +1,14 @@
 import { inAnySlots } from "../base/index.ts";
-import { databaseNamed, err, Later, NOT_AN_INTEGER, OK, type Reply, SYNTAX_ERROR, word } from "../command/index.ts";
+import {
+  AsyncReply,
+  databaseNamed,
+  err,
+  NOT_AN_INTEGER,
+  OK,
+  type Reply,
+  SYNTAX_ERROR,
+  word,
+} from "../command/index.ts";
 import { FLUSH, SWAP } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { failureOf } from "./failure.ts";
@@ -11,9 +20,9 @@ export function flush(
   client: KeyspaceClient,
   node: NodeApi,
   isWhole: boolean,
-): Reply | Later {
+): Reply | AsyncReply {
   if (rest.length > 0 || (mode !== undefined && !["async", "sync"].includes(word(mode)))) return SYNTAX_ERROR;
-  const later = new Later();
+  const later = new AsyncReply();
   // A shard without a leader is flushed from here, whichever node becomes its leader: that node may already have
   // skipped it.
   const shards = shardsOf(slotsFor(client, node));
@@ -37,13 +46,13 @@ function oneOf(arg: Uint8Array | undefined, place: "first" | "second"): number |
 }
 
 /** Handles SWAPDB. No row moves: each shard swaps two entries of its database mapping. */
-export function swap(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | Later {
+export function swap(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | AsyncReply {
   if (client.redirect) return NOT_ON_CLUSTER_PORT;
   const [one, other] = [oneOf(args[0], "first"), oneOf(args[1], "second")];
   if (typeof one !== "number") return one;
   if (typeof other !== "number") return other;
   if (one === other) return OK;
-  const later = new Later();
+  const later = new AsyncReply();
   sendToShards(client, node, SWAP, [Uint8Array.of(one, other)], shardsOf(slotsFor(client, node)), (replies) => {
     const advice = "Sending the command again would undo the swap on those shards.";
     later.complete(failureOf(SWAP, replies, "some shards have swapped their keys", advice) ?? OK);

@@ -1,11 +1,11 @@
 import { type GroupId, SLOT_COUNT, type Slot } from "../base/index.ts";
 import {
-  type Answers,
+  AsyncReply,
   err,
   integer,
-  Later,
   NIL,
   NOT_AN_INTEGER,
+  type NodeHandlers,
   parseInt64,
   type Reply,
   SLOT_NOT_SERVED,
@@ -29,9 +29,9 @@ const RANDOM_KEY_SHARDS_MAX = 16;
 function countAll(
   client: KeyspaceClient,
   node: NodeApi,
-  done: (later: Later, counts: ReadonlyMap<GroupId, Reply>, shards: ReadonlyMap<GroupId, Slot>) => void,
-): Later {
-  const later = new Later();
+  done: (later: AsyncReply, counts: ReadonlyMap<GroupId, Reply>, shards: ReadonlyMap<GroupId, Slot>) => void,
+): AsyncReply {
+  const later = new AsyncReply();
   slotsToRead(client, node, (ranges) => {
     if ("type" in ranges) return later.complete(ranges);
     const shards = shardsOf(ranges);
@@ -46,7 +46,7 @@ function countAll(
 
 const countOf = (reply: Reply): number => (reply.type === "integer" ? Number(reply.value) : 0);
 
-const size = (client: KeyspaceClient, node: NodeApi): Later =>
+const size = (client: KeyspaceClient, node: NodeApi): AsyncReply =>
   countAll(client, node, (later, counts) => {
     let sum = 0;
     for (const count of counts.values()) sum += countOf(count);
@@ -66,7 +66,7 @@ function fraction(randomBytes: RandomBytes): number {
  * Picks a shard at random, weighted by its number of keys. If its keys have been deleted or have expired, another shard
  * is tried.
  */
-const randomKey = (client: KeyspaceClient, node: NodeApi, randomBytes: RandomBytes): Later =>
+const randomKey = (client: KeyspaceClient, node: NodeApi, randomBytes: RandomBytes): AsyncReply =>
   countAll(client, node, (later, counts, shards) => {
     const left = [...counts].filter(([, count]) => countOf(count) > 0);
     let asked = 0;
@@ -87,13 +87,13 @@ const randomKey = (client: KeyspaceClient, node: NodeApi, randomBytes: RandomByt
 
 const INVALID_SLOT = err("Invalid slot");
 
-function countInSlot(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | Later {
+function countInSlot(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | AsyncReply {
   const slot = parseInt64(args[0] as Uint8Array);
   if (slot === undefined) return NOT_AN_INTEGER;
   if (slot < 0n || slot >= SLOT_COUNT) return INVALID_SLOT;
   const at = Number(slot) as Slot;
   if (node.shardOf(at) === undefined) return SLOT_NOT_SERVED;
-  const later = new Later();
+  const later = new AsyncReply();
   sendToShard(client, node, SLOT_KEYS, at, [], (reply) => later.complete(reply));
   return later;
 }
@@ -103,7 +103,7 @@ export function keyspaceHandlers(
   node: NodeApi,
   uptimeMs: () => number,
   randomBytes: RandomBytes,
-): Answers<KeyspaceClient> {
+): NodeHandlers<KeyspaceClient> {
   const keys = new KeysCommand(node, uptimeMs);
   return {
     ...blockingHandlers(node),

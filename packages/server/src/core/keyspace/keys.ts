@@ -1,5 +1,5 @@
 import { assert, type GroupId, KEY_PAGE_KEYS_MAX, PATTERN_BYTES_MAX, SLOT_COUNT, type Slot } from "../base/index.ts";
-import { array, bulk, err, Later, NOT_AN_INTEGER, parseInt64, type Reply } from "../command/index.ts";
+import { AsyncReply, array, bulk, err, NOT_AN_INTEGER, parseInt64, type Reply } from "../command/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-pages.ts";
 import { type KeyspaceClient, type ShardSlots, slotsToRead } from "./shards.ts";
@@ -26,7 +26,7 @@ const BUSY: Reply = err(
 const INVALID_SLOT: Reply = err("Invalid slot or number of keys");
 
 /** Collects the keys of one command until all reads have finished or one has failed. */
-class KeyCollector extends Later {
+class KeyCollector extends AsyncReply {
   readonly keys: Uint8Array[] = [];
   #bytes = 0;
   #ended = false;
@@ -77,7 +77,7 @@ export class KeysCommand {
   }
 
   /** Reads all shards concurrently, each page by page. */
-  run([given]: readonly Uint8Array[], client: KeyspaceClient): Reply | Later {
+  run([given]: readonly Uint8Array[], client: KeyspaceClient): Reply | AsyncReply {
     assert(given !== undefined, "the table says that KEYS has a pattern");
     if (given.length > PATTERN_BYTES_MAX) return PATTERN_TOO_LONG;
     if (this.#inFlight >= KEYS_IN_FLIGHT_MAX) return BUSY;
@@ -125,7 +125,7 @@ function rangesByShard(all: readonly ShardSlots[]): ShardSlots[][] {
 }
 
 /** Handles CLUSTER GETKEYSINSLOT. */
-export function keysInSlot(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | Later {
+export function keysInSlot(args: readonly Uint8Array[], client: KeyspaceClient, node: NodeApi): Reply | AsyncReply {
   const [slot, count] = args.map(parseInt64);
   if (slot === undefined || count === undefined) return NOT_AN_INTEGER;
   if (slot < 0n || slot >= SLOT_COUNT || count < 0n) return INVALID_SLOT;

@@ -1,6 +1,6 @@
 import { keySlot } from "@sherd/client/protocol";
 import { expect, test } from "vitest";
-import { PATTERN_BYTES_MAX, type Slot, saysAnySlots, utf8Bytes } from "../base/index.ts";
+import { isInAnySlots, PATTERN_BYTES_MAX, type Slot, utf8Bytes } from "../base/index.ts";
 import { FakeClient, type Shown } from "../client/testing/fake-client.ts";
 import { world } from "../client/testing/world.ts";
 import { errorReply, OK, type Reply } from "../command/index.ts";
@@ -46,7 +46,7 @@ test("SCAN with TYPE while a leader of an older version takes the keys of one sl
   const { node, client } = world();
   for (const key of ["foo", "bar", "{bar}2"]) client.ask("SET", key, "1");
   node.reply = ({ spec, slot }) =>
-    spec.name === "exec" && saysAnySlots(slot) ? errorReply("ERR", "another slot") : undefined;
+    spec.name === "exec" && isInAnySlots(slot) ? errorReply("ERR", "another slot") : undefined;
   expect(client.ask("SCAN", "0", "TYPE", "string")).toEqual(["0", ["bar", "{bar}2", "foo"]]);
 });
 

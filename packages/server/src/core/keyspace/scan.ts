@@ -1,17 +1,17 @@
 import { KEY_PAGE_KEYS_MAX, latin1, PATTERN_BYTES_MAX, SLOT_COUNT, type Slot } from "../base/index.ts";
 import {
+  AsyncReply,
   array,
   bulk,
   bulkText,
   err,
-  Later,
   NOT_AN_INTEGER,
   parseInt64,
   type Reply,
   SYNTAX_ERROR,
   word,
 } from "../command/index.ts";
-import { PLACES_END } from "../machine/index.ts";
+import { CURSOR_IDS_END } from "../machine/index.ts";
 import type { NodeApi } from "../node/index.ts";
 import { type KeyPosition, PATTERN_TOO_LONG, readKeys } from "./key-pages.ts";
 import { keysOfType } from "./keys-of-type.ts";
@@ -62,7 +62,7 @@ export function scan(
   client: KeyspaceClient,
   node: NodeApi,
   uptimeMs: () => number,
-): Reply | Later {
+): Reply | AsyncReply {
   const options = scanOptions(args);
   if ("type" in options) return options;
   const { pattern, count, kind } = options;
@@ -72,7 +72,7 @@ export function scan(
   let bytes = 0;
   let reads = 0;
   let gone = false;
-  const later = new Later(() => {
+  const later = new AsyncReply(() => {
     gone = true;
   });
   const take = (ranges: readonly ShardSlots[], found: readonly Uint8Array[], next: KeyPosition | undefined): void => {
@@ -156,5 +156,5 @@ function positionOf(bytes: Uint8Array): KeyPosition | undefined {
   if (cursor >= CURSOR_END) return undefined;
   if (cursor === 0n) return START;
   const place = cursor / BigInt(SLOT_COUNT);
-  return { slot: Number(cursor % BigInt(SLOT_COUNT)) as Slot, place: place < PLACES_END ? Number(place) : 0 };
+  return { slot: Number(cursor % BigInt(SLOT_COUNT)) as Slot, place: place < CURSOR_IDS_END ? Number(place) : 0 };
 }

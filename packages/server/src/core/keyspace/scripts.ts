@@ -1,11 +1,11 @@
 import type { Slot } from "../base/index.ts";
 import {
-  type Answers,
+  AsyncReply,
   array,
   err,
   errorReply,
   integer,
-  Later,
+  type NodeHandlers,
   OK,
   type Reply,
   SYNTAX_ERROR,
@@ -23,11 +23,11 @@ const AGAIN = "Send the command again to apply it to all shards.";
 const EVERYWHERE = { redirect: false, stale: false } as const;
 
 /** Returns the handlers of SCRIPT. Each shard has its own script cache, so they go to all shards. */
-export function scriptHandlers(node: NodeApi): Answers<unknown> {
+export function scriptHandlers(node: NodeApi): NodeHandlers<unknown> {
   const shards = (): ReturnType<typeof shardsOf> => shardsOf(slotsFor(EVERYWHERE, node));
   return {
     "script|load": (args) => {
-      const later = new Later();
+      const later = new AsyncReply();
       sendToShards(EVERYWHERE, node, scripts.load, args, shards(), (replies) => {
         const [sha] = replies.values();
         later.complete(failureOf(scripts.load, replies, "some shards have the script", AGAIN) ?? (sha as Reply));
@@ -36,14 +36,14 @@ export function scriptHandlers(node: NodeApi): Answers<unknown> {
     },
     "script|flush": ([mode, ...rest]) => {
       if (rest.length > 0 || (mode !== undefined && !["async", "sync"].includes(word(mode)))) return BAD_FLUSH;
-      const later = new Later();
+      const later = new AsyncReply();
       sendToShards(EVERYWHERE, node, scripts.flush, [], shards(), (replies) => {
         later.complete(failureOf(scripts.flush, replies, "some shards have flushed their scripts", AGAIN) ?? OK);
       });
       return later;
     },
     "script|exists": (args) => {
-      const later = new Later();
+      const later = new AsyncReply();
       sendToShards(EVERYWHERE, node, scripts.exists, args, shards(), (replies) => {
         later.complete(errorAmong(replies) ?? everywhere(args.length, [...replies.values()]));
       });
@@ -52,7 +52,7 @@ export function scriptHandlers(node: NodeApi): Answers<unknown> {
     "sherd.scripts": (args) => {
       if (args.length > 1) return SYNTAX_ERROR;
       // All shards have the same scripts, so one shard is enough.
-      const later = new Later();
+      const later = new AsyncReply();
       sendToShard(EVERYWHERE, node, scripts.kept, 0 as Slot, args, (reply) => later.complete(reply));
       return later;
     },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { index, nodeId, TICK_MS } from "../base/index.ts";
-import { Calm, HINT_TIMEOUT_MS, type QuiescenceState } from "./calm.ts";
+import { HINT_TIMEOUT_MS, Quiescence, type QuiescenceState } from "./calm.ts";
 
 const [self, other, third] = ["a", "b", "c"].map((digit) => nodeId(digit.repeat(40))) as [
   ReturnType<typeof nodeId>,
@@ -17,18 +17,18 @@ const leader: QuiescenceState = {
 };
 
 /** Ticks until `toMs`, while the given nodes keep sending hints. */
-function run(calm: Calm, fromMs: number, toMs: number, heard = [other, third], mayRest = true): void {
+function run(calm: Quiescence, fromMs: number, toMs: number, heard = [other, third], mayRest = true): void {
   for (let nowMs = fromMs; nowMs <= toMs; nowMs += TICK_MS) {
     for (const node of heard) calm.heard(node, nowMs);
     calm.tick([self, other, third], self, mayRest, nowMs);
   }
 }
 
-const rests = (calm: Calm, replica: QuiescenceState, nowMs: number): boolean =>
-  Number.isFinite(calm.restAfterTicks(replica, nowMs));
+const rests = (calm: Quiescence, replica: QuiescenceState, nowMs: number): boolean =>
+  Number.isFinite(calm.quiesceAfterTicks(replica, nowMs));
 
 test("a leader becomes quiescent once all nodes have sent hints for a while and all followers are caught up", () => {
-  const calm = new Calm();
+  const calm = new Quiescence();
   run(calm, 0, 1_000);
   expect(rests(calm, leader, 1_000)).toBe(false);
   run(calm, 1_000, 10_000);
@@ -40,15 +40,15 @@ test("a leader becomes quiescent once all nodes have sent hints for a while and 
 });
 
 test("a leader is never quiescent among nodes that do not support quiescence", () => {
-  const calm = new Calm();
+  const calm = new Quiescence();
   run(calm, 0, 60_000, [other, third], false);
   expect(rests(calm, leader, 60_000)).toBe(false);
 });
 
 test("a follower is quiescent while its leader sends hints, and before the leader is", () => {
-  const calm = new Calm();
+  const calm = new Quiescence();
   run(calm, 0, 10_000);
   const follower = { ...leader, leads: false, leaderHeardMs: 10_000 };
-  expect(calm.restAfterTicks(follower, 10_000)).toBeLessThan(calm.restAfterTicks(leader, 10_000));
+  expect(calm.quiesceAfterTicks(follower, 10_000)).toBeLessThan(calm.quiesceAfterTicks(leader, 10_000));
   expect(rests(calm, follower, 10_001 + HINT_TIMEOUT_MS)).toBe(false);
 });

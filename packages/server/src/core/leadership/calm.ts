@@ -27,7 +27,7 @@ export type QuiescenceState = Pick<Replica, "leads" | "leaderHeardMs" | "heldByA
  * leader's node list the group. If the two disagree, a follower that misses its leader asks for votes without success,
  * which wakes the leader.
  */
-export class Calm {
+export class Quiescence {
   /** When the last hint from each node arrived, on this process's monotonic clock. */
   readonly #heardMs: Map<NodeId, number> = new Map();
   /** The time since which all nodes that host replicas have been sending hints. */
@@ -51,7 +51,7 @@ export class Calm {
   }
 
   /** Returns the number of idle ticks after which the replica becomes quiescent, for `RaftCore.tick`. */
-  restAfterTicks(replica: QuiescenceState, nowMs: number): number {
+  quiesceAfterTicks(replica: QuiescenceState, nowMs: number): number {
     if (replica.transfers.running) return NEVER;
     if (!replica.leads) return nowMs - replica.leaderHeardMs <= HINT_TIMEOUT_MS ? FOLLOWER_IDLE_TICKS : NEVER;
     // The Raft core needs heartbeats to detect followers that lack entries, and to send them entries or a snapshot.

@@ -15,14 +15,14 @@ export const CLOCK_SAMPLES = 4;
  * leadership. The median includes the node's own clock: two nodes cannot tell whose clock is wrong, so only a majority
  * can declare a clock skewed.
  */
-export class ClockWatch {
+export class ClockSkewMonitor {
   /** Recent samples for each node: its clock minus the local clock when the message arrived. */
   readonly #heard: Map<NodeId, number[]> = new Map();
   #offsetMs = 0;
   /**
    * Whether the clock was skewed at the last call of `changed`. This is the state that is logged and reported to peers.
    */
-  saidAstray = false;
+  reportedSkewed = false;
 
   /** Records a sample: the peer's clock when it sent the message, and the local clock now. */
   heard(node: NodeId, theirWallMs: number, ownWallMs: number): void {
@@ -43,16 +43,16 @@ export class ClockWatch {
     return this.#offsetMs;
   }
 
-  get astray(): boolean {
+  get isSkewed(): boolean {
     return Math.abs(this.#offsetMs) > CLOCK_OFFSET_MS_MAX;
   }
 
   /** Returns true, and logs the change, if the clock has become skewed or has recovered since the last call. */
   changed(env: Pick<Env, "log">): boolean {
-    if (this.astray === this.saidAstray) return false;
-    this.saidAstray = this.astray;
+    if (this.isSkewed === this.reportedSkewed) return false;
+    this.reportedSkewed = this.isSkewed;
     const offset = { offsetMs: Math.round(this.#offsetMs) };
-    if (this.astray)
+    if (this.isSkewed)
       env.log(
         "warn",
         "this host's clock differs from the other nodes' clocks, so this node gives up leadership",

@@ -1,10 +1,10 @@
-import type { ClockWatch } from "./clock-watch.ts";
+import type { ClockSkewMonitor } from "./clock-watch.ts";
 
 /** After a slow disk write, the node gives up leadership for this long. */
 const SLOW_DISK_MS = 10_000;
 
 /** Tracks whether this node is eligible to lead groups. */
-export class Fitness {
+export class LeaderEligibility {
   /** True while the node is shutting down. */
   shuttingDown = false;
   /** True if the disk is nearly full. Shards that this node leads then reject writes that add data. */
@@ -15,9 +15,9 @@ export class Fitness {
    */
   #slowDisk = false;
   #slowUntilMs = 0;
-  readonly #clock: ClockWatch;
+  readonly #clock: ClockSkewMonitor;
 
-  constructor(clock: ClockWatch) {
+  constructor(clock: ClockSkewMonitor) {
     this.#clock = clock;
   }
 
@@ -31,7 +31,7 @@ export class Fitness {
   }
 
   /** True if other nodes should lead instead of this one. */
-  get yields(): boolean {
-    return this.shuttingDown || this.diskFull || this.#slowDisk || this.#clock.saidAstray;
+  get isIneligible(): boolean {
+    return this.shuttingDown || this.diskFull || this.#slowDisk || this.#clock.reportedSkewed;
   }
 }

@@ -2,7 +2,7 @@ import {
   DATABASES,
   type GroupId,
   type Index,
-  LEVEL_FIRST,
+  LEVEL_1,
   NO_REPLICA,
   type NodeId,
   type Term,
@@ -15,10 +15,10 @@ import { type DatabaseHint, encodeHints, type GroupHint, type Hints } from "../m
 import type { RaftCore } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
 import type { Upgrade } from "../upgrade/index.ts";
-import { Calm } from "./calm.ts";
+import { Quiescence } from "./calm.ts";
 import { CatchUp } from "./catch-up.ts";
-import { ClockWatch } from "./clock-watch.ts";
-import { Fitness } from "./fitness.ts";
+import { ClockSkewMonitor } from "./clock-watch.ts";
+import { LeaderEligibility } from "./fitness.ts";
 
 /** A node must have been connected for this long before leadership is transferred to it. */
 const STEADY_MS = 2_000;
@@ -48,7 +48,7 @@ export function databasesOf({ machine }: Pick<Replica, "machine">): DatabaseHint
 }
 
 /** The parts of the node that `LeaderHints` depends on. */
-export interface Surroundings {
+export interface LeaderHintsDependencies {
   readonly self: NodeId;
   readonly env: Pick<Env, "monotonicMs" | "wallMs">;
   readonly links: PeerLinks;
@@ -69,22 +69,22 @@ export interface Surroundings {
  * Any hint may be lost or delayed, so correctness never depends on one.
  */
 export class LeaderHints {
-  readonly #at: Surroundings;
+  readonly #at: LeaderHintsDependencies;
   /** Called when a hint names the leader of a group that has no serving replica on this node. */
   readonly #leaderFound: (group: GroupId) => void;
   readonly #leaders: Map<GroupId, LeaderHint> = new Map();
   readonly #draining: Set<NodeId> = new Set();
   readonly #abstains: Map<NodeId, readonly GroupId[]> = new Map();
-  readonly clock: ClockWatch = new ClockWatch();
-  readonly fitness: Fitness = new Fitness(this.clock);
+  readonly clock: ClockSkewMonitor = new ClockSkewMonitor();
+  readonly eligibility: LeaderEligibility = new LeaderEligibility(this.clock);
   readonly catchUp: CatchUp = new CatchUp();
-  readonly calm: Calm = new Calm();
+  readonly quiescence: Quiescence = new Quiescence();
   readonly #upSinceMs: Map<NodeId, number> = new Map();
   /** The nodes that host replicas, cached for the map in `#hostsOf`. */
   #hosts: ReadonlySet<NodeId> = new Set();
   #hostsOf: ClusterMap | undefined;
 
-  constructor(at: Surroundings, leaderFound: (group: GroupId) => void) {
+  constructor(at: LeaderHintsDependencies, leaderFound: (group: GroupId) => void) {
     this.#at = at;
     this.#leaderFound = leaderFound;
   }
@@ -118,7 +118,7 @@ export class LeaderHints {
   }
 
   /** True if the node has reported that it should not lead. */
-  isYielding(node: NodeId): boolean {
+  isIneligible(node: NodeId): boolean {
     return this.#draining.has(node);
   }
 
@@ -137,7 +137,7 @@ export class LeaderHints {
     this.#draining.delete(node);
     this.#abstains.delete(node);
     this.clock.forget(node);
-    this.calm.forget(node);
+    this.quiescence.forget(node);
     for (const replica of this.#at.replicas.values()) {
       if (nodeOf(this.#at.map.current, replica.group, replica.leader) === node)
         replica.leaderHeardMs = Number.NEGATIVE_INFINITY;
@@ -151,8 +151,8 @@ export class LeaderHints {
       this.#hostsOf = map.current;
       this.#hosts = hostsOf(map.current);
     }
-    this.fitness.tick(nowMs);
-    this.calm.tick(this.#hosts, self, upgrade.levels.inForce > LEVEL_FIRST, nowMs);
+    this.eligibility.tick(nowMs);
+    this.quiescence.tick(this.#hosts, self, upgrade.levels.inForce > LEVEL_1, nowMs);
   }
 
   /** Sends this node's hints to all connected nodes. */
@@ -170,7 +170,7 @@ export class LeaderHints {
       groups.push({ group, term, leader: id, heldByAll, keys, last: log.last(group), databases: databasesOf(replica) });
     }
     const map = this.#at.map.current;
-    const draining = this.fitness.yields;
+    const draining = this.eligibility.isIneligible;
     const { levels } = this.#at.upgrade;
     const wallMs = env.wallMs();
     const message = encodeHints({ mapVersion: map.version, draining, groups, wallMs, abstains, levels });
@@ -196,7 +196,7 @@ export class LeaderHints {
     if (hints.abstains === undefined) this.#abstains.delete(from);
     else this.#abstains.set(from, hints.abstains);
     const nowMs = this.#at.env.monotonicMs();
-    this.calm.heard(from, nowMs);
+    this.quiescence.heard(from, nowMs);
     for (const hint of hints.groups) this.#receive(from, hint, nowMs);
   }
 

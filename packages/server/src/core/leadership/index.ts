@@ -8,6 +8,6 @@
  * It does not: run elections (the Raft core does), or send requests to leaders (`routing/` does).
  */
 export type { CatchUp } from "./catch-up.ts";
-export type { ClockWatch } from "./clock-watch.ts";
+export type { ClockSkewMonitor } from "./clock-watch.ts";
 export { databasesOf, type LeaderHint, LeaderHints } from "./hints.ts";
 export { Leadership } from "./leadership.ts";

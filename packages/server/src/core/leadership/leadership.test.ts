@@ -3,8 +3,8 @@ import { type GroupId, groupId, type NodeId, nodeId, replicaId } from "../base/i
 import type { ClusterMap } from "../cluster/index.ts";
 import type { RaftCore } from "../raft/index.ts";
 import type { Replica } from "../replica/index.ts";
-import { ClockWatch } from "./clock-watch.ts";
-import { Fitness } from "./fitness.ts";
+import { ClockSkewMonitor } from "./clock-watch.ts";
+import { LeaderEligibility } from "./fitness.ts";
 import { Leadership } from "./leadership.ts";
 
 const G: GroupId = groupId(1);
@@ -13,7 +13,7 @@ const nodes: readonly NodeId[] = [1, 2, 3].map((number) => nodeId(number.toStrin
 interface World {
   readonly replica: { leader: number; electing: boolean };
   readonly up: Set<NodeId>;
-  readonly fitness: Fitness;
+  readonly fitness: LeaderEligibility;
   readonly campaigns: GroupId[];
   readonly leadership: Leadership;
 }
@@ -23,7 +23,7 @@ function preferred(leaves?: true, place = 0): World {
   const replica = { group: G, id: replicaId(place + 1), leader: 0, electing: false, serves: true };
   const up = new Set<NodeId>();
   const campaigns: GroupId[] = [];
-  const fitness = new Fitness(new ClockWatch());
+  const fitness = new LeaderEligibility(new ClockSkewMonitor());
   const members = nodes.map((node, at) => ({ node, replica: replicaId(at + 1), ...(at === 0 && { leaves }) }));
   const leadership = new Leadership({
     self: nodes[place] as NodeId,
@@ -36,10 +36,10 @@ function preferred(leaves?: true, place = 0): World {
     map: { current: { shards: [{ group: G, replicas: members }] } as unknown as ClusterMap },
     replicas: new Map([[G, replica as unknown as Replica]]),
     hints: {
-      fitness,
+      eligibility: fitness,
       isUp: (node) => node === nodes[place] || up.has(node),
       isSteady: () => true,
-      isYielding: () => false,
+      isIneligible: () => false,
       abstains: () => false,
     },
   });
@@ -48,20 +48,20 @@ function preferred(leaves?: true, place = 0): World {
 
 test("the preferred replica campaigns as soon as a majority is reachable, and stops once there is a leader", () => {
   const { replica, up, campaigns, leadership } = preferred();
-  leadership.claim();
+  leadership.campaignWherePreferred();
   expect(campaigns).toEqual([]);
   up.add(nodes[1] as NodeId);
-  leadership.claim();
+  leadership.campaignWherePreferred();
   expect(campaigns).toEqual([G]);
   replica.leader = 1;
-  leadership.claim();
+  leadership.campaignWherePreferred();
   expect(campaigns).toEqual([G]);
 });
 
 test("a leaving replica does not campaign, and the next one is preferred", () => {
   const { up, campaigns, leadership } = preferred(true);
   up.add(nodes[1] as NodeId);
-  leadership.claim();
+  leadership.campaignWherePreferred();
   expect(campaigns).toEqual([]);
 });
 
@@ -70,10 +70,10 @@ test("the preferred replica does not campaign during a leadership transfer to an
   up.add(nodes[1] as NodeId);
   // The target of the transfer is campaigning: there is a new term and no leader.
   replica.electing = true;
-  leadership.claim();
+  leadership.campaignWherePreferred();
   expect(campaigns).toEqual([]);
   replica.electing = false;
-  leadership.claim();
+  leadership.campaignWherePreferred();
   expect(campaigns).toEqual([G]);
 });
 
@@ -81,10 +81,10 @@ test("an ineligible node does not campaign, even if the map prefers it", () => {
   const { up, fitness, campaigns, leadership } = preferred();
   up.add(nodes[1] as NodeId);
   fitness.diskFull = true;
-  leadership.claim();
+  leadership.campaignWherePreferred();
   expect(campaigns).toEqual([]);
   fitness.diskFull = false;
-  leadership.claim();
+  leadership.campaignWherePreferred();
   expect(campaigns).toEqual([G]);
 });
 

@@ -10,13 +10,13 @@ const FAILOVER_RANK_DELAY_MS = 50;
 const LEADER_BALANCE_TICKS = 40;
 
 /** The parts of the node that `Leadership` depends on. */
-export interface LeadershipSite {
+export interface LeadershipDependencies {
   readonly self: NodeId;
   readonly raft: RaftCore;
   readonly map: CurrentMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   /** What other nodes report about their eligibility to lead. */
-  readonly hints: Pick<LeaderHints, "isUp" | "isSteady" | "isYielding" | "abstains" | "fitness">;
+  readonly hints: Pick<LeaderHints, "isUp" | "isSteady" | "isIneligible" | "abstains" | "eligibility">;
 }
 
 /** Ticks between two campaigns to replace a leader whose process has exited. */
@@ -37,10 +37,10 @@ interface Failover {
  * connections. All other failures are left to Raft's election timeout.
  */
 export class Leadership {
-  readonly #deps: LeadershipSite;
+  readonly #deps: LeadershipDependencies;
   readonly #failovers: Map<GroupId, Failover> = new Map();
 
-  constructor(deps: LeadershipSite) {
+  constructor(deps: LeadershipDependencies) {
     this.#deps = deps;
   }
 
@@ -85,7 +85,7 @@ export class Leadership {
     const own = living.findIndex((member) => member.replica === replica.id);
     const rank = (own - (replica.group % living.length) + living.length) % living.length;
     // An ineligible node campaigns last, but does campaign: an ineligible leader is better than none.
-    return this.#deps.hints.fitness.yields ? living.length + rank : rank;
+    return this.#deps.hints.eligibility.isIneligible ? living.length + rank : rank;
   }
 
   /**
@@ -94,8 +94,8 @@ export class Leadership {
    * harmlessly. The replica does not campaign during an election, because it could defeat the target of a leadership
    * transfer.
    */
-  claim(): void {
-    if (this.#deps.hints.fitness.yields) return;
+  campaignWherePreferred(): void {
+    if (this.#deps.hints.eligibility.isIneligible) return;
     for (const replica of this.#deps.replicas.values()) {
       if (!replica.serves || replica.leader !== 0 || replica.electing) continue;
       const members = membersOf(this.#deps.map.current, replica.group);
@@ -149,7 +149,7 @@ export class Leadership {
    * Starts a leadership transfer to the most up-to-date eligible member of each group that this node leads. Returns the
    * number of transfers started, which excludes groups without an eligible member.
    */
-  handOver(): number {
+  transferAll(): number {
     let led = 0;
     for (const replica of this.#deps.replicas.values()) {
       if (replica.leads && this.#handOver(replica)) led += 1;
@@ -172,7 +172,7 @@ export class Leadership {
       const member = membersOf(this.#deps.map.current, replica.group).find(
         (candidate) => candidate.replica === peer.peer,
       );
-      if (member === undefined || !this.#deps.hints.isUp(member.node) || this.#deps.hints.isYielding(member.node))
+      if (member === undefined || !this.#deps.hints.isUp(member.node) || this.#deps.hints.isIneligible(member.node))
         continue;
       if (this.#deps.hints.abstains(member.node, replica.group)) continue;
       if (best === undefined || peer.matched > best.matched) best = peer;

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { concatBytes, crc32, EMPTY_BYTES, groupId, index, LendingWriter, latin1Bytes, term } from "../base/index.ts";
+import { concatBytes, crc32, EMPTY_BYTES, groupId, index, latin1Bytes, term, ZeroCopyWriter } from "../base/index.ts";
 import { type Entry, EntryKind } from "../raft/index.ts";
 import {
   decodeSegmentHeader,
@@ -33,8 +33,8 @@ const ENTRIES: readonly Entry[] = [
 ];
 
 /** Builds a frame whose body `write` produces. */
-function frame(kind: FrameKind, write: (writer: LendingWriter) => void, lentBytesMin?: number): Uint8Array {
-  const writer = new LendingWriter(undefined, lentBytesMin);
+function frame(kind: FrameKind, write: (writer: ZeroCopyWriter) => void, lentBytesMin?: number): Uint8Array {
+  const writer = new ZeroCopyWriter(undefined, lentBytesMin);
   writer.skip(FRAME_HEADER_BYTES);
   write(writer);
   return concatBytes(finishFrame(writer, SEGMENT, { number: 2 ** 33 + 5, kind, firstLive: 6 }, ENV));
@@ -130,7 +130,7 @@ test("blank headers, corrupt headers and other versions are told apart", () => {
 });
 
 test("zero-copy data produces the same frame", () => {
-  const write = (writer: LendingWriter): void => {
+  const write = (writer: ZeroCopyWriter): void => {
     for (const [i, length] of [3, 40, 0, 7].entries()) {
       const data = new Uint8Array(length).fill(i + 1);
       writeEntry(writer, { index: index(i + 1), term: term(2), kind: EntryKind.normal, data }, ENV);

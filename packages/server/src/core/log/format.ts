@@ -5,9 +5,9 @@ import {
   EMPTY_BYTES,
   type GroupId,
   index,
-  type LendingWriter,
   ShortInput,
   term,
+  type ZeroCopyWriter,
 } from "../base/index.ts";
 import type { Entry, EntryKind, HardState } from "../raft/index.ts";
 
@@ -124,7 +124,7 @@ export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeader | "blank" 
  * to write.
  */
 export function finishFrame(
-  writer: LendingWriter,
+  writer: ZeroCopyWriter,
   segment: { readonly epochLow: number; readonly epochHigh: number },
   frame: { readonly number: number; readonly kind: FrameKind; readonly firstLive: number },
   env: Checksum,

@@ -1,4 +1,4 @@
-import { assert, LendingWriter, SherdError } from "../base/index.ts";
+import { assert, SherdError, ZeroCopyWriter } from "../base/index.ts";
 import { alignFrame, FRAME_ALIGN, FRAME_HEADER_BYTES, FrameKind, SEGMENT_HEADER_BYTES } from "./format.ts";
 
 const MIB = 1024 * 1024;
@@ -16,7 +16,7 @@ export interface FrameLocation {
 
 /** The records of one write. A frame's location is fixed before its first record is added. */
 export class Frame {
-  readonly writer: LendingWriter;
+  readonly writer: ZeroCopyWriter;
   readonly done: (() => void)[] = [];
   sequence = 0;
   position = 0;
@@ -26,7 +26,7 @@ export class Frame {
   firstLive = 0;
 
   constructor(lentBytesMin: number | undefined) {
-    this.writer = new LendingWriter(64 * 1024, lentBytesMin);
+    this.writer = new ZeroCopyWriter(64 * 1024, lentBytesMin);
   }
 
   begin(location: FrameLocation): void {

@@ -159,7 +159,7 @@ class WriteAheadLog implements Log {
       retainedBytesMax: options.retainedBytesMax ?? LOG_RETAINED_BYTES_MAX,
       pinnedBytesMax: options.pinnedBytesMax ?? LOG_PINNED_BYTES_MAX,
       keptBytesMax: options.keptBytesMax ?? LOG_KEPT_BYTES_MAX,
-      rewriteBytesMax: options.carryBytesMax ?? LOG_REWRITE_BYTES_MAX,
+      rewriteBytesMax: options.rewriteBytesMax ?? LOG_REWRITE_BYTES_MAX,
     });
     this.#lastTickMs = env.monotonicMs();
     this.#quietMs = options.quietMs ?? LOG_QUIET_MS;
@@ -384,12 +384,12 @@ class WriteAheadLog implements Log {
 
   // --- retention and timers
 
-  holdsTooMuch(group: GroupId): boolean {
+  exceedsRetention(group: GroupId): boolean {
     const state = this.#groups.get(group);
     return state !== undefined && this.#retention.exceedsRetention(state);
   }
 
-  roomIsScarce(nearlyFull: boolean): void {
+  setDiskNearlyFull(nearlyFull: boolean): void {
     this.#retention.diskNearlyFull = nearlyFull;
   }
 

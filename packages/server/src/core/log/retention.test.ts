@@ -113,7 +113,7 @@ test("while the disk is nearly full, pinned entries are dropped and no file is c
   };
   while (log.retainedBytes < 2 * retained) write();
   expect(log.first(G1)).toBeLessThanOrEqual(3);
-  log.roomIsScarce(true);
+  log.setDiskNearlyFull(true);
   log.tick();
   expect(log.retainedBytes).toBeLessThanOrEqual(retained);
   expect(log.first(G1)).toBeGreaterThan(3);
@@ -121,7 +121,7 @@ test("while the disk is nearly full, pinned entries are dropped and no file is c
   log.pin(G1, index(log.last(G1)));
   for (let at = 0; at < 200; at += 1) write();
   expect(log.retainedBytes).toBeLessThanOrEqual(retained + (SMALL.segmentBytes as number));
-  log.roomIsScarce(false);
+  log.setDiskNearlyFull(false);
   log.pin(G1, index(log.last(G1)));
   while (log.retainedBytes < 2 * retained) write();
 });

@@ -34,7 +34,7 @@ export interface LogOptions {
   readonly retainedBytesMax?: number;
   readonly pinnedBytesMax?: number;
   readonly keptBytesMax?: number;
-  readonly carryBytesMax?: number;
+  readonly rewriteBytesMax?: number;
   /** After this long with almost no writes, the WAL frees the disk space that it does not need. */
   readonly quietMs?: number;
 }
@@ -98,9 +98,9 @@ export interface Log {
    * Returns true if the WAL exceeds its normal limit by more than LOG_KEPT_BYTES_MAX and this group holds its oldest
    * segment. A replica whose rows were discarded never flushes, so it must stop appending then.
    */
-  holdsTooMuch(group: GroupId): boolean;
+  exceedsRetention(group: GroupId): boolean;
   /** While the disk is nearly full, pins are ignored, so that the WAL recycles files instead of creating new ones. */
-  roomIsScarce(nearlyFull: boolean): void;
+  setDiskNearlyFull(nearlyFull: boolean): void;
   /** Must be called every TICK_MS. It releases segments, watches for slow writes, and seals an idle WAL. */
   tick(): void;
   /** True while a write is in flight or queued. */

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { LEVEL_FIRST, LEVEL_NEWEST, latin1Bytes, SherdError, TRANSACTION_COMMANDS_MAX } from "../base/index.ts";
+import { LEVEL_1, LEVEL_NEWEST, latin1Bytes, SherdError, TRANSACTION_COMMANDS_MAX } from "../base/index.ts";
 import { type CommandSpec, commandByOpcode } from "../command/index.ts";
 import { COMMAND_LIMITS } from "./row-context.ts";
 import { Entries, Replica, SLOT } from "./testing/replica.ts";
@@ -149,7 +149,7 @@ test.each([
     const entry = log.add(`exec ${commands}`);
     const replica = new Replica(1 << 30);
     replica.apply(log);
-    expect(replica.machine.level).toBe(raised ? LEVEL_NEWEST : LEVEL_FIRST);
+    expect(replica.machine.level).toBe(raised ? LEVEL_NEWEST : LEVEL_1);
     return [replica.replies.get(`${entry.index} 0`), replica.machine.keyspace.keys];
   });
   expect(first?.[0]).toMatch(/^\[/);

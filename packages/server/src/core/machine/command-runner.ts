@@ -1,9 +1,9 @@
-import { assert, type Index, LEVEL_FIRST } from "../base/index.ts";
+import { assert, type Index, LEVEL_1 } from "../base/index.ts";
 import { type CommandSpec, NOT_RESIDENT, type Reply, VALUES_TOO_LARGE } from "../command/index.ts";
 import { PLACES } from "./applied.ts";
 import type { CommandView } from "./entry.ts";
-import { FirstLevelJudge } from "./level-1/judge.ts";
-import { Transactions } from "./parts.ts";
+import { Level1Check } from "./level-1/judge.ts";
+import { TransactionSlicer } from "./parts.ts";
 import { NO_LIMITS } from "./row-context.ts";
 import type { CommandState } from "./shard-reader.ts";
 
@@ -11,8 +11,8 @@ export type RunnableSpec = CommandSpec & Required<Pick<CommandSpec, "run">>;
 
 /** Runs the clients' commands of an entry on the rows, one at a time. */
 export class CommandRunner {
-  readonly level1: FirstLevelJudge;
-  readonly transactions: Transactions;
+  readonly level1: Level1Check;
+  readonly transactions: TransactionSlicer;
   /** This replica has proposed the entry, so it alone publishes and logs what scripts ask for. */
   isProposer = false;
   /** The work that commands have been charged for. The apply loop resets it whenever it reads the clock. */
@@ -22,14 +22,14 @@ export class CommandRunner {
   /** A transaction checks for the end of its time slice after every `lookBytes` of work. */
   constructor(state: CommandState, lookBytes: number) {
     this.#state = state;
-    this.level1 = new FirstLevelJudge(state.context);
-    this.transactions = new Transactions(state.context, state.scripts, lookBytes);
+    this.level1 = new Level1Check(state.context);
+    this.transactions = new TransactionSlicer(state.context, state.scripts, lookBytes);
   }
 
   run(spec: RunnableSpec, command: CommandView, index: Index, position: number): Reply | typeof NOT_RESIDENT {
     const { context, databases, limits, scripts } = this.#state;
-    if (context.level === LEVEL_FIRST) return this.#runAtLevel1(spec, command, index, position);
-    const slot = databases.placeOf(command.slot);
+    if (context.level === LEVEL_1) return this.#runAtLevel1(spec, command, index, position);
+    const slot = databases.storedSlotOf(command.slot);
     context.version = index * PLACES + position;
     context.seed = (index * PLACES + position) | 0;
     context.begin(limits);

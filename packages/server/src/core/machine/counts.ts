@@ -33,8 +33,8 @@ class DatabaseCounts {
   expiring = 0;
   expiringDirty = false;
   /** The hashes in which a field has a TTL. */
-  withEnds = 0;
-  withEndsDirty = false;
+  hashesWithTtls = 0;
+  hashesWithTtlsDirty = false;
 }
 
 /**
@@ -55,8 +55,8 @@ export class KeyCounts {
     return this.#databases.reduce((sum, database) => sum + (database?.expiring ?? 0), 0);
   }
 
-  get withEnds(): number {
-    return this.#databases.reduce((sum, database) => sum + (database?.withEnds ?? 0), 0);
+  get hashesWithTtls(): number {
+    return this.#databases.reduce((sum, database) => sum + (database?.hashesWithTtls ?? 0), 0);
   }
 
   keysIn(database: number): number {
@@ -114,8 +114,8 @@ export class KeyCounts {
       counts.expiring = 0;
       counts.expiringDirty = true;
       // A shard at level 1 must not get this row.
-      if (counts.withEnds > 0) counts.withEndsDirty = true;
-      counts.withEnds = 0;
+      if (counts.hashesWithTtls > 0) counts.hashesWithTtlsDirty = true;
+      counts.hashesWithTtls = 0;
     }
   }
 
@@ -126,11 +126,11 @@ export class KeyCounts {
     counts.expiringDirty = true;
   }
 
-  changeWithEnds(slot: Slot, by: 1 | -1): void {
+  changeHashesWithTtls(slot: Slot, by: 1 | -1): void {
     const counts = this.#at(databaseOf(slot));
-    counts.withEnds += by;
-    assert(counts.withEnds >= 0, "a shard's count of values with members that end is not negative");
-    counts.withEndsDirty = true;
+    counts.hashesWithTtls += by;
+    assert(counts.hashesWithTtls >= 0, "a shard's count of values with members that end is not negative");
+    counts.hashesWithTtlsDirty = true;
   }
 
   /** `names` are the names of all system rows. */
@@ -141,7 +141,7 @@ export class KeyCounts {
       else if (name.startsWith(EXPIRING)) {
         this.#at(Number(name.slice(EXPIRING.length))).expiring = new ByteReader(bytes).u64();
       } else if (name.startsWith(WITH_ENDS)) {
-        this.#at(Number(name.slice(WITH_ENDS.length))).withEnds = new ByteReader(bytes).u64();
+        this.#at(Number(name.slice(WITH_ENDS.length))).hashesWithTtls = new ByteReader(bytes).u64();
       }
     }
   }
@@ -171,9 +171,9 @@ export class KeyCounts {
       if (counts === undefined) continue;
       const name = number === 0 ? "" : String(number);
       if (counts.expiringDirty) put(EXPIRING + name, encodeCount(counts.expiring));
-      if (counts.withEndsDirty) put(WITH_ENDS + name, encodeCount(counts.withEnds));
+      if (counts.hashesWithTtlsDirty) put(WITH_ENDS + name, encodeCount(counts.hashesWithTtls));
       counts.expiringDirty = false;
-      counts.withEndsDirty = false;
+      counts.hashesWithTtlsDirty = false;
     }
   }
 }

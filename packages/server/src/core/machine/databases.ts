@@ -45,7 +45,7 @@ export class Databases {
   }
 
   /** Translates a command's slot from the client's database number to the store's. */
-  placeOf(slot: Slot): Slot {
+  storedSlotOf(slot: Slot): Slot {
     return this.#swapped ? this.slotIn(databaseOf(slot), slot) : slot;
   }
 

@@ -1,8 +1,8 @@
 import { type Slot, slot as toSlot } from "../base/index.ts";
 import type { CommandSpec, NOT_RESIDENT, Reply } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
-import type { Gate } from "../gate/index.ts";
-import type { Space, Store } from "../store/index.ts";
+import type { AdmissionControl } from "../gate/index.ts";
+import type { Keyspace, Store } from "../store/index.ts";
 import type { AppliedState } from "./applied.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { CommandView } from "./entry.ts";
@@ -11,7 +11,7 @@ import type { CommandLimits, RowContext } from "./row-context.ts";
 
 /**
  * A replicated feature of a shard. It brings its own log operations, stored state, check before commands and leader jobs, and
- * `ShardMachine` calls them. A feature loads its state from the system rows in its constructor.
+ * `ShardStateMachine` calls them. A feature loads its state from the system rows in its constructor.
  *
  * Everything except the leader jobs must be deterministic: it may depend only on the shard's state and on the entry.
  */
@@ -48,7 +48,7 @@ export interface SystemRowWriter {
 
 /** The state of a shard that all features share. */
 export interface ShardState {
-  readonly space: Space;
+  readonly space: Keyspace;
   readonly applied: AppliedState;
   readonly counts: KeyCounts;
   readonly context: RowContext;
@@ -69,7 +69,7 @@ export interface LeaderJob {
 export interface JobServices {
   readonly env: Pick<Env, "wallMs" | "monotonicMs">;
   readonly store: Store;
-  readonly gate: Gate;
+  readonly admission: AdmissionControl;
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
 }

@@ -62,33 +62,33 @@ export {
   USERS,
 } from "./internal-commands.ts";
 export {
+  type BlockingKey,
+  CURSOR_IDS_END,
+  decodeKeyOffer,
   decodeKeyPageReply,
   decodeKeyPageRequest,
-  decodeKeyTold,
   decodeKeyWait,
+  encodeKeyOffer,
   encodeKeyPageReply,
   encodeKeyPageRequest,
-  encodeKeyTold,
   encodeKeyWait,
   KEY_PAGE,
   KEY_WAIT,
+  type KeyOffer,
   type KeyPageReply,
   type KeyPageRequest,
-  type KeyTold,
-  type KeyWanted,
   keyReadFits,
   keyReadOf,
-  PLACES_END,
   RANDOM_KEY,
   SHARD_KEYS,
   SLOT_KEYS,
 } from "./key-reads.ts";
 export type { KeyWatch } from "./key-watch.ts";
-export { KeylessMachine } from "./keyless-machine.ts";
-export { KeyspaceCounts } from "./keyspace-counts.ts";
+export { KeylessStateMachine } from "./keyless-machine.ts";
+export { KeyspaceStatistics } from "./keyspace-counts.ts";
 export { decodeLevel, encodeLevel, LevelState } from "./level-state.ts";
 export { Opcode } from "./opcodes.ts";
-export { Parts, ReadParts } from "./parts.ts";
+export { SlicedRead, SlicedTransaction } from "./parts.ts";
 export { decodeReply, encodeReply } from "./reply.ts";
 export { COMMAND_LIMITS, type CommandLimits } from "./row-context.ts";
 export {
@@ -98,6 +98,6 @@ export {
   type SessionLimits,
   Sessions,
 } from "./sessions.ts";
-export { ShardMachine } from "./shard-machine.ts";
+export { ShardStateMachine } from "./shard-machine.ts";
 export { type DatabaseKeys, type ReplySink, type ShardLimits, type StateMachine } from "./types.ts";
-export { keptBehind, putVoterRows, VoterMachine } from "./voter-machine.ts";
+export { keptAfter, putVoteOnlyRows, VoteOnlyStateMachine } from "./voter-machine.ts";

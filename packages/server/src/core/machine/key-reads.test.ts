@@ -4,16 +4,16 @@ import { expect, test } from "vitest";
 import { ByteWriter, PATTERN_BYTES_MAX, slot, utf8Bytes } from "../base/index.ts";
 import { encodeCommandArgs } from "./entry.ts";
 import {
+  CURSOR_IDS_END,
   decodeKeyPageReply,
   decodeKeyPageRequest,
   encodeKeyPageReply,
   encodeKeyPageRequest,
-  PLACES_END,
 } from "./key-reads.ts";
 import { encodeReply } from "./reply.ts";
 
 const golden = fileURLToPath(new URL("golden/key-reads.hex", import.meta.url));
-const REQUEST = { place: PLACES_END - 1, toSlot: slot(16383), keysMax: 1_000, pattern: utf8Bytes("user:*") };
+const REQUEST = { place: CURSOR_IDS_END - 1, toSlot: slot(16383), keysMax: 1_000, pattern: utf8Bytes("user:*") };
 const REPLY = { keys: [utf8Bytes("a"), utf8Bytes("")], examined: 3, next: { slot: slot(7), place: 2 ** 33 } };
 
 test("the format on the wire never changes by accident", () => {

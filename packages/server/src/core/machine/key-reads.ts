@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter, KEY_PAGE_KEYS_MAX, PATTERN_BYTES_MAX, SLOT_COUNT, type Slot } from "../base/index.ts";
 import {
   array,
-  type Blocking,
+  type BlockingRequest,
   bulk,
   type CommandSpec,
   defineInternalCommand,
@@ -31,7 +31,7 @@ export const SLOT_KEYS: CommandSpec = read("keys.slot", Opcode.slotKeys);
 export const RANDOM_KEY: CommandSpec = read("keys.random", Opcode.randomKey);
 
 /**
- * A long poll for a blocked client. It returns a `KeyTold` when one of the keys is ready, or 0 after a while; the node
+ * A long poll for a blocked client. It returns a `KeyOffer` when one of the keys is ready, or 0 after a while; the node
  * then polls again.
  */
 export const KEY_WAIT: CommandSpec = read("keys.wait", Opcode.keyWait);
@@ -42,7 +42,7 @@ const KEY_READS = [KEY_PAGE, SHARD_KEYS, SLOT_KEYS, RANDOM_KEY, KEY_WAIT] as con
 export const keyReadOf = (opcode: number): CommandSpec | undefined => KEY_READS.find((spec) => spec.opcode === opcode);
 
 /** The ids of scan cursors are below this number, so that an id and a slot together fit into a double. */
-export const PLACES_END: number = 2 ** 39;
+export const CURSOR_IDS_END: number = 2 ** 39;
 
 export interface KeyPageRequest {
   /**
@@ -88,7 +88,7 @@ export function decodeKeyPageRequest(args: readonly Uint8Array[]): KeyPageReques
   const place = input.u32() + input.u16() * TWO_32;
   const toSlot = input.u16() as Slot;
   const keysMax = input.u32();
-  if (place >= PLACES_END || toSlot >= SLOT_COUNT || keysMax < 1 || keysMax > KEY_PAGE_KEYS_MAX) return undefined;
+  if (place >= CURSOR_IDS_END || toSlot >= SLOT_COUNT || keysMax < 1 || keysMax > KEY_PAGE_KEYS_MAX) return undefined;
   return { place, toSlot, keysMax, pattern };
 }
 
@@ -117,7 +117,7 @@ const U32_MAX = 2 ** 32 - 1;
  * takes nothing of what it was offered. Without `leftMs` the client waits for ever.
  */
 export function encodeKeyWait(
-  { kind, keys, marks, most }: Pick<Blocking, "kind" | "keys" | "marks" | "most">,
+  { kind, keys, marks, most }: Pick<BlockingRequest, "kind" | "keys" | "marks" | "most">,
   waitedMs: number,
   leftMs: number = U32_MAX,
 ): Uint8Array[] {
@@ -130,7 +130,7 @@ export function encodeKeyWait(
 }
 
 /** A key that a client is blocked on. */
-export interface KeyWanted {
+export interface BlockingKey {
   readonly slot: Slot;
   readonly key: Uint8Array;
   /** For a stream: the condition that its entries must meet. */
@@ -142,21 +142,21 @@ export interface KeyWait {
   readonly waitedMs: number;
   readonly leftMs: number;
   readonly most: number;
-  readonly keys: readonly KeyWanted[];
+  readonly keys: readonly BlockingKey[];
 }
 
 /** Tells a blocked client that a key is ready. */
-export interface KeyTold {
+export interface KeyOffer {
   /** The index of that key among the keys of the request. */
   readonly at: number;
   /** How many of the key's elements this client may take. */
   readonly most: number;
 }
 
-export const encodeKeyTold = ({ at, most }: KeyTold): Reply => array([integer(at), integer(Math.min(U32_MAX, most))]);
+export const encodeKeyOffer = ({ at, most }: KeyOffer): Reply => array([integer(at), integer(Math.min(U32_MAX, most))]);
 
 /** Returns undefined if no key is ready yet. */
-export function decodeKeyTold(reply: Reply): KeyTold | undefined {
+export function decodeKeyOffer(reply: Reply): KeyOffer | undefined {
   const [at, most] = reply.type === "array" ? reply.items : [];
   return at?.type === "integer" && most?.type === "integer"
     ? { at: Number(at.value), most: Number(most.value) }
@@ -168,7 +168,7 @@ export function decodeKeyWait(given: Slot, [fields, ...keys]: readonly Uint8Arra
   const input = new ByteReader(fields as Uint8Array);
   const [kind, waitedMs, leftMs, most] = [input.u8(), input.u32(), input.u32(), input.u32()];
   const isMarked = kind === RowKind.stream;
-  const wanted: KeyWanted[] = [];
+  const wanted: BlockingKey[] = [];
   for (let at = 0; at < keys.length; at += isMarked ? 2 : 1) {
     const key = keys[at] as Uint8Array;
     wanted.push({ slot: slotFor(given, key), key, mark: isMarked ? keys[at + 1] : undefined });

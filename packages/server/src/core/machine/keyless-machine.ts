@@ -1,7 +1,7 @@
 import { InvariantViolation, type Level } from "../base/index.ts";
 import type { CommandSpec, Reply } from "../command/index.ts";
 import type { Entry } from "../raft/index.ts";
-import type { RowNeed, Space } from "../store/index.ts";
+import type { Keyspace, RowNeed } from "../store/index.ts";
 import { AppliedState } from "./applied.ts";
 import type { LeaderJob } from "./feature.ts";
 import type { KeyspaceView, ReplySink, StateMachine, StateReader } from "./types.ts";
@@ -19,12 +19,12 @@ const NO_KEYS: KeyspaceView = {
 };
 
 /** The base of state machines whose whole state is in system rows, so that it is always in memory. */
-export abstract class KeylessMachine implements StateMachine {
+export abstract class KeylessStateMachine implements StateMachine {
   readonly applied: AppliedState;
   abstract readonly level: Level;
   readonly keyspace: KeyspaceView = NO_KEYS;
   readonly hasRows = false;
-  readonly keysWanted = undefined;
+  readonly keysNeeded = undefined;
   readonly reads: StateReader = {
     run: (spec) => this.read(spec),
     missing: [],
@@ -34,7 +34,7 @@ export abstract class KeylessMachine implements StateMachine {
     changedSince: () => false,
   };
 
-  constructor(space: Space) {
+  constructor(space: Keyspace) {
     this.applied = AppliedState.read((name) => space.system(name));
   }
 

@@ -2,7 +2,7 @@
  * The keyspace statistics that INFO reports for all shards of a node. They belong to the process, are not replicated,
  * and only grow.
  */
-export class KeyspaceCounts {
+export class KeyspaceStatistics {
   /** Look-ups by reads on this node that found their key. */
   hits = 0;
   /** Look-ups by reads on this node whose key was missing or had expired. */

@@ -14,17 +14,17 @@ import {
   type CommandSpec,
   commandByName,
   commandByOpcode,
+  estimatedCostOf,
   type Reply,
   TransactionEncoder,
   transactions,
-  weightOf,
 } from "../command/index.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../raft/index.ts";
-import type { Pins, RowNeed, Space } from "../store/index.ts";
+import type { Keyspace, Pins, RowNeed } from "../store/index.ts";
 import { World } from "../store/testing/world.ts";
 import { initialSystemRows } from "./applied.ts";
 import { EntryEncoder } from "./entry.ts";
-import { ShardMachine } from "./shard-machine.ts";
+import { ShardStateMachine } from "./shard-machine.ts";
 import { applyEntry } from "./testing/apply.ts";
 
 const MIB = 1 << 20;
@@ -55,8 +55,8 @@ const firstBytes = (keys: readonly string[]): Command[] => keys.map((key) => com
 /** A replica's state on a store of its own: entries are applied as the replica does. */
 class Replica {
   readonly world: World = new World();
-  readonly space: Space;
-  readonly machine: ShardMachine;
+  readonly space: Keyspace;
+  readonly machine: ShardStateMachine;
   /** Forgets all that is in the engine before each entry. */
   readonly #forgetful: boolean;
 
@@ -64,15 +64,15 @@ class Replica {
     this.#forgetful = forgetful;
     const store = this.world.open(forgetful ? 0 : 1024 * MIB);
     const system = initialSystemRows([replicaId(1)]);
-    this.space = this.world.get<Space>((done) => store.createSpace(GROUP, replicaId(1), system, done));
-    this.machine = new ShardMachine(this.world.env, this.space, commandByOpcode);
+    this.space = this.world.get<Keyspace>((done) => store.createKeyspace(GROUP, replicaId(1), system, done));
+    this.machine = new ShardStateMachine(this.world.env, this.space, commandByOpcode);
     this.space.setOwner({
       hasRows: true,
       isOnlyCopy: false,
       onFreeze: () => this.machine.freeze(),
       onDurable: () => undefined,
-      onSettled: () => undefined,
-      onDamaged: (error) => {
+      onFlushedToTables: () => undefined,
+      onCorruption: (error) => {
         throw error;
       },
     });
@@ -206,7 +206,7 @@ test("what a write weighs comes from the lengths that are in memory", () => {
   pair.write(command("set", "large", value), command("set", "small", "1"));
   pair.write(command("set", "other", "1"));
   const bytes = ({ spec, args }: Command, { machine } = pair.warm): number =>
-    weightOf(spec, SLOT, args, {
+    estimatedCostOf(spec, SLOT, args, {
       longest: (at, key) => machine.keyspace.lengthOf(at, key) ?? VALUE_BYTES_MAX,
       moves: () => undefined,
     });

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { index, LEVEL_FIRST, LEVEL_NEWEST, latin1, replicaId, slot, term, utf8Bytes } from "../base/index.ts";
+import { index, LEVEL_1, LEVEL_NEWEST, latin1, replicaId, slot, term, utf8Bytes } from "../base/index.ts";
 import { type CommandSpec, commandByName, commandByOpcode } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
 import { EntryKind } from "../raft/index.ts";
-import { NO_ROW, type Space } from "../store/index.ts";
+import { type Keyspace, NO_ROW } from "../store/index.ts";
 import { initialSystemRows } from "./applied.ts";
 import { EntryEncoder } from "./entry.ts";
 import { encodeLevel, LevelState } from "./level-state.ts";
 import { Opcode } from "./opcodes.ts";
-import { ShardMachine } from "./shard-machine.ts";
+import { ShardStateMachine } from "./shard-machine.ts";
 
 const SET = commandByName(utf8Bytes("set")) as CommandSpec;
 
@@ -21,12 +21,12 @@ function world(system = initialSystemRows([replicaId(1)])) {
     systemNames: () => [],
     get: () => null,
     head: () => null,
-    endOf: () => NO_ROW,
+    expiryOf: () => NO_ROW,
     put: () => void levels.push(machine.level),
     putSystem: (name: string, bytes: Uint8Array) => void system.set(name, bytes),
     deleteSystem: (name: string) => void system.delete(name),
   };
-  const machine = new ShardMachine({ latin1 } as unknown as Env, space as unknown as Space, commandByOpcode);
+  const machine = new ShardStateMachine({ latin1 } as unknown as Env, space as unknown as Keyspace, commandByOpcode);
   const apply = (...commands: [opcode: number, ...args: Uint8Array[]][]): void => {
     const encoder = new EntryEncoder();
     for (const [opcode, ...args] of commands) encoder.add(opcode, slot(7), undefined, args);
@@ -42,8 +42,8 @@ test("a raise is in force from the next entry on: each entry goes by one level",
   const { machine, levels, apply } = world();
   apply(set, raise(LEVEL_NEWEST), set);
   apply(set);
-  expect(levels).toEqual([LEVEL_FIRST, LEVEL_FIRST, LEVEL_NEWEST]);
-  apply(raise(LEVEL_FIRST));
+  expect(levels).toEqual([LEVEL_1, LEVEL_1, LEVEL_NEWEST]);
+  apply(raise(LEVEL_1));
   expect(machine.level).toBe(LEVEL_NEWEST);
 });
 
@@ -63,7 +63,7 @@ test("a raise is not forgotten when the state is stored before the end of its en
   state.raise(LEVEL_NEWEST);
   state.writeChanges(put);
   const later = LevelState.read((name) => rows.get(name), "shard 1");
-  expect(later.current).toBe(LEVEL_FIRST);
+  expect(later.current).toBe(LEVEL_1);
   later.endOfEntry();
   expect(later.current).toBe(LEVEL_NEWEST);
   later.writeChanges(put);

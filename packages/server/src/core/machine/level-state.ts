@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, LEVEL_FIRST, LEVEL_NEWEST, type Level, SherdError } from "../base/index.ts";
+import { ByteReader, ByteWriter, LEVEL_1, LEVEL_NEWEST, type Level, SherdError } from "../base/index.ts";
 
 const ROW = "level";
 
@@ -22,8 +22,8 @@ export function decodeLevel(argument: Uint8Array | undefined, where: string): Le
  * effect with the next entry, so later commands of its own entry still follow the old level.
  */
 export class LevelState {
-  #current: Level = LEVEL_FIRST;
-  #next: Level = LEVEL_FIRST;
+  #current: Level = LEVEL_1;
+  #next: Level = LEVEL_1;
   #dirty = false;
 
   /** `group` names the group in the error for a level that this version cannot read. */

@@ -25,7 +25,7 @@ export const ShardOpcode = {
   swap: 0xff0b,
   /** Deletes up to a given number of the fields of a hash that have expired by log time. */
   expireFields: 0xff0c,
-  /** Deletes all keys of the shard. If the slot has the flag `saysAnySlots`, it deletes only the keys of that slot's database. */
+  /** Deletes all keys of the shard. If the slot has the flag `isInAnySlots`, it deletes only the keys of that slot's database. */
   flush: 0xff10,
 } as const;
 

@@ -1,24 +1,24 @@
 import { mark, type Slot } from "../base/index.ts";
 import type {
+  CollectionPages,
   CommandContext,
   CommandSpec,
   NOT_RESIDENT,
   Reply,
   RowChange,
-  TransactionParts,
   TransactionProgress,
-  ValueRows,
+  TransactionSlices,
 } from "../command/index.ts";
-import type { ScriptsDone, ShardScripts } from "../script/index.ts";
+import type { ScriptProgress, ShardScripts } from "../script/index.ts";
 import type { RowNeed } from "../store/index.ts";
 
 /** What a command has used of its limits, and which rows it has missed. */
-export interface Taken {
+export interface Usage {
   undecided: boolean;
   found: number;
   missed: number;
   missing: RowNeed[];
-  keysWanted: number | undefined;
+  keysNeeded: number | undefined;
   rowsLeft: number;
   valuesLeft: number;
   workLeft: number;
@@ -26,9 +26,9 @@ export interface Taken {
 }
 
 /** The context of a command that can be suspended between time slices. */
-export interface PartsContext extends Omit<CommandContext, "workLeft">, Taken {
-  readonly values: ValueRows & { numbersTaken: readonly [number, number] };
-  parts: Parts | undefined;
+export interface SlicedContext extends Omit<CommandContext, "workLeft">, Usage {
+  readonly values: CollectionPages & { numbersTaken: readonly [number, number] };
+  parts: SlicedTransaction | undefined;
   /** Whether everything needed to write these rows is in memory. Missing rows are recorded for fetching. */
   holds(changes: Iterable<RowChange>): boolean;
 }
@@ -37,32 +37,32 @@ export interface PartsContext extends Omit<CommandContext, "workLeft">, Taken {
  * A transaction that runs in several time slices, with other work in between. It writes nothing before its last slice.
  * It is atomic only if nothing that it reads changes between the slices, and its owner must make sure of that.
  */
-export abstract class Parts implements TransactionParts {
+export abstract class SlicedTransaction implements TransactionSlices {
   progress: TransactionProgress | undefined;
   /** The last time slice ended before the transaction did. */
   isStopped = false;
-  protected context: PartsContext | undefined;
-  #taken: Taken | undefined;
+  protected context: SlicedContext | undefined;
+  #taken: Usage | undefined;
   #numbersTaken: readonly [number, number] = [0, 0];
-  #scripts: ScriptsDone | undefined;
+  #scripts: ScriptProgress | undefined;
 
   /** Begins the next time slice and restores what the earlier ones have used. */
-  begin(context: PartsContext, scripts: ShardScripts): void {
+  begin(context: SlicedContext, scripts: ShardScripts): void {
     this.context = context;
     this.isStopped = false;
     if (this.#taken !== undefined) {
       Object.assign(context, this.#taken);
       context.values.numbersTaken = this.#numbersTaken;
-      scripts.goOn(this.#scripts as ScriptsDone);
+      scripts.resume(this.#scripts as ScriptProgress);
     }
     this.turn(context.workLeft);
   }
 
   /** Suspends the transaction. The context gets new lists, because other commands use it before the next slice. */
   end(scripts: ShardScripts): void {
-    const context = this.context as PartsContext;
-    const { undecided, found, missed, missing, keysWanted, rowsLeft, valuesLeft, workLeft, large } = context;
-    this.#taken = { undecided, found, missed, missing, keysWanted, rowsLeft, valuesLeft, workLeft, large };
+    const context = this.context as SlicedContext;
+    const { undecided, found, missed, missing, keysNeeded, rowsLeft, valuesLeft, workLeft, large } = context;
+    this.#taken = { undecided, found, missed, missing, keysNeeded, rowsLeft, valuesLeft, workLeft, large };
     context.missing = [];
     context.large = new Set();
     this.#numbersTaken = context.values.numbersTaken;
@@ -76,7 +76,7 @@ export abstract class Parts implements TransactionParts {
 
   /** Rows that were in memory in earlier slices may have been evicted since. */
   mayChange(changes: Iterable<RowChange>): boolean {
-    return this.#taken === undefined || (this.context as PartsContext).holds(changes);
+    return this.#taken === undefined || (this.context as SlicedContext).holds(changes);
   }
 
   protected abstract turn(workLeft: number): void;
@@ -84,17 +84,17 @@ export abstract class Parts implements TransactionParts {
 }
 
 /** A read-only transaction. Each of its time slices ends after a fixed amount of charged work. */
-export class ReadParts extends Parts {
-  readonly #turnBytes: number;
+export class SlicedRead extends SlicedTransaction {
+  readonly #iterationBytes: number;
   #workLeftMin = 0;
 
-  constructor(turnBytes: number) {
+  constructor(iterationBytes: number) {
     super();
-    this.#turnBytes = turnBytes;
+    this.#iterationBytes = iterationBytes;
   }
 
   protected turn(workLeft: number): void {
-    this.#workLeftMin = workLeft - this.#turnBytes;
+    this.#workLeftMin = workLeft - this.#iterationBytes;
   }
 
   protected isOver(workLeft: number): boolean {
@@ -106,7 +106,7 @@ export class ReadParts extends Parts {
  * A transaction that writes. `pause` is called after every `lookBytes` of work and ends the time slice. Each replica
  * pauses at other points, so the result must not depend on them.
  */
-class WriteParts extends Parts {
+class SlicedWrite extends SlicedTransaction {
   readonly #lookBytes: number;
   readonly #pause: () => boolean;
   #lookBelow = 0;
@@ -130,16 +130,16 @@ class WriteParts extends Parts {
 }
 
 /** Runs the transactions of entries in time slices. */
-export class Transactions {
+export class TransactionSlicer {
   /** Returns whether the time slice is over. Without this function a transaction runs in one piece. */
   pause: (() => boolean) | undefined;
-  readonly #context: PartsContext;
+  readonly #context: SlicedContext;
   readonly #scripts: ShardScripts;
   readonly #lookBytes: number;
   /** The suspended transaction, if there is one. */
-  #parts: WriteParts | undefined;
+  #parts: SlicedWrite | undefined;
 
-  constructor(context: PartsContext, scripts: ShardScripts, lookBytes: number) {
+  constructor(context: SlicedContext, scripts: ShardScripts, lookBytes: number) {
     this.#context = context;
     this.#scripts = scripts;
     this.#lookBytes = lookBytes;
@@ -153,7 +153,7 @@ export class Transactions {
   run(run: NonNullable<CommandSpec["run"]>, slot: Slot, args: readonly Uint8Array[]): Reply | typeof NOT_RESIDENT {
     const context = this.#context;
     if (this.pause === undefined) return run(context, slot, args);
-    const parts = this.#parts ?? new WriteParts(this.#lookBytes, this.pause);
+    const parts = this.#parts ?? new SlicedWrite(this.#lookBytes, this.pause);
     this.#parts = undefined;
     context.parts = parts;
     parts.begin(context, this.#scripts);

@@ -5,8 +5,8 @@ import {
   COMMAND_WORK_BYTES_MAX,
   databaseOf,
   HEAD_VALUE_BYTES_MAX,
+  LEVEL_1,
   LEVEL_3,
-  LEVEL_FIRST,
   type Level,
   mark,
   type Slot,
@@ -28,6 +28,7 @@ import type { Env } from "../env/index.ts";
 import { ROW_WORK_BYTES } from "../gate/index.ts";
 import {
   type FoundKey,
+  type Keyspace,
   NEVER_MS,
   NO_ROW,
   newRow,
@@ -35,13 +36,12 @@ import {
   type RowHead,
   RowKind,
   type RowNeed,
-  type Space,
 } from "../store/index.ts";
-import { exclusiveIdOf, hasLegacyId, idOf, nextEndOf, valuePages } from "../tree/index.ts";
+import { exclusiveIdOf, hasLegacyId, idOf, nextExpiryOf, valuePages } from "../tree/index.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { KeyWatch } from "./key-watch.ts";
-import type { Parts, PartsContext } from "./parts.ts";
+import type { SlicedContext, SlicedTransaction } from "./parts.ts";
 import { type PageBudget, ShardValues } from "./shard-values.ts";
 
 /**
@@ -84,23 +84,23 @@ export const NO_LIMITS: CommandLimits = {
  * command's work. Expiry is judged by log time, and for a read also by the leader's clock. Once a command exceeds a
  * limit, every row looks absent from memory, so the command ends without effect.
  */
-export class RowContext implements CommandContext, PageBudget, PartsContext {
+export class RowContext implements CommandContext, PageBudget, SlicedContext {
   nowMs = 0;
   version = 0;
-  level: Level = LEVEL_FIRST;
+  level: Level = LEVEL_1;
   /** The command has met a row that has expired by `nowMs` but not by log time. */
   undecided = false;
   /** The command's look-ups that found a key, and those that did not. */
   found = 0;
   missed = 0;
-  /** The expired rows that have been deleted or replaced since `judgeBy`. */
-  endedRemoved = 0;
+  /** The expired rows that have been deleted or replaced since `setClock`. */
+  expiredRemoved = 0;
   /** The rows that the command needs and that are not in memory. */
   missing: RowNeed[] = [];
   /** The key lists that the command has asked for and that have been read since, by the store's database number. */
   readonly keyLists: Map<number, readonly FoundKey[]> = new Map();
   /** The command needs all keys of the database with this store number, and they have not been read yet. */
-  keysWanted: number | undefined;
+  keysNeeded: number | undefined;
   rowsLeft = 0;
   valuesLeft = 0;
   workLeft = 0;
@@ -109,13 +109,13 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   readonly values: ShardValues;
   /** The seed of the command's random numbers: its place for a write, and a number from the request for a read. */
   seed = 0;
-  readonly #space: Space;
+  readonly #space: Keyspace;
   readonly #counts: KeyCounts;
   readonly #databases: Databases;
   /** The large values that the command has read, by database and key, so that each is charged once. */
   large: Set<string> = new Set();
   watch: KeyWatch | undefined;
-  parts: Parts | undefined;
+  parts: SlicedTransaction | undefined;
   #logTimeMs = 0;
   /** The command has met a value that names a page that does not exist. */
   #hasLostPage = false;
@@ -127,7 +127,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   /** During `change`: the values that the new rows hold, as `#nameOf` names them. Their pages must not be freed. */
   #stays: ReadonlySet<string> | undefined;
 
-  constructor(env: Env, space: Space, counts: KeyCounts, databases: Databases, scripts: Scripts) {
+  constructor(env: Env, space: Keyspace, counts: KeyCounts, databases: Databases, scripts: Scripts) {
     this.#databases = databases;
     this.scripts = scripts;
     this.#space = space;
@@ -144,10 +144,10 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     return this.#databases.lastSwapOf(databaseOf(slot));
   }
 
-  judgeBy(logTimeMs: number, nowMs: number): void {
+  setClock(logTimeMs: number, nowMs: number): void {
     this.#logTimeMs = logTimeMs;
     this.nowMs = nowMs;
-    this.endedRemoved = 0;
+    this.expiredRemoved = 0;
   }
 
   /** Resets the context for the first or a repeated run of a command. */
@@ -160,7 +160,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     this.valuesLeft = valuesBytesMax;
     this.workLeft = workBytesMax;
     this.#lastKey = undefined;
-    this.keysWanted = undefined;
+    this.keysNeeded = undefined;
     if (this.missing.length > 0) this.missing = [];
     if (this.large.size > 0) this.large = new Set();
     this.parts = undefined;
@@ -169,11 +169,11 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
 
   /** The result of a command that has returned NOT_RESIDENT. If no row is missing, the command has failed for good. */
   outcomeOfAbort(): Reply | typeof NOT_RESIDENT {
-    if (this.missing.length > 0 || this.keysWanted !== undefined) return NOT_RESIDENT;
+    if (this.missing.length > 0 || this.keysNeeded !== undefined) return NOT_RESIDENT;
     if (this.#hasLostPage) return LOST_PAGE;
     mark("machine: command refused by its limits");
     if (this.valuesLeft < 0) return VALUES_TOO_LARGE;
-    assert(!this.walk(0), "a command whose rows are in memory completes or reaches a limit");
+    assert(!this.charge(0), "a command whose rows are in memory completes or reaches a limit");
     return TOO_MUCH_WORK;
   }
 
@@ -191,15 +191,15 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     this.#lastKey = key;
     this.#lastSlot = slot;
     this.#last = row;
-    this.#lastPlace = this.#space.place;
+    this.#lastPlace = this.#space.lastAddress;
     if (row === undefined) return this.#withoutValue(slot, key);
-    if (row === null || !this.lives(row.expiresAtMs)) {
+    if (row === null || !this.isUnexpired(row.expiresAtMs)) {
       this.missed += 1;
       return null;
     }
     this.found += 1;
     if (!this.#mayHold(key, row.payload.length, databaseOf(slot))) return undefined;
-    return row.expiresAtMs === NEVER_MS ? withEnd(row, 0) : row;
+    return row.expiresAtMs === NEVER_MS ? withExpiry(row, 0) : row;
   }
 
   /** The row of the last look-up, if that was for this key and nothing has changed since. */
@@ -228,7 +228,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   /** An expired row needs no fetch of its value. */
   #withoutValue(slot: Slot, key: Uint8Array): null | undefined {
     const head = this.#space.head(slot, key);
-    if (head === null || (head !== undefined && !this.lives(head.expiresAtMs))) {
+    if (head === null || (head !== undefined && !this.isUnexpired(head.expiresAtMs))) {
       this.missed += 1;
       return head === null || this.#knowsPages(slot, key) ? null : undefined;
     }
@@ -263,9 +263,9 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
       return undefined;
     }
     if (row !== null && row.expiresAtMs > 0 && !this.#knowsPages(slot, key)) return undefined;
-    if (row !== null && this.lives(row.expiresAtMs)) {
+    if (row !== null && this.isUnexpired(row.expiresAtMs)) {
       this.found += 1;
-      return row.expiresAtMs === NEVER_MS ? withEnd(row, 0) : row;
+      return row.expiresAtMs === NEVER_MS ? withExpiry(row, 0) : row;
     }
     this.missed += 1;
     return null;
@@ -278,41 +278,41 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   keysOf(slot: Slot): readonly FoundKey[] | undefined {
     const database = databaseOf(slot);
     const keys = this.#counts.keysIn(database) === 0 ? [] : this.keyLists.get(database);
-    if (keys === undefined) this.keysWanted = database;
-    return keys?.filter(({ expiresAtMs }) => this.lives(expiresAtMs));
+    if (keys === undefined) this.keysNeeded = database;
+    return keys?.filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
   }
 
   keyCount(slot: Slot): number {
     return this.#counts.keysIn(databaseOf(slot));
   }
 
-  usesOf(key: Uint8Array): number {
-    return this.#space.usesOf(key);
+  accessCountOf(key: Uint8Array): number {
+    return this.#space.accessCountOf(key);
   }
 
   exists(given: Slot, key: Uint8Array): boolean | undefined {
     this.rowsLeft -= 1;
     if (this.rowsLeft < 0) return undefined;
     const slot = slotFor(given, key);
-    const endsAtMs = this.#space.endOf(slot, key);
-    if (endsAtMs === undefined) {
+    const expiresAtMs = this.#space.expiryOf(slot, key);
+    if (expiresAtMs === undefined) {
       this.#missHead(slot, key);
       return undefined;
     }
-    if (endsAtMs > 0 && !this.#knowsPages(slot, key)) return undefined;
-    const exists = endsAtMs !== NO_ROW && this.lives(endsAtMs);
+    if (expiresAtMs > 0 && !this.#knowsPages(slot, key)) return undefined;
+    const exists = expiresAtMs !== NO_ROW && this.isUnexpired(expiresAtMs);
     if (exists) this.found += 1;
     else this.missed += 1;
     return exists;
   }
 
-  lives(expiresAtMs: number): boolean {
+  isUnexpired(expiresAtMs: number): boolean {
     if (expiresAtMs === 0 || expiresAtMs > this.nowMs) return true;
     if (expiresAtMs > this.#logTimeMs) this.undecided = true;
     return false;
   }
 
-  walk(bytes: number): boolean {
+  charge(bytes: number): boolean {
     this.workLeft -= bytes;
     return this.workLeft >= 0 && this.valuesLeft >= 0 && this.rowsLeft >= 0;
   }
@@ -320,7 +320,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   lengthOf(given: Slot, key: Uint8Array): number | undefined {
     const row = this.#space.head(slotFor(given, key), key);
     if (row === undefined) return undefined;
-    return row !== null && this.lives(row.expiresAtMs) ? row.payload.length : 0;
+    return row !== null && this.isUnexpired(row.expiresAtMs) ? row.payload.length : 0;
   }
 
   put(given: Slot, key: Uint8Array, row: Row): void {
@@ -329,22 +329,22 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     const before = this.#known(slot, key);
     this.#lastKey = undefined;
     let endedMs: number | undefined;
-    if (before === undefined) endedMs = this.#space.endOf(slot, key);
+    if (before === undefined) endedMs = this.#space.expiryOf(slot, key);
     else endedMs = before === null ? NO_ROW : before.expiresAtMs;
     assert(endedMs !== undefined, "it is known when a row ends that a command replaces");
     if (endedMs === NO_ROW) this.#counts.change(slot, 1);
-    else if (this.#hasEnded(endedMs)) this.endedRemoved += 1;
+    else if (this.#hasEnded(endedMs)) this.expiredRemoved += 1;
     this.#countExpiring(slot, endedMs, row.expiresAtMs);
     const isPlain = row.kind === RowKind.string;
     const id = isPlain ? 0 : idOf(row.payload);
-    const nextEndMs = isPlain ? 0 : nextEndOf(row.payload);
+    const nextExpiryMs = isPlain ? 0 : nextExpiryOf(row.payload);
     // A row without an expiry time has neither pages nor fields with a TTL, so its value need not be read.
     const beforeMs = endedMs > 0 ? this.#giveUpValue(slot, key, id === 0 ? undefined : row.payload, before) : 0;
     // The copy of a value that has no pages at present has an id, too. Level 2 gives that id out again.
     if (id !== 0 && this.level >= LEVEL_3) this.values.consumeId(id);
-    if (beforeMs !== nextEndMs) this.#memberEnds(slot, key, beforeMs, nextEndMs);
-    const mustBeSeen = row.expiresAtMs === 0 && (id !== 0 || nextEndMs !== 0);
-    this.#space.put(slot, key, mustBeSeen ? withEnd(row, NEVER_MS) : row);
+    if (beforeMs !== nextExpiryMs) this.#setFieldExpiry(slot, key, beforeMs, nextExpiryMs);
+    const mustBeSeen = row.expiresAtMs === 0 && (id !== 0 || nextExpiryMs !== 0);
+    this.#space.put(slot, key, mustBeSeen ? withExpiry(row, NEVER_MS) : row);
     this.watch?.written(slot, key);
   }
 
@@ -355,13 +355,13 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     const place = this.#known(slot, key) === undefined ? 0 : this.#lastPlace;
     this.#lastKey = undefined;
     this.watch?.written(slot, key);
-    const room = this.#space.roomIn(slot, key, edit.after, this.version, place);
-    if (room !== undefined) return edit.makeIn(room);
+    const room = this.#space.editInPlace(slot, key, edit.after, this.version, place);
+    if (room !== undefined) return edit.applyInPlace(room);
     const row = this.#space.get(slot, key, false);
     assert(row !== undefined && row !== null, "who changes a row has seen it");
     const payload = new Uint8Array(Math.max(edit.before, edit.after));
     payload.set(row.payload);
-    edit.makeIn(payload);
+    edit.applyInPlace(payload);
     this.#space.put(slot, key, newRow(row.kind, row.expiresAtMs, this.version, payload.subarray(0, edit.after)));
   }
 
@@ -374,8 +374,8 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     const payload = (before ?? this.#space.get(slot, key, false))?.payload;
     assert(payload !== undefined, "who replaces or deletes a row with an end has seen that its pages are known");
     const id = idOf(payload);
-    if (id !== 0 && !this.#livesOn(slot, key, payload, next)) this.values.cut(slot, id, valuePages(payload));
-    return nextEndOf(payload);
+    if (id !== 0 && !this.#livesOn(slot, key, payload, next)) this.values.unlink(slot, id, valuePages(payload));
+    return nextExpiryOf(payload);
   }
 
   #livesOn(slot: Slot, key: Uint8Array, payload: Uint8Array, next: Uint8Array | undefined): boolean {
@@ -398,10 +398,10 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     return `${this.level < LEVEL_3 ? 0 : slot} ${id}`;
   }
 
-  #memberEnds(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
-    this.#space.memberEnds(slot, key, beforeMs, afterMs);
-    if (beforeMs === 0) this.#counts.changeWithEnds(slot, 1);
-    else if (afterMs === 0) this.#counts.changeWithEnds(slot, -1);
+  #setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
+    this.#space.setFieldExpiry(slot, key, beforeMs, afterMs);
+    if (beforeMs === 0) this.#counts.changeHashesWithTtls(slot, 1);
+    else if (afterMs === 0) this.#counts.changeHashesWithTtls(slot, -1);
   }
 
   /**
@@ -421,7 +421,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   }
 
   /** Deletes the key if it has expired, which no client can observe. Returns false if the row is not in memory. */
-  removeEnded(slot: Slot, key: Uint8Array): boolean {
+  deleteIfExpired(slot: Slot, key: Uint8Array): boolean {
     const row = this.#space.head(slot, key);
     if (row === undefined) {
       this.#missHead(slot, key);
@@ -435,18 +435,18 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
 
   delete(given: Slot, key: Uint8Array): boolean {
     const slot = slotFor(given, key);
-    const endedMs = this.#space.endOf(slot, key);
+    const endedMs = this.#space.expiryOf(slot, key);
     assert(endedMs !== undefined, "it is known when a row ends that a command deletes");
     if (endedMs === NO_ROW) return false;
     const beforeMs = endedMs > 0 ? this.#giveUpValue(slot, key, undefined) : 0;
-    if (beforeMs !== 0) this.#memberEnds(slot, key, beforeMs, 0);
+    if (beforeMs !== 0) this.#setFieldExpiry(slot, key, beforeMs, 0);
     this.#counts.change(slot, -1);
     this.#countExpiring(slot, endedMs, 0);
     this.#lastKey = undefined;
     this.#space.delete(slot, key);
     this.watch?.written(slot, key);
     if (!this.#hasEnded(endedMs)) return true;
-    this.endedRemoved += 1;
+    this.expiredRemoved += 1;
     return false;
   }
 
@@ -469,9 +469,9 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
     let holds = true;
     for (const { slot: given, key } of changes) {
       const slot = slotFor(given, key);
-      const endsAtMs = this.#space.endOf(slot, key);
-      if (endsAtMs === undefined) this.#missHead(slot, key);
-      if (endsAtMs === undefined || (endsAtMs > 0 && !this.#knowsPages(slot, key))) holds = false;
+      const expiresAtMs = this.#space.expiryOf(slot, key);
+      if (expiresAtMs === undefined) this.#missHead(slot, key);
+      if (expiresAtMs === undefined || (expiresAtMs > 0 && !this.#knowsPages(slot, key))) holds = false;
     }
     if (!holds) mark("machine: what a transaction has seen has left memory");
     return holds;
@@ -482,5 +482,7 @@ export class RowContext implements CommandContext, PageBudget, PartsContext {
   }
 }
 
-const withEnd = <Bytes extends RowHead["payload"]>(row: RowHead & { readonly payload: Bytes }, expiresAtMs: number) =>
-  newRow<Bytes>(row.kind, expiresAtMs, row.version, row.payload);
+const withExpiry = <Bytes extends RowHead["payload"]>(
+  row: RowHead & { readonly payload: Bytes },
+  expiresAtMs: number,
+) => newRow<Bytes>(row.kind, expiresAtMs, row.version, row.payload);

@@ -1,7 +1,7 @@
-import { APPLY_AHEAD_ROWS_MAX, type Slot } from "../base/index.ts";
+import { PREFETCH_ROWS_MAX, type Slot } from "../base/index.ts";
 import { type CommandSpec, keysOf, readsValues, slotFor } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
-import { type RowNeed, type Space, WARMED_KEYS_MAX } from "../store/index.ts";
+import { type Keyspace, PREFETCH_KEYS_MAX, type RowNeed } from "../store/index.ts";
 import type { Databases } from "./databases.ts";
 import { type CommandView, EntryDecoder, type FirstArguments } from "./entry.ts";
 import { operationTraits } from "./internal-commands.ts";
@@ -19,9 +19,9 @@ const WARMED_KEYS_MIN = 2;
  * Prefetches the rows that commands will probably need: from the engine into memory, and from memory into the CPU
  * cache.
  */
-export class RowsAhead implements FirstArguments {
+export class Prefetcher implements FirstArguments {
   readonly #env: Pick<Env, "latin1">;
-  readonly #space: Space;
+  readonly #space: Keyspace;
   readonly #commands: (opcode: number) => CommandSpec | undefined;
   readonly #databases: Databases;
   /** The keys of a small shard are in the CPU cache anyway. */
@@ -30,7 +30,7 @@ export class RowsAhead implements FirstArguments {
 
   constructor(
     env: Pick<Env, "latin1">,
-    space: Space,
+    space: Keyspace,
     commands: (opcode: number) => CommandSpec | undefined,
     databases: Databases,
     isWorthWarming: () => boolean,
@@ -51,32 +51,32 @@ export class RowsAhead implements FirstArguments {
   }
 
   /** Adds the missing rows of the following commands to those that the current command waits for. */
-  addBehind(decoder: EntryDecoder, rows: RowNeed[]): RowNeed[] {
+  addFollowing(decoder: EntryDecoder, rows: RowNeed[]): RowNeed[] {
     const scout = this.#scout;
     scout.follow(decoder);
     let left = APPLY_AHEAD_COMMANDS;
-    for (; left > 0 && rows.length < APPLY_AHEAD_ROWS_MAX && scout.next(); left -= 1) this.#add(scout.command, rows);
+    for (; left > 0 && rows.length < PREFETCH_ROWS_MAX && scout.next(); left -= 1) this.#add(scout.command, rows);
     return rows;
   }
 
   /** Prefetches the first keys of the following commands into the CPU cache. Returns how many commands that covers. */
-  warmBehind(decoder: EntryDecoder): number {
+  warmFollowing(decoder: EntryDecoder): number {
     if (decoder.left < WARMED_KEYS_MIN || !this.#isWorthWarming()) return decoder.left;
-    const count = decoder.skim(WARMED_KEYS_MAX, this);
-    this.#space.warm();
+    const count = decoder.skim(PREFETCH_KEYS_MAX, this);
+    this.#space.prefetchKeys();
     return count;
   }
 
   /** Prefetches the first keys of reads into the CPU cache, starting at index `from`. */
   warmReads(reads: readonly Read[], from: number): void {
-    const end = Math.min(reads.length, from + WARMED_KEYS_MAX);
+    const end = Math.min(reads.length, from + PREFETCH_KEYS_MAX);
     if (end - from < WARMED_KEYS_MIN || !this.#isWorthWarming()) return;
     for (let at = from; at < end; at += 1) {
       const { request, args } = reads[at] as Read;
       const key = args[0];
       if (key !== undefined) this.#expect(request.spec, request.slot, key, 0, key.length);
     }
-    this.#space.warm();
+    this.#space.prefetchKeys();
   }
 
   first(opcode: number, slot: Slot, bytes: Uint8Array, from: number, to: number): void {
@@ -84,7 +84,7 @@ export class RowsAhead implements FirstArguments {
   }
 
   #expect(spec: CommandSpec | undefined, slot: Slot, bytes: Uint8Array, from: number, to: number): void {
-    if (spec?.keys.first === 1) this.#space.expect(this.#databases.placeOf(slot), bytes, from, to);
+    if (spec?.keys.first === 1) this.#space.addPrefetchKey(this.#databases.storedSlotOf(slot), bytes, from, to);
   }
 
   /** Adds the head rows of the command's keys. Only running the command shows which long values and pages it needs. */
@@ -96,8 +96,8 @@ export class RowsAhead implements FirstArguments {
     const blind = spec !== undefined && spec.keysIn === undefined && !readsValues(spec, args);
     for (const key of keys) {
       // The slot of an expiry operation already has the store's number of the database.
-      const slot = isOperation ? given : slotFor(this.#databases.placeOf(given), key);
-      const known = blind ? this.#space.endOf(slot, key) : this.#space.head(slot, key);
+      const slot = isOperation ? given : slotFor(this.#databases.storedSlotOf(given), key);
+      const known = blind ? this.#space.expiryOf(slot, key) : this.#space.head(slot, key);
       if (known === undefined) rows.push({ slot, key: this.#env.latin1(key), headOnly: true });
     }
   }

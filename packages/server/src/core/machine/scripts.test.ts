@@ -15,11 +15,11 @@ import type { Env } from "../env/index.ts";
 import { type Entry, EntryKind } from "../raft/index.ts";
 import type { Effect } from "../script/index.ts";
 import { testEngine } from "../script/testing/engine.ts";
-import { NO_ROW, type Row, type Space } from "../store/index.ts";
+import { type Keyspace, NO_ROW, type Row } from "../store/index.ts";
 import { initialSystemRows } from "./applied.ts";
 import { EntryEncoder } from "./entry.ts";
-import { ReadParts } from "./parts.ts";
-import { ShardMachine } from "./shard-machine.ts";
+import { SlicedRead } from "./parts.ts";
+import { ShardStateMachine } from "./shard-machine.ts";
 
 const specOf = (name: string): CommandSpec => commandByName(latin1Bytes(name)) as CommandSpec;
 
@@ -31,7 +31,7 @@ class Replica {
   /** Keys whose rows are not in memory. */
   readonly onDisk: Set<string> = new Set();
   isTracing = false;
-  machine: ShardMachine;
+  machine: ShardStateMachine;
 
   constructor(level = 2) {
     this.system = initialSystemRows([replicaId(1)]);
@@ -39,7 +39,7 @@ class Replica {
     this.machine = this.open();
   }
 
-  open(): ShardMachine {
+  open(): ShardStateMachine {
     const { system, rows } = this;
     const get = (_slot: number, key: Uint8Array) =>
       this.onDisk.has(latin1(key)) ? undefined : (rows.get(latin1(key)) ?? null);
@@ -51,18 +51,25 @@ class Replica {
       deleteSystem: (name: string) => void system.delete(name),
       get,
       head: get,
-      endOf: (_slot: number, key: Uint8Array) => rows.get(latin1(key))?.expiresAtMs ?? NO_ROW,
+      expiryOf: (_slot: number, key: Uint8Array) => rows.get(latin1(key))?.expiresAtMs ?? NO_ROW,
       put: (_slot: number, key: Uint8Array, row: Row) => void rows.set(latin1(key), row),
       delete: (_slot: number, key: Uint8Array) => void rows.delete(latin1(key)),
     };
-    const site = {
+    const dependencies = {
       engine: testEngine,
       shardOf: () => groupId(1),
       onEffect: (effect: Effect) => void this.effects.push(effect),
       isTracing: () => this.isTracing,
     };
     const env = { latin1 } as unknown as Env;
-    return new ShardMachine(env, space as unknown as Space, commandByOpcode, undefined, { lookBytes: 0 }, site);
+    return new ShardStateMachine(
+      env,
+      space as unknown as Keyspace,
+      commandByOpcode,
+      undefined,
+      { lookBytes: 0 },
+      dependencies,
+    );
   }
 
   /** The next entry, with one command. */
@@ -172,7 +179,7 @@ test("what a read logs while it has its turn within an EXEC that writes happens 
 test("what a write publishes while it has its turn within an EXEC that reads happens once", () => {
   const replica = new Replica();
   const { machine, effects } = replica;
-  const parts = new ReadParts(1);
+  const parts = new SlicedRead(1);
   const args = execOf(["get", "a"], ["get", "b"], ["eval_ro", "return 1", "0"]);
   const read = (): Reply | typeof NOT_RESIDENT =>
     machine.reads.run(transactions.read, slot(7), args, 0, Number.POSITIVE_INFINITY, 1, parts);

@@ -1,17 +1,17 @@
 import { hashSlotOf, type Slot } from "../base/index.ts";
 import { slotFor } from "../command/index.ts";
-import type { Space } from "../store/index.ts";
+import type { Keyspace } from "../store/index.ts";
 import type { KeyCounts } from "./counts.ts";
 import type { Databases } from "./databases.ts";
 import type { DatabaseKeys, KeyspaceView } from "./types.ts";
 
 /** Answers questions about a shard's keys from the counters and the row cache, without a scan. */
 export class ShardKeyspace implements KeyspaceView {
-  readonly #space: Space;
+  readonly #space: Keyspace;
   readonly #counts: KeyCounts;
   readonly #databases: Databases;
 
-  constructor(space: Space, counts: KeyCounts, databases: Databases) {
+  constructor(space: Keyspace, counts: KeyCounts, databases: Databases) {
     this.#space = space;
     this.#counts = counts;
     this.#databases = databases;
@@ -26,11 +26,11 @@ export class ShardKeyspace implements KeyspaceView {
   }
 
   get hashesWithTtls(): number {
-    return this.#counts.withEnds;
+    return this.#counts.hashesWithTtls;
   }
 
   keysInSlot(slot: Slot): number {
-    return this.#counts.of(this.#databases.placeOf(slot));
+    return this.#counts.of(this.#databases.storedSlotOf(slot));
   }
 
   slotOfKey(rank: number, database: number): Slot {
@@ -43,7 +43,7 @@ export class ShardKeyspace implements KeyspaceView {
   }
 
   lengthOf(slot: Slot, key: Uint8Array): number | undefined {
-    const row = this.#space.head(slotFor(this.#databases.placeOf(slot), key), key);
+    const row = this.#space.head(slotFor(this.#databases.storedSlotOf(slot), key), key);
     return row === null ? 0 : row?.payload.length;
   }
 }

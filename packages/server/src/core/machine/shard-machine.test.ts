@@ -11,12 +11,12 @@ import {
 } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
 import { EntryKind } from "../raft/index.ts";
-import { NO_ROW, type Row, type Space } from "../store/index.ts";
+import { type Keyspace, NO_ROW, type Row } from "../store/index.ts";
 import { initialSystemRows } from "./applied.ts";
 import { EntryEncoder } from "./entry.ts";
-import { KeyspaceCounts } from "./keyspace-counts.ts";
+import { KeyspaceStatistics } from "./keyspace-counts.ts";
 import { Opcode } from "./opcodes.ts";
-import { ShardMachine } from "./shard-machine.ts";
+import { ShardStateMachine } from "./shard-machine.ts";
 
 const SLOT = slot(7);
 const SET = commandByName(utf8Bytes("set")) as CommandSpec;
@@ -24,8 +24,8 @@ const SET = commandByName(utf8Bytes("set")) as CommandSpec;
 /** A shard's rows, all resident, and the entries that are applied to them. */
 class World {
   readonly rows: Map<string, Row> = new Map();
-  readonly keyspace: KeyspaceCounts = new KeyspaceCounts();
-  readonly machine: ShardMachine;
+  readonly keyspace: KeyspaceStatistics = new KeyspaceStatistics();
+  readonly machine: ShardStateMachine;
   logTimeMs = 0;
   /** Marks commands as SHERD.ONCE does. */
   isFromClient = false;
@@ -40,14 +40,14 @@ class World {
       get: (_slot: Slot, key: Uint8Array) => this.rows.get(latin1(key)) ?? null,
       head: (_slot: Slot, key: Uint8Array) => this.rows.get(latin1(key)) ?? null,
       kindOf: (_slot: Slot, key: Uint8Array) => this.rows.get(latin1(key))?.kind,
-      endOf: (_slot: Slot, key: Uint8Array) => this.rows.get(latin1(key))?.expiresAtMs ?? NO_ROW,
+      expiryOf: (_slot: Slot, key: Uint8Array) => this.rows.get(latin1(key))?.expiresAtMs ?? NO_ROW,
       put: (_slot: Slot, key: Uint8Array, row: Row) => void this.rows.set(latin1(key), row),
       delete: (_slot: Slot, key: Uint8Array) => void this.rows.delete(latin1(key)),
       clear: () => this.rows.clear(),
     };
-    this.machine = new ShardMachine(
+    this.machine = new ShardStateMachine(
       { latin1 } as unknown as Env,
-      space as unknown as Space,
+      space as unknown as Keyspace,
       commandByOpcode,
       this.keyspace,
     );

@@ -1,9 +1,9 @@
-import { type Index, LEVEL_FIRST, type Level, SherdError } from "../base/index.ts";
+import { type Index, LEVEL_1, type Level, SherdError } from "../base/index.ts";
 import { type CommandSpec, NOT_RESIDENT, type Reply } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
 import type { Entry } from "../raft/index.ts";
-import { type ScriptSite, ScriptTexts, ShardScripts } from "../script/index.ts";
-import type { FoundKey, RowNeed, Space } from "../store/index.ts";
+import { type ScriptDependencies, ScriptTexts, ShardScripts } from "../script/index.ts";
+import type { FoundKey, Keyspace, RowNeed } from "../store/index.ts";
 import { AppliedState, PLACES } from "./applied.ts";
 import { CommandRunner, type RunnableSpec } from "./command-runner.ts";
 import { KeyCounts } from "./counts.ts";
@@ -17,11 +17,11 @@ import { pageGcFeature } from "./features/page-gc.ts";
 import { SessionFeature } from "./features/sessions.ts";
 import { byOpcode } from "./internal-commands.ts";
 import type { KeyWatch } from "./key-watch.ts";
-import { KeyspaceCounts } from "./keyspace-counts.ts";
+import { KeyspaceStatistics } from "./keyspace-counts.ts";
 import { LevelState } from "./level-state.ts";
-import { APPLY_COMMAND_BYTES, APPLY_LOOK_BYTES, WARMED_FROM_KEYS } from "./limits.ts";
+import { APPLY_CLOCK_CHECK_BYTES, APPLY_COMMAND_BYTES, WARMED_FROM_KEYS } from "./limits.ts";
 import { COMMAND_LIMITS, RowContext } from "./row-context.ts";
-import { RowsAhead } from "./rows-ahead.ts";
+import { Prefetcher } from "./rows-ahead.ts";
 import { ShardKeyspace } from "./shard-keyspace.ts";
 import { type CommandState, ShardReader } from "./shard-reader.ts";
 import type { KeyspaceView, ReplySink, ShardLimits, StateMachine, StateReader } from "./types.ts";
@@ -59,11 +59,11 @@ function featuresOf(state: CommandState, texts: ScriptTexts, limits: ShardLimits
 }
 
 /** The state machine of a shard. This class is the apply loop: it hands each command of an entry to a feature or to `CommandRunner`. */
-export class ShardMachine implements StateMachine {
+export class ShardStateMachine implements StateMachine {
   readonly applied: AppliedState;
   readonly keyspace: KeyspaceView;
   readonly reads: StateReader;
-  keysWanted: number | undefined;
+  keysNeeded: number | undefined;
   readonly #state: CommandState;
   readonly #commands: CommandOf;
   readonly #features: Features;
@@ -79,18 +79,18 @@ export class ShardMachine implements StateMachine {
   /** Loads the state from the system rows. `statistics` is shared by all shards of a node. Without `site`, no scripts run. */
   constructor(
     env: Env,
-    space: Space,
+    space: Keyspace,
     commands: CommandOf,
-    statistics: KeyspaceCounts = new KeyspaceCounts(),
+    statistics: KeyspaceStatistics = new KeyspaceStatistics(),
     limits: ShardLimits = {},
-    site?: ScriptSite,
+    dependencies?: ScriptDependencies,
   ) {
     const row = (name: string): Uint8Array | undefined => space.system(name);
     const [counts, databases, texts] = [new KeyCounts(), new Databases(), new ScriptTexts()];
     counts.load(space.systemNames(""), row);
     databases.load(row(Databases.row));
     texts.load(space.systemNames(ScriptTexts.rowPrefix), row);
-    const scripts = new ShardScripts(site, texts);
+    const scripts = new ShardScripts(dependencies, texts);
     const warmedFromKeys = limits.warmedFromKeys ?? WARMED_FROM_KEYS;
     this.applied = AppliedState.read(row);
     this.#state = {
@@ -102,12 +102,12 @@ export class ShardMachine implements StateMachine {
       context: new RowContext(env, space, counts, databases, scripts),
       limits: limits.command ?? COMMAND_LIMITS,
       scripts,
-      onScriptEffect: site?.onEffect,
+      onScriptEffect: dependencies?.onEffect,
       statistics,
-      prefetcher: new RowsAhead(env, space, commands, databases, () => counts.total >= warmedFromKeys),
+      prefetcher: new Prefetcher(env, space, commands, databases, () => counts.total >= warmedFromKeys),
     };
     this.#commands = commands;
-    this.#lookBytes = limits.lookBytes ?? APPLY_LOOK_BYTES;
+    this.#lookBytes = limits.lookBytes ?? APPLY_CLOCK_CHECK_BYTES;
     this.#features = featuresOf(this.#state, texts, limits);
     this.#guards = this.#features.all.flatMap(({ guard }) => guard ?? []);
     this.#runner = new CommandRunner(this.#state, this.#lookBytes);
@@ -125,12 +125,12 @@ export class ShardMachine implements StateMachine {
   }
 
   /** Pages are waiting for garbage collection. */
-  get hasCutPages(): boolean {
-    return this.#state.context.values.hasCut;
+  get hasUnlinkedPages(): boolean {
+    return this.#state.context.values.hasUnlinkedPages;
   }
 
   get hasRows(): boolean {
-    return this.keyspace.keys > 0 || this.hasCutPages;
+    return this.keyspace.keys > 0 || this.hasUnlinkedPages;
   }
 
   watchKeys(watch: KeyWatch | undefined): void {
@@ -146,7 +146,7 @@ export class ShardMachine implements StateMachine {
   }
 
   takeKeys(database: number, keys: readonly FoundKey[]): void {
-    this.keysWanted = undefined;
+    this.keysNeeded = undefined;
     this.#state.context.keyLists.set(database, keys);
   }
 
@@ -157,9 +157,9 @@ export class ShardMachine implements StateMachine {
     this.#runner.transactions.pause = pause;
     const nowMs = Math.max(applied.logTimeMs, this.#decoder.logTimeMs);
     // Reads share the context, so it is set up again each time the entry continues.
-    context.judgeBy(nowMs, nowMs);
+    context.setClock(nowMs, nowMs);
     context.level = this.level;
-    if (context.level === LEVEL_FIRST) {
+    if (context.level === LEVEL_1) {
       this.#runner.level1.look(entry.data, this.#where(entry), (opcode) => this.#specOf(opcode, entry));
       if (context.missing.length > 0) return context.missing;
     }
@@ -194,12 +194,12 @@ export class ShardMachine implements StateMachine {
     const decoder = this.#decoder;
     const runner = this.#runner;
     for (let warmed = 0; this.#hasNextCommand; warmed -= 1) {
-      if (warmed <= 0) warmed = prefetcher.warmBehind(decoder);
+      if (warmed <= 0) warmed = prefetcher.warmFollowing(decoder);
       const reply = this.#runGuarded(decoder.command, entry);
       if (reply === NOT_RESIDENT) {
         if (runner.transactions.isWithin) return NO_ROWS;
-        this.keysWanted = context.keysWanted;
-        return prefetcher.addBehind(decoder, context.missing);
+        this.keysNeeded = context.keysNeeded;
+        return prefetcher.addFollowing(decoder, context.missing);
       }
       if (context.keyLists.size > 0) context.keyLists.clear();
       if (replies !== undefined) replies.reply(applied.done, reply);
@@ -208,7 +208,7 @@ export class ShardMachine implements StateMachine {
       this.#hasNextCommand = decoder.next();
       if (runner.workBytes < this.#lookBytes || !this.#hasNextCommand) continue;
       runner.workBytes = 0;
-      if (context.level !== LEVEL_FIRST && pause?.() === true) return NO_ROWS;
+      if (context.level !== LEVEL_1 && pause?.() === true) return NO_ROWS;
     }
     return undefined;
   }
@@ -241,13 +241,13 @@ export class ShardMachine implements StateMachine {
     const { nowMs, level } = context;
     this.#countExpired(replies);
     watch.look(this.#commands(opcode)?.blocks !== undefined);
-    context.judgeBy(nowMs, nowMs);
+    context.setClock(nowMs, nowMs);
     context.level = level;
   }
 
   /** Only the proposer counts, so that each expired key is counted once in the cluster. */
   #countExpired(replies: ReplySink | undefined): void {
-    if (replies !== undefined) this.#state.statistics.expired += this.#state.context.endedRemoved;
+    if (replies !== undefined) this.#state.statistics.expired += this.#state.context.expiredRemoved;
   }
 
   freeze(): void {

@@ -1,14 +1,14 @@
 import { assert, type Index, LEVEL_NEWEST, type Slot } from "../base/index.ts";
 import { type CommandSpec, keysOf, NOT_RESIDENT, type Reply, slotFor, transactions } from "../command/index.ts";
-import type { ScriptSite, ShardScripts } from "../script/index.ts";
+import type { ScriptDependencies, ShardScripts } from "../script/index.ts";
 import type { RowNeed } from "../store/index.ts";
 import { PLACES } from "./applied.ts";
 import type { Databases } from "./databases.ts";
 import type { ShardState } from "./feature.ts";
-import type { KeyspaceCounts } from "./keyspace-counts.ts";
+import type { KeyspaceStatistics } from "./keyspace-counts.ts";
 import type { LevelState } from "./level-state.ts";
-import type { ReadParts } from "./parts.ts";
-import type { RowsAhead } from "./rows-ahead.ts";
+import type { SlicedRead } from "./parts.ts";
+import type { Prefetcher } from "./rows-ahead.ts";
 import type { Read, StateReader } from "./types.ts";
 
 /** What commands need beyond the state that features see. */
@@ -16,9 +16,9 @@ export interface CommandState extends ShardState {
   readonly level: LevelState;
   readonly databases: Databases;
   readonly scripts: ShardScripts;
-  readonly onScriptEffect: ScriptSite["onEffect"] | undefined;
-  readonly statistics: KeyspaceCounts;
-  readonly prefetcher: RowsAhead;
+  readonly onScriptEffect: ScriptDependencies["onEffect"] | undefined;
+  readonly statistics: KeyspaceStatistics;
+  readonly prefetcher: Prefetcher;
 }
 
 /** Runs read-only commands on a shard's present state, outside the log. */
@@ -49,11 +49,11 @@ export class ShardReader implements StateReader {
     clockMs: number,
     workMax: number,
     seed: number,
-    parts?: ReadParts,
+    parts?: SlicedRead,
   ): Reply | typeof NOT_RESIDENT {
     assert(spec.run !== undefined, "a read is a command that runs on a shard");
     const { applied, context, limits, scripts, databases, level } = this.#state;
-    context.judgeBy(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
+    context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
     // A read is not logged, so it follows the newest rules at any level. WATCH is the exception: its reply returns in an entry.
     context.level = spec === transactions.watch ? level.current : LEVEL_NEWEST;
     context.seed = seed;
@@ -64,10 +64,10 @@ export class ShardReader implements StateReader {
     context.parts = parts;
     scripts.begin(true);
     parts?.begin(context, scripts);
-    const reply = spec.run(context, databases.placeOf(slot), args);
+    const reply = spec.run(context, databases.storedSlotOf(slot), args);
     if (reply !== NOT_RESIDENT) return reply;
     if (parts?.isStopped === true) parts.end(scripts);
-    this.stopped = parts?.isStopped ?? (isShort && context.valuesLeft >= 0 && !context.walk(0));
+    this.stopped = parts?.isStopped ?? (isShort && context.valuesLeft >= 0 && !context.charge(0));
     return this.stopped ? reply : context.outcomeOfAbort();
   }
 
@@ -85,7 +85,7 @@ export class ShardReader implements StateReader {
     for (const one of spec.commandsIn?.(args) ?? []) {
       if (one.spec.hidesKeys === true || one.database !== undefined) return true;
     }
-    const stored = databases.placeOf(slot);
+    const stored = databases.storedSlotOf(slot);
     return keysOf(spec, args).some((key) => {
       const row = space.head(slotFor(stored, key), key);
       // A missing key may have been deleted since then, and a key with a TTL may have expired.

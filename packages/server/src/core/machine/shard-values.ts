@@ -7,13 +7,13 @@ import {
   inDatabase,
   LEVEL_3,
   type Level,
-  putWord,
+  putU32BigEndian,
   type Slot,
   slot as toSlot,
 } from "../base/index.ts";
-import type { ValueRows } from "../command/index.ts";
-import type { RowNeed, Space } from "../store/index.ts";
-import { CLAIM_PAGE, type CutPage, type PageEdit, pagesBelow } from "../tree/index.ts";
+import type { CollectionPages } from "../command/index.ts";
+import type { Keyspace, RowNeed } from "../store/index.ts";
+import { CLAIM_PAGE, type PageEdit, pagesBelow, type UnlinkedPage } from "../tree/index.ts";
 import { RecentPages } from "./recent-pages.ts";
 
 /** The system row with the id counter, the hash seeds and the bounds of the garbage collection queues. */
@@ -23,12 +23,12 @@ const EXCLUSIVE_IDS_ROW = "exclusive-ids";
 /** An item of a garbage collection queue is named by its number. The name of a page has 10 bytes. */
 const ITEM_NAME_BYTES = 8;
 /** One garbage collection step reads at most this many pages. */
-const CLEARING_READS_MAX = 512;
+const GC_STEP_READS_MAX = 512;
 /** A step reads no further page once it has found this many to delete. One page has up to 454 children. */
-const CLEARING_PAGES_MAX = 4_096;
+const GC_STEP_PAGES_MAX = 4_096;
 
 /** The number of the queue's first item, and the number that the next item gets. */
-interface CutQueue {
+interface GcQueue {
   readonly first: number;
   readonly next: number;
 }
@@ -52,8 +52,8 @@ export interface PageBudget {
  * Stores the B+tree pages of collections as rows. It also owns the counter of value ids and the queues of unlinked
  * pages. All of this is replicated state, so a replica that installs a snapshot continues the garbage collection.
  */
-export class ShardValues implements ValueRows {
-  readonly #space: Space;
+export class ShardValues implements CollectionPages {
+  readonly #space: Keyspace;
   readonly #budget: PageBudget;
   readonly #name: Uint8Array = new Uint8Array(10);
   readonly #recent: RecentPages = new RecentPages();
@@ -66,7 +66,7 @@ export class ShardValues implements ValueRows {
   /** The next id for the running command. Ids are consumed only when the command stores something under them. */
   #taken = 1;
   /** Each database has its own queue, which FLUSHDB drops with the database. */
-  readonly #queues: Map<number, CutQueue> = new Map();
+  readonly #queues: Map<number, GcQueue> = new Map();
   #seeds: readonly [number, number] = [0, 0];
   #draws = 0;
   #isDirty = false;
@@ -74,7 +74,7 @@ export class ShardValues implements ValueRows {
   #firstExclusiveId: number = Number.POSITIVE_INFINITY;
   #isFirstExclusiveIdDirty = false;
 
-  constructor(space: Space, budget: PageBudget) {
+  constructor(space: Keyspace, budget: PageBudget) {
     this.#space = space;
     this.#budget = budget;
     const exclusive = space.system(EXCLUSIVE_IDS_ROW);
@@ -112,7 +112,7 @@ export class ShardValues implements ValueRows {
   }
 
   /** Unlinked pages are waiting for garbage collection. */
-  get hasCut(): boolean {
+  get hasUnlinkedPages(): boolean {
     return this.#queues.size > 0;
   }
 
@@ -157,7 +157,7 @@ export class ShardValues implements ValueRows {
       this.failOnLostPage(value);
       return undefined;
     }
-    if (bytes !== undefined) this.#recent.add(this.#cacheSlot(slot), value, page, this.#space.place, bytes);
+    if (bytes !== undefined) this.#recent.add(this.#cacheSlot(slot), value, page, this.#space.lastAddress, bytes);
     return bytes;
   }
 
@@ -210,14 +210,14 @@ export class ShardValues implements ValueRows {
   editPage(slot: Slot, value: number, edit: PageEdit): void {
     const name = this.#pageName(value, edit.number);
     const place = this.#recent.placeToChange(this.#cacheSlot(slot), value, edit.number);
-    const room = this.#space.roomIn(slot, name, edit.after, undefined, place);
-    if (room !== undefined) return edit.makeIn(room);
+    const room = this.#space.editInPlace(slot, name, edit.after, undefined, place);
+    if (room !== undefined) return edit.applyInPlace(room);
     const page = this.#space.page(slot, name, false);
     assert(page !== undefined && page !== null, "who changes a page has seen it");
-    this.#space.putPage(slot, name, edit.madeOf(page));
+    this.#space.putPage(slot, name, edit.applyToCopy(page));
   }
 
-  cut(slot: Slot, value: number, pages: readonly CutPage[]): void {
+  unlink(slot: Slot, value: number, pages: readonly UnlinkedPage[]): void {
     if (pages.length === 0) return;
     const database = databaseOf(slot);
     const { first, next } = this.#queues.get(database) ?? { first: 0, next: 0 };
@@ -225,14 +225,14 @@ export class ShardValues implements ValueRows {
     this.#setQueue(database, { first, next: next + 1 });
   }
 
-  #setQueue(database: number, queue: CutQueue): void {
+  #setQueue(database: number, queue: GcQueue): void {
     if (queue.first < queue.next) this.#queues.set(database, queue);
     else this.#queues.delete(database);
     this.#isDirty = true;
   }
 
   /** Runs one garbage collection step. Returns false, without effect, if a page is not in memory. */
-  clearSome(): boolean {
+  collectSome(): boolean {
     for (const [database, queue] of this.#queues) return this.#clearItems(database, queue);
     return true;
   }
@@ -241,10 +241,10 @@ export class ShardValues implements ValueRows {
    * Works through the queue until the step's limit is reached. The last item stays in the queue if pages of it are
    * left.
    */
-  #clearItems(database: number, { first, next }: CutQueue): boolean {
+  #clearItems(database: number, { first, next }: GcQueue): boolean {
     const at = inDatabase(database, NO_SLOT);
     const done: Cleared[] = [];
-    const work: ClearingWork = { reads: 0, pages: 0, isMissing: false };
+    const work: GcWork = { reads: 0, pages: 0, isMissing: false };
     for (let number = first; number < next && !isEnough(work); number += 1) {
       const item = this.#read(at, itemName(number));
       assert(item !== null, "the queue of cut pages has no gaps");
@@ -262,11 +262,11 @@ export class ShardValues implements ValueRows {
     return true;
   }
 
-  #clearing({ slot, value, pages }: Cut, work: ClearingWork): Cleared {
+  #clearing({ slot, value, pages }: Cut, work: GcWork): Cleared {
     const left = [...pages];
     const gone: number[] = [];
     while (left.length > 0) {
-      const { page, hasMore, hasRests } = left.at(-1) as CutPage;
+      const { page, hasMore, hasOverflowPages } = left.at(-1) as UnlinkedPage;
       if (hasMore && isEnough(work)) break;
       left.pop();
       gone.push(page);
@@ -276,7 +276,7 @@ export class ShardValues implements ValueRows {
       const bytes = this.#read(slot, this.#pageName(value, page));
       if (bytes === undefined) work.isMissing = true;
       else if (bytes === null) this.#assertMayBeLost(value);
-      else left.push(...pagesBelow(bytes, hasRests));
+      else left.push(...pagesBelow(bytes, hasOverflowPages));
     }
     return { cut: { slot, value, pages: left }, gone };
   }
@@ -284,7 +284,7 @@ export class ShardValues implements ValueRows {
   /** Drops the queue of a flushed database, or of all databases. */
   clear(database?: number): void {
     // A shard at level 1 must not get this system row.
-    if (!this.hasCut) return;
+    if (!this.hasUnlinkedPages) return;
     if (database === undefined) this.#queues.clear();
     else this.#queues.delete(database);
     this.#isDirty = true;
@@ -316,23 +316,23 @@ export class ShardValues implements ValueRows {
     const high = Math.floor(value / 2 ** 32);
     name[0] = high >>> 8;
     name[1] = high;
-    putWord(name, 2, value >>> 0);
-    putWord(name, 6, page);
+    putU32BigEndian(name, 2, value >>> 0);
+    putU32BigEndian(name, 6, page);
     return name;
   }
 }
 
 function itemName(number: number): Uint8Array {
   const name = new Uint8Array(ITEM_NAME_BYTES);
-  putWord(name, 0, Math.floor(number / 2 ** 32));
-  putWord(name, 4, number % 2 ** 32);
+  putU32BigEndian(name, 0, Math.floor(number / 2 ** 32));
+  putU32BigEndian(name, 4, number % 2 ** 32);
   return name;
 }
 
 interface Cut {
   readonly slot: Slot;
   readonly value: number;
-  readonly pages: readonly CutPage[];
+  readonly pages: readonly UnlinkedPage[];
 }
 
 /** What remains of a queue item after a step, and the pages that the step deletes. */
@@ -341,26 +341,25 @@ interface Cleared {
   readonly gone: readonly number[];
 }
 
-interface ClearingWork {
+interface GcWork {
   reads: number;
   pages: number;
   isMissing: boolean;
 }
 
-const isEnough = ({ reads, pages }: ClearingWork): boolean =>
-  reads >= CLEARING_READS_MAX || pages >= CLEARING_PAGES_MAX;
+const isEnough = ({ reads, pages }: GcWork): boolean => reads >= GC_STEP_READS_MAX || pages >= GC_STEP_PAGES_MAX;
 
 const HAS_MORE = 1;
-const HAS_RESTS = 2;
+const HAS_OVERFLOW_PAGES = 2;
 
 /** The format is u32 slot · u64 value id · (u32 page · u8 flags) for each page. */
 function encodeCut({ slot, value, pages }: Cut): Uint8Array {
   const out = new ByteWriter(12 + pages.length * 5);
   out.u32(slot);
   out.u64(value);
-  for (const { page, hasMore, hasRests } of pages) {
+  for (const { page, hasMore, hasOverflowPages } of pages) {
     out.u32(page);
-    out.u8((hasMore ? HAS_MORE : 0) | (hasRests ? HAS_RESTS : 0));
+    out.u8((hasMore ? HAS_MORE : 0) | (hasOverflowPages ? HAS_OVERFLOW_PAGES : 0));
   }
   return out.copy();
 }
@@ -369,11 +368,11 @@ function decodeCut(bytes: Uint8Array): Cut {
   const input = new ByteReader(bytes);
   const slot = input.u32() as Slot;
   const value = input.u64();
-  const pages: CutPage[] = [];
+  const pages: UnlinkedPage[] = [];
   while (input.remaining > 0) {
     const page = input.u32();
     const flags = input.u8();
-    pages.push({ page, hasMore: (flags & HAS_MORE) !== 0, hasRests: (flags & HAS_RESTS) !== 0 });
+    pages.push({ page, hasMore: (flags & HAS_MORE) !== 0, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
   }
   return { slot, value, pages };
 }

@@ -6,14 +6,14 @@ import type { Command } from "../command/testing/random-commands.ts";
 import { anyOnStreams } from "../command/testing/random-streams.ts";
 import { hashes, hashesWithEnds, lists, sets, sortedSets } from "../command/testing/random-values.ts";
 import type { RangeResult } from "../env/index.ts";
-import { spaceStart } from "../store/layout.ts";
+import { keyspaceStart } from "../store/layout.ts";
 import { Entries, isAdmitted, Replica } from "./testing/replica.ts";
 
 /** All that the engine has of the replica, once it was flushed. */
 function bytesOf(replica: Replica): Map<string, string> {
   replica.flush();
   const { world, space } = replica;
-  const [from, to] = [0, 1].map((more) => spaceStart(space.id + more)) as [Uint8Array, Uint8Array];
+  const [from, to] = [0, 1].map((more) => keyspaceStart(space.id + more)) as [Uint8Array, Uint8Array];
   const all = { from, to, rowsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_SAFE_INTEGER, values: true };
   const { rows } = world.get<RangeResult>((done) => world.engine.range(all, done));
   return new Map(rows.map(([key, value]) => [latin1(key), latin1(value as Uint8Array)]));

@@ -6,7 +6,7 @@ import type { AppliedState } from "./applied.ts";
 import type { ClientSessionLimits } from "./client-sessions.ts";
 import { type JobReplica, type JobServices, type LeaderJob } from "./feature.ts";
 import type { KeyWatch } from "./key-watch.ts";
-import type { ReadParts } from "./parts.ts";
+import type { SlicedRead } from "./parts.ts";
 import type { CommandLimits } from "./row-context.ts";
 import type { SessionLimits } from "./sessions.ts";
 
@@ -16,7 +16,7 @@ export interface ShardLimits {
   readonly sessions?: SessionLimits | undefined;
   readonly clientSessions?: ClientSessionLimits | undefined;
   readonly command?: CommandLimits | undefined;
-  /** Overrides APPLY_LOOK_BYTES. */
+  /** Overrides APPLY_CLOCK_CHECK_BYTES. */
   readonly lookBytes?: number | undefined;
   /** Overrides WARMED_FROM_KEYS. */
   readonly warmedFromKeys?: number | undefined;
@@ -74,7 +74,7 @@ export interface StateReader {
     clockMs: number,
     workMax: number,
     seed: number,
-    parts?: ReadParts,
+    parts?: SlicedRead,
   ): Reply | typeof NOT_RESIDENT;
   /** The rows that the last read needs and that are not in memory. */
   readonly missing: readonly RowNeed[];
@@ -89,7 +89,7 @@ export interface StateReader {
   commit(): void;
   /** Whether the read might have had another reply when `applied.place` was `since`. */
   changedSince(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[], since: number): boolean;
-  /** Prefetches into the CPU cache the keys of up to WARMED_KEYS_MAX reads, starting at index `from`. */
+  /** Prefetches into the CPU cache the keys of up to PREFETCH_KEYS_MAX reads, starting at index `from`. */
   warm?(reads: readonly Read[], from: number): void;
 }
 
@@ -111,7 +111,7 @@ export interface StateMachine {
    */
   apply(entry: Entry, replies: ReplySink | undefined, pause?: () => boolean): readonly RowNeed[] | undefined;
   /** The next command also needs all keys of the database with this store number. The caller passes them to `takeKeys`. */
-  readonly keysWanted: number | undefined;
+  readonly keysNeeded: number | undefined;
   /** The keys must be those of the present state. They are forgotten when the command is done. */
   takeKeys(database: number, keys: readonly FoundKey[]): void;
   /** A hint for prefetching: the rows that the entry will probably need and that are not in memory. It throws as `apply` does. */

@@ -39,7 +39,7 @@ class Shard {
   /** Deletes the keys in databases 0 and 1, and counts the pages that are left when garbage collection is done. */
   pagesLeft(keys: string): number {
     this.run(`exec del ${keys} ; 1 del ${keys}`);
-    while (this.replica.machine.hasCutPages) this.run("clear");
+    while (this.replica.machine.hasUnlinkedPages) this.run("clear");
     this.replica.flush();
     return this.replica.rowsOf(RowClass.page);
   }

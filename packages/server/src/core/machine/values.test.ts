@@ -5,7 +5,7 @@ import { commandByName } from "../command/index.ts";
 import { KEYS } from "../command/testing/random-commands.ts";
 import { anyOnStreams } from "../command/testing/random-streams.ts";
 import { hashes, hashesWithEnds, lists, sets, sortedSets } from "../command/testing/random-values.ts";
-import { RowClass, spaceStart } from "../store/layout.ts";
+import { keyspaceStart, RowClass } from "../store/layout.ts";
 import { Entries, isAdmitted, Replica } from "./testing/replica.ts";
 
 /** What a key holds, of whatever type. */
@@ -79,16 +79,16 @@ test.each([
       expect(cold.machine.keyspace.hashesWithTtls).toBe(warm.machine.keyspace.hashesWithTtls);
       for (const replica of [cold, warm]) {
         replica.flush();
-        expect(replica.rowsOf(RowClass.memberEnding)).toBe(replica.machine.keyspace.hashesWithTtls);
+        expect(replica.rowsOf(RowClass.fieldExpiry)).toBe(replica.machine.keyspace.hashesWithTtls);
       }
       // Nothing is left of values that are gone.
       for (const replica of [cold, warm]) {
         const del = `del ${KEYS.join(" ")} {k}d`;
         log.add(del, "swap 0 1", del);
-        for (replica.apply(log); replica.machine.hasCutPages; replica.apply(log)) log.add("clear");
+        for (replica.apply(log); replica.machine.hasUnlinkedPages; replica.apply(log)) log.add("clear");
         replica.flush();
         expect(replica.rowsOf(RowClass.page)).toBe(0);
-        expect(replica.rowsOf(RowClass.memberEnding)).toBe(0);
+        expect(replica.rowsOf(RowClass.fieldExpiry)).toBe(0);
       }
     }),
     { numRuns: 12 },
@@ -181,7 +181,7 @@ test("damage of a state without keys is damage of rows while pages of values wai
   replica.flush();
   expect(replica.machine.keyspace.keys).toBe(0);
   const { world, space } = replica;
-  const [from, to] = [0, 1].map((more) => latin1(spaceStart(space.id + more))) as [string, string];
+  const [from, to] = [0, 1].map((more) => latin1(keyspaceStart(space.id + more))) as [string, string];
   world.engine.damage(from, to);
   log.add("clear");
   expect(() => {
@@ -288,6 +288,6 @@ test("many small values that are gone are cleared together", () => {
   const replica = new Replica(0);
   replica.apply(log);
   replica.flush();
-  expect(replica.machine.hasCutPages).toBe(false);
+  expect(replica.machine.hasUnlinkedPages).toBe(false);
   expect(replica.rowsOf(RowClass.page)).toBe(0);
 });

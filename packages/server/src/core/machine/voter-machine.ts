@@ -1,16 +1,8 @@
-import {
-  ByteReader,
-  ByteWriter,
-  type Index,
-  InvariantViolation,
-  index,
-  LEVEL_FIRST,
-  type Level,
-} from "../base/index.ts";
+import { ByteReader, ByteWriter, type Index, InvariantViolation, index, LEVEL_1, type Level } from "../base/index.ts";
 import type { ConfState, Entry } from "../raft/index.ts";
-import type { Space } from "../store/index.ts";
+import type { Keyspace } from "../store/index.ts";
 import { type AppliedPosition, AppliedState, encodeApplied } from "./applied.ts";
-import { KeylessMachine } from "./keyless-machine.ts";
+import { KeylessStateMachine } from "./keyless-machine.ts";
 
 /**
  * The system row with the index after which the WAL must keep this replica's entries, because its rows do not hold
@@ -18,18 +10,18 @@ import { KeylessMachine } from "./keyless-machine.ts";
  */
 const KEPT_ROW = "kept";
 
-/** Writes the system rows from which a `VoterMachine` starts. The WAL may drop the entries up to `keptBehind`. */
-export function putVoterRows(
-  space: Space,
+/** Writes the system rows from which a `VoteOnlyStateMachine` starts. The WAL may drop the entries up to `keptAfter`. */
+export function putVoteOnlyRows(
+  space: Keyspace,
   position: AppliedPosition,
   confState: ConfState,
   logTimeMs: number,
-  keptBehind: Index,
+  keptAfter: Index,
 ): void {
   // The other system rows describe the discarded data.
   for (const name of space.systemNames("")) if (name !== "damage") space.deleteSystem(name);
   const kept = new ByteWriter(8);
-  kept.u64(keptBehind);
+  kept.u64(keptAfter);
   space.putSystem(KEPT_ROW, kept.copy());
   new AppliedState(encodeApplied(position.index, position.term, logTimeMs, confState)).write((name, bytes) =>
     space.putSystem(name, bytes),
@@ -37,7 +29,7 @@ export function putVoterRows(
 }
 
 /** Returns undefined if the rows have been discarded but the vote-only state has not been written yet. */
-export function keptBehind(space: Space): Index | undefined {
+export function keptAfter(space: Keyspace): Index | undefined {
   const row = space.system(KEPT_ROW);
   return row === undefined ? undefined : index(new ByteReader(row).u64());
 }
@@ -46,12 +38,12 @@ export function keptBehind(space: Space): Index | undefined {
  * The state machine of a vote-only replica, whose rows were discarded as corrupt. It tracks only the applied position,
  * and entries stay in the WAL. It also keeps the configuration, because the Raft core starts from that.
  */
-export class VoterMachine extends KeylessMachine {
+export class VoteOnlyStateMachine extends KeylessStateMachine {
   /** This state machine neither decodes nor proposes entries, so its level does not matter. */
-  readonly level: Level = LEVEL_FIRST;
-  readonly #space: Space;
+  readonly level: Level = LEVEL_1;
+  readonly #space: Keyspace;
 
-  constructor(space: Space) {
+  constructor(space: Keyspace) {
     super(space);
     this.#space = space;
   }

@@ -14,16 +14,16 @@ import {
 } from "../base/index.ts";
 import { type Reply, ScriptCalls, scriptCallsOf } from "../command/index.ts";
 import {
-  type Answer,
-  decodeAnswer,
   decodeForward,
+  decodeForwardReply,
   decodeHints,
   decodeMessage,
-  encodeAnswer,
   encodeForward,
+  encodeForwardReply,
   encodeHints,
   encodePublished,
   type Forward,
+  type ForwardReply,
   type Hints,
   MessageTag,
   type Published,
@@ -46,23 +46,23 @@ test.each<[string, Reply]>([
   ["several values", { type: "array", items: [bulk("a"), { type: "nil" }, bulk("b")] }],
   ["an error", { type: "error", kind: "ERR", text: "no" }],
 ])("%s of a reply is a copy, because it may wait for earlier replies after the link's buffer is reused", (_, reply) => {
-  expect(received(encodeAnswer({ id: 7, reply }), decodeAnswer)).toEqual({ id: 7, reply, late: false });
+  expect(received(encodeForwardReply({ id: 7, reply }), decodeForwardReply)).toEqual({ id: 7, reply, late: false });
 });
 
 test("a reply says whether the command was not executed, executed, or executed late", () => {
-  const answers: Answer[] = [
+  const answers: ForwardReply[] = [
     { id: 1, reply: undefined },
     { id: 2, reply: { type: "integer", value: -1 }, late: false },
     { id: 3, reply: { type: "nil" }, late: true },
     { id: 4, reply: undefined, tooLargeBytes: 8_388_640 },
   ];
-  for (const answer of answers) expect(received(encodeAnswer(answer), decodeAnswer)).toEqual(answer);
+  for (const answer of answers) expect(received(encodeForwardReply(answer), decodeForwardReply)).toEqual(answer);
 });
 
 test("a reply of an unknown kind is rejected", () => {
-  const message = encodeAnswer({ id: 1, reply: { type: "nil" } });
+  const message = encodeForwardReply({ id: 1, reply: { type: "nil" } });
   message[9] = 4;
-  expect(() => received(message, decodeAnswer)).toThrow(RangeError);
+  expect(() => received(message, decodeForwardReply)).toThrow(RangeError);
 });
 
 test.each([
@@ -122,9 +122,9 @@ test("tracing only appends bytes to a forwarded command and its reply", async ()
   const scriptCalls = new ScriptCalls();
   scriptCalls.called(2, [utf8Bytes("ping")]);
   scriptCalls.omitted = 5;
-  const answer = encodeAnswer({ id: 1, reply: bulk("v"), scriptCalls });
+  const answer = encodeForwardReply({ id: 1, reply: bulk("v"), scriptCalls });
   await expect(asHex(answer)).toMatchFileSnapshot("golden/answer-with-script-calls.hex");
-  expect(scriptCallsOf(received(answer, decodeAnswer).reply as Reply)).toEqual({
+  expect(scriptCallsOf(received(answer, decodeForwardReply).reply as Reply)).toEqual({
     lines: ['[2 lua] "ping"'],
     omitted: 5,
   });

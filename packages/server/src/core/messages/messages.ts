@@ -49,9 +49,9 @@ export const MessageTag = {
   raft: 1,
   transfer: 2,
   forward: 3,
-  answer: 4,
+  forwardReply: 4,
   hints: 5,
-  mapWanted: 6,
+  mapRequest: 6,
   map: 7,
   published: 8,
   members: 9,
@@ -87,7 +87,7 @@ export interface Forward {
  * The reply to a forwarded command. If `reply` is undefined, the command was not executed and the attempt had no
  * effect.
  */
-export interface Answer {
+export interface ForwardReply {
   readonly id: number;
   readonly reply: Reply | undefined;
   /** True if the read may have been executed after commands that were sent later. */
@@ -103,10 +103,10 @@ const NO_CLIENT = 0;
 const CLIENTS_MAX = 2 ** 32;
 
 /** The tag, id and kind, plus the bytes that an encoded reply may need beyond `replyBytes`. */
-const ANSWER_OVERHEAD_BYTES = 32;
+const REPLY_OVERHEAD_BYTES = 32;
 
 /** The kinds of replies to forwarded commands. The values are part of the wire format: never reuse one. */
-const AnswerKind = { givenBack: 0, reply: 1, lateReply: 2, tooLarge: 3 } as const;
+const ForwardReplyKind = { givenBack: 0, reply: 1, lateReply: 2, tooLarge: 3 } as const;
 
 /** A shard's key counts in one database. */
 export interface DatabaseHint {
@@ -160,9 +160,9 @@ export type PeerMessage =
       readonly part: Uint8Array;
     }
   | { readonly tag: typeof MessageTag.forward; readonly forward: Forward }
-  | { readonly tag: typeof MessageTag.answer; readonly answer: Answer }
+  | { readonly tag: typeof MessageTag.forwardReply; readonly answer: ForwardReply }
   | { readonly tag: typeof MessageTag.hints; readonly hints: Hints }
-  | { readonly tag: typeof MessageTag.mapWanted }
+  | { readonly tag: typeof MessageTag.mapRequest }
   | { readonly tag: typeof MessageTag.map; readonly map: ClusterMap }
   | { readonly tag: typeof MessageTag.published; readonly published: Published }
   | { readonly tag: typeof MessageTag.members; readonly members: MembersMessage };
@@ -183,11 +183,11 @@ export function decodeMessage(bytes: Uint8Array): PeerMessage {
     }
     case MessageTag.forward:
       return { tag, forward: decodeForward(input) };
-    case MessageTag.answer:
-      return { tag, answer: decodeAnswer(input) };
+    case MessageTag.forwardReply:
+      return { tag, answer: decodeForwardReply(input) };
     case MessageTag.hints:
       return { tag, hints: decodeHints(input) };
-    case MessageTag.mapWanted:
+    case MessageTag.mapRequest:
       return { tag };
     case MessageTag.map:
       return { tag, map: decodeMap(input.take(input.remaining), "a peer's message") };
@@ -285,17 +285,17 @@ function decodeForwardedCommand(input: ByteReader): Forward {
   return { id, group, opcode, slot: decodeDatabase(input, field), origin, args };
 }
 
-export function encodeAnswer(answer: Answer): Uint8Array {
+export function encodeForwardReply(answer: ForwardReply): Uint8Array {
   const { reply, tooLargeBytes } = answer;
-  const out = writerFor(ANSWER_OVERHEAD_BYTES + (reply === undefined ? 0 : replyBytes(reply)));
-  out.u8(MessageTag.answer);
+  const out = writerFor(REPLY_OVERHEAD_BYTES + (reply === undefined ? 0 : replyBytes(reply)));
+  out.u8(MessageTag.forwardReply);
   out.u64(answer.id);
   if (tooLargeBytes !== undefined) {
-    out.u8(AnswerKind.tooLarge);
+    out.u8(ForwardReplyKind.tooLarge);
     out.u32(tooLargeBytes);
-  } else if (reply === undefined) out.u8(AnswerKind.givenBack);
+  } else if (reply === undefined) out.u8(ForwardReplyKind.givenBack);
   else {
-    out.u8(answer.late === true ? AnswerKind.lateReply : AnswerKind.reply);
+    out.u8(answer.late === true ? ForwardReplyKind.lateReply : ForwardReplyKind.reply);
     encodeReply(out, reply);
     if (answer.scriptCalls !== undefined) encodeScriptCalls(out, answer.scriptCalls);
   }
@@ -306,15 +306,15 @@ export function encodeAnswer(answer: Answer): Uint8Array {
  * The decoded reply stays valid after the frame's buffer is reused, because it may have to wait for earlier replies on
  * its connection.
  */
-export function decodeAnswer(input: ByteReader): Answer {
+export function decodeForwardReply(input: ByteReader): ForwardReply {
   const id = input.u64();
   const kind = input.u8();
-  if (kind === AnswerKind.givenBack) return { id, reply: undefined };
-  if (kind === AnswerKind.tooLarge) return { id, reply: undefined, tooLargeBytes: input.u32() };
-  if (kind > AnswerKind.tooLarge) throw new RangeError(`answer of kind ${kind}`);
+  if (kind === ForwardReplyKind.givenBack) return { id, reply: undefined };
+  if (kind === ForwardReplyKind.tooLarge) return { id, reply: undefined, tooLargeBytes: input.u32() };
+  if (kind > ForwardReplyKind.tooLarge) throw new RangeError(`answer of kind ${kind}`);
   const rest = new ByteReader(copyOf(input.take(input.remaining)));
   const reply = withScriptCalls(decodeReply(rest), rest.remaining === 0 ? undefined : decodeScriptCalls(rest));
-  return { id, reply, late: kind === AnswerKind.lateReply };
+  return { id, reply, late: kind === ForwardReplyKind.lateReply };
 }
 
 function encodeScriptCalls(out: ByteWriter, { lines, omitted }: ScriptCalls): void {
@@ -414,8 +414,8 @@ export function decodeHints(input: ByteReader): Hints {
   return { mapVersion, draining, groups, wallMs, abstains, ...(levels && { levels }) };
 }
 
-export function encodeMapWanted(): Uint8Array {
-  return new Uint8Array([MessageTag.mapWanted]);
+export function encodeMapRequest(): Uint8Array {
+  return new Uint8Array([MessageTag.mapRequest]);
 }
 
 export function encodeMapMessage(map: Uint8Array): Uint8Array {

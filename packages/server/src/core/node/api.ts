@@ -1,7 +1,7 @@
 import type { GroupId, NodeId, Slot } from "../base/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
 import type { Reply } from "../command/index.ts";
-import type { Gate } from "../gate/index.ts";
+import type { AdmissionControl } from "../gate/index.ts";
 import type { LeaderHint } from "../leadership/index.ts";
 import type { Published } from "../messages/index.ts";
 import type { Request } from "../replica/index.ts";
@@ -31,7 +31,7 @@ export interface NodeApi {
   leaderOf(group: GroupId): LeaderHint | undefined;
   isUp(node: NodeId): boolean;
   /** Returns true if that node's replica of the group is corrupt, and therefore votes but serves no requests. */
-  abstains(node: NodeId, group: GroupId): boolean;
+  isVoteOnly(node: NodeId, group: GroupId): boolean;
   /** Registers a listener that is called after `map` has been replaced by a newer one. */
   onMap(listener: () => void): void;
 
@@ -46,7 +46,7 @@ export interface NodeApi {
    */
   execute(request: Request): void;
   /** Admission control. The caller must be admitted before it does expensive work or executes an expensive write. */
-  readonly gate: Pick<Gate, "run" | "begin" | "end">;
+  readonly admission: Pick<AdmissionControl, "run" | "begin" | "end">;
   /** Estimates the bytes that a write makes each replica read or copy beyond its arguments, or 0 if it is cheap. */
   costOf(request: Request): number;
   /** Asks the shard's leader how far each replica has got, for WAIT. Completes with undefined if the query fails. */
@@ -83,17 +83,17 @@ export interface NodeApi {
   /** Collects the status model and returns its public form. */
   status(): NodeStatus;
   readonly latencySources: readonly LatencySource[];
-  /** Logs a warning about a client or a peer, at most once in COMPLAINT_REPEAT_MS for each `key`. */
-  complain(key: string, message: string, fields: Readonly<Record<string, unknown>>): void;
+  /** Logs a warning about a client or a peer, at most once in LOG_REPEAT_MS for each `key`. */
+  warnRateLimited(key: string, message: string, fields: Readonly<Record<string, unknown>>): void;
 
   // --- The event loop
 
   /** The current time on the monotonic clock. */
   readonly nowMs: number;
   /** Registers a listener that is called at the end of every iteration, when buffered output must be written. */
-  onPassEnd(listener: () => void): void;
+  onIterationEnd(listener: () => void): void;
   /** Registers a listener that is called within an iteration, for each tick that the node processes. */
   onTick(listener: TickListener): void;
   /** Schedules an iteration. Code that produces output outside an iteration must call this. */
-  requestPass(): void;
+  requestIteration(): void;
 }

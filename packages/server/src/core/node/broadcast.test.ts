@@ -24,8 +24,8 @@ function broadcastOf(nodes: readonly NodeId[]): { broadcast: Broadcast; sent: Se
     isUp: () => true,
   };
   const map = { current: { nodes: new Map(nodes.map((node) => [node, {}])) } as unknown as ClusterMap };
-  const requestPass = (): void => void (counts.passes += 1);
-  return { broadcast: new Broadcast({ self: SELF, env: { requestPass }, links, map }), sent, counts };
+  const requestIteration = (): void => void (counts.passes += 1);
+  return { broadcast: new Broadcast({ self: SELF, env: { requestIteration }, links, map }), sent, counts };
 }
 
 const published = (bytes: number): Published => ({

@@ -13,7 +13,7 @@ export const PUBLISHED_QUEUE_BYTES_MAX: number = 8 * MIB;
 
 interface BroadcastDependencies {
   readonly self: NodeId;
-  readonly env: Pick<Env, "requestPass">;
+  readonly env: Pick<Env, "requestIteration">;
   readonly links: PeerLinks;
   readonly map: CurrentMap;
 }
@@ -54,7 +54,7 @@ export class Broadcast {
       links.flush();
       this.#unflushedBytes = 0;
     }
-    env.requestPass();
+    env.requestIteration();
   }
 
   /** Delivers a message to the local listeners. Its bytes are valid only during the call. */

@@ -1,6 +1,6 @@
 import { DurationHistogram, type GroupId } from "../base/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
-import type { Gate } from "../gate/index.ts";
+import type { AdmissionControl } from "../gate/index.ts";
 import type { LeaderHints, Leadership } from "../leadership/index.ts";
 import type { Log } from "../log/index.ts";
 import type { RaftCore, RaftEvents } from "../raft/index.ts";
@@ -28,7 +28,7 @@ interface EventLoopDependencies {
   readonly log: Log;
   readonly store: Store;
   readonly links: PeerLinks;
-  readonly gate: Gate;
+  readonly admission: AdmissionControl;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly scheduler: ReplicaScheduler;
   readonly host: ReplicaHost;
@@ -71,7 +71,7 @@ export class EventLoop {
    */
   tick(elapsedTicks: number): void {
     this.#ticks.next(elapsedTicks);
-    this.#deps.env.requestPass();
+    this.#deps.env.requestIteration();
   }
 
   /** The number of ticks from the last processed tick to the next one that must be processed. */
@@ -81,40 +81,40 @@ export class EventLoop {
 
   /** Proposes queued requests, runs the Raft core, writes to the log and to peers, applies entries and replies. */
   runIteration(): void {
-    const { env, raft, raftEvents, log, store, links, gate, scheduler, host, requests, hints } = this.#deps;
+    const { env, raft, raftEvents, log, store, links, admission, scheduler, host, requests, hints } = this.#deps;
     const startedMs = env.monotonicMs();
     if (this.#ticks.take()) this.#processTick();
     requests.takeBack();
     scheduler.feed();
     let more = true;
     for (let round = 0; more && round < EXEC_ROUNDS_MAX; round += 1) more = raft.exec(raftEvents);
-    if (more) env.requestPass();
+    if (more) env.requestIteration();
     log.flush();
     links.flush();
     scheduler.work();
-    gate.pass();
-    store.pass();
+    admission.runIteration();
+    store.runIteration();
     // Hints carry the map's version, so other nodes fetch a new map now instead of after the next periodic hints.
     if (host.takeNewMapFlag()) hints.send();
     for (const listener of this.#endListeners) listener();
     // Applying may have produced replies to forwarded requests. They must not wait for the next iteration.
     links.flush();
-    requests.pumpAnswers();
+    requests.pumpReplies();
     this.iterations.recordMs(env.monotonicMs() - startedMs);
   }
 
   #processTick(): void {
-    const { env, log, store, gate, requests, hints, leadership, mapChanges } = this.#deps;
+    const { env, log, store, admission, requests, hints, leadership, mapChanges } = this.#deps;
     const { count } = this.#ticks;
-    if (this.#ticks.taken === 1) leadership.claim();
+    if (this.#ticks.taken === 1) leadership.campaignWherePreferred();
     const nowMs = env.monotonicMs();
     hints.tick(nowMs);
     this.#tickReplicas(nowMs);
     // Clock skew is checked on every tick, because log time follows the leader's clock and can never go back.
     if (hints.clock.changed(env)) hints.send();
-    if (hints.clock.saidAstray) leadership.handOver();
+    if (hints.clock.reportedSkewed) leadership.transferAll();
     leadership.tick(count);
-    log.roomIsScarce(hints.fitness.diskFull);
+    log.setDiskNearlyFull(hints.eligibility.diskFull);
     log.tick();
     store.tick();
     this.#deps.bootstrapBarrier.check();
@@ -122,13 +122,13 @@ export class EventLoop {
     this.#deps.reconciler.reconcile();
     this.#deps.upgrade.tick();
     requests.tick();
-    gate.others.tick(nowMs);
+    admission.foregroundLoad.tick(nowMs);
     this.#ticks.notifyListeners(nowMs);
     if (count % HINT_TICKS === 0) {
       hints.send();
       this.#deps.members.tick();
-      if (hints.fitness.diskFull) leadership.handOver();
-      if (!hints.fitness.shuttingDown) mapChanges.retry();
+      if (hints.eligibility.diskFull) leadership.transferAll();
+      if (!hints.eligibility.shuttingDown) mapChanges.retry();
     }
   }
 
@@ -137,7 +137,7 @@ export class EventLoop {
     const { raft, replicas, requests, hints } = this.#deps;
     let isQuiescent = requests.waiting === 0;
     for (const replica of replicas.values()) {
-      const isActive = raft.tick(replica.group, hints.calm.restAfterTicks(replica, nowMs));
+      const isActive = raft.tick(replica.group, hints.quiescence.quiesceAfterTicks(replica, nowMs));
       if (isActive) isQuiescent = false;
       // Quiescent replicas are ticked less often, and staggered by group.
       const isDue = (this.#ticks.count + replica.group * QUIESCENT_TICK_INTERVAL) % HINT_TICKS === 0;

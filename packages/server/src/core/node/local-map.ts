@@ -1,7 +1,7 @@
 import { type GroupId, hashSlotOf, META_GROUP, type NodeId, SLOT_COUNT, type Slot } from "../base/index.ts";
-import { type ClusterMap, type CurrentMap, comesFrom, encodeMap, type NodeInfo } from "../cluster/index.ts";
+import { type ClusterMap, type CurrentMap, encodeMap, isSuccessorOf, type NodeInfo } from "../cluster/index.ts";
 import type { PeerLinks } from "../env/index.ts";
-import { encodeMapMessage, encodeMapWanted } from "../messages/index.ts";
+import { encodeMapMessage, encodeMapRequest } from "../messages/index.ts";
 
 /**
  * This node's copy of the cluster map. A node that hosts a replica of the meta group gets a new map by applying the
@@ -67,7 +67,7 @@ export class LocalMap implements CurrentMap {
   }
 
   peerHas(node: NodeId, version: number): void {
-    if (version > this.#current.version) this.#links.send(node, encodeMapWanted());
+    if (version > this.#current.version) this.#links.send(node, encodeMapRequest());
   }
 
   sendTo(node: NodeId): void {
@@ -75,7 +75,7 @@ export class LocalMap implements CurrentMap {
   }
 
   receive(map: ClusterMap): void {
-    if (comesFrom(map, this.#current)) this.update(map);
+    if (isSuccessorOf(map, this.#current)) this.update(map);
   }
 
   #overlay(info: NodeInfo): void {

@@ -30,17 +30,17 @@ export class LogEvents implements LogHandler {
   onSlowWrite(runningMs: number): void {
     const { env, hints, leadership } = this.#deps;
     env.log("warn", "a log write is slow: transferring leadership to other nodes", { runningMs });
-    hints.fitness.diskWasSlow(env.monotonicMs());
+    hints.eligibility.diskWasSlow(env.monotonicMs());
     hints.send();
-    leadership.handOver();
-    env.requestPass();
+    leadership.transferAll();
+    env.requestIteration();
   }
 
   /** Flushes the store to SSTables, after which the replicas can release the entries that they have applied. */
   onPressure(groups: readonly GroupId[]): void {
     const { store, replicas } = this.#deps;
     if (!groups.some((group) => replicas.get(group)?.serves)) return;
-    store.settle(() => {
+    store.flushToTables(() => {
       for (const replica of replicas.values()) replica.release();
     });
   }

@@ -1,15 +1,15 @@
 import { type ClusterId, clusterId, META_GROUP, type Slot, utf8Bytes } from "../base/index.ts";
 import {
-  type Claim,
+  admitNode,
   encodeMembersChange,
   encodeUsersChange,
-  firstIdOf,
-  type Knock,
-  letIn,
+  type JoinCredentials,
+  type JoinReply,
+  type JoinRequest,
   type MembersChange,
-  mayBegin,
+  mayTakePlannedId,
   type NodeInfo,
-  type Verdict,
+  originalIdOf,
 } from "../cluster/index.ts";
 import type { CommandSpec, Reply } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
@@ -61,17 +61,22 @@ export class MapChanges {
    * Handles a join request from a node with a new data directory. `begun` is true if this node's own directory is
    * bootstrapped.
    */
-  onJoinRequest(knock: Knock, claim: Claim, begun: boolean, answer: (verdict: Verdict) => void): void {
+  onJoinRequest(
+    knock: JoinRequest,
+    claim: JoinCredentials,
+    begun: boolean,
+    answer: (verdict: JoinReply) => void,
+  ): void {
     const { map } = this.#deps;
-    const reply = (verdict: Omit<Verdict, "cluster">): void => answer({ ...verdict, cluster: map.current.clusterId });
+    const reply = (verdict: Omit<JoinReply, "cluster">): void => answer({ ...verdict, cluster: map.current.clusterId });
     const { info, plan } = knock;
-    if (plan !== undefined && plan.cluster !== firstIdOf(map.current)) {
+    if (plan !== undefined && plan.cluster !== originalIdOf(map.current)) {
       // If neither node is bootstrapped, the handshake that follows reports the mismatch.
       return reply(begun ? { kind: "other", detail: this.#self.name } : { kind: "begin" });
     }
-    if (mayBegin(map.current, knock)) return reply({ kind: begun ? "free" : "begin" });
+    if (mayTakePlannedId(map.current, knock)) return reply({ kind: begun ? "free" : "begin" });
     this.changeMembers(
-      (draft) => letIn(draft, info, { ...claim, founder: plan !== undefined }),
+      (draft) => admitNode(draft, info, { ...claim, founder: plan !== undefined }),
       (result) => {
         // Only ERR is a definite rejection. After any other error the joining node must retry.
         if (result.type === "error")

@@ -1,5 +1,5 @@
 import { REQUEST_MS_MAX } from "../base/index.ts";
-import { type CurrentMap, MAP_CONFLICT, type MembersChange, MembersDraft } from "../cluster/index.ts";
+import { type CurrentMap, MAP_CONFLICT, type MembersChange, MembershipDraft } from "../cluster/index.ts";
 import { type ErrorReply, err, errorReply, OK, type Reply } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
 
@@ -10,7 +10,7 @@ const MEMBER_CHANGES_WAITING_MAX = 64;
  * Applies a change to the draft, or returns the reason why it is not possible. The function is called again after a
  * conflict with a concurrent change, so it must not fail if its change has already been made.
  */
-export type ChangeMembers = (draft: MembersDraft) => string | undefined;
+export type ChangeMembers = (draft: MembershipDraft) => string | undefined;
 
 /** The connection to the meta group. */
 export interface MembersProposer {
@@ -83,7 +83,7 @@ export class MemberChanges {
 
   #attempt(waiting: PendingChange): void {
     waiting.awaited = undefined;
-    const draft = new MembersDraft(this.#map.current);
+    const draft = new MembershipDraft(this.#map.current);
     const problem = waiting.make(draft);
     if (problem !== undefined) return this.#finish(waiting, err(problem));
     if (draft.change === undefined) return this.#finish(waiting, OK);

@@ -81,7 +81,7 @@ class World {
     };
     this.members = new MembershipController({
       self: SELF,
-      env: { monotonicMs: () => this.nowMs, log: () => undefined, requestPass: () => undefined },
+      env: { monotonicMs: () => this.nowMs, log: () => undefined, requestIteration: () => undefined },
       raft: { progress: () => this.progress, wake: (group: GroupId) => this.woken.push(group) } as unknown as RaftCore,
       log: { last: () => index(1) },
       links,

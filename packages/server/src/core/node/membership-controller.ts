@@ -1,7 +1,7 @@
 import {
   type GroupId,
   type Index,
-  LEVEL_FIRST,
+  LEVEL_1,
   META_GROUP,
   NO_REPLICA,
   type NodeId,
@@ -30,7 +30,7 @@ const REPORT_MS_MAX = 2_000;
 
 interface ControllerDependencies {
   readonly self: NodeId;
-  readonly env: Pick<Env, "monotonicMs" | "log" | "requestPass">;
+  readonly env: Pick<Env, "monotonicMs" | "log" | "requestIteration">;
   readonly raft: RaftCore;
   readonly log: Pick<Log, "last">;
   readonly links: PeerLinks;
@@ -151,7 +151,7 @@ export class MembershipController {
 
   /** Returns none at format level 1, because release 0.1.0 can neither decode the report nor act on it. */
   #corruptReplicas(): ReplicaId[] {
-    if (this.#deps.upgrade.levels.least === LEVEL_FIRST) return [];
+    if (this.#deps.upgrade.levels.least === LEVEL_1) return [];
     return [...this.#deps.replicas.values()].filter(({ damage }) => damage !== undefined).map(({ id }) => id);
   }
 
@@ -199,7 +199,7 @@ export class MembershipController {
     if (replica.configurations !== step.mark.changes) return;
     if (step.kind === "transfer") {
       raft.transferLeader(step.group, step.to);
-      return env.requestPass();
+      return env.requestIteration();
     }
     const { addLearner, promote, remove } = step.change;
     const knows = (id: typeof addLearner): boolean =>

@@ -2,7 +2,7 @@ import type { GroupId, NodeId, Slot } from "../base/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
 import { type Reply, SLOT_NOT_SERVED } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
-import type { Gate } from "../gate/index.ts";
+import type { AdmissionControl } from "../gate/index.ts";
 import type { LeaderHint } from "../leadership/index.ts";
 import type { Log } from "../log/index.ts";
 import type { Published } from "../messages/index.ts";
@@ -28,7 +28,7 @@ export class Node implements NodeApi {
   readonly env: Env;
   readonly raft: RaftCore;
   readonly log: Log;
-  readonly gate: Gate;
+  readonly admission: AdmissionControl;
   readonly components: NodeComponents;
 
   constructor(options: NodeOptions) {
@@ -37,7 +37,7 @@ export class Node implements NodeApi {
     this.raft = options.raft;
     this.log = options.log;
     this.components = wireNode(options);
-    this.gate = this.components.gate;
+    this.admission = this.components.admission;
   }
 
   // --- Topology
@@ -62,7 +62,7 @@ export class Node implements NodeApi {
     return this.components.hints.isUp(node);
   }
 
-  abstains(node: NodeId, group: GroupId): boolean {
+  isVoteOnly(node: NodeId, group: GroupId): boolean {
     return this.components.hints.abstains(node, group);
   }
 
@@ -142,7 +142,7 @@ export class Node implements NodeApi {
     return this.components.collector.latencySources;
   }
 
-  complain(key: string, message: string, fields: Readonly<Record<string, unknown>>): void {
+  warnRateLimited(key: string, message: string, fields: Readonly<Record<string, unknown>>): void {
     this.components.complaints.log(this.env.monotonicMs(), "warn", key, message, fields);
   }
 
@@ -152,7 +152,7 @@ export class Node implements NodeApi {
     return this.env.monotonicMs();
   }
 
-  onPassEnd(listener: () => void): void {
+  onIterationEnd(listener: () => void): void {
     this.components.loop.onIterationEnd(listener);
   }
 
@@ -160,8 +160,8 @@ export class Node implements NodeApi {
     this.components.loop.onTick(listener);
   }
 
-  requestPass(): void {
-    this.env.requestPass();
+  requestIteration(): void {
+    this.env.requestIteration();
   }
 
   // --- For the daemon and the simulator
@@ -176,25 +176,25 @@ export class Node implements NodeApi {
 
   /** Set by the daemon, which monitors the disk. While it is true, writes that add data are rejected. */
   get diskFull(): boolean {
-    return this.components.hints.fitness.diskFull;
+    return this.components.hints.eligibility.diskFull;
   }
 
   set diskFull(full: boolean) {
-    this.components.hints.fitness.diskFull = full;
+    this.components.hints.eligibility.diskFull = full;
   }
 
   /**
    * Marks the node as shutting down, and starts leadership transfers. Returns the number of groups that this node still
    * leads and another replica could take over. The caller repeats the call until that is 0, or until it times out.
    */
-  handOver(): number {
+  beginShutdown(): number {
     const { hints, leadership } = this.components;
-    if (!hints.fitness.shuttingDown) {
-      hints.fitness.shuttingDown = true;
+    if (!hints.eligibility.shuttingDown) {
+      hints.eligibility.shuttingDown = true;
       hints.send();
     }
-    const led = leadership.handOver();
-    this.env.requestPass();
+    const led = leadership.transferAll();
+    this.env.requestIteration();
     return led;
   }
 }

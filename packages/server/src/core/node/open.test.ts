@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { clusterId, type GroupId, groupId, nodeId, type ReplicaId, replicaId } from "../base/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
-import type { Space } from "../store/index.ts";
+import type { Keyspace } from "../store/index.ts";
 import { type OpenNodeOptions, openNode } from "./open.ts";
 
 const SELF = nodeId("a".repeat(40));
@@ -16,11 +16,11 @@ const MAP: ClusterMap = {
 
 /** Options with a store that creates keyspaces asynchronously. `system` provides their system rows. */
 function options(system: (name: string) => Uint8Array | undefined): { options: OpenNodeOptions; turn: () => void } {
-  const spaces: Partial<Space>[] = [];
+  const spaces: Partial<Keyspace>[] = [];
   const waiting: (() => void)[] = [];
   const store = {
     spaces,
-    createSpace(group: GroupId, replica: ReplicaId, _rows: unknown, done: () => void) {
+    createKeyspace(group: GroupId, replica: ReplicaId, _rows: unknown, done: () => void) {
       waiting.push(() => {
         spaces.push({ group, replica, system });
         done();

@@ -1,10 +1,10 @@
 import { type GroupId, type Index, index, META_GROUP, NO_REPLICA, type ReplicaId, SherdError } from "../base/index.ts";
 import { type ClusterMap, isRemoved, membersOf, metaSystemRows } from "../cluster/index.ts";
 import type { RecoveredGroup } from "../log/index.ts";
-import { AppliedState, initialSystemRows, keptBehind, putVoterRows } from "../machine/index.ts";
+import { AppliedState, initialSystemRows, keptAfter, putVoteOnlyRows } from "../machine/index.ts";
 import { BOOTSTRAP, type GroupStart } from "../raft/index.ts";
 import { positionWithoutRows, recoverGroup } from "../replica/index.ts";
-import type { Space } from "../store/index.ts";
+import type { Keyspace } from "../store/index.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions } from "./options.ts";
 
@@ -40,7 +40,7 @@ export function openNode(
   failed: (error: unknown) => void,
 ): void {
   const { map, self, store } = options;
-  const removed = store.spaces.filter(({ group, replica }) => isRemoved(map, self.id, group, replica));
+  const removed = store.keyspaces.filter(({ group, replica }) => isRemoved(map, self.id, group, replica));
   dropRemoved(options, removed, () => {
     const missing = missingHere(options, new Set(removed.map(({ group }) => group)));
     const start = (): void => {
@@ -52,7 +52,7 @@ export function openNode(
     };
     if (missing.length === 0) return start();
     // The write-ahead log does not record the creation of a replica, so the store must be flushed to SSTables first.
-    createMissing(options, missing, () => store.settle(start));
+    createMissing(options, missing, () => store.flushToTables(start));
   });
 }
 
@@ -60,12 +60,12 @@ export function openNode(
  * Deletes each replica's log and then its rows, as `ReplicaReconciler` does. Calls `done` immediately if there are
  * none.
  */
-function dropRemoved({ log, store }: OpenNodeOptions, removed: readonly Space[], done: () => void): void {
+function dropRemoved({ log, store }: OpenNodeOptions, removed: readonly Keyspace[], done: () => void): void {
   let left = removed.length;
   if (left === 0) return done();
   for (const space of removed) {
     log.remove(space.group, () =>
-      store.dropSpace(space, () => {
+      store.dropKeyspace(space, () => {
         left -= 1;
         if (left === 0) done();
       }),
@@ -77,7 +77,7 @@ function dropRemoved({ log, store }: OpenNodeOptions, removed: readonly Space[],
 /** Returns the replicas that must be created before the node starts. Throws if a replica has been lost. */
 function missingHere(options: OpenNodeOptions, cleared: ReadonlySet<GroupId>): PlannedReplica[] {
   const { map, self, store, log, bootstrapped } = options;
-  const present = new Set(store.spaces.map(({ group }) => group));
+  const present = new Set(store.keyspaces.map(({ group }) => group));
   const missing = plannedHere(options).filter(({ group }) => !present.has(group));
   // After a membership change, `ReplicaReconciler` creates the replicas. They are not initial members of their groups.
   const changed = map.membership !== undefined;
@@ -111,7 +111,7 @@ function plannedHere(options: OpenNodeOptions): PlannedReplica[] {
 function createMissing(options: OpenNodeOptions, missing: readonly PlannedReplica[], done: () => void): void {
   const [next, ...rest] = missing;
   if (next === undefined) return done();
-  options.store.createSpace(next.group, next.replica, next.rows(), () => createMissing(options, rest, done));
+  options.store.createKeyspace(next.group, next.replica, next.rows(), () => createMissing(options, rest, done));
 }
 
 function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => void): void {
@@ -122,7 +122,7 @@ function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => vo
   const finish = (): void => {
     if (started && resets === 0) ready(node);
   };
-  for (const space of store.spaces) {
+  for (const space of store.keyspaces) {
     const recovered = log.recovered.get(space.group);
     const applied = openApplied(space, recovered, options.map);
     const plan = recoverGroup(space.group, recovered, applied);
@@ -136,7 +136,7 @@ function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => vo
     const start = groupStart(space, applied, plan, options);
     if (!options.bootstrapped && isUntouched(start)) bootstrapBarrier.wait(() => host.open(space, start));
     else host.open(space, start);
-    const kept = keptBehind(space);
+    const kept = keptAfter(space);
     if (kept !== undefined && plan.truncated.index > kept) node.replicaOf(space.group)?.stopVoting();
   }
   const { missingNodes } = bootstrapBarrier;
@@ -154,21 +154,21 @@ function recover(node: Node, options: OpenNodeOptions, ready: (node: Node) => vo
  * entries in between are lost. The rows are then discarded as corrupt, and the replica continues as a voter from the
  * position in its log. The rows of a group's only replica are never discarded: the error is thrown instead.
  */
-function openApplied(space: Space, log: RecoveredGroup | undefined, map: ClusterMap): AppliedState {
+function openApplied(space: Keyspace, log: RecoveredGroup | undefined, map: ClusterMap): AppliedState {
   const read = (): AppliedState => AppliedState.read((name) => space.system(name));
-  const lost = space.damage !== undefined && keptBehind(space) === undefined;
+  const lost = space.corruption !== undefined && keptAfter(space) === undefined;
   if (log === undefined) {
     // Without a log, there is no record of how the replica voted.
-    if (lost) throw space.damage;
+    if (lost) throw space.corruption;
     return read();
   }
   const known = lost ? undefined : read();
   if (known !== undefined && log.truncated.index <= known.index) return known;
   const voters = membersOf(map, space.group).map(({ replica }) => replica);
-  const error = known === undefined ? space.damage : logGapError(space, known, log);
+  const error = known === undefined ? space.corruption : logGapError(space, known, log);
   // Keep the only copy, because some of it may still be readable.
   if ((known?.confState.voters ?? voters).length === 1) throw error;
-  space.giveUp(error as SherdError);
+  space.discardRows(error as SherdError);
   const position = positionWithoutRows(log);
   const confState = known?.confState ?? {
     voters,
@@ -177,12 +177,12 @@ function openApplied(space: Space, log: RecoveredGroup | undefined, map: Cluster
     learnersNext: [],
     autoLeave: false,
   };
-  putVoterRows(space, position, confState, known?.logTimeMs ?? 0, log.truncated.index);
+  putVoteOnlyRows(space, position, confState, known?.logTimeMs ?? 0, log.truncated.index);
   space.applied(position.index);
   return read();
 }
 
-function logGapError({ group }: Space, known: AppliedState, log: RecoveredGroup): SherdError {
+function logGapError({ group }: Keyspace, known: AppliedState, log: RecoveredGroup): SherdError {
   const detail = `Group ${group}: the store is at index ${known.index}, but the log is truncated through index ${log.truncated.index}.`;
   return new SherdError("SHERD_LOG_GAP", detail);
 }
@@ -194,7 +194,7 @@ function isUntouched({ hardState, applied, last }: GroupStart): boolean {
 }
 
 function groupStart(
-  space: Space,
+  space: Keyspace,
   applied: AppliedState,
   plan: ReturnType<typeof recoverGroup>,
   options: OpenNodeOptions,

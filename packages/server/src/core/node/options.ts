@@ -1,7 +1,7 @@
 import type { ClusterMap, DirectoryLevels, NodeInfo } from "../cluster/index.ts";
 import type { CommandSpec } from "../command/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
-import type { GateLimits } from "../gate/index.ts";
+import type { AdmissionLimits } from "../gate/index.ts";
 import type { Log } from "../log/index.ts";
 import type { ShardLimits } from "../machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
@@ -27,5 +27,5 @@ export interface NodeOptions {
   /** Defaults to the production limits. */
   readonly shardLimits?: ShardLimits | undefined;
   /** Defaults to the production limits. */
-  readonly gateLimits?: GateLimits | undefined;
+  readonly admissionLimits?: AdmissionLimits | undefined;
 }

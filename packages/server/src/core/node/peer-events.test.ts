@@ -1,6 +1,12 @@
 import { beforeEach, expect, test } from "vitest";
 import { groupId, nodeId, replicaId, slot, utf8Bytes } from "../base/index.ts";
-import { encodeAnswer, encodeForward, encodeMapMessage, encodeRaft, encodeTransferMessage } from "../messages/index.ts";
+import {
+  encodeForward,
+  encodeForwardReply,
+  encodeMapMessage,
+  encodeRaft,
+  encodeTransferMessage,
+} from "../messages/index.ts";
 import { PeerEvents, type PeerEventsDependencies } from "./peer-events.ts";
 
 const PEER = nodeId("a".repeat(40));
@@ -21,7 +27,7 @@ beforeEach(() => {
   };
   const replica = { group: GROUP, id: replicaId(7), stopped: undefined, transfers: { receive: take } };
   const deps = {
-    env: { requestPass: () => {}, monotonicMs: () => 0 },
+    env: { requestIteration: () => {}, monotonicMs: () => 0 },
     complaints: { log: () => (warned += 1) },
     raft: { step: take },
     requests: { onForward: take, onAnswer: take },
@@ -58,6 +64,6 @@ test("messages for an unknown group or for an earlier replica are dropped silent
   expect([taken, warned]).toEqual([[], 0]);
   messages.onMessage(PEER, encodeTransferMessage(GROUP, replicaId(1), replicaId(7), new Uint8Array([5])));
   messages.onMessage(PEER, encodeRaft(GROUP, new Uint8Array([6])));
-  messages.onMessage(PEER, encodeAnswer({ id: 8, reply: undefined }));
+  messages.onMessage(PEER, encodeForwardReply({ id: 8, reply: undefined }));
   expect(taken).toEqual([[1, new Uint8Array([5])], [3, new Uint8Array([6])], [{ id: 8, reply: undefined }]]);
 });

@@ -1,4 +1,4 @@
-import type { Complaints, GroupId, NodeId } from "../base/index.ts";
+import type { GroupId, NodeId, RateLimitedLog } from "../base/index.ts";
 import type { NodeInfo } from "../cluster/index.ts";
 import type { Env, PeerLinks, PeerLinksHandler } from "../env/index.ts";
 import type { LeaderHints, Leadership } from "../leadership/index.ts";
@@ -27,7 +27,7 @@ export interface PeerEventsDependencies {
   readonly broadcast: Broadcast;
   readonly members: MembershipController;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly complaints: Complaints;
+  readonly complaints: RateLimitedLog;
 }
 
 /**
@@ -48,7 +48,7 @@ export class PeerEvents implements PeerLinksHandler {
     const { requests, links, env } = this.#deps;
     // Hints arrive constantly and must not end quiescence, so any response to them is sent without an iteration.
     if (message?.tag === MessageTag.hints && requests.waiting + requests.forwarded === 0) links.flush();
-    else env.requestPass();
+    else env.requestIteration();
   }
 
   onUp(node: NodeId): void {
@@ -56,10 +56,10 @@ export class PeerEvents implements PeerLinksHandler {
     bootstrapBarrier.onHandshake(node);
     hints.linkUp(node);
     hints.send();
-    leadership.claim();
+    leadership.campaignWherePreferred();
     for (const group of replicas.keys()) requests.retry(group);
     if (!map.isCurrent) mapChanges.retry();
-    env.requestPass();
+    env.requestIteration();
   }
 
   /** `refused` means that the peer's host refuses connections, so the peer's process has exited. */
@@ -70,7 +70,7 @@ export class PeerEvents implements PeerLinksHandler {
     requests.onLinkDown(node);
     leadership.unreachable(node);
     if (refused) leadership.nodeGone(node);
-    env.requestPass();
+    env.requestIteration();
   }
 
   /** Called with the addresses that a peer reported in a handshake. */
@@ -105,13 +105,13 @@ export class PeerEvents implements PeerLinksHandler {
       }
       case MessageTag.forward:
         return deps.requests.onForward(from, message.forward);
-      case MessageTag.answer:
+      case MessageTag.forwardReply:
         return deps.requests.onAnswer(message.answer);
       case MessageTag.hints:
         deps.map.peerHas(from, message.hints.mapVersion);
         deps.upgrade.heard(from, message.hints.levels);
         return deps.hints.receive(from, message.hints);
-      case MessageTag.mapWanted:
+      case MessageTag.mapRequest:
         return deps.map.sendTo(from);
       case MessageTag.map:
         return deps.map.receive(message.map);

@@ -11,7 +11,7 @@ import type { PersistQueue } from "./persist.ts";
 const MSG_SNAPSHOT = 7;
 
 export interface RaftEventsDependencies {
-  readonly env: Pick<Env, "requestPass">;
+  readonly env: Pick<Env, "requestIteration">;
   readonly raft: RaftCore;
   readonly log: Log;
   readonly links: PeerLinks;
@@ -75,16 +75,16 @@ export class RaftEventRouter implements RaftEvents {
     this.#deps.replicas.get(group)?.onRole(role, leader, term);
   }
 
-  onEntriesWanted(group: GroupId, peer: ReplicaId, from: Index, to: Index, bytesMax: number): void {
+  onEntriesNeeded(group: GroupId, peer: ReplicaId, from: Index, to: Index, bytesMax: number): void {
     const { env, log, raft } = this.#deps;
     log.read(group, from, to, bytesMax, (entries) => {
       raft.provideEntries(group, peer, entries);
-      env.requestPass();
+      env.requestIteration();
     });
   }
 
-  onSnapshotWanted(group: GroupId, peer: ReplicaId, atLeast: Index): void {
-    this.#deps.replicas.get(group)?.onSnapshotWanted(peer, atLeast);
+  onSnapshotNeeded(group: GroupId, peer: ReplicaId, atLeast: Index): void {
+    this.#deps.replicas.get(group)?.onSnapshotNeeded(peer, atLeast);
   }
 
   onConfState(group: GroupId, confState: ConfState): void {

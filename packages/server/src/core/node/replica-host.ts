@@ -1,17 +1,17 @@
 import { type GroupId, type Index, META_GROUP, type NodeId, type ReplicaId, type Slot, utf8 } from "../base/index.ts";
-import { type ClusterMap, MetaMachine, nodeOf } from "../cluster/index.ts";
+import { type ClusterMap, MetaStateMachine, nodeOf } from "../cluster/index.ts";
 import type { CommandSpec } from "../command/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
-import type { Gate } from "../gate/index.ts";
+import type { AdmissionControl } from "../gate/index.ts";
 import type { LeaderHints } from "../leadership/index.ts";
 import type { Log } from "../log/index.ts";
-import { KeyspaceCounts, ShardMachine, type StateMachine, VoterMachine } from "../machine/index.ts";
+import { KeyspaceStatistics, ShardStateMachine, type StateMachine, VoteOnlyStateMachine } from "../machine/index.ts";
 import { encodeTransferMessage } from "../messages/index.ts";
 import type { GroupStart, RaftCore, RaftEvents } from "../raft/index.ts";
-import { type NodeSite, Replica, type Rerouted } from "../replica/index.ts";
+import { type HostingNode, Replica, type Rerouted } from "../replica/index.ts";
 import type { Requests } from "../routing/index.ts";
 import type { Effect } from "../script/index.ts";
-import type { Space, Store } from "../store/index.ts";
+import type { Keyspace, Store } from "../store/index.ts";
 import type { Broadcast } from "./broadcast.ts";
 import type { LocalMap } from "./local-map.ts";
 import type { NodeOptions } from "./options.ts";
@@ -27,7 +27,7 @@ const SCRIPT_LOG_BYTES_MAX = 1_024;
 
 interface HostDependencies {
   readonly links: PeerLinks;
-  readonly gate: Gate;
+  readonly admission: AdmissionControl;
   readonly map: LocalMap;
   /** Only the host modifies these two maps, which have the same keys. Other components read them. */
   readonly replicas: Map<GroupId, Replica>;
@@ -43,15 +43,15 @@ interface HostDependencies {
 }
 
 /** Opens and closes the replicas of a node, and provides the services that they need from it. */
-export class ReplicaHost implements NodeSite {
+export class ReplicaHost implements HostingNode {
   readonly env: Env;
   readonly raft: RaftCore;
   readonly log: Log;
   readonly store: Store;
-  readonly gate: Gate;
-  readonly transferTurns: TransferLocks = new TransferLocks();
+  readonly admission: AdmissionControl;
+  readonly transferLocks: TransferLocks = new TransferLocks();
   /** All shards on this node count into this. */
-  readonly keyspaceCounts: KeyspaceCounts = new KeyspaceCounts();
+  readonly keyspaceCounts: KeyspaceStatistics = new KeyspaceStatistics();
   activeExpiry = true;
   snapshotSentBytes = 0;
   readonly #options: NodeOptions;
@@ -63,26 +63,26 @@ export class ReplicaHost implements NodeSite {
     this.raft = options.raft;
     this.log = options.log;
     this.store = options.store;
-    this.gate = deps.gate;
+    this.admission = deps.admission;
     this.#options = options;
     this.#deps = deps;
   }
 
   /** Starts a replica. `start` is the Raft state that was recovered from the log and the store. */
-  open(space: Space, start: GroupStart): void {
+  open(space: Keyspace, start: GroupStart): void {
     const { replicas, persists, raftEvents } = this.#deps;
     const replica = new Replica(this, space);
     // The Raft core reports only changes of the term.
     replica.term = start.hardState.term;
     const persist = new PersistQueue(replica, this.raft, this.log, start.hardState, (group, messages) => {
       for (const message of messages) raftEvents.onMessage(group, message);
-      this.env.requestPass();
+      this.env.requestIteration();
     });
     replicas.set(space.group, replica);
     persists.set(space.group, persist);
     this.raft.open(start);
     replica.opened();
-    this.env.requestPass();
+    this.env.requestIteration();
   }
 
   /** Stops a replica that was removed from its group, and reroutes the requests that were waiting for it. */
@@ -141,14 +141,14 @@ export class ReplicaHost implements NodeSite {
     if (node === undefined || from === undefined) return;
     this.snapshotSentBytes += bytes.length;
     this.#deps.links.send(node, encodeTransferMessage(group, from, to, bytes));
-    this.env.requestPass();
+    this.env.requestIteration();
   }
 
-  makeMachine(space: Space): StateMachine {
-    if (space.damage !== undefined) return new VoterMachine(space);
-    if (space.group === META_GROUP) return new MetaMachine(space, (map) => this.#onMapApplied(map));
+  createStateMachine(space: Keyspace): StateMachine {
+    if (space.corruption !== undefined) return new VoteOnlyStateMachine(space);
+    if (space.group === META_GROUP) return new MetaStateMachine(space, (map) => this.#onMapApplied(map));
     const { map, requests, commandOf } = this.#deps;
-    return new ShardMachine(this.env, space, commandOf, this.keyspaceCounts, this.#options.shardLimits, {
+    return new ShardStateMachine(this.env, space, commandOf, this.keyspaceCounts, this.#options.shardLimits, {
       engine: this.#options.scripts,
       shardOf: (slot: Slot) => map.shardOf(slot),
       onEffect: (effect) => this.#onScriptEffect(effect),

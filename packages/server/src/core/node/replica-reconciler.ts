@@ -10,10 +10,10 @@ import type { ReplicaHost } from "./replica-host.ts";
 
 interface ReconcilerDependencies {
   readonly self: NodeId;
-  readonly env: Pick<Env, "log" | "requestPass">;
+  readonly env: Pick<Env, "log" | "requestIteration">;
   readonly map: CurrentMap;
   readonly log: Pick<Log, "remove">;
-  readonly store: Pick<Store, "spaces" | "createSpace" | "dropSpace" | "settle">;
+  readonly store: Pick<Store, "keyspaces" | "createKeyspace" | "dropKeyspace" | "flushToTables">;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
   readonly host: Pick<ReplicaHost, "open" | "close">;
 }
@@ -50,7 +50,7 @@ export class ReplicaReconciler {
       const planned = members.find(({ node }) => node === self);
       if (planned === undefined) continue;
       // A replica that has rows but is not running is waiting at the `BootstrapBarrier`.
-      const isAtBarrier = store.spaces.some((space) => space.group === group);
+      const isAtBarrier = store.keyspaces.some((space) => space.group === group);
       if (!isAtBarrier) this.#create(group, planned.replica);
     }
   }
@@ -59,16 +59,16 @@ export class ReplicaReconciler {
     const { store, map, env } = this.#deps;
     this.#busy.add(group);
     const rows = group === META_GROUP ? waitingMetaRows(map.current) : waitingSystemRows();
-    store.createSpace(group, replica, rows, (space) =>
+    store.createKeyspace(group, replica, rows, (space) =>
       // The replica's votes and entries go to the write-ahead log, but its creation does not and could not be replayed.
       // So the store must be flushed to SSTables before the replica starts.
-      store.settle(() => {
+      store.flushToTables(() => {
         this.#busy.delete(group);
         env.log("info", "replica created", { group, replica });
         this.#deps.host.open(space, emptyGroupStart(group, replica));
       }),
     );
-    env.requestPass();
+    env.requestIteration();
   }
 
   /**
@@ -81,8 +81,8 @@ export class ReplicaReconciler {
     this.#busy.add(group);
     if (replica.damage !== undefined) this.corruptReplicasRemoved += 1;
     this.#deps.host.close(replica);
-    log.remove(group, () => store.dropSpace(space, () => this.#busy.delete(group)));
-    env.requestPass();
+    log.remove(group, () => store.dropKeyspace(space, () => this.#busy.delete(group)));
+    env.requestIteration();
   }
 }
 

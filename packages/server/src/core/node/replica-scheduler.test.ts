@@ -8,7 +8,7 @@ class World {
   nowMs = 0;
   readonly awake: ReplicaScheduler = new ReplicaScheduler({
     monotonicMs: () => this.nowMs,
-    requestPass: () => void (this.passes += 1),
+    requestIteration: () => void (this.passes += 1),
   });
 
   /** Creates a replica that needs `passes` iterations to apply its entries. */

@@ -8,7 +8,7 @@ type Schedulable = Pick<Replica, "feed" | "work" | "wantsFeed" | "isAwaited" | "
 
 /** Tracks the replicas that have work to do, and runs them in an event-loop iteration. */
 export class ReplicaScheduler {
-  readonly #env: Pick<Env, "requestPass" | "monotonicMs">;
+  readonly #env: Pick<Env, "requestIteration" | "monotonicMs">;
   #runnable: Set<Schedulable> = new Set();
   /** True between `feed` and `work`. A replica that is woken in this phase runs in the current iteration. */
   #collecting = false;
@@ -23,13 +23,13 @@ export class ReplicaScheduler {
    */
   #awaitedUntilMs = 0;
 
-  constructor(env: Pick<Env, "requestPass" | "monotonicMs">) {
+  constructor(env: Pick<Env, "requestIteration" | "monotonicMs">) {
     this.#env = env;
   }
 
   wake(replica: Schedulable): void {
     this.#runnable.add(replica);
-    if (!this.#collecting) this.#env.requestPass();
+    if (!this.#collecting) this.#env.requestIteration();
   }
 
   /** Passes the replicas' queued proposals and reads to the Raft core. Called at the start of an iteration. */

@@ -1,6 +1,6 @@
-import { Complaints, type GroupId, META_GROUP, type Slot } from "../base/index.ts";
+import { type GroupId, META_GROUP, RateLimitedLog, type Slot } from "../base/index.ts";
 import type { CommandSpec } from "../command/index.ts";
-import { Gate } from "../gate/index.ts";
+import { AdmissionControl } from "../gate/index.ts";
 import { LeaderHints, Leadership } from "../leadership/index.ts";
 import type { Replica } from "../replica/index.ts";
 import { Requests } from "../routing/index.ts";
@@ -28,8 +28,8 @@ import { WriteCosts } from "./write-costs.ts";
 export interface NodeComponents {
   readonly map: LocalMap;
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly complaints: Complaints;
-  readonly gate: Gate;
+  readonly complaints: RateLimitedLog;
+  readonly admission: AdmissionControl;
   readonly writeCosts: WriteCosts;
   readonly progressCommand: CommandSpec;
   readonly bootstrapBarrier: BootstrapBarrier;
@@ -55,8 +55,8 @@ export function wireNode(options: NodeOptions): NodeComponents {
   const map = new LocalMap(self, options.map, links);
   const replicas = new Map<GroupId, Replica>();
   const persists = new Map<GroupId, PersistQueue>();
-  const complaints = new Complaints(env);
-  const gate = new Gate({ env, store }, options.gateLimits);
+  const complaints = new RateLimitedLog(env);
+  const admission = new AdmissionControl({ env, store }, options.admissionLimits);
   const numbers = new UniqueNumbers(self.bootCounter);
   const base = {
     self: self.id,
@@ -70,12 +70,12 @@ export function wireNode(options: NodeOptions): NodeComponents {
     replicas,
     persists,
     complaints,
-    gate,
+    admission,
     numbers,
   };
 
   const lookup = { shardOf: (slot: Slot) => map.shardOf(slot), replicaOf: (group: GroupId) => replicas.get(group) };
-  const writeCosts = new WriteCosts({ env, gate, ...lookup });
+  const writeCosts = new WriteCosts({ env, admission, ...lookup });
   const progressCommand = createProgressCommand({ raft, ...lookup });
   const commandOf = (opcode: number): CommandSpec | undefined =>
     opcode === progressCommand.opcode ? progressCommand : options.commandOf(opcode);

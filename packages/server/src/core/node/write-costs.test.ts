@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { groupId, latin1, slot, utf8Bytes, VALUE_BYTES_MAX } from "../base/index.ts";
 import { type CommandSpec, commandByName, TransactionEncoder, transactions } from "../command/index.ts";
-import { GATE_LIMITS, LONG_WRITE_TIMES } from "../gate/index.ts";
+import { ADMISSION_LIMITS, LONG_WRITE_TIMES } from "../gate/index.ts";
 import type { Request } from "../replica/index.ts";
 import { GROWN_VALUE_MS, WriteCosts } from "./write-costs.ts";
 
@@ -20,7 +20,7 @@ beforeEach(() => {
   ]);
   costs = new WriteCosts({
     env: { monotonicMs: () => nowMs },
-    gate: { limits: GATE_LIMITS },
+    admission: { limits: ADMISSION_LIMITS },
     shardOf: () => groupId(1),
     replicaOf: () => ({ machine: { keyspace: { lengthOf: (_slot, key) => lengths.get(latin1(key)) } } }),
   });

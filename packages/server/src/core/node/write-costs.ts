@@ -1,15 +1,15 @@
 import { type GroupId, latin1, type Slot, VALUE_BYTES_MAX } from "../base/index.ts";
 import {
   type CommandSpec,
-  type CommandsIn,
   costsIn,
+  estimatedCostOf,
+  type FutureLengths,
   growthOf,
-  type LengthsAhead,
-  weightOf,
+  type TransactionBody,
   workAtMost,
 } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
-import { type GateLimits, LONG_WRITE_TIMES } from "../gate/index.ts";
+import { type AdmissionLimits, LONG_WRITE_TIMES } from "../gate/index.ts";
 import type { StateMachine } from "../machine/index.ts";
 import type { Request } from "../replica/index.ts";
 
@@ -19,9 +19,9 @@ import type { Request } from "../replica/index.ts";
  */
 export const GROWN_VALUE_MS = 1_000;
 
-export interface WriteCostsSite {
+export interface WriteCostsDependencies {
   readonly env: Pick<Env, "monotonicMs">;
-  readonly gate: { readonly limits: GateLimits };
+  readonly admission: { readonly limits: AdmissionLimits };
   shardOf(slot: Slot): GroupId | undefined;
   replicaOf(
     group: GroupId,
@@ -38,13 +38,13 @@ interface Grown {
  * value lengths that the local replica knows, and takes an unknown length to be 0. It only serves fairness among
  * clients: the shard's leader enforces the limits of an entry, using upper bounds.
  */
-export class WriteCosts implements LengthsAhead {
-  readonly #site: WriteCostsSite;
+export class WriteCosts implements FutureLengths {
+  readonly #dependencies: WriteCostsDependencies;
   /** Values that were recently enlarged a lot, oldest first. */
   readonly #grown: Map<string, Grown> = new Map();
 
-  constructor(site: WriteCostsSite) {
-    this.#site = site;
+  constructor(dependencies: WriteCostsDependencies) {
+    this.#dependencies = dependencies;
   }
 
   /**
@@ -57,25 +57,25 @@ export class WriteCosts implements LengthsAhead {
   }
 
   #ofCommand(spec: CommandSpec, slot: Slot, args: readonly Uint8Array[]): number {
-    const weight = weightOf(spec, slot, args, this);
+    const weight = estimatedCostOf(spec, slot, args, this);
     const growth = growthOf(spec, args);
     if (growth === 0) return weight;
     const key = args[0] as Uint8Array;
     // `growth` adds nothing if the value is already that long.
     const bytes = weight + Math.max(0, growth - this.longest(slot, key));
-    if (growth >= this.#site.gate.limits.costlyWriteBytes) this.#remember(latin1(key), growth);
+    if (growth >= this.#dependencies.admission.limits.expensiveWriteBytes) this.#remember(latin1(key), growth);
     return bytes;
   }
 
   #written(bytes: number): number {
-    return bytes < this.#site.gate.limits.longBytes ? bytes : bytes * LONG_WRITE_TIMES;
+    return bytes < this.#dependencies.admission.limits.longBytes ? bytes : bytes * LONG_WRITE_TIMES;
   }
 
   #costly(bytes: number): number {
-    return bytes < this.#site.gate.limits.costlyWriteBytes ? 0 : bytes;
+    return bytes < this.#dependencies.admission.limits.expensiveWriteBytes ? 0 : bytes;
   }
 
-  #ofTransaction(commands: CommandsIn, slot: Slot): number {
+  #ofTransaction(commands: TransactionBody, slot: Slot): number {
     const costs = costsIn(commands);
     // A later command may read the longest value that an earlier command of the transaction creates.
     const lengths = costs.values.map(({ key }) => Math.max(costs.growthMost, this.longest(slot, key)));
@@ -83,8 +83,8 @@ export class WriteCosts implements LengthsAhead {
   }
 
   longest(slot: Slot, key: Uint8Array): number {
-    const group = this.#site.shardOf(slot);
-    const replica = group === undefined ? undefined : this.#site.replicaOf(group);
+    const group = this.#dependencies.shardOf(slot);
+    const replica = group === undefined ? undefined : this.#dependencies.replicaOf(group);
     const known = replica?.machine.keyspace.lengthOf(slot, key) ?? 0;
     return this.#grown.size === 0 ? known : Math.max(known, this.#grownLately(latin1(key)));
   }
@@ -93,7 +93,7 @@ export class WriteCosts implements LengthsAhead {
   moves(): void {}
 
   #grownLately(key: string): number {
-    const nowMs = this.#site.env.monotonicMs();
+    const nowMs = this.#dependencies.env.monotonicMs();
     for (const [value, { untilMs }] of this.#grown) {
       if (untilMs > nowMs) break;
       this.#grown.delete(value);
@@ -103,7 +103,7 @@ export class WriteCosts implements LengthsAhead {
 
   #remember(key: string, bytes: number): void {
     this.#grown.delete(key);
-    const untilMs = this.#site.env.monotonicMs() + GROWN_VALUE_MS;
+    const untilMs = this.#dependencies.env.monotonicMs() + GROWN_VALUE_MS;
     this.#grown.set(key, { bytes: Math.min(bytes, VALUE_BYTES_MAX), untilMs });
   }
 }

@@ -1,5 +1,5 @@
 import type { ClusterId, ErrorCode, NodeId } from "../base/index.ts";
-import { firstIdOf, type NodeInfo } from "../cluster/index.ts";
+import { type NodeInfo, originalIdOf } from "../cluster/index.ts";
 import type { Hello, Refusal } from "./codec.ts";
 import type { DialTarget, PeerAddress, PeerStream } from "./stream.ts";
 import type { PeersMap } from "./types.ts";
@@ -20,13 +20,13 @@ export class ClusterIdCheck {
 
   constructor(map: PeersMap) {
     this.#current = map.clusterId;
-    this.#first = firstIdOf(map);
+    this.#first = originalIdOf(map);
     this.#former = new Set(map.membership?.former);
   }
 
   update(map: PeersMap): void {
     this.#current = map.clusterId;
-    this.#first = firstIdOf(map);
+    this.#first = originalIdOf(map);
     this.#former = new Set(map.membership?.former);
   }
 

@@ -15,6 +15,6 @@
  *
  * It does not: interpret messages, retransmit lost ones, decide membership, or encrypt.
  */
-export { Knocking } from "./join-client.ts";
+export { JoinClient } from "./join-client.ts";
 export { openPeers } from "./peers.ts";
 export type { NodeAddressBook, PeerIdentity, Peers, PeersDisk, PeersHandler, PeersMap, PeersOptions } from "./types.ts";

@@ -1,15 +1,15 @@
 import { TICK_MS } from "../base/index.ts";
-import type { Knock, Verdict } from "../cluster/index.ts";
+import type { JoinReply, JoinRequest } from "../cluster/index.ts";
 import type { Env, Network } from "../env/index.ts";
 import { parseSeed } from "./seeds.ts";
 import { type PeerAddress, PeerStream, type StreamOwner } from "./stream.ts";
 
 /** Sends a join request for a new data directory to several addresses, and collects the replies. */
-export class Knocking implements StreamOwner {
-  readonly #joinRequest: Knock;
-  readonly #done: (verdicts: readonly Verdict[]) => void;
+export class JoinClient implements StreamOwner {
+  readonly #joinRequest: JoinRequest;
+  readonly #done: (verdicts: readonly JoinReply[]) => void;
   readonly #streams: Set<PeerStream> = new Set();
-  readonly #verdicts: Verdict[] = [];
+  readonly #verdicts: JoinReply[] = [];
   #nowMs = 0;
   #over = false;
 
@@ -18,8 +18,8 @@ export class Knocking implements StreamOwner {
     env: Env,
     network: Pick<Network, "dial">,
     addresses: readonly string[],
-    joinRequest: Knock,
-    done: (verdicts: readonly Verdict[]) => void,
+    joinRequest: JoinRequest,
+    done: (verdicts: readonly JoinReply[]) => void,
   ) {
     this.#joinRequest = joinRequest;
     this.#done = done;
@@ -44,7 +44,7 @@ export class Knocking implements StreamOwner {
     stream.sendJoinRequest(this.#joinRequest);
   }
 
-  onJoinReply(stream: PeerStream, verdict: Verdict): void {
+  onJoinReply(stream: PeerStream, verdict: JoinReply): void {
     this.#verdicts.push(verdict);
     this.#end(stream);
   }
@@ -66,7 +66,7 @@ export class Knocking implements StreamOwner {
     this.#end(stream);
   }
 
-  onKnock(stream: PeerStream): void {
+  onJoinRequest(stream: PeerStream): void {
     this.#end(stream);
   }
 

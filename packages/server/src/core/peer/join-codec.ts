@@ -1,5 +1,5 @@
 import { isHexId, utf8, utf8Bytes } from "../base/index.ts";
-import type { Knock, NodeInfo, Verdict } from "../cluster/index.ts";
+import type { JoinReply, JoinRequest, NodeInfo } from "../cluster/index.ts";
 import { isHost, MalformedPeerBytes } from "./codec.ts";
 
 const JOIN_REPLY_KINDS: readonly unknown[] = [
@@ -9,14 +9,14 @@ const JOIN_REPLY_KINDS: readonly unknown[] = [
   "later",
   "no",
   "other",
-] satisfies Verdict["kind"][];
+] satisfies JoinReply["kind"][];
 const TEXT_CHARACTERS_MAX = 1_024;
 
-export const encodeJoinRequest = (joinRequest: Knock): Uint8Array => utf8Bytes(JSON.stringify(joinRequest));
-export const encodeJoinReply = (verdict: Verdict): Uint8Array => utf8Bytes(JSON.stringify(verdict));
+export const encodeJoinRequest = (joinRequest: JoinRequest): Uint8Array => utf8Bytes(JSON.stringify(joinRequest));
+export const encodeJoinReply = (verdict: JoinReply): Uint8Array => utf8Bytes(JSON.stringify(verdict));
 
-export function readJoinRequest(body: Uint8Array): Knock {
-  const { info, plan, token } = fromJson(body) as Partial<Knock>;
+export function readJoinRequest(body: Uint8Array): JoinRequest {
+  const { info, plan, token } = fromJson(body) as Partial<JoinRequest>;
   const { id, name, directory, bootCounter, addresses } = (info ?? {}) as Partial<NodeInfo>;
   const ids: unknown[] = [id, directory, ...(plan === undefined ? [] : [plan?.cluster, plan?.node])];
   const sound =
@@ -31,15 +31,15 @@ export function readJoinRequest(body: Uint8Array): Knock {
       isPort,
     );
   if (!sound || (token !== undefined && !isText(token))) throw new MalformedPeerBytes("an invalid join request");
-  return { info: info as Knock["info"], ...(plan && { plan }), ...(token !== undefined && { token }) };
+  return { info: info as JoinRequest["info"], ...(plan && { plan }), ...(token !== undefined && { token }) };
 }
 
-export function readJoinReply(body: Uint8Array): Verdict {
-  const { kind, cluster, detail } = fromJson(body) as Partial<Verdict>;
+export function readJoinReply(body: Uint8Array): JoinReply {
+  const { kind, cluster, detail } = fromJson(body) as Partial<JoinReply>;
   if (!JOIN_REPLY_KINDS.includes(kind) || typeof cluster !== "string" || !isHexId(cluster)) {
     throw new MalformedPeerBytes("an invalid reply to a join request");
   }
-  return { kind: kind as Verdict["kind"], cluster, ...(isText(detail) && { detail }) };
+  return { kind: kind as JoinReply["kind"], cluster, ...(isText(detail) && { detail }) };
 }
 
 function fromJson(body: Uint8Array): object {

@@ -1,5 +1,5 @@
 import type { ErrorCode, NodeId } from "../base/index.ts";
-import { type DirectoryLevels, emptiedMax, type NodeInfo } from "../cluster/index.ts";
+import { type DirectoryLevels, type NodeInfo, wipedNodesMax } from "../cluster/index.ts";
 import type { ClusterIdCheck } from "./admission.ts";
 import type { PeerRegistry } from "./book.ts";
 import type { Hello } from "./codec.ts";
@@ -37,23 +37,28 @@ export class HandshakeValidator {
   readonly #clusterIds: ClusterIdCheck;
   readonly #registry: PeerRegistry;
   readonly #levels: DirectoryLevels;
-  readonly #hasBegun: () => boolean;
+  readonly #isBootstrapped: () => boolean;
   /** Names of the nodes that were seen in the other incarnation. */
   readonly #otherIncarnation: Map<NodeId, string> = new Map();
 
   /**
-   * `hasBegun` returns true once this node has passed the bootstrap barrier: enough peers know its directory id for its
+   * `isBootstrapped` returns true once this node has passed the bootstrap barrier: enough peers know its directory id for its
    * replicas to vote.
    */
-  constructor(clusterIds: ClusterIdCheck, registry: PeerRegistry, levels: DirectoryLevels, hasBegun: () => boolean) {
+  constructor(
+    clusterIds: ClusterIdCheck,
+    registry: PeerRegistry,
+    levels: DirectoryLevels,
+    isBootstrapped: () => boolean,
+  ) {
     this.#clusterIds = clusterIds;
     this.#registry = registry;
     this.#levels = levels;
-    this.#hasBegun = hasBegun;
+    this.#isBootstrapped = isBootstrapped;
   }
 
   get advertisedLevels(): Hello["levels"] {
-    return advertisedLevels(this.#levels, this.#hasBegun());
+    return advertisedLevels(this.#levels, this.#isBootstrapped());
   }
 
   /** `members` is the number of nodes in the cluster. */
@@ -92,8 +97,8 @@ export class HandshakeValidator {
     const { ofSender, ofSelf, count } = this.#registry.contradictions(hello);
     this.#otherIncarnation.delete(sender.id);
     if (count === 0) return "same";
-    const many = count > emptiedMax(members);
-    const begun = this.#hasBegun();
+    const many = count > wipedNodesMax(members);
+    const begun = this.#isBootstrapped();
     if (begun && hello.levels?.begun === true) {
       if (!many) return "same";
       // Only members count. Any other sender belongs to a cluster whose membership has changed, and refuses this node

@@ -1,11 +1,11 @@
-import { type ErrorCode, LEVEL_FIRST } from "../base/index.ts";
+import { type ErrorCode, LEVEL_1 } from "../base/index.ts";
 import type { DirectoryLevels } from "../cluster/index.ts";
 import type { Hello } from "./codec.ts";
 import type { PeerStream } from "./stream.ts";
 
 /** The format levels that this node advertises in its hello. A version that supports only level 1 advertises none. */
 export const advertisedLevels = ({ newest, marks: { least } }: DirectoryLevels, begun: boolean): Hello["levels"] =>
-  newest === LEVEL_FIRST ? undefined : { newest, least, begun };
+  newest === LEVEL_1 ? undefined : { newest, least, begun };
 
 /**
  * Checks that this node supports the format level that the sender requires. `refuses us`: it does not, and the sender
@@ -14,7 +14,7 @@ export const advertisedLevels = ({ newest, marks: { least } }: DirectoryLevels, 
  * open.
  */
 export function negotiateLevels(own: DirectoryLevels, { levels }: Hello): "fits" | "refuses us" {
-  const least = levels?.least ?? LEVEL_FIRST;
+  const least = levels?.least ?? LEVEL_1;
   if (least > own.newest) return "refuses us";
   own.raise(least, []);
   return "fits";
@@ -29,7 +29,7 @@ export function tooOld(
   const { least } = own.marks;
   if (newest >= least) return undefined;
   const detail = `the cluster was upgraded to level ${least}, and node ${name} runs a version of sherd that supports only format level ${newest}.`;
-  if (newest > LEVEL_FIRST) return { code: "SHERD_LEVEL_TOO_LOW", detail };
+  if (newest > LEVEL_1) return { code: "SHERD_LEVEL_TOO_LOW", detail };
   // Release 0.1.0 lacks SHERD_LEVEL_TOO_LOW. It shuts down on the code below, but appends advice that does not apply
   // here.
   const advice =

@@ -1,4 +1,4 @@
-import { assert, type Complaints, type NodeId } from "../base/index.ts";
+import { assert, type NodeId, type RateLimitedLog } from "../base/index.ts";
 import type { NodeInfo } from "../cluster/index.ts";
 import type { CloseReason, Env, PeerLinksHandler } from "../env/index.ts";
 import type { PeerRegistry } from "./book.ts";
@@ -78,7 +78,7 @@ export class Link {
   }
 
   /** Logs a warning if the queue has dropped messages since the last call. */
-  logDropped(complaints: Complaints, nowMs: number, peer: string | undefined): void {
+  logDropped(complaints: RateLimitedLog, nowMs: number, peer: string | undefined): void {
     if (this.droppedMessages === 0) return;
     const fields = { peer, queuedBytes: this.queue.bytes, messages: this.droppedMessages };
     const what = "messages to a peer that reads too slowly were dropped";

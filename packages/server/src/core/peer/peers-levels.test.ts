@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { LEVEL_FIRST, LEVEL_NEWEST } from "../base/index.ts";
+import { LEVEL_1, LEVEL_NEWEST } from "../base/index.ts";
 import { NEW_MARKS } from "../cluster/index.ts";
 import type { TestNode } from "./testing/cluster.ts";
 import { expectAllUp, startAll, three } from "./testing/three.ts";
@@ -16,12 +16,12 @@ function restart(node: TestNode, all: readonly TestNode[], newest: number): void
 
 test("until the upgrade is finished, nodes of all versions are accepted, even by marked directories", () => {
   const { cluster, a, b, c, all } = three();
-  a.newest = LEVEL_FIRST;
+  a.newest = LEVEL_1;
   b.marks = NEW_MARKS;
   startAll(all);
   cluster.pass(1_000);
   expectAllUp(all);
-  for (const node of [a, c]) expect(node.marks.marked).toBe(LEVEL_FIRST);
+  for (const node of [a, c]) expect(node.marks.marked).toBe(LEVEL_1);
 });
 
 test("after the upgrade, an old node shuts down with advice; once upgraded, it marks its directory and is accepted", () => {
@@ -34,7 +34,7 @@ test("after the upgrade, an old node shuts down with advice; once upgraded, it m
     node.marks = FINISHED;
     restart(node, all, LEVEL_NEWEST);
   }
-  restart(c, all, LEVEL_FIRST);
+  restart(c, all, LEVEL_1);
   cluster.pass(1_000);
   expect(c.events.at(-1)).toBe("refused SHERD_DATA_OLDER_COPY");
   expect(c.refusal).toMatch(
@@ -58,7 +58,7 @@ test("after the upgrade, an old node shuts down with advice; once upgraded, it m
 
 test("a connected node of an older version is refused when the upgrade is finished without it", () => {
   const { cluster, a, b, c, all } = three();
-  c.newest = LEVEL_FIRST;
+  c.newest = LEVEL_1;
   startAll(all);
   cluster.pass(1_000);
   expectAllUp(all);
@@ -76,5 +76,5 @@ test("a node whose peers are of a later version learns from them that it is too 
   cluster.pass(1_000);
   expect(b.events.at(-1)).toBe("refused SHERD_LEVEL_TOO_LOW");
   expect(b.refusal).toMatch(/node b runs a version of sherd that supports only format level 3/);
-  expect(b.marks.marked).toBe(LEVEL_FIRST);
+  expect(b.marks.marked).toBe(LEVEL_1);
 });

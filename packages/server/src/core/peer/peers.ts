@@ -1,5 +1,5 @@
-import { assert, Complaints, type ErrorCode, NODES_MAX, type NodeId, SherdError, TICK_MS } from "../base/index.ts";
-import type { Knock, NodeInfo } from "../cluster/index.ts";
+import { assert, type ErrorCode, NODES_MAX, type NodeId, RateLimitedLog, SherdError, TICK_MS } from "../base/index.ts";
+import type { JoinRequest, NodeInfo } from "../cluster/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Env, Network } from "../env/index.ts";
 import { ClusterIdCheck } from "./admission.ts";
 import { type Learned, PeerRegistry } from "./book.ts";
@@ -50,7 +50,7 @@ class PeerNetwork implements Peers, StreamOwner {
   /** Time counted in ticks, so a stall of this process does not make peers look silent. */
   #nowMs = 0;
   #closed = false;
-  readonly #complaints: Complaints;
+  readonly #complaints: RateLimitedLog;
   readonly #count = newCounts();
 
   constructor(env: Env, network: Network, disk: PeersDisk, options: PeersOptions, handler: PeersHandler) {
@@ -63,13 +63,13 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#selfInfo = { id, name, addresses, bootCounter, directory };
     this.#registry = new PeerRegistry(env, disk, self, (node) => this.#members.has(node) || this.#links.has(node));
     this.#seeds = new Seeds(env, options.seeds);
-    this.#complaints = new Complaints(env);
+    this.#complaints = new RateLimitedLog(env);
     this.#clusterIds = new ClusterIdCheck(options.map);
     this.#validator = new HandshakeValidator(
       this.#clusterIds,
       this.#registry,
       options.levels,
-      () => handler.hasBegun?.() ?? false,
+      () => handler.isBootstrapped?.() ?? false,
     );
     this.#setMembers(options.map);
     this.#registry.save();
@@ -367,8 +367,8 @@ class PeerNetwork implements Peers, StreamOwner {
     this.#drop(stream, "failed");
   }
 
-  onKnock(stream: PeerStream, joinRequest: Knock): void {
-    this.#handler.onKnock?.(joinRequest, (verdict) => {
+  onJoinRequest(stream: PeerStream, joinRequest: JoinRequest): void {
+    this.#handler.onJoinRequest?.(joinRequest, (verdict) => {
       if (stream.closed) return;
       stream.sendJoinReply(verdict);
       this.#drop(stream, "failed");

@@ -1,13 +1,5 @@
-import {
-  assert,
-  ByteWriter,
-  type ClusterId,
-  type ErrorCode,
-  LEVEL_FIRST,
-  type Level,
-  type NodeId,
-} from "../base/index.ts";
-import type { Knock, NodeInfo, Verdict } from "../cluster/index.ts";
+import { assert, ByteWriter, type ClusterId, type ErrorCode, LEVEL_1, type Level, type NodeId } from "../base/index.ts";
+import type { JoinReply, JoinRequest, NodeInfo } from "../cluster/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Env } from "../env/index.ts";
 import {
   FRAME_GOSSIP,
@@ -65,8 +57,8 @@ export interface StreamOwner {
   onHello(stream: PeerStream, hello: Hello): void;
   onRefusal(stream: PeerStream, refusal: Refusal): void;
   /** An incoming stream sent a join request instead of a hello. The owner sends a join reply or closes the stream. */
-  onKnock(stream: PeerStream, joinRequest: Knock): void;
-  onJoinReply(stream: PeerStream, verdict: Verdict): void;
+  onJoinRequest(stream: PeerStream, joinRequest: JoinRequest): void;
+  onJoinReply(stream: PeerStream, verdict: JoinReply): void;
   onGossip(stream: PeerStream, nodes: readonly NodeInfo[]): void;
   onMessage(stream: PeerStream, message: Uint8Array): void;
   onDrain(stream: PeerStream): void;
@@ -92,7 +84,7 @@ export class PeerStream implements ConnectionHandler {
   sentClusterId: ClusterId | undefined;
   heard: ClusterId | undefined;
   /** The highest format level that the peer supports. */
-  newest: Level = LEVEL_FIRST;
+  newest: Level = LEVEL_1;
   /** Start of the current timeout, on the owner's clock: when the stream was created, and later when it connected. */
   startedMs: number;
   /** True while the connection applies backpressure. Nothing may be written until it drains. */
@@ -202,11 +194,11 @@ export class PeerStream implements ConnectionHandler {
     this.#send((out) => writeRefusal(out, refusal));
   }
 
-  sendJoinRequest(joinRequest: Knock): void {
+  sendJoinRequest(joinRequest: JoinRequest): void {
     this.#sendBody(FRAME_JOIN_REQUEST, encodeJoinRequest(joinRequest));
   }
 
-  sendJoinReply(verdict: Verdict): void {
+  sendJoinReply(verdict: JoinReply): void {
     this.#sendBody(FRAME_JOIN_REPLY, encodeJoinReply(verdict));
   }
 
@@ -325,7 +317,7 @@ export class PeerStream implements ConnectionHandler {
       this.#owner.onHello(this, hello);
     } else if (kind === FRAME_JOIN_REQUEST && !this.#helloSeen && !this.#dialed()) {
       this.#helloSeen = true;
-      this.#owner.onKnock(this, readJoinRequest(rest));
+      this.#owner.onJoinRequest(this, readJoinRequest(rest));
     } else if (kind === FRAME_JOIN_REPLY && this.#dialed() && !this.#helloSeen) {
       this.#helloSeen = true;
       this.#owner.onJoinReply(this, readJoinReply(rest));

@@ -1,5 +1,5 @@
 import type { BootCounter, ClusterId, DirectoryId, ErrorCode, NodeId } from "../base/index.ts";
-import type { ClusterMap, DirectoryLevels, Knock, NodeAddresses, NodeInfo, Verdict } from "../cluster/index.ts";
+import type { ClusterMap, DirectoryLevels, JoinReply, JoinRequest, NodeAddresses, NodeInfo } from "../cluster/index.ts";
 import type { Disk, PeerLinks, PeerLinksHandler } from "../env/index.ts";
 
 /** The identity that this node presents to its peers. */
@@ -57,9 +57,9 @@ export interface PeersHandler extends PeerLinksHandler {
   /**
    * Returns true once this node has passed the bootstrap barrier. Without this method, the result is taken to be false.
    */
-  hasBegun?(): boolean;
+  isBootstrapped?(): boolean;
   /** A node with a new data directory asks to join. The handler calls `answer` once, possibly synchronously. */
-  onKnock?(joinRequest: Knock, answer: (verdict: Verdict) => void): void;
+  onJoinRequest?(joinRequest: JoinRequest, answer: (verdict: JoinReply) => void): void;
   /**
    * The cluster refuses this node, for one of these reasons:
    * - SHERD_DATA_EMPTIED: its data directory was wiped.

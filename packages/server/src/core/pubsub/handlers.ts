@@ -10,13 +10,13 @@ import {
   utf8Bytes,
 } from "../base/index.ts";
 import {
-  type Answer,
-  type Answers,
   bulk,
   crossSlot,
   err,
   integer,
   NIL,
+  type NodeHandler,
+  type NodeHandlers,
   type Reply,
   wrongForm,
 } from "../command/index.ts";
@@ -52,7 +52,7 @@ const several = (replies: readonly Reply[]): Reply =>
   replies.length === 1 ? (replies[0] as Reply) : { type: "several", replies };
 
 /** Each channel gets its own reply, which contains the new subscription count. */
-function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answer<PubSubClient> {
+function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): NodeHandler<PubSubClient> {
   const named = utf8Bytes(word);
   return (args, client) => {
     // An EXEC continues after its client has disconnected, and such a subscription would never be removed.
@@ -75,7 +75,7 @@ function subscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answer
 /**
  * Without arguments, ends all subscriptions of the kind. As in Redis, a name that was not subscribed also gets a reply.
  */
-function unsubscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answer<PubSubClient> {
+function unsubscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): NodeHandler<PubSubClient> {
   const named = utf8Bytes(word);
   return (args, { subscriber }) => {
     const names = args.length > 0 ? args.map(latin1) : [...(subscriber?.names[kind] ?? [])];
@@ -93,7 +93,7 @@ function unsubscribe(pubsub: PubSub, word: string, kind: SubscriptionKind): Answ
   };
 }
 
-function publish(pubsub: PubSub, node: NodeApi, sharded: boolean): Answer<PubSubClient> {
+function publish(pubsub: PubSub, node: NodeApi, sharded: boolean): NodeHandler<PubSubClient> {
   return (args, client) => {
     const [channel, message] = args as [Uint8Array, Uint8Array];
     if (channel.length > CHANNEL_BYTES_MAX) return nameTooLong(channel.length);
@@ -117,7 +117,7 @@ function redirected(node: NodeApi, { redirect }: PubSubClient, channels: readonl
   return movedTo(node, slot, node.shardOf(slot));
 }
 
-function channels(pubsub: PubSub, sharded: boolean): Answer<PubSubClient> {
+function channels(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
   return (args) => {
     if (args.length > 1) return wrongForm("PUBSUB", sharded ? "shardchannels" : "channels");
     const glob = new Glob(args[0] === undefined ? "*" : latin1(args[0].subarray(0, CHANNEL_BYTES_MAX)));
@@ -134,7 +134,7 @@ function channels(pubsub: PubSub, sharded: boolean): Answer<PubSubClient> {
   };
 }
 
-function numbers(pubsub: PubSub, sharded: boolean): Answer<PubSubClient> {
+function numbers(pubsub: PubSub, sharded: boolean): NodeHandler<PubSubClient> {
   return (args) => ({
     type: "array",
     items: args.flatMap((channel) => [bulk(channel), integer(pubsub.subscribersOf(sharded, latin1(channel)))]),
@@ -142,7 +142,7 @@ function numbers(pubsub: PubSub, sharded: boolean): Answer<PubSubClient> {
 }
 
 /** Returns the handlers of the pub/sub commands. */
-export function pubsubHandlers(pubsub: PubSub, node: NodeApi): Answers<PubSubClient> {
+export function pubsubHandlers(pubsub: PubSub, node: NodeApi): NodeHandlers<PubSubClient> {
   const subscribeToShardChannels = subscribe(pubsub, "ssubscribe", "shardChannel");
   return {
     psubscribe: subscribe(pubsub, "psubscribe", "pattern"),

@@ -33,13 +33,13 @@ interface Unread {
 export class SubscriberOutputLimits {
   /** The number of subscribers disconnected since the start of the process. */
   closed = 0;
-  readonly #node: Pick<NodeApi, "complain">;
+  readonly #node: Pick<NodeApi, "warnRateLimited">;
   readonly #watched: Map<Subscriber, Unread> = new Map();
   /** The total unread output of the tracked subscribers, as last measured. */
   #bytes = 0;
   #nowMs = 0;
 
-  constructor(node: Pick<NodeApi, "complain">) {
+  constructor(node: Pick<NodeApi, "warnRateLimited">) {
     this.#node = node;
   }
 
@@ -112,7 +112,7 @@ export class SubscriberOutputLimits {
     const fields = { client: receiver.id, name: receiver.name, remote: receiver.socket.remoteAddress };
     // All slow subscribers share one rate-limit key, so a thousand disconnects produce one log line with a count.
     const all = { ...fields, why, unreadBytes, closedSinceStart: this.closed };
-    this.#node.complain("slow subscriber", "a subscriber that does not read its messages was closed", all);
+    this.#node.warnRateLimited("slow subscriber", "a subscriber that does not read its messages was closed", all);
     receiver.kill();
   }
 }

@@ -26,8 +26,8 @@ class Recorder implements RaftEvents {
   onReadReady = this.#keep("onReadReady");
   onReadDropped = this.#keep("onReadDropped");
   onRole = this.#keep("onRole");
-  onEntriesWanted = this.#keep("onEntriesWanted");
-  onSnapshotWanted = this.#keep("onSnapshotWanted");
+  onEntriesNeeded = this.#keep("onEntriesNeeded");
+  onSnapshotNeeded = this.#keep("onSnapshotNeeded");
   onConfState = this.#keep("onConfState");
 
   #keep(name: keyof RaftEvents) {
@@ -144,7 +144,7 @@ test("a large payload stays outside the Raft core's memory, and is released when
   core.applied(group, (committed[0] as Entry).index);
   core.exec(events);
   expect(core.counters.heldBytes).toBeLessThan(data.length);
-  expect(core.counters.keptOutside).toBe(0);
+  expect(core.counters.externalPayloads).toBe(0);
   expect(core.memoryBytes).toBe(memoryBytes);
 });
 
@@ -155,11 +155,11 @@ test("a large payload that the Raft core rejects is released immediately", () =>
   core.propose(groupId(9), 1, data);
   core.step(groupId(9), encodeMessage({ type: 3, entries: [{ type: 0, term: 2, index: 3, data }] }));
   core.exec(new Recorder());
-  expect(core.counters.keptOutside).toBe(0);
+  expect(core.counters.externalPayloads).toBe(0);
 });
 
 test("owned bytes stay unchanged while the Raft core runs and its memory grows", () => {
-  const { core } = newCore({ ...RAFT_CORE_OPTIONS, keptBytesMin: Number.POSITIVE_INFINITY });
+  const { core } = newCore({ ...RAFT_CORE_OPTIONS, externalPayloadBytesMin: Number.POSITIVE_INFINITY });
   lead(core, 1);
   core.propose(groupId(1), 1, utf8Bytes("kept"));
   const events = new Recorder();

@@ -83,7 +83,7 @@ export class WasmRaftCore implements RaftCore {
   }
 
   get counters(): RaftCounters {
-    return { ...this.#header, keptOutside: this.#payloads.count };
+    return { ...this.#header, externalPayloads: this.#payloads.count };
   }
 
   open(start: GroupStart): void {

@@ -33,7 +33,7 @@ export const RAFT_CORE_OPTIONS: RaftCoreOptions = {
   uncommittedBytesMax: GROUP_UNCOMMITTED_BYTES_MAX,
   committedBytesMax: RAFT_COMMITTED_BYTES_MAX,
   nodeBytesMax: NODE_RAFT_BYTES_MAX,
-  keptBytesMin: RAFT_KEPT_BYTES_MIN,
+  externalPayloadBytesMin: RAFT_KEPT_BYTES_MIN,
 };
 
 /** The most recently compiled module. A simulated cluster starts hundreds of Raft cores from the same bytes. */
@@ -42,5 +42,8 @@ let compiled: { readonly bytes: Uint8Array; readonly module: WebAssembly.Module 
 /** `wasm` is the content of `packages/server/wasm/raft-core.wasm`. The caller must not modify it afterwards. */
 export function createRaftCore(wasm: Uint8Array, options: RaftCoreOptions, imports: RaftImports): RaftCore {
   if (compiled?.bytes !== wasm) compiled = { bytes: wasm, module: new WebAssembly.Module(wasm) };
-  return new WasmRaftCore(new CoreInstance(compiled.module, options, imports), new PayloadStore(options.keptBytesMin));
+  return new WasmRaftCore(
+    new CoreInstance(compiled.module, options, imports),
+    new PayloadStore(options.externalPayloadBytesMin),
+  );
 }

@@ -120,7 +120,7 @@ export class EventReader {
         events.onRole(group, this.#u8() as Role, this.#u64() as ReplicaId, this.#u64() as Term);
         return;
       case EventKind.entriesWanted:
-        events.onEntriesWanted(
+        events.onEntriesNeeded(
           group,
           this.#u64() as ReplicaId,
           this.#u64() as Index,
@@ -129,7 +129,7 @@ export class EventReader {
         );
         return;
       case EventKind.snapshotWanted:
-        events.onSnapshotWanted(group, this.#u64() as ReplicaId, this.#u64() as Index);
+        events.onSnapshotNeeded(group, this.#u64() as ReplicaId, this.#u64() as Index);
         return;
       case EventKind.confState:
         events.onConfState(group, this.#confState());

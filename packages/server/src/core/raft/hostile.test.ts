@@ -155,8 +155,8 @@ const silent = {
   onReadReady: nothing,
   onReadDropped: nothing,
   onRole: nothing,
-  onEntriesWanted: nothing,
-  onSnapshotWanted: nothing,
+  onEntriesNeeded: nothing,
+  onSnapshotNeeded: nothing,
   onConfState: nothing,
 };
 

@@ -1,4 +1,4 @@
-import { assert, ByteWriter, LendingWriter, neverChanges, UNSHARED_MESSAGE_BYTES_MIN } from "../base/index.ts";
+import { assert, ByteWriter, markImmutable, UNSHARED_MESSAGE_BYTES_MIN, ZeroCopyWriter } from "../base/index.ts";
 import { writeVarint } from "./varint.ts";
 
 /** The protobuf tags (field number and wire type) of the relevant fields of `eraftpb.Message` and `eraftpb.Entry`. */
@@ -42,7 +42,7 @@ export class PayloadStore {
   keep(data: Uint8Array): number {
     const id = this.#next;
     this.#next = id + 1;
-    neverChanges(data);
+    markImmutable(data);
     this.#data.set(id, data);
     return id;
   }
@@ -108,7 +108,7 @@ export class PayloadStore {
 
   /** Replaces the placeholders in an outgoing message with their payloads, and returns the message in parts. */
   restorePayloads(message: Uint8Array): readonly Uint8Array[] {
-    const out = new LendingWriter(message.length);
+    const out = new ZeroCopyWriter(message.length);
     const fields = new Fields(message, 0, message.length);
     let copiedTo = 0;
     while (fields.next()) {

@@ -13,6 +13,6 @@ for (const name of readdirSync(folder)) {
     const { actual } = runTranscript(expected);
     if (updating) writeFileSync(file, actual);
     else expect(actual).toBe(expected);
-    expect(runTranscript(expected, { keptBytesMin: 1 }).actual, "with all data kept outside").toBe(actual);
+    expect(runTranscript(expected, { externalPayloadBytesMin: 1 }).actual, "with all data kept outside").toBe(actual);
   });
 }

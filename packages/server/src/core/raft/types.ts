@@ -149,12 +149,12 @@ export interface RaftEvents {
    * The Raft core needs the log entries [from, to) for a peer. The caller must call `provideEntries` with at least one
    * entry and up to about `bytesMax` bytes. At most one request per peer is in flight.
    */
-  onEntriesWanted(group: GroupId, peer: ReplicaId, from: Index, to: Index, bytesMax: number): void;
+  onEntriesNeeded(group: GroupId, peer: ReplicaId, from: Index, to: Index, bytesMax: number): void;
   /**
    * The entries that a peer needs are no longer in the log. The caller must create a snapshot and call
    * `provideSnapshot`. Until then the event repeats at about every heartbeat, and the caller ignores the repeats.
    */
-  onSnapshotWanted(group: GroupId, peer: ReplicaId, atLeast: Index): void;
+  onSnapshotNeeded(group: GroupId, peer: ReplicaId, atLeast: Index): void;
   /** Follows every `applyConfChange`. The configuration is unchanged if the entry was invalid for it. */
   onConfState(group: GroupId, confState: ConfState): void;
 }
@@ -178,7 +178,7 @@ export interface RaftCoreOptions {
   readonly committedBytesMax: number;
   readonly nodeBytesMax: number;
   /** Entry payloads of at least this size stay outside the Raft core's memory. */
-  readonly keptBytesMin: number;
+  readonly externalPayloadBytesMin: number;
 }
 
 export interface RaftImports {
@@ -202,7 +202,7 @@ export interface RaftCounters {
   /** The total size of the entries that all groups hold in memory. */
   readonly heldBytes: number;
   /** The number of entry payloads stored outside the Raft core's memory. */
-  readonly keptOutside: number;
+  readonly externalPayloads: number;
 }
 
 /** Methods queue commands, which take effect in order at the next `exec`. */
@@ -267,7 +267,7 @@ export interface RaftCore {
   abstain(group: GroupId, abstains: boolean): void;
   reportUnreachable(group: GroupId, peer: ReplicaId): void;
   reportSnapshot(group: GroupId, peer: ReplicaId, arrived: boolean): void;
-  /** Replies to `onEntriesWanted`. An empty list means that the log has since discarded the entries. */
+  /** Replies to `onEntriesNeeded`. An empty list means that the log has since discarded the entries. */
   provideEntries(group: GroupId, peer: ReplicaId, entries: readonly Entry[]): void;
   provideSnapshot(group: GroupId, peer: ReplicaId, index: Index, term: Term, confState: ConfState): void;
   /**

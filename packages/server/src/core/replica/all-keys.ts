@@ -1,5 +1,5 @@
 import { assert, SLOT_COUNT, type Slot } from "../base/index.ts";
-import type { FoundKey, KeyPlace, Space, Store } from "../store/index.ts";
+import type { FoundKey, KeyCursor, Keyspace, Store } from "../store/index.ts";
 
 const LAST_SLOT = (SLOT_COUNT - 1) as Slot;
 /**
@@ -15,7 +15,7 @@ const PAGE_KEYS = 10_000;
  */
 export function readAllKeys(
   store: Pick<Store, "keys">,
-  space: Space,
+  space: Keyspace,
   {
     database,
     endings,
@@ -26,8 +26,8 @@ export function readAllKeys(
   const own = space.database(database);
   assert(own !== undefined, "a database that has keys has a space for them");
   const all: FoundKey[] = [];
-  const readOn = (behind: KeyPlace): void =>
-    store.keys(own, { behind, toSlot: LAST_SLOT, keysMax: PAGE_KEYS, endings }, (page) => {
+  const readOn = (behind: KeyCursor): void =>
+    store.keys(own, { after: behind, toSlot: LAST_SLOT, keysMax: PAGE_KEYS, withExpiries: endings }, (page) => {
       if (page === undefined || isOver()) return;
       for (const key of page.keys) all.push(key);
       if (page.complete) done(all);

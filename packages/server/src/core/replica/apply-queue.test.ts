@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { APPLY_LOOKS_AHEAD, index, SherdError, slot, term } from "../base/index.ts";
+import { index, PREFETCH_ENTRIES, SherdError, slot, term } from "../base/index.ts";
 import type { StateMachine } from "../machine/index.ts";
 import { type Entry, EntryKind } from "../raft/index.ts";
-import type { FoundKey, KeyPage, RowKey, Space } from "../store/index.ts";
+import type { FoundKey, KeyPage, Keyspace, RowKey } from "../store/index.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 
 const key = (name: string): RowKey => ({ slot: slot(0), key: name });
@@ -50,7 +50,7 @@ class World {
         return this.wanted;
       },
     };
-    this.queue = new ApplyQueue(store, space as unknown as Space, machine as unknown as StateMachine, () => {
+    this.queue = new ApplyQueue(store, space as unknown as Keyspace, machine as unknown as StateMachine, () => {
       this.ready += 1;
     });
   }
@@ -113,8 +113,8 @@ test("entries are looked at when they are appended only while rows are missing, 
 
   world.wanted = [];
   world.looked = 0;
-  for (let at = 3; at < 3 + 2 * APPLY_LOOKS_AHEAD; at += 1) world.queue.prefetch(entry(at));
-  expect(world.looked).toBe(APPLY_LOOKS_AHEAD);
+  for (let at = 3; at < 3 + 2 * PREFETCH_ENTRIES; at += 1) world.queue.prefetch(entry(at));
+  expect(world.looked).toBe(PREFETCH_ENTRIES);
 });
 
 test("a queue that was closed keeps nothing pinned, whenever the rows come, and gives back what is not wholly applied", () => {

@@ -1,7 +1,7 @@
-import { APPLY_LOOKS_AHEAD, type Index, mark, SherdError } from "../base/index.ts";
+import { type Index, mark, PREFETCH_ENTRIES, SherdError } from "../base/index.ts";
 import type { StateMachine } from "../machine/index.ts";
 import { type Entry, EntryKind } from "../raft/index.ts";
-import type { FetchUrgency, Pins, RowNeed, Space, Store } from "../store/index.ts";
+import type { FetchUrgency, Keyspace, Pins, RowNeed, Store } from "../store/index.ts";
 import { readAllKeys } from "./all-keys.ts";
 
 /** Rows that are being fetched, and then stay pinned for as long as they are needed. */
@@ -25,7 +25,7 @@ const nobodys = (): Held => ({ pins: [], waiting: 0, over: false });
  */
 export class ApplyQueue {
   readonly #store: Pick<Store, "keys">;
-  readonly #space: Space;
+  readonly #space: Keyspace;
   readonly #machine: StateMachine;
   readonly #ready: () => void;
   /** The rows that were fetched when their entries were appended, by index. */
@@ -38,7 +38,7 @@ export class ApplyQueue {
   #head = 0;
 
   /** `ready` is called when the rows have arrived that `next` was waiting for. */
-  constructor(store: Pick<Store, "keys">, space: Space, machine: StateMachine, ready: () => void) {
+  constructor(store: Pick<Store, "keys">, space: Keyspace, machine: StateMachine, ready: () => void) {
     this.#store = store;
     this.#space = space;
     this.#machine = machine;
@@ -62,7 +62,7 @@ export class ApplyQueue {
     try {
       const rows = this.#machine.ahead(entry);
       if (rows.length === 0) return;
-      this.#looks = APPLY_LOOKS_AHEAD;
+      this.#looks = PREFETCH_ENTRIES;
       const held = this.#ahead.get(entry.index) ?? nobodys();
       this.#ahead.set(entry.index, held);
       this.#fetch(held, rows, "ahead");
@@ -85,7 +85,7 @@ export class ApplyQueue {
   wait(rows: readonly RowNeed[]): void {
     mark("replica: command waits for its rows");
     if (this.#missed.pins.length > 0) mark("replica: command waits for its rows again");
-    this.#looks = APPLY_LOOKS_AHEAD;
+    this.#looks = PREFETCH_ENTRIES;
     this.#fetch(this.#missed, rows, "now");
   }
 

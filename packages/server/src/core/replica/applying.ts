@@ -1,17 +1,17 @@
 import { assert, type Index, mark, index as toIndex } from "../base/index.ts";
 import type { StateMachine } from "../machine/index.ts";
 import { type ConfState, type Entry, EntryKind } from "../raft/index.ts";
-import type { Space } from "../store/index.ts";
+import type { Keyspace } from "../store/index.ts";
 import { ApplyQueue } from "./apply-queue.ts";
 import type { Batch } from "./batches.ts";
 import type { Proposals } from "./proposals.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
 /** Applies committed entries to one state machine, command by command. */
-export class Applying {
+export class Applier {
   readonly #node: NodeServices;
   readonly #replica: ReplicaView;
-  readonly #space: Space;
+  readonly #space: Keyspace;
   readonly #machine: StateMachine;
   readonly #proposals: Proposals;
   readonly #queue: ApplyQueue;
@@ -26,7 +26,7 @@ export class Applying {
   /** The end of the current time slice. */
   #untilMs = 0;
 
-  constructor(node: NodeServices, replica: ReplicaView, space: Space, machine: StateMachine, proposals: Proposals) {
+  constructor(node: NodeServices, replica: ReplicaView, space: Keyspace, machine: StateMachine, proposals: Proposals) {
     this.#node = node;
     this.#replica = replica;
     this.#space = space;
@@ -71,8 +71,8 @@ export class Applying {
   }
 
   /** Hands the remaining entries to the vote-only state machine that replaces this one. */
-  goOnWith(machine: StateMachine): Applying {
-    const next = new Applying(this.#node, this.#replica, this.#space, machine, this.#proposals);
+  continueWith(machine: StateMachine): Applier {
+    const next = new Applier(this.#node, this.#replica, this.#space, machine, this.#proposals);
     next.#begun = this.#begun;
     next.#confChange = this.#confChange;
     next.push(this.#queue.close());
@@ -87,7 +87,7 @@ export class Applying {
     if (this.#queue.length === 0) return false;
     const { env, store } = this.#node;
     const startedMs = env.monotonicMs();
-    this.#untilMs = startedMs + this.#node.gate.limits.applyMs;
+    this.#untilMs = startedMs + this.#node.admission.limits.applyMs;
     const usedUp = this.#run();
     store.appliedFor(env.monotonicMs() - startedMs);
     return usedUp;
@@ -140,10 +140,10 @@ export class Applying {
       const missing = this.#machine.apply(entry, this.#batch, this.#isLate);
       if (missing === undefined) return true;
       if (applied.done > done) this.#queue.progressed();
-      const { keysWanted } = this.#machine;
-      if (keysWanted !== undefined) this.#queue.waitForKeys(keysWanted);
+      const { keysNeeded } = this.#machine;
+      if (keysNeeded !== undefined) this.#queue.waitForKeys(keysNeeded);
       if (missing.length > 0) this.#queue.wait(missing);
-      else if (keysWanted === undefined) mark("replica: others have their turn within an entry");
+      else if (keysNeeded === undefined) mark("replica: others have their turn within an entry");
       return false;
     } finally {
       // This also runs if the next command cannot be decoded, because the earlier ones have been applied.

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ENTRY_WEIGHT_MAX, latin1Bytes, slot, VALUE_BYTES_MAX } from "../base/index.ts";
+import { ENTRY_COST_MAX, latin1Bytes, slot, VALUE_BYTES_MAX } from "../base/index.ts";
 import { type CommandSpec, commandByName } from "../command/index.ts";
 import { BatchBuilder, ENTRY_BYTES_TARGET } from "./batches.ts";
 
@@ -42,7 +42,7 @@ test("an entry is as large as the values that a few of its bytes ask for: it is 
 });
 
 test("an entry ends before its commands would weigh more than an entry may", () => {
-  const part = ENTRY_WEIGHT_MAX / 4;
+  const part = ENTRY_COST_MAX / 4;
   const builder = new BatchBuilder(
     (_, [key, suffix]) => (suffix?.length ?? 0) * ((key?.length ?? 0) > 1 ? 8 : 1) * part,
   );

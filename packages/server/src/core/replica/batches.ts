@@ -1,4 +1,4 @@
-import { ENTRY_WEIGHT_MAX, type Index, type Level, type Term } from "../base/index.ts";
+import { ENTRY_COST_MAX, type Index, type Level, type Term } from "../base/index.ts";
 import { growthOf, type Reply } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
 import { EntryDecoder, EntryEncoder, originAt, type ReplySink } from "../machine/index.ts";
@@ -16,12 +16,12 @@ export class Batch implements ReplySink {
   readonly requests: readonly Request[];
   /** The size of the entry, plus the bytes that applying it may add to rows beyond that. */
   readonly bytes: number;
-  /** The estimated cost of applying the entry beyond its bytes (see `weightOf`). */
-  readonly weight: number;
+  /** The estimated cost of applying the entry beyond its bytes (see `estimatedCostOf`). */
+  readonly cost: number;
   /** The value of `BatchBuilder.gathered` after the batch's last request. */
   readonly gathered: number;
   /** The arrival time of the oldest request. */
-  readonly bornMs: number;
+  readonly arrivedMs: number;
   /** The position in the log. It is 0 until the Raft core has accepted the proposal. */
   index: Index = 0 as Index;
   term: Term = 0 as Term;
@@ -34,17 +34,17 @@ export class Batch implements ReplySink {
     requests: readonly Request[],
     known: {
       readonly growth: number;
-      readonly weight: number;
+      readonly cost: number;
       readonly gatheredBefore: number;
-      readonly bornMs: number;
+      readonly arrivedMs: number;
     },
   ) {
     this.data = data;
     this.requests = requests;
     this.bytes = data.length + known.growth;
-    this.weight = known.weight;
+    this.cost = known.cost;
     this.gathered = known.gatheredBefore + this.bytes;
-    this.bornMs = known.bornMs;
+    this.arrivedMs = known.arrivedMs;
   }
 
   reply(position: number, reply: Reply): void {
@@ -87,7 +87,7 @@ export class Batch implements ReplySink {
     decoder.open(this.data, "own batch");
     return this.requests.map((request) => {
       decoder.next();
-      return { request, args: decoder.command.args, bornMs: this.bornMs };
+      return { request, args: decoder.command.args, arrivedMs: this.arrivedMs };
     });
   }
 }
@@ -97,15 +97,15 @@ export type Clocks = Pick<Env, "monotonicMs" | "wallMs">;
 
 export const logTimeOf = (clocks: Clocks): number => Math.max(0, Math.floor(clocks.wallMs()));
 
-/** Estimates the cost of applying a command (see `weightOf`). It is called once, when the command arrives. */
-export type Weigh = (request: Request, args: readonly Uint8Array[]) => number;
+/** Estimates the cost of applying a command (see `estimatedCostOf`). It is called once, when the command arrives. */
+export type CostEstimator = (request: Request, args: readonly Uint8Array[]) => number;
 
 /**
  * Group commit: all writes that arrive between two event-loop iterations become one entry, up to the entry's limits.
  */
 export class BatchBuilder {
-  readonly #weigh: Weigh;
-  readonly #weightMax: number;
+  readonly #estimateCost: CostEstimator;
+  readonly #costMax: number;
   readonly #encoder: EntryEncoder = new EntryEncoder();
   #requests: Request[] = [];
   /**
@@ -114,17 +114,17 @@ export class BatchBuilder {
    */
   #growth = 0;
   /** The estimated cost of the open batch. */
-  #weight = 0;
+  #cost = 0;
   /** The arrival time of the open batch's first request. */
-  #bornMs = 0;
+  #arrivedMs = 0;
   #full: Batch[] = [];
   #fullBytes = 0;
   #fullCommands = 0;
   #gathered = 0;
 
-  constructor(weigh: Weigh, weightMax: number = ENTRY_WEIGHT_MAX) {
-    this.#weigh = weigh;
-    this.#weightMax = weightMax;
+  constructor(estimateCost: CostEstimator, costMax: number = ENTRY_COST_MAX) {
+    this.#estimateCost = estimateCost;
+    this.#costMax = costMax;
   }
 
   get empty(): boolean {
@@ -145,11 +145,11 @@ export class BatchBuilder {
   }
 
   add(request: Request, args: readonly Uint8Array[], clocks: Clocks, level: Level): void {
-    const weight = this.#weigh(request, args);
-    if (this.#weight + weight > this.#weightMax && this.#requests.length > 0) this.#seal(logTimeOf(clocks));
-    this.#weight += weight;
+    const cost = this.#estimateCost(request, args);
+    if (this.#cost + cost > this.#costMax && this.#requests.length > 0) this.#seal(logTimeOf(clocks));
+    this.#cost += cost;
     this.#encoder.add(request.spec.opcode, request.slot, originAt(level, request.origin), args);
-    if (this.#requests.length === 0) this.#bornMs = clocks.monotonicMs();
+    if (this.#requests.length === 0) this.#arrivedMs = clocks.monotonicMs();
     this.#requests.push(request);
     this.#growth += growthOf(request.spec, args);
     if (this.#encoder.bytes + this.#growth >= ENTRY_BYTES_TARGET || this.#requests.length >= ENTRY_COMMANDS_MAX) {
@@ -177,11 +177,12 @@ export class BatchBuilder {
   }
 
   /**
-   * Removes and returns the batches that have a request from before `bornBeforeMs`, including their younger requests.
+   * Removes and returns the batches that have a request from before `arrivedBeforeMs`, including their younger requests.
    */
-  takeOlder(bornBeforeMs: number): Batch[] {
+  takeOlder(arrivedBeforeMs: number): Batch[] {
     const older: Batch[] = [];
-    while (!this.empty && (this.#full[0]?.bornMs ?? this.#bornMs) < bornBeforeMs) older.push(this.takeFirst(0));
+    while (!this.empty && (this.#full[0]?.arrivedMs ?? this.#arrivedMs) < arrivedBeforeMs)
+      older.push(this.takeFirst(0));
     return older;
   }
 
@@ -189,15 +190,15 @@ export class BatchBuilder {
     const data = this.#encoder.finish(logTimeMs);
     const batch = new Batch(data, this.#requests, {
       growth: this.#growth,
-      weight: this.#weight,
+      cost: this.#cost,
       gatheredBefore: this.#gathered,
-      bornMs: this.#bornMs,
+      arrivedMs: this.#arrivedMs,
     });
     this.#full.push(batch);
     this.#fullBytes += batch.bytes;
     this.#gathered = batch.gathered;
     this.#growth = 0;
-    this.#weight = 0;
+    this.#cost = 0;
     this.#fullCommands += this.#requests.length;
     this.#requests = [];
   }

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import { CONNECTION_OUTPUT_BYTES_MAX, latin1Bytes, VALUE_BYTES_MAX } from "../base/index.ts";
 import { type CommandSpec, commandByName, type Reply, TransactionEncoder, transactions } from "../command/index.ts";
-import { GATE_LIMITS, ROW_WORK_BYTES } from "../gate/index.ts";
+import { ADMISSION_LIMITS, ROW_WORK_BYTES } from "../gate/index.ts";
 import { FORWARD_RETRY_MS } from "../routing/limits.ts";
 import type { Row } from "../store/index.ts";
-import { READS_PER_CLOCK_LOOK } from "./read-serving.ts";
+import { READS_PER_CLOCK_CHECK } from "./read-serving.ts";
 import { ServingWorld } from "./testing/serving-world.ts";
 import type { Request, Rerouted } from "./types.ts";
 
@@ -31,7 +31,7 @@ class World extends ServingWorld {
   /** What is answered in the pass that comes next. */
   pass(): string[] {
     const before = this.answered.length;
-    this.gate.pass();
+    this.admission.runIteration();
     return this.answered.slice(before);
   }
 }
@@ -60,7 +60,7 @@ test("many rows cost much without any value", () => {
     const args = Array.from({ length: rows }, () => new TextEncoder().encode("small"));
     world.serve({ ...world.read("small", false, "exists", { client: 1, args }), args });
   };
-  const free = GATE_LIMITS.freeReadBytes / ROW_WORK_BYTES;
+  const free = ADMISSION_LIMITS.freeReadBytes / ROW_WORK_BYTES;
   exists(free);
   expect(world.answered).toEqual([`small=${free}`]);
   exists(free + 1);
@@ -104,7 +104,7 @@ test("an EXEC that reads much is done in parts, and all its replies are of one m
   let parts = 0;
   world.machine.reads.run = (...args) => {
     parts += 1;
-    world.passMs += GATE_LIMITS.passMs;
+    world.iterationMs += ADMISSION_LIMITS.iterationMs;
     return read(...args);
   };
   const exec = (): string[] => {
@@ -117,7 +117,7 @@ test("an EXEC that reads much is done in parts, and all its replies are of one m
       if (reply.type === "array") replies.push(reply.items.map((item) => "value" in item && item.value).join(" "));
     };
     const { request } = world.read("a", false, "get", { client: 1, args, complete, spec: transactions.read });
-    world.serve({ request, args, bornMs: 0 });
+    world.serve({ request, args, arrivedMs: 0 });
     parts = 0;
     return replies;
   };
@@ -221,19 +221,19 @@ test("what another node forwarded is asked for again before that takes it for lo
 
 test("reads that cost little have their time, too: what does not fit into a pass waits, in order", () => {
   const world = new World();
-  world.answerMs = GATE_LIMITS.passMs / READS_PER_CLOCK_LOOK;
-  const count = 4 * READS_PER_CLOCK_LOOK;
+  world.answerMs = ADMISSION_LIMITS.iterationMs / READS_PER_CLOCK_CHECK;
+  const count = 4 * READS_PER_CLOCK_CHECK;
   const answered: number[] = [];
   const reads = Array.from({ length: count }, (_, n) => {
     const read = world.read("small", false, "get", { client: 1 + (n % 3) });
     const complete = (): void => {
-      world.passMs += world.answerMs;
+      world.iterationMs += world.answerMs;
       answered.push(n);
     };
     return { ...read, request: { ...read.request, complete } };
   });
   world.serve(...reads);
-  expect(answered).toHaveLength(2 * READS_PER_CLOCK_LOOK);
+  expect(answered).toHaveLength(2 * READS_PER_CLOCK_CHECK);
   for (let passes = 0; world.serving.open > 0; passes += 1) {
     expect(passes).toBeLessThan(4);
     world.pass();

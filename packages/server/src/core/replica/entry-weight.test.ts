@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
-  ENTRY_WEIGHT_MAX,
+  ENTRY_COST_MAX,
   groupId,
-  INFLIGHT_WEIGHT_MAX,
+  INFLIGHT_COST_MAX,
   index,
   LCS_CELL_WORK_BYTES,
   type Level,
@@ -18,20 +18,20 @@ import {
 } from "../base/index.ts";
 import {
   type CommandContext,
-  type CommandIn,
   type CommandSpec,
   commandByName,
   commandByOpcode,
   level1,
+  type QueuedCommand,
   type Reply,
   TransactionEncoder,
   transactions,
 } from "../command/index.ts";
 import { Overlay } from "../command/overlay.ts";
-import { initialSystemRows, ShardMachine } from "../machine/index.ts";
+import { initialSystemRows, ShardStateMachine } from "../machine/index.ts";
 import { applyEntry } from "../machine/testing/apply.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../raft/index.ts";
-import type { Pins, Row, Space } from "../store/index.ts";
+import type { Keyspace, Pins, Row } from "../store/index.ts";
 import { World } from "../store/testing/world.ts";
 import type { Batch } from "./batches.ts";
 import { ENTRY_BYTES_TARGET } from "./batches.ts";
@@ -100,17 +100,17 @@ class Counting implements CommandContext {
 
   get: CommandContext["get"] = (at, key) => this.#under.get(at, key);
   head: CommandContext["head"] = (at, key) => this.#under.head(at, key);
-  usesOf: CommandContext["usesOf"] = (key) => this.#under.usesOf(key);
+  accessCountOf: CommandContext["accessCountOf"] = (key) => this.#under.accessCountOf(key);
   exists: CommandContext["exists"] = (at, key) => this.#under.exists(at, key);
   delete: CommandContext["delete"] = (at, key) => this.#under.delete(at, key);
-  lives: CommandContext["lives"] = (endsAtMs) => this.#under.lives(endsAtMs);
+  isUnexpired: CommandContext["isUnexpired"] = (expiresAtMs) => this.#under.isUnexpired(expiresAtMs);
   slotIn: CommandContext["slotIn"] = (database, at) => this.#under.slotIn(database, at);
   lastSwapOf: CommandContext["lastSwapOf"] = (at) => this.#under.lastSwapOf(at);
   latin1: CommandContext["latin1"] = (bytes) => this.#under.latin1(bytes);
   keysOf: CommandContext["keysOf"] = (at) => this.#under.keysOf(at);
   keyCount: CommandContext["keyCount"] = (at) => this.#under.keyCount(at);
   lengthOf: CommandContext["lengthOf"] = (at, key) => this.#under.lengthOf(at, key);
-  walk: CommandContext["walk"] = (bytes) => this.#under.walk(bytes);
+  charge: CommandContext["charge"] = (bytes) => this.#under.charge(bytes);
 
   put(at: Slot, key: Uint8Array, row: Row): void {
     this.change([{ slot: at, key, row }]);
@@ -123,7 +123,7 @@ class Counting implements CommandContext {
 }
 
 /** What the commands of a transaction do until one would be too much: by running them, without any effect. */
-function workDone(context: CommandContext, at: Slot, commands: Iterable<CommandIn>): number {
+function workDone(context: CommandContext, at: Slot, commands: Iterable<QueuedCommand>): number {
   const overlay = new Overlay(context);
   let work = 0;
   for (const { spec, args } of commands) {
@@ -138,10 +138,10 @@ function workDone(context: CommandContext, at: Slot, commands: Iterable<CommandI
 /** A leader's writes and its state, with a log that commits when the test says so. */
 class Leader {
   readonly world: World = new World();
-  readonly space: Space;
-  readonly machine: ShardMachine;
+  readonly space: Keyspace;
+  readonly machine: ShardStateMachine;
   readonly proposals: Proposals;
-  readonly weightMax: number;
+  readonly costMax: number;
   readonly log: Entry[] = [];
   /** Of the entry that is applied. */
   cost: Cost = new Cost();
@@ -151,27 +151,27 @@ class Leader {
   #ticket = 0;
   #nowMs = 1_000;
 
-  constructor(weightMax: number = ENTRY_WEIGHT_MAX, inFlightWeightMax: number = Number.POSITIVE_INFINITY) {
-    this.weightMax = weightMax;
+  constructor(costMax: number = ENTRY_COST_MAX, inFlightCostMax: number = Number.POSITIVE_INFINITY) {
+    this.costMax = costMax;
     const store = this.world.open(0);
-    this.space = this.world.get<Space>((done) =>
-      store.createSpace(groupId(1), replicaId(1), initialSystemRows([replicaId(1)]), done),
+    this.space = this.world.get<Keyspace>((done) =>
+      store.createKeyspace(groupId(1), replicaId(1), initialSystemRows([replicaId(1)]), done),
     );
-    this.machine = new ShardMachine(this.world.env, this.space, (opcode) => this.#counting(opcode));
+    this.machine = new ShardStateMachine(this.world.env, this.space, (opcode) => this.#counting(opcode));
     this.space.setOwner({
       hasRows: true,
       isOnlyCopy: false,
       onFreeze: () => this.machine.freeze(),
       onDurable: () => undefined,
-      onSettled: () => undefined,
-      onDamaged: (error) => {
+      onFlushedToTables: () => undefined,
+      onCorruption: (error) => {
         throw error;
       },
     });
     this.proposals = new Proposals(
       (at, key, mayMove) => (mayMove ? undefined : this.machine.keyspace.lengthOf(at, key)),
-      weightMax,
-      inFlightWeightMax,
+      costMax,
+      inFlightCostMax,
     );
   }
 
@@ -272,12 +272,12 @@ class Leader {
     if (applied === undefined) return undefined;
     const { batch, cost } = applied;
     const weighed = batch.requests.filter(({ spec, args }) => level1.valuesOf(spec, args).length > 0).length;
-    if (weighed > 1) expect(batch.weight).toBeLessThanOrEqual(this.weightMax);
-    expect(cost.held).toBeLessThanOrEqual(batch.weight);
-    expect(cost.looked).toBeLessThanOrEqual(batch.weight);
-    expect(cost.work).toBeLessThanOrEqual(batch.weight);
-    expect(cost.made).toBeLessThanOrEqual(batch.weight + batch.bytes);
-    expect(cost.plainWork).toBeLessThanOrEqual(2 * batch.weight + batch.bytes + cost.argumentWork);
+    if (weighed > 1) expect(batch.cost).toBeLessThanOrEqual(this.costMax);
+    expect(cost.held).toBeLessThanOrEqual(batch.cost);
+    expect(cost.looked).toBeLessThanOrEqual(batch.cost);
+    expect(cost.work).toBeLessThanOrEqual(batch.cost);
+    expect(cost.made).toBeLessThanOrEqual(batch.cost + batch.bytes);
+    expect(cost.plainWork).toBeLessThanOrEqual(2 * batch.cost + batch.bytes + cost.argumentWork);
     return batch;
   }
 }
@@ -335,10 +335,10 @@ const step: fc.Arbitrary<(leader: Leader) => void> = fc.oneof(
 // Without any room each command that weighs something has an entry of its own, and so is judged alone.
 test.each([0, 50_000])(
   "no entry holds, makes or does more than its leader counted, whatever is in flight: with room for %i bytes",
-  (weightMax) => {
+  (costMax) => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 50, maxLength: 150, size: "max" }), (steps) => {
-        const leader = new Leader(weightMax);
+        const leader = new Leader(costMax);
         for (const take of steps) take(leader);
         leader.finish();
       }),
@@ -400,7 +400,7 @@ test("what is applied is forgotten: short values that were long in between weigh
   leader.finish();
   leader.gather(write("append k x"), write("append l x"));
   const [batch] = leader.finish();
-  expect(batch?.weight).toBeLessThan(1_000);
+  expect(batch?.cost).toBeLessThan(1_000);
 });
 
 test("each transaction of the most work has an entry of its own", () => {
@@ -414,18 +414,18 @@ test("each transaction of the most work has an entry of its own", () => {
   const batch = leader.applyWithin();
   // It ends before the table that would be too much.
   expect(leader.cost.work).toBeGreaterThan(TRANSACTION_WORK_MAX - 1_400 ** 2 * LCS_CELL_WORK_BYTES);
-  expect(leader.cost.work).toBeLessThanOrEqual(batch?.weight as number);
+  expect(leader.cost.work).toBeLessThanOrEqual(batch?.cost as number);
 });
 
 test("a leader that is behind with its work proposes no more, until it has applied some of it", () => {
-  const leader = new Leader(ENTRY_WEIGHT_MAX, INFLIGHT_WEIGHT_MAX);
+  const leader = new Leader(ENTRY_COST_MAX, INFLIGHT_COST_MAX);
   // Nobody knows how long it is.
   leader.gather(write("set k x"));
   leader.finish();
   leader.forget();
-  const commands = (4 * INFLIGHT_WEIGHT_MAX) / VALUE_BYTES_MAX;
+  const commands = (4 * INFLIGHT_COST_MAX) / VALUE_BYTES_MAX;
   for (let n = 0; n < commands; n += 1) leader.gather(write("append k x"));
-  const entries = INFLIGHT_WEIGHT_MAX / ENTRY_WEIGHT_MAX;
+  const entries = INFLIGHT_COST_MAX / ENTRY_COST_MAX;
   for (let n = 0; n < 4 * entries; n += 1) leader.propose();
   expect(leader.log).toHaveLength(entries);
   leader.applyWithin();
@@ -450,6 +450,6 @@ test("ordinary transactions share an entry until its bytes are enough", () => {
   expect(others).toEqual([]);
   expect(batch?.requests).toHaveLength(clients);
   // Nothing of it is near the limits: the bytes of an entry come first.
-  expect((batch as Batch).weight / ENTRY_WEIGHT_MAX).toBeLessThan(1);
+  expect((batch as Batch).cost / ENTRY_COST_MAX).toBeLessThan(1);
   expect((batch as Batch).bytes).toBeLessThan(ENTRY_BYTES_TARGET);
 });

@@ -16,5 +16,5 @@
  * of its replicas.
  */
 export { positionWithoutRows, type RecoveryPlan, recoverGroup } from "./recover.ts";
-export { type NodeSite, Replica } from "./replica.ts";
+export { type HostingNode, Replica } from "./replica.ts";
 export type { Request, Rerouted, TransferHolder } from "./types.ts";

@@ -1,12 +1,12 @@
 import type { Env } from "../env/index.ts";
-import { PLACES_END } from "../machine/index.ts";
-import type { KeyPlace } from "../store/index.ts";
+import { CURSOR_IDS_END } from "../machine/index.ts";
+import type { KeyCursor } from "../store/index.ts";
 
 /** How many scan cursors a replica remembers. Each holds one key, and the oldest is evicted first. */
-export const SCAN_PLACES_MAX = 4_096;
+export const SCAN_CURSORS_MAX = 4_096;
 
 interface Given {
-  readonly place: KeyPlace;
+  readonly place: KeyCursor;
   /** The id of the scan's previous cursor. It is 0 at the start of a slot, or if that cursor is unknown. */
   readonly before: number;
 }
@@ -20,7 +20,7 @@ interface Given {
  * another replica or from before a restart is unknown here. Mistaking it for another position would make a scan skip
  * keys.
  */
-export class KeyPlaces {
+export class ScanCursors {
   readonly #env: Env;
   readonly #given: Map<number, Given> = new Map();
   #last: number | undefined;
@@ -29,17 +29,17 @@ export class KeyPlaces {
     this.#env = env;
   }
 
-  at(number: number): KeyPlace | undefined {
+  at(number: number): KeyCursor | undefined {
     return this.#given.get(number)?.place;
   }
 
   /** Returns the id of a new cursor. `before` is the id of the cursor at which this read began. */
-  add({ slot, key }: KeyPlace, before: number): number {
+  add({ slot, key }: KeyCursor, before: number): number {
     const number = this.#next();
     const passed = this.#given.get(before)?.before;
     if (passed !== undefined) this.#given.delete(passed);
     this.#given.set(number, { place: { slot, key }, before });
-    if (this.#given.size > SCAN_PLACES_MAX) {
+    if (this.#given.size > SCAN_CURSORS_MAX) {
       for (const oldest of this.#given.keys()) {
         this.#given.delete(oldest);
         break;
@@ -50,7 +50,7 @@ export class KeyPlaces {
 
   #next(): number {
     this.#last ??= this.#env.random32() * 128 + (this.#env.random32() % 128);
-    this.#last = (this.#last + 1) % PLACES_END;
+    this.#last = (this.#last + 1) % CURSOR_IDS_END;
     // The id 0 stands for the start of a slot.
     if (this.#last === 0) this.#last = 1;
     return this.#last;

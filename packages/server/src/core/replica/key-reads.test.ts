@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { FLUSH_AGE_MS, latin1, SMALL_SLOT_KEYS, slot, utf8Bytes } from "../base/index.ts";
 import { encodeKeyPageRequest, KEY_PAGE, RANDOM_KEY, SHARD_KEYS, SLOT_KEYS } from "../machine/index.ts";
-import { SCAN_PLACES_MAX } from "./key-places.ts";
+import { SCAN_CURSORS_MAX } from "./key-places.ts";
 import { MATCH_STEPS_MAX } from "./key-reads.ts";
 import { ShardLog, ShardReplica } from "./testing/shard.ts";
 
@@ -62,7 +62,7 @@ test("a number that is not known, or of another slot, begins the slot again; num
   const stranger = new ShardReplica(2);
   expect(stranger.page(TAGGED_SLOT, { place }).texts).toEqual([]);
   expect(replica.page(TAGGED_SLOT, { place: place + 1, keysMax: 5 }).texts).toEqual(first.texts);
-  for (let n = 0; n < SCAN_PLACES_MAX; n += 1) replica.page(TAGGED_SLOT, { keysMax: 1 });
+  for (let n = 0; n < SCAN_CURSORS_MAX; n += 1) replica.page(TAGGED_SLOT, { keysMax: 1 });
   expect(replica.page(TAGGED_SLOT, { place, keysMax: 5 }).texts).toEqual(first.texts);
 });
 
@@ -81,7 +81,7 @@ test("a slow walk ends beside quick ones: each has the place where it stands, an
     // The answer was lost: asked again, it goes on from where it did.
     slow.splice(-100);
     at = step(last);
-    for (let quick = 0, place = 0; quick < SCAN_PLACES_MAX; quick += 1) {
+    for (let quick = 0, place = 0; quick < SCAN_CURSORS_MAX; quick += 1) {
       place = replica.page(TAGGED_SLOT, { place, keysMax: 1 }).next?.place ?? 0;
     }
   }

@@ -22,9 +22,9 @@ import {
   SHARD_KEYS,
   type StateMachine,
 } from "../machine/index.ts";
-import type { Database, FoundKey, KeyPage, KeyPlace, Space } from "../store/index.ts";
-import { KeyPlaces } from "./key-places.ts";
-import { KeyWaits } from "./key-waits.ts";
+import type { Database, FoundKey, KeyCursor, KeyPage, Keyspace } from "../store/index.ts";
+import { ScanCursors } from "./key-places.ts";
+import { BlockedClients } from "./key-waits.ts";
 import type { NodeServices, Request } from "./types.ts";
 
 /** The pattern matching steps that one read may take. A pathological pattern ends the page early. */
@@ -34,7 +34,7 @@ const RANDOM_KEY_STEPS_MAX = 10_000;
 
 interface ReadReplica {
   readonly machine: StateMachine;
-  readonly space: Space;
+  readonly space: Keyspace;
 }
 
 /** The times by which a read judges whether a key has expired. */
@@ -48,7 +48,7 @@ interface Taken {
   readonly keys: readonly Uint8Array[];
   readonly examined: number;
   /** Where to continue. It is undefined when the range has been scanned. */
-  readonly next: KeyPlace | undefined;
+  readonly next: KeyCursor | undefined;
   readonly undecided: boolean;
 }
 
@@ -61,14 +61,14 @@ type Done = (reply: Reply, undecided: boolean) => void;
 export class KeyReads {
   readonly #node: NodeServices;
   readonly #replica: ReadReplica;
-  readonly #places: KeyPlaces;
-  readonly waits: KeyWaits;
+  readonly #places: ScanCursors;
+  readonly waits: BlockedClients;
 
   constructor(node: NodeServices, replica: ReadReplica) {
     this.#node = node;
     this.#replica = replica;
-    this.#places = new KeyPlaces(node.env);
-    this.waits = new KeyWaits(node.env, () => replica.machine);
+    this.#places = new ScanCursors(node.env);
+    this.waits = new BlockedClients(node.env, () => replica.machine);
   }
 
   /** `done` may be called before this method returns. It is never called if the read finds corruption. */
@@ -96,23 +96,23 @@ export class KeyReads {
   #page(database: number, slot: Slot, args: readonly Uint8Array[], now: Now, done: Done): void {
     const request = decodeKeyPageRequest(args);
     assert(request !== undefined, "the arguments of a read were checked when it was admitted");
-    const behind = this.#placeOf(slot, request.place);
+    const after = this.#placeOf(slot, request.place);
     const space = this.#keysOf(database);
     if (space === undefined) return done(NO_KEYS, false);
     // A small slot is returned whole, so the page must have room for all its keys.
     const keysMax = this.#isSmall(database, slot) ? Math.max(request.keysMax, SMALL_SLOT_KEYS) : request.keysMax;
-    const range = { behind, toSlot: request.toSlot, keysMax, endings: this.#hasEndings(database) };
+    const range = { after, toSlot: request.toSlot, keysMax, withExpiries: this.#hasExpiries(database) };
     this.#node.store.keys(space, range, (page) => {
       // A snapshot was installed before the page was read.
       if (page === undefined) return this.#page(database, slot, args, now, done);
-      const { keys, examined, next, undecided } = this.#take(database, page, behind, request, now);
+      const { keys, examined, next, undecided } = this.#take(database, page, after, request, now);
       const place = next?.key === undefined ? 0 : this.#places.add(next, request.place);
       done(encodeKeyPageReply({ keys, examined, next: next && { slot: next.slot, place } }), undecided);
     });
   }
 
   /** An unknown cursor restarts its slot. Keys may then be returned twice, but none is skipped. */
-  #placeOf(slot: Slot, number: number): KeyPlace {
+  #placeOf(slot: Slot, number: number): KeyCursor {
     const place = number === 0 ? undefined : this.#places.at(number);
     if (number !== 0 && place?.slot !== slot) mark("replica: walk over keys begins its slot again");
     return place?.slot === slot ? place : { slot, key: undefined };
@@ -122,7 +122,7 @@ export class KeyReads {
     return this.#replica.machine.keyspace.keysInSlot(inDatabase(database, slot)) <= SMALL_SLOT_KEYS;
   }
 
-  #hasEndings(database: number): boolean {
+  #hasExpiries(database: number): boolean {
     return this.#replica.machine.keyspace.database(database).expiring > 0;
   }
 
@@ -130,13 +130,13 @@ export class KeyReads {
   #take(
     database: number,
     page: KeyPage,
-    behind: KeyPlace,
+    after: KeyCursor,
     request: KeyPageRequest,
     { logTimeMs, clockMs }: Now,
   ): Taken {
     const { upTo, complete } = page;
     // If the page ends within a small slot, that whole slot is left for the next read.
-    const leaves = !complete && upTo.slot !== behind.slot && this.#isSmall(database, upTo.slot);
+    const leaves = !complete && upTo.slot !== after.slot && this.#isSmall(database, upTo.slot);
     const keys = leaves ? page.keys.filter(({ slot }) => slot !== upTo.slot) : page.keys;
     const end = leaves ? { slot: upTo.slot, key: undefined } : upTo;
     const glob = request.pattern === undefined ? undefined : new Glob(latin1(request.pattern));
@@ -157,7 +157,7 @@ export class KeyReads {
    * Where the next read begins if this one ends before the key at index `at`. Returns undefined if this read should
    * continue.
    */
-  #endBefore(database: number, keys: readonly FoundKey[], at: number, tired: boolean): KeyPlace | undefined {
+  #endBefore(database: number, keys: readonly FoundKey[], at: number, tired: boolean): KeyCursor | undefined {
     const [last, next] = [keys[at - 1], keys[at]];
     if (last === undefined || next === undefined) return undefined;
     if (last.slot !== next.slot) return { slot: next.slot, key: undefined };
@@ -174,23 +174,23 @@ export class KeyReads {
     if (keys === 0) return done(NIL, false);
     const slot = machine.keyspace.slotOfKey(this.#draw(keys), database);
     const steps = this.#draw(Math.min(machine.keyspace.keysInSlot(inDatabase(database, slot)), RANDOM_KEY_STEPS_MAX));
-    const behind = { slot, key: undefined };
-    this.#step(database, behind, steps, clockMs, (key) => done(key === undefined ? NIL : bulk(key), false));
+    const after = { slot, key: undefined };
+    this.#step(database, after, steps, clockMs, (key) => done(key === undefined ? NIL : bulk(key), false));
   }
 
   #step(
     database: number,
-    behind: KeyPlace,
+    after: KeyCursor,
     steps: number,
     clockMs: number,
     done: (key: Uint8Array | undefined) => void,
   ): void {
     const space = this.#keysOf(database);
     if (space === undefined) return done(undefined);
-    const endings = this.#hasEndings(database);
-    const range = { behind, toSlot: behind.slot, keysMax: KEY_PAGE_KEYS_MAX, endings };
+    const withExpiries = this.#hasExpiries(database);
+    const range = { after, toSlot: after.slot, keysMax: KEY_PAGE_KEYS_MAX, withExpiries };
     this.#node.store.keys(space, range, (page) => {
-      if (page === undefined) return this.#step(database, behind, steps, clockMs, done);
+      if (page === undefined) return this.#step(database, after, steps, clockMs, done);
       const { keys, complete, upTo } = page;
       if (steps >= keys.length && !complete) return this.#step(database, upTo, steps - keys.length, clockMs, done);
       const there = keys.filter(({ expiresAtMs }) => expiresAtMs === 0 || expiresAtMs > clockMs);

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { inAnySlots, latin1, latin1Bytes, type Slot, slot } from "../base/index.ts";
-import { type Blocking, commandByName, type Reply, type RowChange, type RowEdit } from "../command/index.ts";
+import { type BlockingRequest, commandByName, type Reply, type RowChange, type RowEdit } from "../command/index.ts";
 import { Rows } from "../command/testing/rows.ts";
-import { decodeKeyTold, encodeKeyWait, type StateMachine } from "../machine/index.ts";
-import { KEY_WAIT_MS, KeyWaits } from "./key-waits.ts";
+import { decodeKeyOffer, encodeKeyWait, type StateMachine } from "../machine/index.ts";
+import { BlockedClients, KEY_WAIT_MS } from "./key-waits.ts";
 
 /** Rows that tell which keys are written, as a machine does. */
 class WatchedRows extends Rows {
@@ -25,7 +25,7 @@ class Leader {
   reads = 0;
   readonly rows: WatchedRows = new WatchedRows();
   readonly #said: string[] = [];
-  readonly waits: KeyWaits = new KeyWaits({ monotonicMs: () => this.nowMs }, () => {
+  readonly waits: BlockedClients = new BlockedClients({ monotonicMs: () => this.nowMs }, () => {
     const read: StateMachine["reads"]["run"] = ({ run }, at, args) => {
       this.reads += 1;
       return run?.(this.rows, at, args) as Reply;
@@ -44,9 +44,9 @@ class Leader {
 
   ask(name: string, line: string, waitedMs = 0, leftMs?: number): void {
     const [command = "", ...args] = line.split(" ").map(latin1Bytes);
-    const blocking = commandByName(command as Uint8Array)?.blocks?.(args) as Blocking;
+    const blocking = commandByName(command as Uint8Array)?.blocks?.(args) as BlockingRequest;
     this.waits.add(inAnySlots(slot(0)), encodeKeyWait(blocking, waitedMs, leftMs), (reply) => {
-      const told = decodeKeyTold(reply);
+      const told = decodeKeyOffer(reply);
       const sent = told === undefined ? ["again"] : blocking.from(told.at, told.most).map(latin1);
       this.#said.push(`${name}: ${sent.join(" ")}`);
     });

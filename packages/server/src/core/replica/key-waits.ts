@@ -4,14 +4,14 @@ import {
   commandByName,
   entriesReady,
   integer,
-  isForAll,
   NOT_RESIDENT,
   type Reply,
+  servesAllWaiters,
 } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
-import { decodeKeyWait, encodeKeyTold, type KeyWanted, type KeyWatch, type StateMachine } from "../machine/index.ts";
+import { type BlockingKey, decodeKeyWait, encodeKeyOffer, type KeyWatch, type StateMachine } from "../machine/index.ts";
 import { RowKind } from "../store/index.ts";
-import { isBefore, type Waiting, WaitQueue } from "./wait-queue.ts";
+import { isBefore, type QueuedClient, WaitQueue } from "./wait-queue.ts";
 
 /**
  * A long poll is answered after this time even if no key is ready, and the node polls again. That notices clients that
@@ -26,7 +26,7 @@ const NOT_YET = integer(0);
 const LLEN = commandByName(latin1Bytes("llen")) as CommandSpec;
 const ZCARD = commandByName(latin1Bytes("zcard")) as CommandSpec;
 
-interface Waiter extends Waiting {
+interface Waiter extends QueuedClient {
   readonly untilMs: number;
   readonly keys: readonly WaitedKey[];
   readonly done: (reply: Reply) => void;
@@ -43,7 +43,7 @@ interface Share {
   readonly toldMs: number;
 }
 
-interface WaitedKey extends KeyWanted {
+interface WaitedKey extends BlockingKey {
   readonly name: string;
   readonly kind: number;
   /** The clients for which none of their keys has an element yet. */
@@ -63,7 +63,7 @@ interface WaitedKey extends KeyWanted {
  * nodes the clients use. A blocked client is only a long-running read. Nothing about it is logged, and a new leader
  * learns of it when its node polls again.
  */
-export class KeyWaits implements KeyWatch {
+export class BlockedClients implements KeyWatch {
   readonly #machine: () => StateMachine;
   readonly #keys: Map<string, WaitedKey> = new Map();
   /** The same keys by name alone, and their number in each hash slot. */
@@ -107,7 +107,7 @@ export class KeyWaits implements KeyWatch {
     this.#answer();
   }
 
-  #keyOf({ slot, key, mark }: KeyWanted, kind: number): WaitedKey {
+  #keyOf({ slot, key, mark }: BlockingKey, kind: number): WaitedKey {
     const name = `${kind} ${slot} ${key.length} ${latin1(key)}${mark === undefined ? "" : latin1(mark)}`;
     const known = this.#keys.get(name);
     if (known !== undefined) return known;
@@ -175,7 +175,7 @@ export class KeyWaits implements KeyWatch {
     // BLMOVE may push the element back onto the same list.
     if (isTake && (count < key.count || (count === key.count && key.kind === RowKind.list))) this.#dropFirst(key);
     key.count = count;
-    if (count === FOR_ALL || (key.mark !== undefined && isForAll(key.mark))) {
+    if (count === FOR_ALL || (key.mark !== undefined && servesAllWaiters(key.mark))) {
       // Every XREAD client gets all new entries.
       for (let { first } = waiters; first !== undefined && count > 0; { first } = waiters)
         this.#tell(first, key, count);
@@ -231,7 +231,7 @@ export class KeyWaits implements KeyWatch {
     const spec = mark !== undefined ? entriesReady : kind === RowKind.list ? LLEN : ZCARD;
     const args = mark === undefined ? [key] : [key, mark];
     const reply = this.#machine().reads.run(spec, slot, args, 0, COMMAND_WORK_BYTES_MAX, 0);
-    const isShared = mark === undefined || !isForAll(mark);
+    const isShared = mark === undefined || !servesAllWaiters(mark);
     // A value that is not in memory may have elements. The woken client finds out.
     if (reply === NOT_RESIDENT) return isShared ? 1 : FOR_ALL;
     if (reply.type === "integer") return Number(reply.value);
@@ -241,7 +241,7 @@ export class KeyWaits implements KeyWatch {
   }
 
   #tell(waiter: Waiter, key: WaitedKey, most: number): void {
-    this.#end(waiter, encodeKeyTold({ at: waiter.keys.indexOf(key), most }));
+    this.#end(waiter, encodeKeyOffer({ at: waiter.keys.indexOf(key), most }));
   }
 
   #end(waiter: Waiter, reply: Reply): void {

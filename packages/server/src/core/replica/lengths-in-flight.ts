@@ -1,5 +1,5 @@
 import { type Slot, VALUE_BYTES_MAX } from "../base/index.ts";
-import { type LengthsAhead, NUMBER_BYTES_MAX } from "../command/index.ts";
+import { type FutureLengths, NUMBER_BYTES_MAX } from "../command/index.ts";
 
 /**
  * Returns the length of a key's value in the present state, or undefined if it is unknown. `mayMove` says that an
@@ -12,7 +12,7 @@ export type LengthNow = (slot: Slot, key: Uint8Array, mayMove: boolean) => numbe
  * batched earlier and are not applied yet come in between. Each of them lengthens a value by at most its own bytes and
  * its `growth`, so their sum bounds the growth of any value.
  */
-export class LengthsInFlight implements LengthsAhead {
+export class LengthsInFlight implements FutureLengths {
   readonly #now: LengthNow;
   readonly #gathered: () => number;
   #settled = 0;

@@ -3,7 +3,7 @@
 /** A transfer is abandoned and restarted after this many ticks without a message from the other side. */
 export const SNAPSHOT_STALL_TICKS = 200;
 /** A side that waits for its own disk sends a keepalive at this interval. */
-export const SNAPSHOT_SIGN_TICKS = 40;
+export const SNAPSHOT_KEEPALIVE_TICKS = 40;
 /**
  * A side waits at most this long (10 minutes) for its disk. A hung engine must not hold the node's only transfer slot
  * for ever.

@@ -1,5 +1,5 @@
-import { assert, INFLIGHT_WEIGHT_MAX, type Index, type Level, mark, type Term } from "../base/index.ts";
-import { INDETERMINATE, type Reply, weightOf } from "../command/index.ts";
+import { assert, INFLIGHT_COST_MAX, type Index, type Level, mark, type Term } from "../base/index.ts";
+import { estimatedCostOf, INDETERMINATE, type Reply } from "../command/index.ts";
 import type { Entry } from "../raft/index.ts";
 import { type Batch, BatchBuilder, type Clocks } from "./batches.ts";
 import { type LengthNow, LengthsInFlight } from "./lengths-in-flight.ts";
@@ -26,18 +26,21 @@ export class Proposals {
   /** The batches that are in the log and not applied yet, in index order. */
   #outstanding: Batch[] = [];
   /** The estimated cost of the outstanding batches. */
-  #weight = 0;
+  #cost = 0;
   /** The batch that is being applied. Some of its commands may have their replies. */
   #applying: Batch | undefined;
   readonly #lengths: LengthsInFlight;
-  readonly #weightMax: number;
+  readonly #costMax: number;
 
   /** `lengthNow` is called only while every unapplied entry is one of these batches. Tests pass other limits. */
-  constructor(lengthNow: LengthNow, entryWeightMax?: number, inFlightWeightMax: number = INFLIGHT_WEIGHT_MAX) {
-    this.#weightMax = inFlightWeightMax;
+  constructor(lengthNow: LengthNow, entryCostMax?: number, inFlightCostMax: number = INFLIGHT_COST_MAX) {
+    this.#costMax = inFlightCostMax;
     const lengths = new LengthsInFlight(lengthNow, () => this.#builder.gathered);
     this.#lengths = lengths;
-    this.#builder = new BatchBuilder(({ spec, slot }, args) => weightOf(spec, slot, args, lengths), entryWeightMax);
+    this.#builder = new BatchBuilder(
+      ({ spec, slot }, args) => estimatedCostOf(spec, slot, args, lengths),
+      entryCostMax,
+    );
   }
 
   /** `level` is the group's format level, which limits what the entry may contain. */
@@ -67,7 +70,7 @@ export class Proposals {
     if (this.#builder.empty || this.awaitsCore) return false;
     // A batch of an older term may still turn out to be lost and be proposed again, so nothing may overtake it.
     const oldest = this.#outstanding[0];
-    return oldest === undefined || (oldest.term === term && this.#weight < this.#weightMax);
+    return oldest === undefined || (oldest.term === term && this.#cost < this.#costMax);
   }
 
   /** Returns the entry to propose under this ticket. `isNextDue` must be true. */
@@ -94,7 +97,7 @@ export class Proposals {
     batch.term = term;
     batch.index = index;
     this.#outstanding.push(batch);
-    this.#weight += batch.weight;
+    this.#cost += batch.cost;
   }
 
   /** The Raft core has dropped the batch. Returns its writes and all later ones, in order. */
@@ -115,7 +118,7 @@ export class Proposals {
    * Some proposed writes are in doubt, and no later write may overtake them. This includes the batch that is with the
    * Raft core, which may report a new leader before it reports that it has dropped the batch.
    */
-  get unsettled(): boolean {
+  get hasWritesInDoubt(): boolean {
     if (this.#proposing?.batch.answered === false || this.#applying?.answered === false) return true;
     return this.#outstanding.some((batch) => !batch.answered);
   }
@@ -133,7 +136,7 @@ export class Proposals {
       assert(batch.index >= entry.index, "a batch is outstanding until its index is applied");
       if (batch.index > entry.index && batch.term >= entry.term) break;
       this.#outstanding.shift();
-      this.#weight -= batch.weight;
+      this.#cost -= batch.cost;
       if (batch.index === entry.index && batch.term === entry.term) {
         own = batch;
         this.#applying = batch;
@@ -155,13 +158,14 @@ export class Proposals {
     this.#applying = undefined;
   }
 
-  /** Fails the writes that arrived before `bornBeforeMs`, with a reply that says whether they may still take effect. */
-  expire(bornBeforeMs: number): void {
+  /** Fails the writes that arrived before `arrivedBeforeMs`, with a reply that says whether they may still take effect. */
+  expire(arrivedBeforeMs: number): void {
     // These were never proposed, because the store is full or earlier writes are in doubt.
-    for (const batch of this.#builder.takeOlder(bornBeforeMs)) batch.refuseAll(NOT_BEGUN);
-    if (this.#applying !== undefined && this.#applying.bornMs < bornBeforeMs) this.#applying.answerAll(INDETERMINATE);
+    for (const batch of this.#builder.takeOlder(arrivedBeforeMs)) batch.refuseAll(NOT_BEGUN);
+    if (this.#applying !== undefined && this.#applying.arrivedMs < arrivedBeforeMs)
+      this.#applying.answerAll(INDETERMINATE);
     for (const batch of this.#outstanding) {
-      if (batch.bornMs >= bornBeforeMs) break;
+      if (batch.arrivedMs >= arrivedBeforeMs) break;
       mark("replica: write unanswered for too long");
       batch.answerAll(INDETERMINATE);
     }
@@ -174,7 +178,7 @@ export class Proposals {
     this.#applying = undefined;
     for (const batch of this.#outstanding) batch.answerAll(INDETERMINATE);
     this.#outstanding = [];
-    this.#weight = 0;
+    this.#cost = 0;
   }
 
   get outstanding(): number {

@@ -1,8 +1,8 @@
 import { CONNECTION_OUTPUT_BYTES_MAX, type GroupId, mark, type Slot, slot } from "../base/index.ts";
 import { NOT_RESIDENT, type Reply } from "../command/index.ts";
-import type { Turn } from "../gate/index.ts";
-import { Opcode, ReadParts, type StateMachine, TIME } from "../machine/index.ts";
-import { type Pins, type Space, WARMED_KEYS_MAX } from "../store/index.ts";
+import type { ScheduledWork } from "../gate/index.ts";
+import { Opcode, SlicedRead, type StateMachine, TIME } from "../machine/index.ts";
+import { type Keyspace, type Pins, PREFETCH_KEYS_MAX } from "../store/index.ts";
 import { KeyReads } from "./key-reads.ts";
 import type { NodeServices, Request, Rerouted } from "./types.ts";
 
@@ -10,7 +10,7 @@ import type { NodeServices, Request, Rerouted } from "./types.ts";
 export interface ServingReplica {
   readonly group: GroupId;
   readonly machine: StateMachine;
-  readonly space: Space;
+  readonly space: Keyspace;
   readonly leads: boolean;
 }
 
@@ -19,7 +19,7 @@ interface Writer {
 }
 
 /** The clock is read after this many cheap reads. */
-export const READS_PER_CLOCK_LOOK = 512;
+export const READS_PER_CLOCK_CHECK = 512;
 /** A read-only transaction starts at most this often in time slices. After that it runs in one piece. */
 const PARTS_BEGUN_MAX = 3;
 const NO_ARGS: readonly Uint8Array[] = [];
@@ -30,7 +30,7 @@ const FORWARDED_WAIT_MS = 1_500;
 const POSTPONED_READ_BYTES: number = CONNECTION_OUTPUT_BYTES_MAX / 128;
 
 /** A read that may be served from the local state and has not been answered yet. */
-class Serving implements Turn {
+class PendingRead implements ScheduledWork {
   readonly read: Rerouted;
   readonly stale: boolean;
   /**
@@ -45,14 +45,14 @@ class Serving implements Turn {
    * The progress of a transaction that runs in time slices, and the applied place at which all its replies so far were
    * right.
    */
-  parts: ReadParts | undefined = undefined;
+  parts: SlicedRead | undefined = undefined;
   partsPlace = 0;
   partsBegun = 0;
-  readonly owner: ReadServing;
+  readonly owner: ReadServer;
   /** The seed for random elements in the reply. */
   readonly seed: number;
 
-  constructor(owner: ReadServing, read: Rerouted, stale: boolean, seed: number) {
+  constructor(owner: ReadServer, read: Rerouted, stale: boolean, seed: number) {
     this.owner = owner;
     this.seed = seed;
     this.read = read;
@@ -63,8 +63,8 @@ class Serving implements Turn {
     return this.read.request.client ?? this;
   }
 
-  takeTurn(workMax: number): boolean {
-    return this.owner.takeTurn(this, workMax);
+  runTimeSlice(workMax: number): boolean {
+    return this.owner.runTimeSlice(this, workMax);
   }
 }
 
@@ -75,7 +75,7 @@ class Serving implements Turn {
  * - It has met a key that expires between log time and the leader's clock. If it reported the key as gone, a later
  *   leader with a slower clock could show the key again. So an entry that advances log time is committed first.
  */
-export class ReadServing {
+export class ReadServer {
   readonly #node: NodeServices;
   readonly #replica: ServingReplica;
   readonly #writer: Writer;
@@ -83,11 +83,11 @@ export class ReadServing {
   /**
    * The reads that wait for rows. A fetch that meets a corrupt row never completes, and `takeAll` then reroutes them.
    */
-  #fetching: Set<Serving> = new Set();
+  #fetching: Set<PendingRead> = new Set();
   /** The reads that wait for an entry that advances log time. If there are any, such an entry is in flight. */
-  #undecided: Serving[] = [];
+  #undecided: PendingRead[] = [];
   /** The reads whose entry has been applied. They run again between entries. */
-  #decided: Serving[] = [];
+  #decided: PendingRead[] = [];
   /** The number of reads that wait for admission. */
   #waiting = 0;
   /** Together with the time, this gives each read its seed. */
@@ -111,30 +111,30 @@ export class ReadServing {
   serve(reads: readonly Rerouted[], stale: boolean): void {
     // The clock is read once for all reads. Reading it for each would cost as much as finding the row.
     const nowMs = this.#nowMs();
-    const { env, gate } = this.#node;
+    const { env, admission } = this.#node;
     let count = 0;
     let untilMs = Number.POSITIVE_INFINITY;
     let isLate = false;
     for (const read of reads) {
-      if (count % WARMED_KEYS_MAX === 0 && !isLate) this.#replica.machine.reads.warm?.(reads, count);
+      if (count % PREFETCH_KEYS_MAX === 0 && !isLate) this.#replica.machine.reads.warm?.(reads, count);
       this.#seed = (this.#seed + 0x9e37_79b9) | 0;
       const seed = (this.#seed + nowMs) | 0;
       if (isLate || !this.#answer(read, stale, nowMs, seed)) {
-        const serving = new Serving(this, read, stale, seed);
+        const serving = new PendingRead(this, read, stale, seed);
         // The time slice is over, so the read waits however cheap it is.
         if (isLate) this.#wait(serving, false);
         else this.#begin(serving, nowMs);
       }
       count += 1;
-      if (count % READS_PER_CLOCK_LOOK > 0) continue;
-      const passMs = env.monotonicMs();
-      untilMs = Math.min(untilMs, passMs + gate.limits.passMs);
-      isLate = passMs >= untilMs;
+      if (count % READS_PER_CLOCK_CHECK > 0) continue;
+      const iterationMs = env.monotonicMs();
+      untilMs = Math.min(untilMs, iterationMs + admission.limits.iterationMs);
+      isLate = iterationMs >= untilMs;
     }
   }
 
   /** Admission control lets the read do `workMax` of work. Returns false if the read needs more and keeps waiting. */
-  takeTurn(serving: Serving, workMax: number): boolean {
+  runTimeSlice(serving: PendingRead, workMax: number): boolean {
     const { request } = serving.read;
     if (request.unwanted === true) {
       release(serving);
@@ -152,10 +152,10 @@ export class ReadServing {
     // A Set with constant insertions and deletions is rebuilt now and then (docs/inside/speed.md).
     if (this.#fetching.size > 0) this.#fetching = new Set(this.#fetching);
     if (this.#waiting === 0) return;
-    const late = this.#takeWaiting(({ read: { bornMs, request }, parts }) => {
+    const late = this.#takeWaiting(({ read: { arrivedMs, request }, parts }) => {
       // A transaction that has begun will be answered soon.
       if (parts !== undefined) return false;
-      return request.giveBack !== undefined && request.postpone !== undefined && nowMs - bornMs >= FORWARDED_WAIT_MS;
+      return request.giveBack !== undefined && request.postpone !== undefined && nowMs - arrivedMs >= FORWARDED_WAIT_MS;
     });
     for (const { request } of late) request.postpone?.(POSTPONED_READ_BYTES);
   }
@@ -190,10 +190,10 @@ export class ReadServing {
     );
   }
 
-  #takeWaiting(which: (serving: Serving) => boolean): Rerouted[] {
+  #takeWaiting(which: (serving: PendingRead) => boolean): Rerouted[] {
     const taken: Rerouted[] = [];
-    this.#node.gate.remove((turn) => {
-      if (!(turn instanceof Serving) || turn.owner !== this || !which(turn)) return false;
+    this.#node.admission.remove((turn) => {
+      if (!(turn instanceof PendingRead) || turn.owner !== this || !which(turn)) return false;
       taken.push(release(turn));
       return true;
     });
@@ -218,13 +218,13 @@ export class ReadServing {
    */
   #answer(read: Rerouted, stale: boolean, nowMs: number, seed: number): boolean {
     const { request, args } = read;
-    const { gate } = this.#node;
-    if (request.spec.opcode >= Opcode.keyPage || gate.holds(request.client)) return false;
+    const { admission } = this.#node;
+    if (request.spec.opcode >= Opcode.keyPage || admission.holds(request.client)) return false;
     const { machine } = this.#replica;
-    const reply = machine.reads.run(request.spec, request.slot, args, nowMs, gate.limits.freeReadBytes, seed);
+    const reply = machine.reads.run(request.spec, request.slot, args, nowMs, admission.limits.freeReadBytes, seed);
     if (reply === NOT_RESIDENT ? machine.reads.stopped : machine.reads.undecided && !stale) return false;
-    gate.others.reads += 1;
-    if (reply === NOT_RESIDENT) this.#fetch(new Serving(this, read, stale, seed));
+    admission.foregroundLoad.reads += 1;
+    if (reply === NOT_RESIDENT) this.#fetch(new PendingRead(this, read, stale, seed));
     else {
       machine.reads.commit();
       request.complete(reply);
@@ -232,20 +232,20 @@ export class ReadServing {
     return true;
   }
 
-  #begin(serving: Serving, nowMs: number): void {
-    const { gate } = this.#node;
-    if (gate.holds(serving.read.request.client)) this.#wait(serving, false);
-    else if (this.#try(serving, nowMs, gate.limits.freeReadBytes)) gate.others.reads += 1;
+  #begin(serving: PendingRead, nowMs: number): void {
+    const { admission } = this.#node;
+    if (admission.holds(serving.read.request.client)) this.#wait(serving, false);
+    else if (this.#try(serving, nowMs, admission.limits.freeReadBytes)) admission.foregroundLoad.reads += 1;
     else this.#wait(serving, true);
   }
 
-  #wait(serving: Serving, isCostly: boolean): void {
+  #wait(serving: PendingRead, isExpensive: boolean): void {
     this.#waiting += 1;
-    this.#node.gate.wait(serving, isCostly);
+    this.#node.admission.wait(serving, isExpensive);
   }
 
   /** Returns false, without effect, if the read needs more work than `workMax`. */
-  #try(serving: Serving, nowMs: number, workMax: number): boolean {
+  #try(serving: PendingRead, nowMs: number, workMax: number): boolean {
     const { machine } = this.#replica;
     const { request, args } = serving.read;
     if (request.spec.opcode >= Opcode.keyPage) {
@@ -276,7 +276,7 @@ export class ReadServing {
   }
 
   /** Whether the read may see something else now than it did at the applied place `since`. */
-  #changedSince({ read: { request, args } }: Serving, since: number): boolean {
+  #changedSince({ read: { request, args } }: PendingRead, since: number): boolean {
     const { machine } = this.#replica;
     if (machine.applied.place === since) return false;
     // A snapshot does not say what happened before it: SWAPDB, for example, changes no row's version.
@@ -284,7 +284,7 @@ export class ReadServing {
   }
 
   /** The progress of an expensive read-only transaction. It starts again if something that it reads has changed. */
-  #partsOf(serving: Serving, clockMs: number): ReadParts | undefined {
+  #partsOf(serving: PendingRead, clockMs: number): SlicedRead | undefined {
     const { machine } = this.#replica;
     if (serving.read.request.spec.commandsIn === undefined) return undefined;
     const { place } = machine.applied;
@@ -296,7 +296,8 @@ export class ReadServing {
     }
     serving.partsBegun += 1;
     // A transaction whose keys keep changing runs in one piece.
-    serving.parts = serving.partsBegun > PARTS_BEGUN_MAX ? undefined : new ReadParts(this.#node.gate.limits.partBytes);
+    serving.parts =
+      serving.partsBegun > PARTS_BEGUN_MAX ? undefined : new SlicedRead(this.#node.admission.limits.sliceBytes);
     // No key may expire between the time slices.
     serving.clockMs = clockMs;
     return serving.parts;
@@ -306,7 +307,7 @@ export class ReadServing {
    * Fetches and pins the missing rows, and runs the read again on the state of that later moment. Rows that were in
    * memory the first time may have been evicted by then, so the pins accumulate until all rows are there.
    */
-  #fetch(serving: Serving): void {
+  #fetch(serving: PendingRead): void {
     mark("replica: read fetches its rows");
     const { machine, space } = this.#replica;
     serving.since ??= machine.applied.place;
@@ -324,7 +325,7 @@ export class ReadServing {
    * Runs a read about keys. It reads a page of keys from the store at some moment after now, and needs no rows in
    * memory.
    */
-  #readKeys(serving: Serving, nowMs: number): void {
+  #readKeys(serving: PendingRead, nowMs: number): void {
     const { request, args } = serving.read;
     // The time is fixed for the same reason as in `#try`.
     serving.clockMs = Math.min(serving.clockMs ?? nowMs, nowMs);
@@ -337,7 +338,7 @@ export class ReadServing {
     });
   }
 
-  #decide(serving: Serving): void {
+  #decide(serving: PendingRead): void {
     if (!this.#replica.leads) return this.#reroute([release(serving)]);
     mark("replica: read waits for log time");
     serving.since ??= this.#replica.machine.applied.place;
@@ -367,7 +368,7 @@ export class ReadServing {
   }
 }
 
-function release(serving: Serving): Rerouted {
+function release(serving: PendingRead): Rerouted {
   // Most reads have no pins.
   if (serving.pinned !== undefined) for (const pins of serving.pinned) pins.release();
   serving.pinned = undefined;

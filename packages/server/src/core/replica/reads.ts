@@ -6,7 +6,7 @@ const READ_ROUNDS_MAX = 2;
 
 interface Round {
   readonly context: number;
-  readonly bornMs: number;
+  readonly arrivedMs: number;
   readonly reads: readonly Rerouted[];
   /** The read index. It is known once a quorum has confirmed the leader after the round began. */
   index: Index | undefined;
@@ -23,10 +23,10 @@ export class ReadQueue {
 
   get mayBegin(): boolean {
     if (this.#waiting.length === 0) return false;
-    const underWay = this.#unconfirmed();
-    if (underWay === 0) return true;
+    const inFlight = this.#unconfirmed();
+    if (inFlight === 0) return true;
     const last = this.#rounds.at(-1) as Round;
-    return underWay < READ_ROUNDS_MAX && this.#waiting.length >= last.reads.length;
+    return inFlight < READ_ROUNDS_MAX && this.#waiting.length >= last.reads.length;
   }
 
   /** The number of reads in the queue. */
@@ -40,14 +40,14 @@ export class ReadQueue {
     return this.#waiting.length === 0 && this.#rounds.length === 0;
   }
 
-  add(request: Request, args: readonly Uint8Array[], bornMs: number): void {
-    this.#waiting.push({ request, args, bornMs });
+  add(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+    this.#waiting.push({ request, args, arrivedMs });
   }
 
   /** Starts a round for all waiting reads if one may start, and returns its context. */
   begin(context: () => number, nowMs: number): number | undefined {
     if (!this.mayBegin) return undefined;
-    const round: Round = { context: context(), bornMs: nowMs, reads: this.#waiting, index: undefined };
+    const round: Round = { context: context(), arrivedMs: nowMs, reads: this.#waiting, index: undefined };
     this.#waiting = [];
     this.#rounds.push(round);
     return round.context;
@@ -90,10 +90,10 @@ export class ReadQueue {
     return all.concat(this.takeWaiting());
   }
 
-  /** Removes and returns the reads of rounds that began before `bornBeforeMs`. */
-  takeOlder(bornBeforeMs: number): Rerouted[] {
-    const old = this.#rounds.filter((round) => round.bornMs < bornBeforeMs);
-    if (old.length > 0) this.#rounds = this.#rounds.filter((round) => round.bornMs >= bornBeforeMs);
+  /** Removes and returns the reads of rounds that began before `arrivedBeforeMs`. */
+  takeOlder(arrivedBeforeMs: number): Rerouted[] {
+    const old = this.#rounds.filter((round) => round.arrivedMs < arrivedBeforeMs);
+    if (old.length > 0) this.#rounds = this.#rounds.filter((round) => round.arrivedMs >= arrivedBeforeMs);
     return old.flatMap((round) => [...round.reads]);
   }
 

@@ -1,9 +1,9 @@
-import { type Index, LEVEL_FIRST, mark, REQUEST_MS_MAX, type Term } from "../base/index.ts";
+import { type Index, LEVEL_1, mark, REQUEST_MS_MAX, type Term } from "../base/index.ts";
 import type { Reply } from "../command/index.ts";
 import { DropReason } from "../raft/index.ts";
 import { logTimeOf } from "./batches.ts";
 import { Proposals } from "./proposals.ts";
-import { ReadServing } from "./read-serving.ts";
+import { ReadServer } from "./read-serving.ts";
 import { ReadQueue } from "./reads.ts";
 import type { NodeServices, ReplicaView, Request, Rerouted } from "./types.ts";
 
@@ -23,18 +23,18 @@ export class ReplicaRequests {
   readonly #replica: ReplicaView;
   /** Reads that wait for their ReadIndex round, or for the state to reach its index. */
   readonly #reads: ReadQueue = new ReadQueue();
-  readonly #serving: ReadServing;
+  readonly #serving: ReadServer;
   /** The Raft core is full or is transferring leadership, so nothing is proposed before the next tick. */
   #holdUntilTick = false;
 
   constructor(node: NodeServices, replica: ReplicaView) {
     this.#node = node;
     this.#replica = replica;
-    this.#serving = new ReadServing(node, replica, this);
+    this.#serving = new ReadServer(node, replica, this);
     this.proposals = new Proposals((slot, key, mayMove) => {
       const { applied, level, keyspace } = replica.machine;
       // From level 2 on rows are fetched command by command, so the length of a row that is not in memory does not matter.
-      if (level > LEVEL_FIRST) return keyspace.lengthOf(slot, key) ?? 0;
+      if (level > LEVEL_1) return keyspace.lengthOf(slot, key) ?? 0;
       // Until the leader has applied an entry of its own term, entries of earlier leaders may still change any value.
       return applied.term === replica.term && !mayMove ? keyspace.lengthOf(slot, key) : undefined;
     });
@@ -57,8 +57,8 @@ export class ReplicaRequests {
   }
 
   /** The outcome of writes that this replica proposed as leader is still unknown. No later write may overtake them. */
-  get unsettled(): boolean {
-    return this.proposals.unsettled;
+  get hasWritesInDoubt(): boolean {
+    return this.proposals.hasWritesInDoubt;
   }
 
   submitWrite(request: Request, args: readonly Uint8Array[]): void {
@@ -66,14 +66,14 @@ export class ReplicaRequests {
     this.#replica.wake();
   }
 
-  submitRead(request: Request, args: readonly Uint8Array[], bornMs: number): void {
-    this.#reads.add(request, args, bornMs);
+  submitRead(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+    this.#reads.add(request, args, arrivedMs);
     this.#replica.wake();
   }
 
   /** Reads the local state, however old it is. */
-  readStale(request: Request, args: readonly Uint8Array[], bornMs: number): void {
-    this.#serving.serve([{ request, args, bornMs }], true);
+  readStale(request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+    this.#serving.serve([{ request, args, arrivedMs }], true);
   }
 
   // --- Towards the Raft core

@@ -1,7 +1,7 @@
 import type { Index, SherdError } from "../base/index.ts";
-import { type AppliedState, keptBehind, type LeaderJob, putVoterRows, type StateMachine } from "../machine/index.ts";
-import type { Space, SpaceOwner } from "../store/index.ts";
-import { Applying } from "./applying.ts";
+import { type AppliedState, keptAfter, type LeaderJob, putVoteOnlyRows, type StateMachine } from "../machine/index.ts";
+import type { Keyspace, KeyspaceOwner } from "../store/index.ts";
+import { Applier } from "./applying.ts";
 import type { ReplicaRequests } from "./replica-requests.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
@@ -18,10 +18,10 @@ export interface StateEvents {
  * One generation of a replica's state: its keyspace in the store, the state machine on it, the apply queue, and the leader jobs. It
  * tracks how much of the state is durable. Installing a snapshot replaces the whole object.
  */
-export class ReplicaState implements SpaceOwner {
-  readonly space: Space;
+export class ReplicaState implements KeyspaceOwner {
+  readonly space: Keyspace;
   machine: StateMachine;
-  applying: Applying;
+  applier: Applier;
   /** The applied index that the store has durably flushed. */
   durable: Index;
   /** Up to this index the rows are in SSTables, so the store needs neither the node's WAL nor the engine's. */
@@ -34,15 +34,15 @@ export class ReplicaState implements SpaceOwner {
   readonly #requests: ReplicaRequests;
 
   /** The caller must call `attach` as soon as `replica` refers to this state. */
-  constructor(node: NodeServices, replica: ReplicaView & StateEvents, requests: ReplicaRequests, space: Space) {
+  constructor(node: NodeServices, replica: ReplicaView & StateEvents, requests: ReplicaRequests, space: Keyspace) {
     this.#node = node;
     this.#replica = replica;
     this.#requests = requests;
     this.space = space;
-    this.machine = node.makeMachine(space);
+    this.machine = node.createStateMachine(space);
     this.durable = this.machine.applied.index;
     this.#inTables = this.durable;
-    this.applying = new Applying(node, replica, space, this.machine, requests.proposals);
+    this.applier = new Applier(node, replica, space, this.machine, requests.proposals);
     this.#jobs = this.machine.leaderJobs(node, requests);
   }
 
@@ -57,7 +57,7 @@ export class ReplicaState implements SpaceOwner {
    * so only rows in SSTables count. A replica whose rows are corrupt keeps every entry that it has acknowledged since.
    */
   get releasable(): Index {
-    return this.space.damage === undefined ? this.#inTables : (keptBehind(this.space) ?? this.#inTables);
+    return this.space.corruption === undefined ? this.#inTables : (keptAfter(this.space) ?? this.#inTables);
   }
 
   tickJobs(nowMs: number): void {
@@ -71,14 +71,14 @@ export class ReplicaState implements SpaceOwner {
   /** The store has discarded the corrupt rows. From now on the state is only the applied position and the membership. */
   becomeVoteOnly(): void {
     const { applied } = this.machine;
-    putVoterRows(this.space, applied, applied.confState, applied.logTimeMs, applied.index);
-    this.machine = this.#node.makeMachine(this.space);
-    this.applying = this.applying.goOnWith(this.machine);
+    putVoteOnlyRows(this.space, applied, applied.confState, applied.logTimeMs, applied.index);
+    this.machine = this.#node.createStateMachine(this.space);
+    this.applier = this.applier.continueWith(this.machine);
     this.stopJobs();
     this.#jobs = this.machine.leaderJobs(this.#node, this.#requests);
   }
 
-  // --- SpaceOwner
+  // --- KeyspaceOwner
 
   get hasRows(): boolean {
     return this.machine.hasRows;
@@ -98,15 +98,15 @@ export class ReplicaState implements SpaceOwner {
   onDurable(applied: Index): void {
     this.durable = applied;
     for (const job of this.#jobs) job.flushed?.(this.#frozenLogTimeMs);
-    if (this.applying.length > 0) this.#replica.wake();
+    if (this.applier.length > 0) this.#replica.wake();
   }
 
-  onSettled(applied: Index): void {
+  onFlushedToTables(applied: Index): void {
     this.#inTables = applied;
     this.#replica.onReleasable();
   }
 
-  onDamaged(error: SherdError): void {
+  onCorruption(error: SherdError): void {
     this.#replica.onCorrupt(error);
   }
 }

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
-  ENTRY_WEIGHT_MAX,
+  ENTRY_COST_MAX,
   groupId,
   index,
-  LEVEL_FIRST,
+  LEVEL_1,
   type Level,
   latin1,
   latin1Bytes,
@@ -15,12 +15,12 @@ import {
   VALUE_BYTES_MAX,
 } from "../base/index.ts";
 import { type CommandSpec, commandByName, type Reply } from "../command/index.ts";
-import { GATE_LIMITS, Gate } from "../gate/index.ts";
+import { ADMISSION_LIMITS, AdmissionControl } from "../gate/index.ts";
 import { EntryDecoder, type StateMachine } from "../machine/index.ts";
 import { DropReason, type Entry, EntryKind, type RaftCore, Role } from "../raft/index.ts";
-import { type Space, type SpaceOwner } from "../store/index.ts";
+import { type Keyspace, type KeyspaceOwner } from "../store/index.ts";
 import { ENTRY_BYTES_TARGET } from "./batches.ts";
-import { type NodeSite, Replica } from "./replica.ts";
+import { type HostingNode, Replica } from "./replica.ts";
 import { REPLICA_PENDING_BYTES_MAX, REPLICA_PENDING_READS_MAX } from "./replica-requests.ts";
 import type { Request, Rerouted } from "./types.ts";
 
@@ -30,12 +30,12 @@ const APPEND = commandByName(latin1Bytes("append")) as CommandSpec;
 /** A leader's replica. What it proposes waits for the core's word; what it gives back is submitted again, in order. */
 class World {
   readonly replica: Replica;
-  owner!: SpaceOwner;
+  owner!: KeyspaceOwner;
   nowMs = 0;
   full = false;
   /** The machine's; entries are counted in it. */
   readonly applied = { index: index(0), term: term(1) };
-  level: Level = LEVEL_FIRST;
+  level: Level = LEVEL_1;
   /** What applying one entry takes. */
   applyMs = 0;
   /** How often the replica asked to be visited. */
@@ -57,14 +57,14 @@ class World {
     const space = {
       group: groupId(1),
       replica: replicaId(1),
-      setOwner: (owner: SpaceOwner) => (this.owner = owner),
+      setOwner: (owner: KeyspaceOwner) => (this.owner = owner),
       applied: () => {},
     };
-    this.replica = new Replica(this.#site(), space as unknown as Space);
+    this.replica = new Replica(this.#dependencies(), space as unknown as Keyspace);
     this.replica.onRole(Role.leader, replicaId(1), term(2));
   }
 
-  #site(): NodeSite {
+  #dependencies(): HostingNode {
     let number = 0;
     const apply = (entry: Entry): void => {
       this.applied.index = entry.index;
@@ -87,13 +87,13 @@ class World {
       readIndex: () => {},
       applied: () => {},
     };
-    const site = {
+    const dependencies = {
       env: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },
       raft: raft as unknown as RaftCore,
       log: { pin: () => {}, release: () => {} },
       store: { full: false, appliedFor: () => undefined },
-      gate: new Gate({
-        env: { monotonicMs: () => this.nowMs, requestPass: () => {} },
+      admission: new AdmissionControl({
+        env: { monotonicMs: () => this.nowMs, requestIteration: () => {} },
         store: { memtableBytes: 0, flush: (done) => done() },
       }),
       nextNumber: () => (number += 1),
@@ -104,10 +104,10 @@ class World {
         this.waiting = [...items, ...this.waiting];
       },
       roleChanged: () => this.roleChanged(),
-      makeMachine: () => machine,
+      createStateMachine: () => machine,
     };
-    Object.defineProperty(site.store, "full", { get: () => this.full });
-    return site as unknown as NodeSite;
+    Object.defineProperty(dependencies.store, "full", { get: () => this.full });
+    return dependencies as unknown as HostingNode;
   }
 
   /** A write comes in. */
@@ -128,7 +128,7 @@ class World {
       },
       ...(options.forwarded === true ? { giveBack: () => this.givenBack.push(key) } : {}),
     };
-    this.waiting.push({ request, args, bornMs: this.nowMs });
+    this.waiting.push({ request, args, arrivedMs: this.nowMs });
     this.drain();
   }
 
@@ -143,7 +143,7 @@ class World {
 
   /** As the router does it when another node leads. */
   forward(): void {
-    while (this.waiting.length > 0 && !this.replica.requests.unsettled) {
+    while (this.waiting.length > 0 && !this.replica.requests.hasWritesInDoubt) {
       const { args } = this.waiting.shift() as Rerouted;
       this.forwarded.push(latin1(args[0] as Uint8Array));
     }
@@ -202,7 +202,7 @@ const entry = (at: number): Entry => ({
 
 test("entries that are much work are applied over several passes, in order", () => {
   const world = new World();
-  world.applyMs = GATE_LIMITS.applyMs / 2;
+  world.applyMs = ADMISSION_LIMITS.applyMs / 2;
   world.replica.onCommitted(Array.from({ length: 8 }, (_, n) => entry(n + 1)));
   const applied: number[] = [];
   while (world.applied.index < 8) {
@@ -216,7 +216,7 @@ test("entries that are much work are applied over several passes, in order", () 
 
 describe("what a leader knows of the lengths of values", () => {
   const APPENDS = 40;
-  const LARGEST_IN_AN_ENTRY = ENTRY_WEIGHT_MAX / VALUE_BYTES_MAX;
+  const LARGEST_IN_AN_ENTRY = ENTRY_COST_MAX / VALUE_BYTES_MAX;
 
   /** How many commands its entries have. */
   function entriesOf(world: World): number[] {
@@ -241,7 +241,7 @@ describe("what a leader knows of the lengths of values", () => {
 
   test("does not matter from level 2 on, where an entry's rows are not in memory together", () => {
     const world = new World();
-    world.level = LEVEL_FIRST + 1;
+    world.level = LEVEL_1 + 1;
     expect(entriesOf(world)).toEqual([APPENDS]);
   });
 

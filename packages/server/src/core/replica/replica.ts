@@ -11,14 +11,14 @@ import {
 } from "../base/index.ts";
 import type { AppliedState, StateMachine } from "../machine/index.ts";
 import { type ConfState, type DropReason, type Entry, type Ready, Role } from "../raft/index.ts";
-import type { Space } from "../store/index.ts";
+import type { Keyspace } from "../store/index.ts";
 import { ReplicaRequests } from "./replica-requests.ts";
 import { ReplicaState, type StateEvents } from "./replica-state.ts";
 import { SnapshotTransfers } from "./snapshots.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
 /** What a replica needs of its node. */
-export interface NodeSite extends NodeServices {
+export interface HostingNode extends NodeServices {
   /** Schedules the replica for the next event-loop iteration. */
   wake(replica: Replica): void;
   /** The replica's role, leader or term has changed, or the replica has stopped. */
@@ -51,13 +51,13 @@ export class Replica implements ReplicaView, StateEvents {
   configurations = 0;
   /** When the leader's node last listed this group among those that it leads. */
   leaderHeardMs: number = Number.NEGATIVE_INFINITY;
-  readonly #node: NodeSite;
+  readonly #node: HostingNode;
   #state: ReplicaState;
   #lastLeader: ReplicaId = NO_REPLICA;
   /** The ticket of a proposed configuration change that the Raft core has not answered yet. */
   #changeTicket: number | undefined;
 
-  constructor(node: NodeSite, space: Space) {
+  constructor(node: HostingNode, space: Keyspace) {
     this.#node = node;
     this.group = space.group;
     this.id = space.replica;
@@ -71,7 +71,7 @@ export class Replica implements ReplicaView, StateEvents {
     return this.#state.machine;
   }
 
-  get space(): Space {
+  get space(): Keyspace {
     return this.#state.space;
   }
 
@@ -90,7 +90,7 @@ export class Replica implements ReplicaView, StateEvents {
 
   /** The corruption for which the rows were discarded, if any. Such a replica votes and keeps its log, but never leads or serves. */
   get damage(): SherdError | undefined {
-    return this.#state.space.damage;
+    return this.#state.space.corruption;
   }
 
   /** The replica has its group's state and may serve it. */
@@ -119,12 +119,12 @@ export class Replica implements ReplicaView, StateEvents {
 
   /** This new leader reads the engine to apply the entries of earlier terms, and its clients wait for that. */
   get isAwaited(): boolean {
-    return this.#state.applying.needsEngine && this.leads && this.machine.applied.term < this.term;
+    return this.#state.applier.needsEngine && this.leads && this.machine.applied.term < this.term;
   }
 
   /** The replica reads the engine for entries that none of its clients waits for. */
   get mayWait(): boolean {
-    return this.#state.applying.needsEngine && !this.leads && !this.requests.unsettled;
+    return this.#state.applier.needsEngine && !this.leads && !this.requests.hasWritesInDoubt;
   }
 
   /**
@@ -134,20 +134,20 @@ export class Replica implements ReplicaView, StateEvents {
   work(): boolean {
     if (this.stopped !== undefined) return false;
     const before = this.applied;
-    const wasInDoubt = !this.leads && this.requests.unsettled;
+    const wasInDoubt = !this.leads && this.requests.hasWritesInDoubt;
     let usedUp = false;
     try {
-      usedUp = this.#state.applying.run();
+      usedUp = this.#state.applier.run();
     } catch (error) {
       if (!(error instanceof SherdError)) throw error;
       this.stop(error);
       return false;
     }
     if (this.applied > before) {
-      this.#node.gate.others.entries += this.applied - before;
+      this.#node.admission.foregroundLoad.entries += this.applied - before;
       this.#node.raft.applied(this.group, this.applied);
     }
-    if (wasInDoubt && !this.requests.unsettled) this.#node.settled(this);
+    if (wasInDoubt && !this.requests.hasWritesInDoubt) this.#node.settled(this);
     this.requests.serveReads(this.applied);
     return usedUp;
   }
@@ -155,12 +155,12 @@ export class Replica implements ReplicaView, StateEvents {
   tick(nowMs: number): void {
     if (this.stopped !== undefined) return;
     this.requests.resume();
-    if (this.damage !== undefined && this.#node.log.holdsTooMuch(this.group)) return this.stopVoting();
+    if (this.damage !== undefined && this.#node.log.exceedsRetention(this.group)) return this.stopVoting();
     this.transfers.tick();
     this.#state.tickJobs(nowMs);
     this.requests.tick(nowMs);
     // The flush that made room in the store may have written other groups only, and then it has not woken this replica.
-    if (!this.requests.isIdle || this.#state.applying.length > 0) this.wake();
+    if (!this.requests.isIdle || this.#state.applier.length > 0) this.wake();
   }
 
   // --- The Raft core
@@ -210,18 +210,18 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   onReady(ready: Ready): void {
-    const { applying } = this.#state;
+    const { applier: applying } = this.#state;
     if (ready.snapshot !== undefined) applying.supersede();
     for (const entry of ready.entries) applying.prefetch(entry);
   }
 
   onCommitted(entries: readonly Entry[]): void {
-    this.#state.applying.push(entries);
+    this.#state.applier.push(entries);
     this.wake();
   }
 
   onConfState(confState: ConfState): void {
-    const at = this.#state.applying.changed(confState);
+    const at = this.#state.applier.changed(confState);
     if (at === undefined) return;
     this.configurations += 1;
     this.#node.raft.applied(this.group, at);
@@ -229,7 +229,7 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   /** The Raft core sends MsgSnapshot only after the rows have arrived at the peer (see `snapshot-sender.ts`). */
-  onSnapshotWanted(peer: ReplicaId, _atLeast: Index): void {
+  onSnapshotNeeded(peer: ReplicaId, _atLeast: Index): void {
     this.transfers.send(peer);
   }
 
@@ -251,16 +251,16 @@ export class Replica implements ReplicaView, StateEvents {
   }
 
   /** The rows of a snapshot have been installed, so the state continues from the snapshot's position. */
-  replaceSpace(space: Space): void {
+  replaceKeyspace(space: Keyspace): void {
     const wasVoteOnly = this.damage !== undefined;
     const { proposals } = this.requests;
-    this.#state.applying.close();
+    this.#state.applier.close();
     if (proposals.outstanding > 0) mark("replica: outcome lost with a snapshot");
     proposals.fail();
     this.#state = new ReplicaState(this.#node, this, this.requests, space);
     this.requests.onStateReplaced();
     this.#state.attach();
-    if (space.damage !== undefined) this.#voteOnly(space.damage);
+    if (space.corruption !== undefined) this.#voteOnly(space.corruption);
     else if (wasVoteOnly) this.#node.raft.abstain(this.group, false);
   }
 
@@ -315,7 +315,7 @@ export class Replica implements ReplicaView, StateEvents {
     this.role = Role.follower;
     this.leader = NO_REPLICA;
     this.#node.raft.close(this.group);
-    this.#state.applying.close();
+    this.#state.applier.close();
     this.transfers.close();
     this.#state.stopJobs();
     this.#rerouteAll();

@@ -1,6 +1,6 @@
 import { type Index, mark, type ReplicaId, SNAPSHOT_WINDOW_CHUNKS } from "../base/index.ts";
 import type { Stage } from "../store/index.ts";
-import { SNAPSHOT_SIGN_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
+import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
 import type { NodeServices, ReplicaView } from "./types.ts";
 
@@ -79,7 +79,7 @@ export class SnapshotReceiver {
       case "install":
         if (this.#phase !== "staged" || this.#stage === undefined) return false;
         this.#phase = "stepped";
-        this.#node.raft.stepSnapshot(this.#replica.group, this.#stage.space.appliedIndex, message.message);
+        this.#node.raft.stepSnapshot(this.#replica.group, this.#stage.keyspace.appliedIndex, message.message);
         this.#replica.wake();
         return true;
       case "cancelled":
@@ -94,7 +94,7 @@ export class SnapshotReceiver {
    */
   install(index: Index, done: (stage: Stage) => void): void {
     const stage = this.#stage;
-    if (this.#phase !== "stepped" || stage === undefined || index !== stage.space.appliedIndex) {
+    if (this.#phase !== "stepped" || stage === undefined || index !== stage.keyspace.appliedIndex) {
       this.#node.env.fatal(new Error(`group ${this.#replica.group}: a snapshot at ${index} without its rows`));
     }
     this.#phase = "installing";
@@ -126,7 +126,7 @@ export class SnapshotReceiver {
     if (this.#worksHere) {
       this.#workTicks += 1;
       const patient = this.#workTicks < SNAPSHOT_WORK_TICKS_MAX;
-      if (patient && this.#workTicks % SNAPSHOT_SIGN_TICKS === 0) this.send({ type: "alive", id: this.id });
+      if (patient && this.#workTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.send({ type: "alive", id: this.id });
       return patient || this.#phase === "installing";
     }
     this.#idleTicks += 1;

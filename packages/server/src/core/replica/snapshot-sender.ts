@@ -1,5 +1,5 @@
 import { assert, type Index, mark, type ReplicaId, SNAPSHOT_WINDOW_CHUNKS, index as toIndex } from "../base/index.ts";
-import { SNAPSHOT_SIGN_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
+import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
 import { OpenSnapshot, type SnapshotPosition } from "./open-snapshot.ts";
 import type { SnapshotPins } from "./snapshot-pins.ts";
 import { encodeTransfer, type TransferMessage } from "./transfer-codec.ts";
@@ -106,7 +106,7 @@ export class SnapshotSender {
       if (this.#workTicks >= SNAPSHOT_WORK_TICKS_MAX || this.snapshot?.isLost === true) {
         this.#letGo();
         this.giveUp();
-      } else if (this.#workTicks % SNAPSHOT_SIGN_TICKS === 0) this.#send({ type: "alive", id: this.#id });
+      } else if (this.#workTicks % SNAPSHOT_KEEPALIVE_TICKS === 0) this.#send({ type: "alive", id: this.#id });
       return;
     }
     this.#idleTicks += 1;

@@ -11,7 +11,7 @@ import {
 } from "../base/index.ts";
 import type { AppliedState } from "../machine/index.ts";
 import type { SnapshotReader, Stage } from "../store/index.ts";
-import { SNAPSHOT_SIGN_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
+import { SNAPSHOT_KEEPALIVE_TICKS, SNAPSHOT_STALL_TICKS, SNAPSHOT_WORK_TICKS_MAX } from "./limits.ts";
 import type { Replica } from "./replica.ts";
 import { SNAPSHOT_BACK_OFF_TICKS_MAX, SNAPSHOT_BACK_OFF_TICKS_MIN } from "./snapshot-back-off.ts";
 import { SNAPSHOT_ASK_TICKS } from "./snapshot-sender.ts";
@@ -56,20 +56,20 @@ class World {
     },
     leads: true,
     wake: () => {},
-    replaceSpace: () => {},
+    replaceKeyspace: () => {},
   };
   /** Ends the switch to the rows of a snapshot. */
   committed: (() => void) | undefined;
   readonly transfers: SnapshotTransfers;
 
   constructor() {
-    this.transfers = new SnapshotTransfers(this.#site(), this.replica as unknown as Replica);
+    this.transfers = new SnapshotTransfers(this.#dependencies(), this.replica as unknown as Replica);
     this.transfers.frozen({ index: index(50), term: term(3), confState: {} } as unknown as AppliedState);
   }
 
-  #site(): NodeServices {
+  #dependencies(): NodeServices {
     let number = 0;
-    const site = {
+    const dependencies = {
       nextNumber: () => (number += 1),
       env: { log: () => {}, monotonicMs: () => this.nowMs },
       log: {
@@ -105,9 +105,9 @@ class World {
         },
       },
       sendTransfer: (_: unknown, __: ReplicaId, bytes: Uint8Array) => this.sent.push(decodeTransfer(bytes)),
-      transferTurns: { claim: () => !this.busy, release: () => {}, holdsSnapshot: () => {} },
+      transferLocks: { claim: () => !this.busy, release: () => {}, holdsSnapshot: () => {} },
     };
-    return site as unknown as NodeServices;
+    return dependencies as unknown as NodeServices;
   }
 
   hear(message: TransferMessage, from: ReplicaId = PEER): void {
@@ -222,7 +222,7 @@ describe("sending", () => {
     world.transfers.send(PEER);
     world.answer("granted");
     world.tick(3 * SNAPSHOT_STALL_TICKS);
-    expect(world.count("alive")).toBe(Math.floor((3 * SNAPSHOT_STALL_TICKS) / SNAPSHOT_SIGN_TICKS));
+    expect(world.count("alive")).toBe(Math.floor((3 * SNAPSHOT_STALL_TICKS) / SNAPSHOT_KEEPALIVE_TICKS));
     expect(world.count("cancelled")).toBe(0);
     world.opens();
     world.tick(SNAPSHOT_STALL_TICKS - 1);
@@ -418,14 +418,14 @@ describe("receiving", () => {
     world.hear({ type: "ask", id: 7 });
     world.hear({ type: "chunk", id: 7, sequence: 0, bytes: new Uint8Array(1) });
     world.tick(slow);
-    expect(world.count("alive")).toBe(Math.floor(slow / SNAPSHOT_SIGN_TICKS));
+    expect(world.count("alive")).toBe(Math.floor(slow / SNAPSHOT_KEEPALIVE_TICKS));
     expect(world.count("refused")).toBe(0);
     world.adding.shift()?.(true);
     world.hear({ type: "end", id: 7, chunks: 1 });
     world.hear({ type: "install", id: 7, message: new Uint8Array(1) });
     world.transfers.install(index(50), () => {});
     world.tick(slow);
-    expect(world.count("alive")).toBe(2 * Math.floor(slow / SNAPSHOT_SIGN_TICKS));
+    expect(world.count("alive")).toBe(2 * Math.floor(slow / SNAPSHOT_KEEPALIVE_TICKS));
     world.committed?.();
     expect(world.sent.at(-1)).toEqual({ type: "installed", id: 7 });
   });

@@ -1,6 +1,6 @@
 import { type Index, mark, type ReplicaId, ShortInput } from "../base/index.ts";
 import type { AppliedState } from "../machine/index.ts";
-import { type Space } from "../store/index.ts";
+import { type Keyspace } from "../store/index.ts";
 import type { OpenSnapshot, SnapshotPosition } from "./open-snapshot.ts";
 import { SnapshotBackOff } from "./snapshot-back-off.ts";
 import { SnapshotPins } from "./snapshot-pins.ts";
@@ -13,7 +13,7 @@ import type { NodeServices, ReplicaView } from "./types.ts";
 const FREEZES_KEPT = 8;
 
 interface InstallingReplica extends ReplicaView {
-  replaceSpace(space: Space): void;
+  replaceKeyspace(space: Keyspace): void;
 }
 
 /**
@@ -53,7 +53,7 @@ export class SnapshotTransfers {
     // The Raft core may call once more before its group is closed. A sender started then would never be ticked or
     // release its pins.
     if (!this.#replica.serves) return;
-    if (!this.#node.transferTurns.claim("send", this)) return;
+    if (!this.#node.transferLocks.claim("send", this)) return;
     const positionAt = (applied: Index): SnapshotPosition | undefined =>
       this.#freezes.findLast((freeze) => freeze.index === applied);
     this.#sender = new SnapshotSender(this.#node, this.#replica, peer, this.#pins, positionAt, this.#takeHeld(peer));
@@ -104,7 +104,7 @@ export class SnapshotTransfers {
     const sender = this.#sender;
     if (sender?.closed !== true) return;
     this.#sender = undefined;
-    this.#node.transferTurns.release("send", this);
+    this.#node.transferLocks.release("send", this);
     if (sender.installed) {
       this.counts.sent += 1;
       this.#backOff.succeeded(sender.peer);
@@ -119,7 +119,7 @@ export class SnapshotTransfers {
     if (snapshot === undefined) return;
     this.letGo();
     this.#held = snapshot;
-    this.#node.transferTurns.holdsSnapshot(this);
+    this.#node.transferLocks.holdsSnapshot(this);
   }
 
   // --- Receiving
@@ -144,7 +144,7 @@ export class SnapshotTransfers {
     // A new request shows that the sender of the earlier snapshot has gone or no longer leads.
     if (this.#receiver?.decided === false) this.stopReceiving();
     const refuses = this.#receiver !== undefined || this.#replica.stopped !== undefined;
-    if (refuses || !node.transferTurns.claim("receive", this)) {
+    if (refuses || !node.transferLocks.claim("receive", this)) {
       mark("snapshot: asked while busy");
       node.sendTransfer(this.#replica.group, from, encodeTransfer({ type: "refused", id }));
       return;
@@ -168,11 +168,11 @@ export class SnapshotTransfers {
       this.#node.env.fatal(new Error(`group ${this.#replica.group}: a snapshot at ${index} nobody staged`));
     }
     receiver.install(index, (stage) => {
-      this.#replica.replaceSpace(stage.space);
+      this.#replica.replaceKeyspace(stage.keyspace);
       this.#node.env.log("info", "snapshot installed", { group: this.#replica.group, index });
       this.#receiver = undefined;
       this.counts.installed += 1;
-      this.#node.transferTurns.release("receive", this);
+      this.#node.transferLocks.release("receive", this);
       done();
       receiver.send({ type: "installed", id: receiver.id });
     });
@@ -182,7 +182,7 @@ export class SnapshotTransfers {
     if (this.#receiver === undefined) return;
     this.#receiver.end();
     this.#receiver = undefined;
-    this.#node.transferTurns.release("receive", this);
+    this.#node.transferLocks.release("receive", this);
   }
 
   tick(): void {

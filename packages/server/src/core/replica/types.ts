@@ -9,11 +9,11 @@ import {
 } from "../base/index.ts";
 import type { CommandSpec, Reply } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
-import type { Gate } from "../gate/index.ts";
+import type { AdmissionControl } from "../gate/index.ts";
 import type { Log } from "../log/index.ts";
 import type { CommandOrigin, StateMachine } from "../machine/index.ts";
 import type { RaftCore } from "../raft/index.ts";
-import type { Space, Store } from "../store/index.ts";
+import type { Keyspace, Store } from "../store/index.ts";
 
 /** One command of a client while the node handles it. */
 export interface Request {
@@ -59,7 +59,7 @@ export interface Rerouted {
   readonly request: Request;
   readonly args: readonly Uint8Array[];
   /** The monotonic time of its arrival. A request that finds no leader for too long fails. */
-  readonly bornMs: number;
+  readonly arrivedMs: number;
 }
 
 /** What the parts of a replica use of their node. */
@@ -69,18 +69,18 @@ export interface NodeServices {
   readonly log: Log;
   readonly store: Store;
   /** Admission control for expensive work. */
-  readonly gate: Gate;
+  readonly admission: AdmissionControl;
   /** Expired keys are deleted in the background, even if no command accesses them. */
   readonly activeExpiry: boolean;
   /** Returns a number that is unique for the life of the node, as a ticket of a proposal or the context of a ReadIndex round. */
   nextNumber(): number;
   /** Routes requests again that had no effect here. They keep their order and go before any later request. */
   reroute(group: GroupId, items: readonly Rerouted[]): void;
-  makeMachine(space: Space): StateMachine;
+  createStateMachine(space: Keyspace): StateMachine;
   nodeOf(group: GroupId, replica: ReplicaId): NodeId | undefined;
   /** Sends one message of a snapshot transfer to another replica of the group. */
   sendTransfer(group: GroupId, to: ReplicaId, bytes: Uint8Array): void;
-  readonly transferTurns: {
+  readonly transferLocks: {
     /** A node sends one snapshot and receives one at a time. Returns false if another replica has the slot. */
     claim(direction: "send" | "receive", holder: TransferHolder): boolean;
     release(direction: "send" | "receive", holder: TransferHolder): void;
@@ -102,7 +102,7 @@ export interface ReplicaView {
   readonly leads: boolean;
   readonly serves: boolean;
   readonly stopped: SherdError | undefined;
-  readonly space: Space;
+  readonly space: Keyspace;
   readonly machine: StateMachine;
   readonly durable: Index;
   /** Schedules the replica for the next event-loop iteration, because it has something to propose, read or apply. */

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { isBefore, type Waiting, WaitQueue } from "./wait-queue.ts";
+import { isBefore, type QueuedClient, WaitQueue } from "./wait-queue.ts";
 
 test("whoever comes and goes, the queue has the first, the last and the sum of those who are there", () => {
-  const all: Waiting[] = Array.from({ length: 1_000 }, (_, number) => ({
+  const all: QueuedClient[] = Array.from({ length: 1_000 }, (_, number) => ({
     sinceMs: (number * 7) % 100,
     number,
     most: number % 3,
@@ -14,11 +14,11 @@ test("whoever comes and goes, the queue has the first, the last and the sum of t
   });
   fc.assert(
     fc.property(ranges, (steps) => {
-      const queue = new WaitQueue<Waiting>();
-      const there = new Set<Waiting>();
+      const queue = new WaitQueue<QueuedClient>();
+      const there = new Set<QueuedClient>();
       for (const [comes, from, to, step] of steps) {
         for (let at = from; at <= to; at += step) {
-          const one = all[at] as Waiting;
+          const one = all[at] as QueuedClient;
           if (comes) queue.add(one);
           else queue.delete(one);
           if (comes) there.add(one);

@@ -1,5 +1,5 @@
 /** What the queue needs to know of a blocked client. */
-export interface Waiting {
+export interface QueuedClient {
   /** When the client blocked. A client whose node polls again keeps its position. */
   readonly sinceMs: number;
   /** The order of arrival, which breaks ties. */
@@ -11,14 +11,14 @@ export interface Waiting {
 /** A block with more clients is split in half. */
 const BLOCK_MAX = 256;
 
-export const isBefore = (one: Waiting, other: Waiting): boolean =>
+export const isBefore = (one: QueuedClient, other: QueuedClient): boolean =>
   one.sinceMs < other.sinceMs || (one.sinceMs === other.sinceMs && one.number < other.number);
 
-const itself = (one: Waiting): Waiting => one;
-const lastOf = (block: readonly Waiting[]): Waiting => block.at(-1) as Waiting;
+const itself = (one: QueuedClient): QueuedClient => one;
+const lastOf = (block: readonly QueuedClient[]): QueuedClient => block.at(-1) as QueuedClient;
 
 /** Binary search in a sorted list. */
-function countBefore<E>(all: readonly E[], one: Waiting, waitingOf: (element: E) => Waiting): number {
+function countBefore<E>(all: readonly E[], one: QueuedClient, waitingOf: (element: E) => QueuedClient): number {
   let at = 0;
   for (let end = all.length; at < end; ) {
     const middle = (at + end) >>> 1;
@@ -33,7 +33,7 @@ function countBefore<E>(all: readonly E[], one: Waiting, waitingOf: (element: E)
  * when its node polls again. The queue is a list of blocks, because a single array would move thousands of clients each
  * time.
  */
-export class WaitQueue<T extends Waiting> {
+export class WaitQueue<T extends QueuedClient> {
   /** No block is empty. */
   readonly #blocks: T[][] = [];
   #most = 0;

@@ -1,14 +1,14 @@
 import { beforeEach, expect, test } from "vitest";
 import { ByteReader, type NodeId, nodeId, VALUE_BYTES_MAX } from "../base/index.ts";
 import type { PeerLinks } from "../env/index.ts";
-import { decodeAnswer } from "../messages/index.ts";
+import { decodeForwardReply } from "../messages/index.ts";
 import {
-  ANSWER_LARGE_BYTES_MIN,
-  ANSWERS_HELD_BYTES_MAX,
-  ANSWERS_PASSED_BYTES_MAX,
-  ANSWERS_QUEUE_BYTES_MAX,
-  ANSWERS_SMALL_QUEUE_BYTES_MAX,
-  AnswersOut,
+  REPLIES_HELD_BYTES_MAX,
+  REPLIES_PASSED_BYTES_MAX,
+  REPLIES_QUEUE_BYTES_MAX,
+  REPLIES_SMALL_QUEUE_BYTES_MAX,
+  REPLY_LARGE_BYTES_MIN,
+  ReplyFlowControl,
 } from "./answers-out.ts";
 
 const [SLOW, OTHER] = ["a", "b"].map((digit) => nodeId(digit.repeat(40))) as [NodeId, NodeId];
@@ -43,17 +43,17 @@ class Links implements PeerLinks {
     const queue = this.queues.get(to) ?? [];
     this.queues.delete(to);
     return queue.map((message) => {
-      const { id, tooLargeBytes } = decodeAnswer(new ByteReader(message, 1));
+      const { id, tooLargeBytes } = decodeForwardReply(new ByteReader(message, 1));
       return tooLargeBytes === undefined ? id : -id;
     });
   }
 }
 
 let links: Links;
-let answers: AnswersOut;
+let answers: ReplyFlowControl;
 beforeEach(() => {
   links = new Links();
-  answers = new AnswersOut(links);
+  answers = new ReplyFlowControl(links);
 });
 
 const answer = (to: NodeId, id: number, size: number, repeatable = true): void =>
@@ -70,7 +70,7 @@ test("answers that a link has room for leave at once", () => {
 test("large answers wait in their order, and Raft's messages have little before them", () => {
   for (let id = 1; id <= 20; id += 1) answer(SLOW, id, MIB);
   answer(OTHER, 22, MIB);
-  expect(links.queuedBytes(SLOW)).toBeLessThanOrEqual(ANSWERS_QUEUE_BYTES_MAX);
+  expect(links.queuedBytes(SLOW)).toBeLessThanOrEqual(REPLIES_QUEUE_BYTES_MAX);
   expect(links.take(OTHER)).toEqual([22]);
   expect(drain()).toEqual(Array.from({ length: 20 }, (_, n) => n + 1));
   answer(SLOW, 30, 1);
@@ -81,17 +81,17 @@ test("small answers do not wait for large ones, but for room", () => {
   for (let id = 1; id <= 20; id += 1) answer(SLOW, id, MIB);
   answer(SLOW, 21, 1);
   expect(links.take(SLOW)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 21]);
-  const small = ANSWER_LARGE_BYTES_MIN / 2;
-  const count = 2 * Math.ceil(ANSWERS_SMALL_QUEUE_BYTES_MAX / small);
+  const small = REPLY_LARGE_BYTES_MIN / 2;
+  const count = 2 * Math.ceil(REPLIES_SMALL_QUEUE_BYTES_MAX / small);
   for (let id = 101; id <= 100 + count; id += 1) answer(SLOW, id, small);
-  expect(links.queuedBytes(SLOW)).toBeLessThanOrEqual(ANSWERS_SMALL_QUEUE_BYTES_MAX);
+  expect(links.queuedBytes(SLOW)).toBeLessThanOrEqual(REPLIES_SMALL_QUEUE_BYTES_MAX);
   const arrived = drain();
   expect(arrived.filter((id) => id > 100)).toEqual(Array.from({ length: count }, (_, n) => 101 + n));
   expect(arrived.filter((id) => id < 100)).toEqual(Array.from({ length: 12 }, (_, n) => 9 + n));
 });
 
 test("small answers without end do not keep a large one waiting for ever", () => {
-  const small = ANSWER_LARGE_BYTES_MIN / 2;
+  const small = REPLY_LARGE_BYTES_MIN / 2;
   answer(SLOW, 1, VALUE_BYTES_MAX);
   answer(SLOW, 2, VALUE_BYTES_MAX);
   let passed = 0;
@@ -100,9 +100,9 @@ test("small answers without end do not keep a large one waiting for ever", () =>
     for (let n = 0; n < 4; n += 1) answer(SLOW, id, small);
     answers.pump();
     passed += 4 * small;
-    expect(passed).toBeLessThan(2 * ANSWERS_PASSED_BYTES_MAX);
+    expect(passed).toBeLessThan(2 * REPLIES_PASSED_BYTES_MAX);
   }
-  expect(passed).toBeGreaterThan(ANSWERS_PASSED_BYTES_MAX / 2);
+  expect(passed).toBeGreaterThan(REPLIES_PASSED_BYTES_MAX / 2);
 });
 
 /** Lets the slow link take what it has, and pumps, until nothing is held: the ids in the order in which they left. */
@@ -112,7 +112,7 @@ function drain(): number[] {
     expect(pass).toBeLessThan(100);
     arrived.push(...links.take(SLOW));
     answers.pump();
-    expect(links.queuedBytes(SLOW)).toBeLessThanOrEqual(ANSWERS_SMALL_QUEUE_BYTES_MAX);
+    expect(links.queuedBytes(SLOW)).toBeLessThanOrEqual(REPLIES_SMALL_QUEUE_BYTES_MAX);
   }
   return arrived.concat(links.take(SLOW));
 }
@@ -128,13 +128,13 @@ test("the largest value leaves when nothing is before it", () => {
 });
 
 test("a read whose reply would be too much to hold is told so in its turn; other answers are lost and counted", () => {
-  const held = Math.floor(ANSWERS_HELD_BYTES_MAX / VALUE_BYTES_MAX) - 1;
+  const held = Math.floor(REPLIES_HELD_BYTES_MAX / VALUE_BYTES_MAX) - 1;
   // The first one leaves at once.
   for (let id = 1; id <= 1 + held; id += 1) answer(SLOW, id, VALUE_BYTES_MAX);
   answer(SLOW, 50, VALUE_BYTES_MAX);
   answer(SLOW, 51, VALUE_BYTES_MAX, false);
   expect([answers.postponed, answers.dropped]).toEqual([1, 1]);
-  expect(answers.heldBytes).toBeLessThanOrEqual(ANSWERS_HELD_BYTES_MAX);
+  expect(answers.heldBytes).toBeLessThanOrEqual(REPLIES_HELD_BYTES_MAX);
   expect(drain()).toEqual([...Array.from({ length: 1 + held }, (_, n) => n + 1), -50]);
 });
 

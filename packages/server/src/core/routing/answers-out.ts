@@ -1,7 +1,7 @@
 import { type NodeId, VALUE_BYTES_MAX } from "../base/index.ts";
 import { replyBytes } from "../command/index.ts";
 import type { PeerLinks } from "../env/index.ts";
-import { type Answer, encodeAnswer } from "../messages/index.ts";
+import { encodeForwardReply, type ForwardReply } from "../messages/index.ts";
 
 const KIB = 1024;
 const MIB = 1024 * 1024;
@@ -10,19 +10,19 @@ const MIB = 1024 * 1024;
  * Replies to a peer wait while more than this is queued on its link, because Raft messages share the link. One value of
  * the largest size fits.
  */
-export const ANSWERS_QUEUE_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * KIB;
+export const REPLIES_QUEUE_BYTES_MAX: number = VALUE_BYTES_MAX + 64 * KIB;
 
 /** Replies of at least this size queue behind each other. Smaller ones may overtake them. */
-export const ANSWER_LARGE_BYTES_MIN: number = 64 * KIB;
+export const REPLY_LARGE_BYTES_MIN: number = 64 * KIB;
 /** Small replies are sent while at most this much is queued, which leaves room for them after a large one. */
-export const ANSWERS_SMALL_QUEUE_BYTES_MAX: number = ANSWERS_QUEUE_BYTES_MAX + 4 * MIB;
+export const REPLIES_SMALL_QUEUE_BYTES_MAX: number = REPLIES_QUEUE_BYTES_MAX + 4 * MIB;
 /** After this many bytes of small replies, a large one is sent. */
-export const ANSWERS_PASSED_BYTES_MAX: number = 16 * MIB;
+export const REPLIES_PASSED_BYTES_MAX: number = 16 * MIB;
 /** The limit for the waiting replies to all peers together. Replies beyond it have to be requested again. */
-export const ANSWERS_HELD_BYTES_MAX: number = 128 * MIB;
+export const REPLIES_HELD_BYTES_MAX: number = 128 * MIB;
 
 interface Held {
-  readonly answer: Answer;
+  readonly answer: ForwardReply;
   /** The approximate size in memory and on the link. */
   readonly bytes: number;
 }
@@ -44,7 +44,7 @@ interface Waiting {
  * other reply is dropped like a lost message: the write is sent again and answered from its session. Waiting replies
  * refer to their values, which are copied only when they are sent.
  */
-export class AnswersOut {
+export class ReplyFlowControl {
   /** Counters since the start of the process. */
   dropped = 0;
   postponed = 0;
@@ -61,13 +61,13 @@ export class AnswersOut {
   }
 
   /** `repeatable` says that the command may be run again. */
-  send(to: NodeId, answer: Answer, repeatable: boolean): void {
+  send(to: NodeId, answer: ForwardReply, repeatable: boolean): void {
     const bytes = answer.reply === undefined ? 0 : replyBytes(answer.reply);
     const held: Held = { answer, bytes };
     const waiting = this.#waiting.get(to);
     if ((waiting === undefined || mayPass(waiting, bytes)) && this.#hasRoom(to, bytes)) {
       if (waiting !== undefined) waiting.passedBytes += bytes;
-      this.#links.send(to, encodeAnswer(answer), undefined, true);
+      this.#links.send(to, encodeForwardReply(answer), undefined, true);
     } else {
       this.#hold(to, held, repeatable);
     }
@@ -97,8 +97,8 @@ export class AnswersOut {
 
   #hasRoom(to: NodeId, bytes: number): boolean {
     const queued = this.#links.queuedBytes(to);
-    if (bytes < ANSWER_LARGE_BYTES_MIN) return queued + bytes <= ANSWERS_SMALL_QUEUE_BYTES_MAX;
-    return queued === 0 || queued + bytes <= ANSWERS_QUEUE_BYTES_MAX;
+    if (bytes < REPLY_LARGE_BYTES_MIN) return queued + bytes <= REPLIES_SMALL_QUEUE_BYTES_MAX;
+    return queued === 0 || queued + bytes <= REPLIES_QUEUE_BYTES_MAX;
   }
 
   #hold(to: NodeId, held: Held, repeatable: boolean): void {
@@ -108,8 +108,8 @@ export class AnswersOut {
       this.#waiting.set(to, waiting);
     }
     const { bytes } = held;
-    const lane = bytes < ANSWER_LARGE_BYTES_MIN ? waiting.small : waiting.large;
-    if (this.#heldBytes + bytes <= ANSWERS_HELD_BYTES_MAX) {
+    const lane = bytes < REPLY_LARGE_BYTES_MIN ? waiting.small : waiting.large;
+    if (this.#heldBytes + bytes <= REPLIES_HELD_BYTES_MAX) {
       this.#heldBytes += bytes;
       lane.push(held);
     } else if (repeatable) {
@@ -127,10 +127,10 @@ export class AnswersOut {
     for (;;) {
       const [nextSmall, nextLarge] = [small[smallSent], large[largeSent]];
       const turn =
-        nextSmall === undefined || (nextLarge !== undefined && waiting.passedBytes >= ANSWERS_PASSED_BYTES_MAX);
+        nextSmall === undefined || (nextLarge !== undefined && waiting.passedBytes >= REPLIES_PASSED_BYTES_MAX);
       const next = turn ? nextLarge : nextSmall;
       if (next === undefined || !this.#hasRoom(to, next.bytes)) break;
-      this.#links.send(to, encodeAnswer(next.answer), undefined, true);
+      this.#links.send(to, encodeForwardReply(next.answer), undefined, true);
       this.#heldBytes -= next.bytes;
       if (turn) largeSent += 1;
       else smallSent += 1;
@@ -143,6 +143,6 @@ export class AnswersOut {
 
 /** Whether a reply of this size may be sent before all that are waiting. */
 function mayPass({ small, large, passedBytes }: Waiting, bytes: number): boolean {
-  if (small.length > 0 || bytes >= ANSWER_LARGE_BYTES_MIN) return false;
-  return large.length === 0 || passedBytes < ANSWERS_PASSED_BYTES_MAX;
+  if (small.length > 0 || bytes >= REPLY_LARGE_BYTES_MIN) return false;
+  return large.length === 0 || passedBytes < REPLIES_PASSED_BYTES_MAX;
 }

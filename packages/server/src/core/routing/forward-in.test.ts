@@ -20,7 +20,7 @@ import {
   SESSION_OPEN,
   SHARD_KEYS,
 } from "../machine/index.ts";
-import type { Answer, Forward } from "../messages/index.ts";
+import type { Forward, ForwardReply } from "../messages/index.ts";
 import { admitForward, ForwardedRequest } from "./forward-in.ts";
 
 const SET = commandByName(utf8Bytes("set")) as CommandSpec;
@@ -96,7 +96,7 @@ test.each<[string, readonly Uint8Array[]]>([
 });
 
 test("a refused request can neither run as what it was nor bring a session to the meta group", () => {
-  const answers: [unknown, Answer][] = [];
+  const answers: [unknown, ForwardReply][] = [];
   const given = forward({ group: META_GROUP, origin: { session: 1, sequence: 1, ackedBelow: 1 } });
   const request = new ForwardedRequest(
     admitForward(given, commandByOpcode, () => SHARD),

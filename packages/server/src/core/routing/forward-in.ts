@@ -1,17 +1,16 @@
 import {
   COMMAND_BYTES_MAX,
-  type Complaints,
   type GroupId,
   hashSlotOf,
+  isInAnySlots,
   META_GROUP,
   type NodeId,
+  type RateLimitedLog,
   type Slot,
-  saysAnySlots,
   utf8Bytes,
 } from "../base/index.ts";
 import { decodeAnnouncement, decodeMembersChange, decodeUsersChange } from "../cluster/index.ts";
 import {
-  admit,
   type CommandSpec,
   type ErrorReply,
   err,
@@ -19,6 +18,7 @@ import {
   type Reply,
   type ShardOf,
   scriptCallsOf,
+  validateCommand,
 } from "../command/index.ts";
 import type { Env } from "../env/index.ts";
 import {
@@ -33,7 +33,7 @@ import {
   REFUSE,
   USERS,
 } from "../machine/index.ts";
-import type { Answer, Forward } from "../messages/index.ts";
+import type { Forward, ForwardReply } from "../messages/index.ts";
 import type { Request } from "../replica/index.ts";
 
 const WRONG_SLOT: ErrorReply = err(
@@ -74,7 +74,7 @@ export function admitForward(
   if (bytes > COMMAND_BYTES_MAX) {
     return err(`the command is ${bytes} bytes long; at most ${COMMAND_BYTES_MAX} are allowed`);
   }
-  const slot = admit(spec, args, shardOf);
+  const slot = validateCommand(spec, args, shardOf);
   // A command without keys may run in any slot of the shard.
   if (typeof slot === "number") {
     return covers(forward.slot, slot, shardOf) || keysOf(spec, args).length === 0 ? spec : WRONG_SLOT;
@@ -87,13 +87,13 @@ export function admitForward(
  * first. An EXEC with watched keys does that.
  */
 const covers = (said: Slot, found: Slot, shardOf: ShardOf): boolean =>
-  saysAnySlots(said) ? shardOf(hashSlotOf(said)) === shardOf(hashSlotOf(found)) : hashSlotOf(said) === found;
+  isInAnySlots(said) ? shardOf(hashSlotOf(said)) === shardOf(hashSlotOf(found)) : hashSlotOf(said) === found;
 
 const unknown = (opcode: number): ErrorReply =>
   err(`the shard's leader does not know command ${opcode}: it runs another version of sherd than this node`);
 
-/** For `repeatable`, see `AnswersOut.send`. */
-export type AnswerTo = (to: NodeId, answer: Answer, repeatable: boolean) => void;
+/** For `repeatable`, see `ReplyFlowControl.send`. */
+export type ReplyTarget = (to: NodeId, answer: ForwardReply, repeatable: boolean) => void;
 
 /**
  * A command that another node has forwarded. Its reply goes back to that node, and so does the command if this node
@@ -115,11 +115,11 @@ export class ForwardedRequest implements Request {
   /** The sender's number for the client. */
   readonly #client: number | undefined;
   readonly #from: NodeId;
-  readonly #answer: AnswerTo;
+  readonly #answer: ReplyTarget;
   readonly #traced: boolean;
   #late = false;
 
-  constructor(admitted: CommandSpec | ErrorReply, forward: Forward, from: NodeId, answer: AnswerTo) {
+  constructor(admitted: CommandSpec | ErrorReply, forward: Forward, from: NodeId, answer: ReplyTarget) {
     const refused = "kind" in admitted;
     this.spec = refused ? REFUSE : admitted;
     this.refusal = refused ? admitted : undefined;
@@ -198,15 +198,15 @@ export class Refusal implements Request {
 export class ForwardIn {
   readonly #clock: Pick<Env, "monotonicMs">;
   readonly #commandOf: (opcode: number) => CommandSpec | undefined;
-  readonly #complaints: Pick<Complaints, "log">;
-  readonly #answer: AnswerTo;
+  readonly #complaints: Pick<RateLimitedLog, "log">;
+  readonly #answer: ReplyTarget;
   readonly #shardOf: ShardOf;
 
   constructor(
     { env, map }: { readonly env: Pick<Env, "monotonicMs">; readonly map: { readonly shardOf: ShardOf } },
     commandOf: (opcode: number) => CommandSpec | undefined,
-    complaints: Pick<Complaints, "log">,
-    answer: AnswerTo,
+    complaints: Pick<RateLimitedLog, "log">,
+    answer: ReplyTarget,
   ) {
     this.#clock = env;
     this.#commandOf = commandOf;

@@ -11,8 +11,8 @@ import {
   utf8Bytes,
 } from "../base/index.ts";
 import { type CommandSpec, defineInternalCommand, type Reply } from "../command/index.ts";
-import { ClockWatch } from "../leadership/clock-watch.ts";
-import { Fitness } from "../leadership/fitness.ts";
+import { ClockSkewMonitor } from "../leadership/clock-watch.ts";
+import { LeaderEligibility } from "../leadership/fitness.ts";
 import { Opcode, Sessions } from "../machine/index.ts";
 import type { Forward } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
@@ -69,14 +69,14 @@ beforeEach(() => {
   requeued = [];
   shard = new Shard();
   let number = 0;
-  const site = {
-    env: { monotonicMs: () => now, requestPass: () => {} },
+  const dependencies = {
+    env: { monotonicMs: () => now, requestIteration: () => {} },
     upgrade: { obstacleTo: () => undefined, levelOf: () => 3 },
     numbers: { next: () => ++number },
-    hints: { reachableLeader: () => leader, fitness: new Fitness(new ClockWatch()) },
+    hints: { reachableLeader: () => leader, eligibility: new LeaderEligibility(new ClockSkewMonitor()) },
   };
   out = new ForwardOut(
-    site,
+    dependencies,
     (to, forward) => void sent.push({ to, forward }),
     (_group, items) => void requeued.push(...items),
   );

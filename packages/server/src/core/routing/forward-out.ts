@@ -11,9 +11,9 @@ import {
 } from "../base/index.ts";
 import { INDETERMINATE, type Reply } from "../command/index.ts";
 import { type CommandOrigin, Opcode, SESSION_ERROR } from "../machine/index.ts";
-import type { Answer } from "../messages/index.ts";
+import type { ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
-import { type Deliver, ForwardReads, type ForwardSite, type Requeue } from "./forward-reads.ts";
+import { type Deliver, type ForwardDependencies, ForwardReads, type Requeue } from "./forward-reads.ts";
 import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
 
 const NO_LEADER: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
@@ -88,7 +88,7 @@ const NO_SLOT = 0 as Slot;
  * way. Reads need no session: see `ForwardReads`.
  */
 export class ForwardOut {
-  readonly #site: ForwardSite;
+  readonly #dependencies: ForwardDependencies;
   readonly #deliver: Deliver;
   readonly #streams: Map<GroupId, Stream> = new Map();
   #waiting: Map<number, Waiting> = new Map();
@@ -99,10 +99,10 @@ export class ForwardOut {
   taken = 0;
 
   /** `requeue` receives the reads that have to be routed again, in their order. */
-  constructor(site: ForwardSite, deliver: Deliver, requeue: Requeue) {
-    this.#site = site;
+  constructor(dependencies: ForwardDependencies, deliver: Deliver, requeue: Requeue) {
+    this.#dependencies = dependencies;
     this.#deliver = deliver;
-    this.#reads = new ForwardReads(site, deliver, requeue, (item, sign) => this.#hold(item, sign));
+    this.#reads = new ForwardReads(dependencies, deliver, requeue, (item, sign) => this.#hold(item, sign));
   }
 
   /** The caller must forward nothing more until a reply has arrived. */
@@ -122,13 +122,13 @@ export class ForwardOut {
     return (this.#streams.get(group)?.writes.length ?? 0) > 0;
   }
 
-  write(group: GroupId, request: Request, args: readonly Uint8Array[], bornMs: number): void {
+  write(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.taken += 1;
     const stream = this.#stream(group);
     const write: Write = {
       request,
       args,
-      bornMs,
+      arrivedMs,
       sequence: 0,
       attempts: [],
       uncertain: false,
@@ -140,12 +140,12 @@ export class ForwardOut {
     this.#pump(stream);
   }
 
-  read(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], bornMs: number): void {
+  read(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
     this.taken += 1;
-    this.#reads.send(group, target, request, args, bornMs);
+    this.#reads.send(group, target, request, args, arrivedMs);
   }
 
-  onAnswer(answer: Answer): void {
+  onAnswer(answer: ForwardReply): void {
     if (this.#reads.onAnswer(answer)) return;
     const waiting = this.#waiting.get(answer.id);
     if (waiting?.kind === "open") return this.#onOpened(waiting.stream, answer);
@@ -164,7 +164,7 @@ export class ForwardOut {
     this.#reads.retarget(group);
     const stream = this.#streams.get(group);
     if (stream === undefined) return;
-    if (stream.target !== this.#site.hints.reachableLeader(group)) this.#rewind(stream);
+    if (stream.target !== this.#dependencies.hints.reachableLeader(group)) this.#rewind(stream);
     this.#pump(stream);
   }
 
@@ -175,7 +175,7 @@ export class ForwardOut {
   }
 
   tick(): void {
-    const now = this.#site.env.monotonicMs();
+    const now = this.#dependencies.env.monotonicMs();
     for (const stream of this.#streams.values()) {
       this.#expire(stream, now);
       // Sending writes again is harmless, because the session deduplicates them.
@@ -217,7 +217,7 @@ export class ForwardOut {
   /** Opens the session if necessary, and sends the writes in order as far as the session's window allows. */
   #pump(stream: Stream): void {
     if (stream.sent >= stream.writes.length || stream.opening) return;
-    if (stream.target === undefined) stream.target = this.#site.hints.reachableLeader(stream.group);
+    if (stream.target === undefined) stream.target = this.#dependencies.hints.reachableLeader(stream.group);
     const target = stream.target;
     if (target === undefined) return;
     if (stream.session === 0) return this.#open(stream, target);
@@ -235,10 +235,10 @@ export class ForwardOut {
       write.sequence = stream.nextSequence;
       stream.nextSequence += 1;
     }
-    const id = this.#site.numbers.next();
+    const id = this.#dependencies.numbers.next();
     write.attempts = write.attempts.length === 0 ? [id] : [...write.attempts, id];
     this.#waiting.set(id, { kind: "write", stream, write });
-    write.sentMs = this.#site.env.monotonicMs();
+    write.sentMs = this.#dependencies.env.monotonicMs();
     stream.activeMs = write.sentMs;
     const origin: CommandOrigin = { session: stream.session, sequence: write.sequence, ackedBelow };
     const { opcode } = write.request.spec;
@@ -252,16 +252,16 @@ export class ForwardOut {
   }
 
   #open(stream: Stream, target: NodeId): void {
-    if (stream.openingId === 0) stream.openingId = this.#site.numbers.next();
+    if (stream.openingId === 0) stream.openingId = this.#dependencies.numbers.next();
     const id = stream.openingId;
     stream.opening = true;
     this.#waiting.set(id, { kind: "open", stream });
-    stream.activeMs = this.#site.env.monotonicMs();
+    stream.activeMs = this.#dependencies.env.monotonicMs();
     const opcode = Opcode.sessionOpen;
     this.#deliver(target, { id, group: stream.group, opcode, slot: NO_SLOT, origin: undefined, args: [] });
   }
 
-  #onOpened(stream: Stream, answer: Answer): void {
+  #onOpened(stream: Stream, answer: ForwardReply): void {
     stream.opening = false;
     if (answer.reply?.type === "integer") {
       this.#waiting.delete(answer.id);
@@ -275,8 +275,8 @@ export class ForwardOut {
     }
   }
 
-  #onWritten(stream: Stream, write: Write, answer: Answer): void {
-    stream.activeMs = this.#site.env.monotonicMs();
+  #onWritten(stream: Stream, write: Write, answer: ForwardReply): void {
+    stream.activeMs = this.#dependencies.env.monotonicMs();
     const { reply } = answer;
     const error = reply?.type === "error" ? reply.kind : undefined;
     if (reply !== undefined && !UNDECIDED.has(error)) {
@@ -349,15 +349,15 @@ export class ForwardOut {
     const first = stream.writes.find((write) => !write.answered);
     if (first === undefined) return;
     if (mayTakeEffect(first)) {
-      if (now - first.bornMs >= REQUEST_MS_MAX) this.#abandon(stream);
+      if (now - first.arrivedMs >= REQUEST_MS_MAX) this.#abandon(stream);
       return;
     }
-    const leaderless = this.#site.hints.reachableLeader(stream.group) === undefined;
+    const leaderless = this.#dependencies.hints.reachableLeader(stream.group) === undefined;
     const bornBefore = now - (leaderless ? LEADERLESS_HOLD_MS : REQUEST_MS_MAX);
-    if (first.bornMs > bornBefore) return;
+    if (first.arrivedMs > bornBefore) return;
     mark("forward: write expired unsent");
     const expired = stream.writes.filter(
-      (write) => !write.answered && !mayTakeEffect(write) && write.bornMs <= bornBefore,
+      (write) => !write.answered && !mayTakeEffect(write) && write.arrivedMs <= bornBefore,
     );
     for (const write of expired) {
       write.answered = true;

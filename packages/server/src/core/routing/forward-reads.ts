@@ -1,12 +1,12 @@
-import { type GroupId, LEVEL_FIRST, type NodeId, REQUEST_MS_MAX } from "../base/index.ts";
+import { type GroupId, LEVEL_1, type NodeId, REQUEST_MS_MAX } from "../base/index.ts";
 import { errorReply, INDETERMINATE, type Reply } from "../command/index.ts";
 import { originAt } from "../machine/index.ts";
-import type { Answer, Forward } from "../messages/index.ts";
+import type { Forward, ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
 import { FORWARD_OVERTAKEN_MS, FORWARD_RETRY_MS } from "./limits.ts";
-import type { RoutingSite } from "./site.ts";
+import type { RoutingDependencies } from "./site.ts";
 
-export type ForwardSite = Pick<RoutingSite, "env" | "numbers" | "hints" | "upgrade">;
+export type ForwardDependencies = Pick<RoutingDependencies, "env" | "numbers" | "hints" | "upgrade">;
 /** Sends a command to a node, which may be this one. */
 export type Deliver = (to: NodeId, forward: Forward) => void;
 /** Returns requests that certainly had no effect to the router. */
@@ -42,7 +42,7 @@ interface GroupReads {
  * have had an effect, so they never go back to the router: the client is told that the outcome is unknown, and retries.
  */
 export class ForwardReads {
-  readonly #site: ForwardSite;
+  readonly #dependencies: ForwardDependencies;
   readonly #deliver: Deliver;
   readonly #returned: Requeue;
   readonly #hold: (item: Rerouted, sign: 1 | -1) => void;
@@ -53,15 +53,20 @@ export class ForwardReads {
   #givenBack: Map<GroupId, Read[]> = new Map();
 
   /** `hold` counts the requests in flight. */
-  constructor(site: ForwardSite, deliver: Deliver, requeue: Requeue, hold: (item: Rerouted, sign: 1 | -1) => void) {
-    this.#site = site;
+  constructor(
+    dependencies: ForwardDependencies,
+    deliver: Deliver,
+    requeue: Requeue,
+    hold: (item: Rerouted, sign: 1 | -1) => void,
+  ) {
+    this.#dependencies = dependencies;
     this.#deliver = deliver;
     this.#returned = requeue;
     this.#hold = hold;
   }
 
-  send(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], bornMs: number): void {
-    const read: Read = { group, target, request, args, bornMs, attempts: [], sentMs: 0 };
+  send(group: GroupId, target: NodeId, request: Request, args: readonly Uint8Array[], arrivedMs: number): void {
+    const read: Read = { group, target, request, args, arrivedMs, attempts: [], sentMs: 0 };
     this.#hold(read, 1);
     let reads = this.#groups.get(group);
     if (reads === undefined) {
@@ -73,26 +78,26 @@ export class ForwardReads {
   }
 
   #attempt(read: Read): void {
-    const id = this.#site.numbers.next();
+    const id = this.#dependencies.numbers.next();
     read.attempts = read.attempts.length === 0 ? [id] : [...read.attempts, id];
-    read.sentMs = this.#site.env.monotonicMs();
+    read.sentMs = this.#dependencies.env.monotonicMs();
     this.#byId.set(id, read);
     const { group, target, args } = read;
     const { client, slot, spec, traced } = read.request;
     const origin =
-      read.request.origin && originAt(this.#site.upgrade.levelOf(target) ?? LEVEL_FIRST, read.request.origin);
+      read.request.origin && originAt(this.#dependencies.upgrade.levelOf(target) ?? LEVEL_1, read.request.origin);
     const of = typeof client === "number" ? client : undefined;
     this.#deliver(target, { id, group, opcode: spec.opcode, slot, origin, client: of, args, traced });
   }
 
   /** Returns false if the reply is not for a read in flight. */
-  onAnswer(answer: Answer): boolean {
+  onAnswer(answer: ForwardReply): boolean {
     const read = this.#byId.get(answer.id);
     if (read === undefined) return false;
     this.#take(read);
     const reads = this.#groups.get(read.group);
     if (reads !== undefined) {
-      reads.heardMs = this.#site.env.monotonicMs();
+      reads.heardMs = this.#dependencies.env.monotonicMs();
       reads.answeredSentMs = Math.max(reads.answeredSentMs, read.sentMs);
     }
     const { request } = read;
@@ -134,7 +139,7 @@ export class ForwardReads {
   retarget(group: GroupId): void {
     const reads = this.#groups.get(group);
     if (reads === undefined) return;
-    const leader = this.#site.hints.reachableLeader(group);
+    const leader = this.#dependencies.hints.reachableLeader(group);
     this.#requeue(group, reads, (read) => read.target !== leader);
   }
 
@@ -143,7 +148,7 @@ export class ForwardReads {
   }
 
   tick(): void {
-    const now = this.#site.env.monotonicMs();
+    const now = this.#dependencies.env.monotonicMs();
     // Maps with constant insertions and deletions are rebuilt now and then (docs/inside/speed.md).
     this.#byId = new Map(this.#byId);
     this.#groups = new Map(this.#groups);
@@ -158,9 +163,9 @@ export class ForwardReads {
     }
   }
 
-  #expire({ open }: GroupReads, bornBeforeMs: number): void {
+  #expire({ open }: GroupReads, arrivedBeforeMs: number): void {
     for (const read of open) {
-      if (read.bornMs > bornBeforeMs) continue;
+      if (read.arrivedMs > arrivedBeforeMs) continue;
       this.#take(read);
       read.request.complete(read.request.origin === undefined ? TIMED_OUT : INDETERMINATE);
     }

@@ -1,13 +1,13 @@
-import { type Complaints, type GroupId, LEADERLESS_HOLD_MS, type NodeId, REQUEST_MS_MAX } from "../base/index.ts";
+import { type GroupId, LEADERLESS_HOLD_MS, type NodeId, type RateLimitedLog, REQUEST_MS_MAX } from "../base/index.ts";
 import type { CommandSpec } from "../command/index.ts";
-import { type Answer, encodeForward, type Forward } from "../messages/index.ts";
+import { encodeForward, type Forward, type ForwardReply } from "../messages/index.ts";
 import type { Request, Rerouted } from "../replica/index.ts";
-import { AnswersOut } from "./answers-out.ts";
+import { ReplyFlowControl } from "./answers-out.ts";
 import { ArrivalClock } from "./arrival-clock.ts";
 import { ForwardIn } from "./forward-in.ts";
 import { ForwardOut } from "./forward-out.ts";
 import { Router } from "./router.ts";
-import type { RoutingSite } from "./site.ts";
+import type { RoutingDependencies } from "./site.ts";
 
 export interface RequestCounts {
   /** Requests that are waiting for a reachable leader. */
@@ -27,35 +27,35 @@ export interface RequestCounts {
  * forwarded to it. A node may also forward to itself.
  */
 export class Requests {
-  readonly #site: RoutingSite;
+  readonly #dependencies: RoutingDependencies;
   readonly #arrivals: ArrivalClock;
   readonly #router: Router;
   readonly #out: ForwardOut;
   readonly #in: ForwardIn;
-  readonly #answers: AnswersOut;
+  readonly #answers: ReplyFlowControl;
   /**
    * This node's replies to itself. They are delivered in the next iteration, never inside the call that sent the
    * request.
    */
-  #selfAnswers: Answer[] = [];
+  #selfAnswers: ForwardReply[] = [];
   /** When the latest traced request will have been answered. Undefined once that time has passed. */
   #tracingUntilMs: number | undefined;
 
   constructor(
-    site: RoutingSite,
+    dependencies: RoutingDependencies,
     commandOf: (opcode: number) => CommandSpec | undefined,
-    complaints: Pick<Complaints, "log">,
+    complaints: Pick<RateLimitedLog, "log">,
   ) {
-    this.#site = site;
-    this.#answers = new AnswersOut(site.links);
-    this.#arrivals = new ArrivalClock(() => site.env.monotonicMs());
+    this.#dependencies = dependencies;
+    this.#answers = new ReplyFlowControl(dependencies.links);
+    this.#arrivals = new ArrivalClock(() => dependencies.env.monotonicMs());
     this.#out = new ForwardOut(
-      site,
+      dependencies,
       (to, forward) => this.#deliver(to, forward),
       (group, items) => this.#router.requeue(group, items),
     );
-    this.#router = new Router(site, this.#arrivals, this.#out);
-    this.#in = new ForwardIn(site, commandOf, complaints, (to, answer, repeatable) =>
+    this.#router = new Router(dependencies, this.#arrivals, this.#out);
+    this.#in = new ForwardIn(dependencies, commandOf, complaints, (to, answer, repeatable) =>
       this.#answer(to, answer, repeatable),
     );
   }
@@ -87,7 +87,7 @@ export class Requests {
   }
 
   #trace(): void {
-    this.#tracingUntilMs = this.#site.env.monotonicMs() + LEADERLESS_HOLD_MS + REQUEST_MS_MAX;
+    this.#tracingUntilMs = this.#dependencies.env.monotonicMs() + LEADERLESS_HOLD_MS + REQUEST_MS_MAX;
   }
 
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
@@ -95,7 +95,7 @@ export class Requests {
     this.#router.route(group, request, args);
   }
 
-  /** See `NodeSite.reroute`. */
+  /** See `HostingNode.reroute`. */
   reroute(group: GroupId, items: readonly Rerouted[]): void {
     if (items.length > 0) this.#router.requeue(group, items);
   }
@@ -114,11 +114,11 @@ export class Requests {
   onForward(from: NodeId, forward: Forward): void {
     if (forward.traced === true) this.#trace();
     const request = this.#in.receive(from, forward);
-    if (from === this.#site.self) this.#router.routeOwn(forward.group, request, forward.args);
+    if (from === this.#dependencies.self) this.#router.routeOwn(forward.group, request, forward.args);
     else this.#router.route(forward.group, request, forward.args);
   }
 
-  onAnswer(answer: Answer): void {
+  onAnswer(answer: ForwardReply): void {
     this.#out.onAnswer(answer);
   }
 
@@ -140,27 +140,27 @@ export class Requests {
   }
 
   /** The node calls this at the end of each iteration, after it has flushed the links. */
-  pumpAnswers(): void {
+  pumpReplies(): void {
     this.#arrivals.moveOn();
     this.#answers.pump();
   }
 
   tick(): void {
     const untilMs = this.#tracingUntilMs;
-    if (untilMs !== undefined && this.#site.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
+    if (untilMs !== undefined && this.#dependencies.env.monotonicMs() >= untilMs) this.#tracingUntilMs = undefined;
     this.#router.tick();
     this.#out.tick();
   }
 
   #deliver(to: NodeId, forward: Forward): void {
-    if (to === this.#site.self) this.onForward(to, forward);
-    else this.#site.links.send(to, encodeForward(forward), undefined, true);
-    this.#site.env.requestPass();
+    if (to === this.#dependencies.self) this.onForward(to, forward);
+    else this.#dependencies.links.send(to, encodeForward(forward), undefined, true);
+    this.#dependencies.env.requestIteration();
   }
 
-  #answer(to: NodeId, answer: Answer, repeatable: boolean): void {
-    if (to === this.#site.self) this.#selfAnswers.push(answer);
+  #answer(to: NodeId, answer: ForwardReply, repeatable: boolean): void {
+    if (to === this.#dependencies.self) this.#selfAnswers.push(answer);
     else this.#answers.send(to, answer, repeatable);
-    this.#site.env.requestPass();
+    this.#dependencies.env.requestIteration();
   }
 }

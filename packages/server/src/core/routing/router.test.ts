@@ -13,12 +13,12 @@ import {
 } from "../base/index.ts";
 import type { ClusterMap } from "../cluster/index.ts";
 import { type CommandSpec, commandByName, type ErrorReply, type Reply, transactions } from "../command/index.ts";
-import { ClockWatch } from "../leadership/clock-watch.ts";
-import { Fitness } from "../leadership/fitness.ts";
+import { ClockSkewMonitor } from "../leadership/clock-watch.ts";
+import { LeaderEligibility } from "../leadership/fitness.ts";
 import { Opcode } from "../machine/index.ts";
 import type { Replica, Request } from "../replica/index.ts";
 import { Router } from "./router.ts";
-import type { RoutingSite } from "./site.ts";
+import type { RoutingDependencies } from "./site.ts";
 
 const GROUP = groupId(1);
 const SELF = nodeId("a".repeat(40));
@@ -38,13 +38,13 @@ interface FakeReplica {
   level: number;
   readonly given: string[];
   /** When the reads among them came. */
-  readonly bornMs: number[];
+  readonly arrivedMs: number[];
 }
 
 let now: number;
 let replica: FakeReplica | undefined;
 let remote: NodeId | undefined;
-let fitness: Fitness;
+let fitness: LeaderEligibility;
 /** Replicas of the group, in the map. */
 let members: readonly number[];
 /** Writes run in the node's session with the shard. */
@@ -67,13 +67,13 @@ beforeEach(() => {
     serves: true,
     level: LEVEL_NEWEST,
     given: [],
-    bornMs: [],
+    arrivedMs: [],
   };
   remote = undefined;
   forwarded = [];
   done = [];
   proposed = [];
-  fitness = new Fitness(new ClockWatch());
+  fitness = new LeaderEligibility(new ClockSkewMonitor());
   members = [1, 2, 3];
   busy = false;
   const map = {
@@ -92,7 +92,7 @@ beforeEach(() => {
       return obstacle;
     },
   };
-  const site = { self: SELF, name: "here", map, replicas, hints, upgrade } as unknown as RoutingSite;
+  const dependencies = { self: SELF, name: "here", map, replicas, hints, upgrade } as unknown as RoutingDependencies;
   const forward = (args: readonly Uint8Array[]): void => void forwarded.push(utf8(args[0]!));
   const out = {
     full: false,
@@ -100,12 +100,12 @@ beforeEach(() => {
     write: (_group: GroupId, _request: Request, args: readonly Uint8Array[]) => forward(args),
     read: (_group: GroupId, _to: NodeId, _request: Request, args: readonly Uint8Array[]) => forward(args),
   };
-  router = new Router(site, { nowMs: () => now }, out);
+  router = new Router(dependencies, { nowMs: () => now }, out);
 });
 
 function replicaHere(): Replica | undefined {
   if (replica === undefined) return undefined;
-  const { given, bornMs, level } = replica;
+  const { given, arrivedMs, level } = replica;
   const requests = {
     ...replica,
     submitWrite: (request: Request, args: readonly Uint8Array[]) => {
@@ -114,7 +114,7 @@ function replicaHere(): Replica | undefined {
     },
     submitRead: (_request: Request, args: readonly Uint8Array[], atMs: number) => {
       given.push(utf8(args[0]!));
-      bornMs.push(atMs);
+      arrivedMs.push(atMs);
     },
     readStale: (_request: Request, args: readonly Uint8Array[]) => void given.push(utf8(args[0]!)),
   };
@@ -228,7 +228,11 @@ test("only the leader refuses: elsewhere a command finds its way", () => {
 test("what comes back goes before what waits, in its order, and reads are told that they are tried again", () => {
   replica!.leads = false;
   route(client("later"));
-  const items = [client("r1", GET), client("r2", GET)].map((request) => ({ request, args: request.args, bornMs: 0 }));
+  const items = [client("r1", GET), client("r2", GET)].map((request) => ({
+    request,
+    args: request.args,
+    arrivedMs: 0,
+  }));
   router.requeue(GROUP, items);
   expect(done).toEqual(["r1 retried", "r2 retried"]);
   replica!.leads = true;
@@ -242,7 +246,7 @@ test("without a leader a request is refused after its time, counted from when it
   now = 1_000;
   route(client("young"));
   const old = client("old", GET);
-  router.requeue(GROUP, [{ request: old, args: old.args, bornMs: 0 }]);
+  router.requeue(GROUP, [{ request: old, args: old.args, arrivedMs: 0 }]);
   now = LEADERLESS_HOLD_MS;
   router.tick();
   expect(done).toEqual(["old retried", "old CLUSTERDOWN"]);
@@ -272,7 +276,7 @@ test("a read that waits for its way is as old as when it came", () => {
   router.drain(GROUP);
   route(client("comes", GET));
   expect(replica!.given).toEqual(["waits", "comes"]);
-  expect(replica!.bornMs).toEqual([1_000, 1_500]);
+  expect(replica!.arrivedMs).toEqual([1_000, 1_500]);
 });
 
 test("reads of READONLY connections wait here, in order, while the replica has no room for them", () => {

@@ -15,7 +15,7 @@ import type { Replica, Request, Rerouted } from "../replica/index.ts";
 import type { ArrivalClock } from "./arrival-clock.ts";
 import { ForwardedRequest, Refusal } from "./forward-in.ts";
 import type { ForwardOut } from "./forward-out.ts";
-import type { RoutingSite } from "./site.ts";
+import type { RoutingDependencies } from "./site.ts";
 
 const NO_LEADER: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard has no leader" };
 const NO_ROOM: Reply = { type: "error", kind: "CLUSTERDOWN", text: "The shard's leader has too much to do" };
@@ -44,9 +44,9 @@ type Kind = "given" | "stale" | "write" | "behind" | "free";
  * `away` goes to the leader's node, by MOVED or by forwarding. `join` goes into this node's session, whichever node
  * leads. `back` returns the request to the node that forwarded it.
  */
-type Way = "here" | "stale" | "away" | "join" | "back" | "lost" | "wait";
+type Route = "here" | "stale" | "away" | "join" | "back" | "lost" | "wait";
 
-const WAYS: Readonly<Record<Kind, Readonly<Record<Standing, Way>>>> = {
+const ROUTES: Readonly<Record<Kind, Readonly<Record<Standing, Route>>>> = {
   given: { leads: "here", unsettled: "back", follows: "back", lost: "back", absent: "back" },
   stale: { leads: "here", unsettled: "stale", follows: "stale", lost: "lost", absent: "away" },
   // Writes that were proposed here may have to be sent again, and must go first.
@@ -62,7 +62,7 @@ const WAYS: Readonly<Record<Kind, Readonly<Record<Standing, Way>>>> = {
  * promises that they had no effect.
  */
 export class Router {
-  readonly #site: RoutingSite;
+  readonly #dependencies: RoutingDependencies;
   readonly #arrivals: Pick<ArrivalClock, "nowMs">;
   readonly #out: Pick<ForwardOut, "busy" | "full" | "write" | "read">;
   readonly #queues: Map<GroupId, Rerouted[]> = new Map();
@@ -70,11 +70,11 @@ export class Router {
   #waitingBytes = 0;
 
   constructor(
-    site: RoutingSite,
+    dependencies: RoutingDependencies,
     arrivals: Pick<ArrivalClock, "nowMs">,
     out: Pick<ForwardOut, "busy" | "full" | "write" | "read">,
   ) {
-    this.#site = site;
+    this.#dependencies = dependencies;
     this.#arrivals = arrivals;
     this.#out = out;
   }
@@ -85,12 +85,12 @@ export class Router {
 
   route(group: GroupId, request: Request, args: readonly Uint8Array[]): void {
     const queue = this.#queues.get(group);
-    const bornMs = this.#arrivals.nowMs();
-    if (queue === undefined && this.#dispatch(group, request, args, bornMs)) return;
+    const arrivedMs = this.#arrivals.nowMs();
+    if (queue === undefined && this.#dispatch(group, request, args, arrivedMs)) return;
     if (this.#waiting >= WAITING_REQUESTS_MAX || this.#waitingBytes >= WAITING_BYTES_MAX) {
       return refuse(request, TOO_MANY);
     }
-    this.#push(group, [{ request, args, bornMs }]);
+    this.#push(group, [{ request, args, arrivedMs }]);
   }
 
   /**
@@ -124,7 +124,7 @@ export class Router {
     if (queue === undefined) return;
     let done = 0;
     for (const item of queue) {
-      if (!this.#dispatch(group, item.request, item.args, item.bornMs)) break;
+      if (!this.#dispatch(group, item.request, item.args, item.arrivedMs)) break;
       this.#count(item, -1);
       done += 1;
     }
@@ -137,13 +137,13 @@ export class Router {
     for (const group of Array.from(this.#queues.keys())) {
       this.drain(group);
       const queue = this.#queues.get(group) ?? [];
-      const expired = queue.filter((item) => item.bornMs <= limit);
+      const expired = queue.filter((item) => item.arrivedMs <= limit);
       if (expired.length === 0) continue;
-      const kept = queue.filter((item) => item.bornMs > limit);
+      const kept = queue.filter((item) => item.arrivedMs > limit);
       if (kept.length === 0) this.#queues.delete(group);
       else this.#queues.set(group, kept);
       mark("router: no leader for too long");
-      const led = this.#site.hints.reachableLeader(group) !== undefined;
+      const led = this.#dependencies.hints.reachableLeader(group) !== undefined;
       for (const item of expired) {
         this.#count(item, -1);
         refuse(item.request, this.#isTooNew(group, item) ? tooNew(NOT_YET) : led ? NO_ROOM : NO_LEADER);
@@ -152,7 +152,7 @@ export class Router {
   }
 
   #isTooNew(group: GroupId, { request, args }: Rerouted): boolean {
-    const replica = this.#site.replicas.get(group);
+    const replica = this.#dependencies.replicas.get(group);
     return replica?.leads === true && replica.requests.accepts && isTooNew(replica, request, args);
   }
 
@@ -169,22 +169,22 @@ export class Router {
   }
 
   /** Returns false if the request has no route at present. */
-  #dispatch(group: GroupId, request: Request, args: readonly Uint8Array[], bornMs: number): boolean {
-    const replica = this.#site.replicas.get(group);
+  #dispatch(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
+    const replica = this.#dependencies.replicas.get(group);
     const standing = this.#standing(replica);
-    const way = WAYS[this.#kind(group, request)][standing];
+    const way = ROUTES[this.#kind(group, request)][standing];
     switch (way) {
       case "here":
-        return this.#submit(replica as Replica, request, args, bornMs);
+        return this.#submit(replica as Replica, request, args, arrivedMs);
       case "stale":
         if (replica?.requests.hasRoomForReads !== true) return false;
-        replica.requests.readStale(request, args, bornMs);
+        replica.requests.readStale(request, args, arrivedMs);
         return true;
       case "away":
-        return this.#leave(group, request, args, bornMs);
+        return this.#leave(group, request, args, arrivedMs);
       case "join":
         if (this.#out.full) return false;
-        this.#out.write(group, request, args, bornMs);
+        this.#out.write(group, request, args, arrivedMs);
         return true;
       case "back":
         request.giveBack?.();
@@ -201,8 +201,8 @@ export class Router {
   #standing(replica: Replica | undefined): Standing {
     if (replica === undefined) return "absent";
     if (replica.leads) return "leads";
-    if (!replica.serves && membersOf(this.#site.map.current, replica.group).length <= 1) return "lost";
-    if (replica.requests.unsettled) return "unsettled";
+    if (!replica.serves && membersOf(this.#dependencies.map.current, replica.group).length <= 1) return "lost";
+    if (replica.requests.hasWritesInDoubt) return "unsettled";
     return replica.serves ? "follows" : "absent";
   }
 
@@ -216,23 +216,23 @@ export class Router {
     return "behind";
   }
 
-  #submit(replica: Replica, request: Request, args: readonly Uint8Array[], bornMs: number): boolean {
+  #submit(replica: Replica, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
     if (!replica.requests.accepts || mayNotKnowLevel(replica, request)) return false;
-    let refusal = refusalOf(replica, request, this.#site);
+    let refusal = refusalOf(replica, request, this.#dependencies);
     if (refusal === undefined && isTooNew(replica, request, args)) {
-      const obstacle = this.#site.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
+      const obstacle = this.#dependencies.upgrade.obstacleTo(levelOf(request.spec, request.slot, args));
       if (obstacle === undefined) return false;
       refusal = tooNew(obstacle);
     }
     if (refusal !== undefined) refuseAsLeader(replica, request, refusal);
     else if (request.spec.flags.includes("write")) replica.requests.submitWrite(request, args);
-    else replica.requests.submitRead(request, args, bornMs);
+    else replica.requests.submitRead(request, args, arrivedMs);
     return true;
   }
 
   /** Sends the request to the leader's node. Returns false if that node is unknown or unreachable. */
-  #leave(group: GroupId, request: Request, args: readonly Uint8Array[], bornMs: number): boolean {
-    const { hints, map, self } = this.#site;
+  #leave(group: GroupId, request: Request, args: readonly Uint8Array[], arrivedMs: number): boolean {
+    const { hints, map, self } = this.#dependencies;
     const node = hints.reachableLeader(group);
     if (node === undefined || node === self) return false;
     if (request.redirect) {
@@ -241,12 +241,12 @@ export class Router {
     }
     if (this.#out.full) return false;
     // How a client's session is encoded depends on the leader's version.
-    if (request.origin !== undefined && this.#site.upgrade.levelOf(node) === undefined) return false;
+    if (request.origin !== undefined && this.#dependencies.upgrade.levelOf(node) === undefined) return false;
     // Two kinds of writes need no session of this node, because repeating them is harmless: those of the meta group,
     // and those with a client's own session.
     const once = group === META_GROUP || request.origin !== undefined;
-    if (!once && request.spec.flags.includes("write")) this.#out.write(group, request, args, bornMs);
-    else this.#out.read(group, node, request, args, bornMs);
+    if (!once && request.spec.flags.includes("write")) this.#out.write(group, request, args, arrivedMs);
+    else this.#out.read(group, node, request, args, arrivedMs);
     return true;
   }
 }
@@ -267,9 +267,9 @@ const mayNotKnowLevel = ({ machine, term }: Replica, { origin }: Request): boole
 const tooNew = (why: string): ErrorReply => err(new SherdError("SHERD_LEVEL_NOT_YET", `${why}.`).message);
 
 /** Why this node, as the shard's leader, rejects the command. Returns undefined if it does not. */
-function refusalOf(replica: Replica, request: Request, { hints, name }: RoutingSite): ErrorReply | undefined {
+function refusalOf(replica: Replica, request: Request, { hints, name }: RoutingDependencies): ErrorReply | undefined {
   if (request instanceof ForwardedRequest && request.refusal !== undefined) return request.refusal;
-  if (!hints.fitness.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
+  if (!hints.eligibility.diskFull || !request.spec.flags.includes("denyoom")) return undefined;
   return errorReply(
     "MISCONF",
     `The disk of node ${name} is nearly full, so writes that add data are refused. Free some space; deletes still work.`,

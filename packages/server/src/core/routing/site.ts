@@ -5,15 +5,15 @@ import type { LeaderHints } from "../leadership/index.ts";
 import type { Replica } from "../replica/index.ts";
 
 /** What routing needs of its node. */
-export interface RoutingSite {
+export interface RoutingDependencies {
   readonly self: NodeId;
   /** The node's name, for error messages. */
   readonly name: string;
-  readonly env: Pick<Env, "monotonicMs" | "requestPass">;
+  readonly env: Pick<Env, "monotonicMs" | "requestIteration">;
   readonly links: PeerLinks;
   readonly map: CurrentMap & { shardOf(slot: Slot): GroupId | undefined };
   readonly replicas: ReadonlyMap<GroupId, Replica>;
-  readonly hints: Pick<LeaderHints, "reachableLeader" | "fitness">;
+  readonly hints: Pick<LeaderHints, "reachableLeader" | "eligibility">;
   readonly upgrade: {
     /** Why the level will not come into force without the operator. Returns undefined if it will. */
     obstacleTo(level: Level): string | undefined;

@@ -1,7 +1,6 @@
 import { denialOf, isAlwaysAllowed, type User } from "../access/index.ts";
-import { assert, DATABASES, databaseOf, inDatabase, Pieces, type Slot, u32At } from "../base/index.ts";
+import { assert, BumpAllocator, DATABASES, databaseOf, inDatabase, type Slot, u32At } from "../base/index.ts";
 import {
-  admit,
   arityFits,
   bulk,
   bulkText,
@@ -20,6 +19,7 @@ import {
   type ScriptCalls,
   type ShardOf,
   shardCommandOf,
+  validateCommand,
   ZERO,
 } from "../command/index.ts";
 import { ReplyWriter } from "../resp/index.ts";
@@ -120,7 +120,7 @@ export class Calls implements LuaHost {
     const left = instance.budget;
     const work = (this.#budget - left) * INSTRUCTION_WORK_BYTES + bytes;
     this.#budget = left;
-    if (!context.walk(work)) throw ABANDONED;
+    if (!context.charge(work)) throw ABANDONED;
   }
 
   /** Lowers the instruction budget to what remains of the command's cost limit. */
@@ -160,7 +160,7 @@ export class Calls implements LuaHost {
 
   #executeOnShard(spec: CommandSpec, name: Uint8Array, args: readonly Uint8Array[]): Reply {
     const { shardOf, context } = this.#run;
-    const at = admit(spec, args, shardOf, context.level);
+    const at = validateCommand(spec, args, shardOf, context.level);
     if (typeof at !== "number") return at;
     if (spec.family === "stream" && spec.blocks?.(args) !== undefined) return blockOption(name);
     if (shardOf(at) !== shardOf(this.#slot)) return NOT_LOCAL;
@@ -173,7 +173,7 @@ export class Calls implements LuaHost {
     const { instance, context } = this.#run;
     // Abandon the run if it has exceeded a limit or has found enough missing rows for one fetch.
     this.missed += 1;
-    if (!context.walk(0) || this.missed >= SPECULATIVE_ROWS_MAX) throw ABANDONED;
+    if (!context.charge(0) || this.missed >= SPECULATIVE_ROWS_MAX) throw ABANDONED;
     if (this.missed === 1 && this.#budget > SPECULATIVE_INSTRUCTIONS_MAX) {
       this.#budget = SPECULATIVE_INSTRUCTIONS_MAX;
       instance.budget = SPECULATIVE_INSTRUCTIONS_MAX;
@@ -248,7 +248,7 @@ function denialIn(user: User, spec: CommandSpec, args: readonly Uint8Array[]): E
 }
 
 /** The chunks are small, because the key of each written row can keep one alive until the script finishes. */
-const pieces = new Pieces(2_048);
+const pieces = new BumpAllocator(2_048);
 
 /**
  * Decodes the arguments from a single copy of the request. The copy is needed because the next request overwrites this

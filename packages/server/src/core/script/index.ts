@@ -15,5 +15,5 @@
  */
 export type { Effect } from "./calls.ts";
 export { ScriptEngine } from "./engine.ts";
-export { type ScriptSite, type ScriptsDone, ShardScripts } from "./shard-scripts.ts";
+export { type ScriptDependencies, type ScriptProgress, ShardScripts } from "./shard-scripts.ts";
 export { ScriptTexts } from "./texts.ts";

@@ -79,7 +79,7 @@ function withKeys(context: CommandContext, slot: Slot, isRead: boolean, run: (ke
   const count = context.keyCount(slot);
   if (count === undefined) return NOT_RESIDENT;
   if (count > SCRIPT_KEYS_MAX) return TOO_MANY;
-  if (!context.walk(count * SCRIPT_KEY_WORK_BYTES)) return NOT_RESIDENT;
+  if (!context.charge(count * SCRIPT_KEY_WORK_BYTES)) return NOT_RESIDENT;
   const keys = context.keysOf(slot);
   return keys === undefined ? NOT_RESIDENT : run(keys);
 }
@@ -93,7 +93,7 @@ function found(context: CommandContext, keys: Keys, pattern: Uint8Array | undefi
   for (const key of keys) {
     const { steps } = glob;
     if (glob.matches(key.key)) matches.push(key);
-    if (!context.walk(glob.steps - steps)) return undefined;
+    if (!context.charge(glob.steps - steps)) return undefined;
   }
   return matches;
 }

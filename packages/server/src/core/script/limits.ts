@@ -10,7 +10,7 @@ const MIB = 1024 * 1024;
  * run takes at most 0.1 to 0.2 s. A node that is unresponsive for an election timeout loses its leaderships.
  */
 export const SCRIPT_INSTRUCTIONS_MAX = 30_000_000;
-/** The cost charged for one instruction, in the unit of `CommandContext.walk`. */
+/** The cost charged for one instruction, in the unit of `CommandContext.charge`. */
 export const INSTRUCTION_WORK_BYTES = 4;
 /** The cost charged for one `redis.call`, in addition to the cost of the called command. */
 export const CALL_WORK_BYTES = 1_024;

@@ -34,7 +34,7 @@ const READ_TEXTS_MAX = 100;
 const READ_TEXT_BYTES_MAX = 64 * 1024;
 
 /** The scripting dependencies that all shards of a node share. */
-export interface ScriptSite {
+export interface ScriptDependencies {
   readonly engine: ScriptEngine;
   /** Looks a slot up in the cluster map. This is deterministic only because the slots of a shard never change. */
   readonly shardOf: ShardOf;
@@ -54,7 +54,7 @@ interface Used {
 }
 
 /** The uncommitted results of the scripts that a command has run so far. */
-export interface ScriptsDone {
+export interface ScriptProgress {
   readonly runs: number;
   readonly used: Used[];
   readonly effects: Effect[];
@@ -62,7 +62,7 @@ export interface ScriptsDone {
 
 /** Runs the scripts of one shard, on behalf of the command that is currently being applied or read. */
 export class ShardScripts implements Scripts {
-  readonly #dependencies: Omit<ScriptSite, "onEffect"> | undefined;
+  readonly #dependencies: Omit<ScriptDependencies, "onEffect"> | undefined;
   readonly #texts: ScriptTexts;
   readonly #calls: Calls = new Calls();
   /** True if the command is a read outside the log. A read may use scripts that are not in the replicated state. */
@@ -76,12 +76,12 @@ export class ShardScripts implements Scripts {
   /** Caches the user whose ACL rules were parsed last. */
   #user: User | undefined;
 
-  constructor(dependencies: Omit<ScriptSite, "onEffect"> | undefined, texts: ScriptTexts) {
+  constructor(dependencies: Omit<ScriptDependencies, "onEffect"> | undefined, texts: ScriptTexts) {
     this.#dependencies = dependencies;
     this.#texts = texts;
   }
 
-  #lua(): Omit<ScriptSite, "onEffect"> {
+  #lua(): Omit<ScriptDependencies, "onEffect"> {
     assert(this.#dependencies !== undefined, "a shard that is asked for scripts was opened with Lua");
     return this.#dependencies;
   }
@@ -100,7 +100,7 @@ export class ShardScripts implements Scripts {
   }
 
   /** Call when the command yields before it has finished. Returns the state that `resume` needs. */
-  pause(): ScriptsDone {
+  pause(): ScriptProgress {
     const done = { runs: this.#runs, used: this.#used, effects: this.#effects };
     this.#runs = 0;
     this.#used = [];
@@ -109,7 +109,7 @@ export class ShardScripts implements Scripts {
   }
 
   /** Call after `begin` to continue a command that was paused. */
-  goOn({ runs, used, effects }: ScriptsDone): void {
+  resume({ runs, used, effects }: ScriptProgress): void {
     this.#runs = runs;
     this.#used = used;
     this.#effects = effects;
@@ -179,7 +179,7 @@ export class ShardScripts implements Scripts {
       if (calls.missed > 0) return NOT_RESIDENT;
       if (result === "budget" && budget < instructionsMax) {
         // The command's cost limit was exceeded, not the script's instruction limit.
-        overlay.walk(overlay.workLeft + 1);
+        overlay.charge(overlay.workLeft + 1);
         return NOT_RESIDENT;
       }
       if (typeof result === "string") return stopped[result];

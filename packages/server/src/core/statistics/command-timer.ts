@@ -64,7 +64,7 @@ export class CommandTimer {
    * Notes that a request has its reply. It is counted once at the end of the iteration, even if it is a read that runs
    * again.
    */
-  answered(request: TimedRequest): void {
+  completed(request: TimedRequest): void {
     if (request.counted) return;
     request.counted = true;
     this.#completed[this.#count] = request;
@@ -78,9 +78,9 @@ export class CommandTimer {
   }
 
   /** Counts a command that the node handled itself, and reports it if it was slow. */
-  answeredLocally(command: TimedCommand, reply: Reply, durationUs: number): void {
+  completedLocally(command: TimedCommand, reply: Reply, durationUs: number): void {
     this.countLocal(command.spec, reply, durationUs);
-    if (durationUs >= this.#slow.leastUs) this.#reportSlow(command, durationUs);
+    if (durationUs >= this.#slow.thresholdUs) this.#reportSlow(command, durationUs);
   }
 
   /** Counts a command that the node handled itself, without a check for slowness. MULTI is an example. */
@@ -92,11 +92,11 @@ export class CommandTimer {
     this.#slowTokens = Math.min(SLOW_REPORTS_MAX, this.#slowTokens + SLOW_REPORTS_PER_TICK);
   }
 
-  onPassEnd(): void {
+  onIterationEnd(): void {
     this.#arrivalUs = UNSET;
     if (this.#count === 0) return;
     const nowUs = this.nowUs();
-    const slowUs = this.#slow.leastUs;
+    const slowUs = this.#slow.thresholdUs;
     for (let at = 0; at < this.#count; at += 1) {
       this.#record(this.#completed[at] as TimedRequest, nowUs, slowUs);
       this.#completed[at] = undefined;
@@ -119,7 +119,7 @@ export class CommandTimer {
   }
 
   /** Called after the connections have parsed their buffered commands. The next command gets a new arrival time. */
-  onPassOver(): void {
+  afterIteration(): void {
     this.#arrivalUs = UNSET;
   }
 }

@@ -20,7 +20,7 @@ export interface Counts {
  * Implements CONFIG RESETSTAT without resetting any counter, because Prometheus interprets a counter that decreases as
  * a restart. The values at the time of the reset are stored as a baseline, and INFO shows the difference.
  */
-export class SinceReset {
+export class ResetBaseline {
   readonly #statistics: CommandStatistics;
   #countsBefore: Counts | undefined;
   #statisticsBefore: CommandStatistics | undefined;

@@ -10,9 +10,9 @@
  */
 export { type CommandResult, CommandStatistic, CommandStatistics, resultOfError } from "./command-statistics.ts";
 export { CommandTimer, recordReply } from "./command-timer.ts";
-export { type Counts, SinceReset } from "./counts.ts";
+export { type Counts, ResetBaseline } from "./counts.ts";
 export type { LatencyEvent } from "./latency-monitor.ts";
-export { shownCommand } from "./shown-command.ts";
+export { redactedCommand } from "./shown-command.ts";
 export { SlowCommands, type SlowThresholds } from "./slow-commands.ts";
 export { SLOWLOG_LENGTH_MAX } from "./slow-log.ts";
 export type { Sender, TimedCommand, TimedRequest } from "./timed-command.ts";

@@ -9,7 +9,7 @@ const SECRET_SETTINGS = /^(requirepass|masterauth|masteruser|tls-key-file-pass|t
  * Returns a command's name and arguments for display, with passwords redacted. `args` excludes the name of the command
  * and, for a subcommand, the name of the subcommand.
  */
-export function shownCommand(spec: CommandSpec, args: readonly Uint8Array[]): Uint8Array[] {
+export function redactedCommand(spec: CommandSpec, args: readonly Uint8Array[]): Uint8Array[] {
   const [name, ...rest] = spec.name.split("|");
   const names = [utf8Bytes(name as string), ...(spec.opcode === 0 ? rest.map((word) => utf8Bytes(word)) : [])];
   switch (spec.name) {

@@ -1,6 +1,6 @@
 import type { DurationHistogram } from "../base/index.ts";
 import { LatencyMonitor } from "./latency-monitor.ts";
-import { shownCommand } from "./shown-command.ts";
+import { redactedCommand } from "./shown-command.ts";
 import { SlowLog } from "./slow-log.ts";
 import type { TimedCommand } from "./timed-command.ts";
 
@@ -29,7 +29,7 @@ export class SlowCommands {
    * The shortest duration for which `add` has to be called. It is infinite if both the log and the monitor are
    * disabled.
    */
-  get leastUs(): number {
+  get thresholdUs(): number {
     const { slowlogSlowerThanUs, latencyThresholdMs } = this.#thresholds;
     const slowlogUs = slowlogSlowerThanUs < 0 ? Number.POSITIVE_INFINITY : slowlogSlowerThanUs;
     const latencyUs = latencyThresholdMs === 0 ? Number.POSITIVE_INFINITY : latencyThresholdMs * 1_000;
@@ -42,7 +42,7 @@ export class SlowCommands {
     const { slowlogSlowerThanUs, slowlogLength, latencyThresholdMs } = this.#thresholds;
     const wallMs = this.#wallMs();
     if (slowlogSlowerThanUs >= 0 && durationUs >= slowlogSlowerThanUs) {
-      const shown = { atSeconds: Math.floor(wallMs / 1000), durationUs, args: shownCommand(spec, args) };
+      const shown = { atSeconds: Math.floor(wallMs / 1000), durationUs, args: redactedCommand(spec, args) };
       this.log.add({ ...shown, address: owner.socket.remoteAddress, name: owner.name }, slowlogLength);
     }
     if (latencyThresholdMs > 0 && durationUs >= latencyThresholdMs * 1_000) {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { FLUSH_ENDED_AGE_MS, index, KEY_PAGE_KEYS_MAX, latin1, latin1Bytes, slot } from "../base/index.ts";
-import type { KeyPage, KeyPlace, KeyRange, SnapshotReader, Space, Stage } from "./index.ts";
+import { FLUSH_EXPIRED_AGE_MS, index, KEY_PAGE_KEYS_MAX, latin1, latin1Bytes, slot } from "../base/index.ts";
+import type { KeyCursor, KeyPage, KeyRange, Keyspace, SnapshotReader, Stage } from "./index.ts";
 import { GC_BATCH_LONG_MS, GC_BATCH_SHORT_MS, GC_ROWS_PER_BATCH_MAX, GC_ROWS_PER_BATCH_MIN } from "./keyspace-gc.ts";
 import { KEY_PAGES_AT_ONCE_MAX } from "./limits.ts";
 import { EVICT_STEPS_PER_ITERATION } from "./store.ts";
@@ -29,7 +29,7 @@ function numbersWithRows(world: World): number[] {
   return [...numbers];
 }
 
-function filled(keys = 3): { world: World; keyspace: Space } {
+function filled(keys = 3): { world: World; keyspace: Keyspace } {
   const world = new World();
   const keyspace = makeKeyspace(world);
   keyspace.putSystem("sessions", latin1Bytes("kept"));
@@ -38,14 +38,14 @@ function filled(keys = 3): { world: World; keyspace: Space } {
   return { world, keyspace };
 }
 
-function pageOf(world: World, keyspace: Space, range: KeyRange): KeyPage {
+function pageOf(world: World, keyspace: Keyspace, range: KeyRange): KeyPage {
   const page = world.get<KeyPage | undefined>((done) => world.store?.keys(databaseZero(keyspace), range, done));
   if (page === undefined) throw new Error("the space went");
   return page;
 }
 
 /** Clears the keyspace as the entry of a FLUSHALL does. */
-function clear(keyspace: Space, at: number, then: Record<string, string | null> = {}): void {
+function clear(keyspace: Keyspace, at: number, then: Record<string, string | null> = {}): void {
   keyspace.clear();
   put(keyspace, at, then);
 }
@@ -64,7 +64,7 @@ test("cleared keys are gone at once, within the same entry, and later writes sta
 test("cleared rows leave the engine within seconds, without waiting for a flush that is due by age", () => {
   const { world, keyspace } = filled();
   clear(keyspace, 2);
-  world.elapse(2 * FLUSH_ENDED_AGE_MS);
+  world.elapse(2 * FLUSH_EXPIRED_AGE_MS);
   expect(numbersWithRows(world)).toEqual([]);
 });
 
@@ -80,7 +80,7 @@ test("a crash before the flush finds all rows; a crash after it finds none, and 
   const again = other.crash();
   const found = keyspaceOf(again);
   expect(found.appliedIndex).toBe(2);
-  expect(again.store?.spaces).toHaveLength(1);
+  expect(again.store?.keyspaces).toHaveLength(1);
   expect(read(again, found, "k0", "k1")).toEqual([null, "new"]);
   expect(latin1(found.system("sessions") as Uint8Array)).toBe("kept");
   again.elapse(200);
@@ -166,7 +166,7 @@ test("a keyspace that is dropped after a clear leaves no rows, with or without a
     const { world, keyspace } = filled();
     clear(keyspace, 2, { k1: "new" });
     if (flushed) flush(world);
-    world.done((done) => world.store?.dropSpace(keyspace, done));
+    world.done((done) => world.store?.dropKeyspace(keyspace, done));
     world.elapse(300);
     expect(numbersWithRows(world)).toEqual([]);
   }
@@ -235,7 +235,7 @@ test("a snapshot keeps its rows if the keyspace is cleared while it is opened or
   const stage = other.get<Stage>((done) => other.store?.stage(old, "snapshot", done));
   for (const chunk of chunks) expect(other.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
   other.done((done) => stage.commit(done));
-  expect(read(other, stage.space, "k0", "late", "after")).toEqual(["v0", "yes", null]);
+  expect(read(other, stage.keyspace, "k0", "late", "after")).toEqual(["v0", "yes", null]);
 });
 
 test("a snapshot replaces a keyspace that was cleared meanwhile, and no other generation remains", () => {
@@ -250,14 +250,14 @@ test("a snapshot replaces a keyspace that was cleared meanwhile, and no other ge
     world.done((done) => stage.commit(done));
     const again = world.crash();
     const found = keyspaceOf(again);
-    expect(again.store?.spaces).toHaveLength(1);
+    expect(again.store?.keyspaces).toHaveLength(1);
     expect(read(again, found, "k2", "only")).toEqual(["v2", null]);
     again.elapse(300);
     expect(numbersWithRows(again)).toEqual([found.id]);
   }
 });
 
-const FIRST_SLOT: KeyPlace = { slot: slot(0), key: undefined };
+const FIRST_SLOT: KeyCursor = { slot: slot(0), key: undefined };
 
 test("key pages follow slot order and include expiries; a full scan sees each key once", () => {
   const world = new World();
@@ -268,10 +268,10 @@ test("key pages follow slot order and include expiries; a full scan sees each ke
   flush(world);
   put(keyspace, 2, { "7": null, extra: "x" });
   const seen: string[] = [];
-  for (let behind = FIRST_SLOT, complete = false; !complete; ) {
-    const page = pageOf(world, keyspace, { behind, toSlot: slot(3), keysMax: 6, endings: true });
+  for (let after = FIRST_SLOT, complete = false; !complete; ) {
+    const page = pageOf(world, keyspace, { after, toSlot: slot(3), keysMax: 6, withExpiries: true });
     seen.push(...page.keys.map(({ slot: at, key, expiresAtMs }) => `${at}:${key}:${expiresAtMs}`));
-    ({ complete, upTo: behind } = page);
+    ({ complete, upTo: after } = page);
   }
   const expected = ["extra", ...Array.from({ length: 40 }, (_, n) => `${n}`)].filter((key) => key !== "7");
   const ends = (key: string): number => (key === "extra" || Number(key) % 2 === 0 ? 0 : 1_000 + Number(key));
@@ -284,7 +284,7 @@ test("the size of a key page does not grow with the number of keys in memory", (
   const keyspace = makeKeyspace(world);
   const keys = Array.from({ length: 5_000 }, (_, n) => `a${String(n).padStart(5, "0")}`);
   put(keyspace, 1, Object.fromEntries(keys.map((key) => [key, "v"])));
-  const range = { behind: FIRST_SLOT, toSlot: slot(3), keysMax: KEY_PAGE_KEYS_MAX, endings: true };
+  const range = { after: FIRST_SLOT, toSlot: slot(3), keysMax: KEY_PAGE_KEYS_MAX, withExpiries: true };
   const page = pageOf(world, keyspace, range);
   expect(page.keys.map(({ key }) => key)).toEqual(keys.slice(0, KEY_PAGE_KEYS_MAX));
   expect(page).toMatchObject({ complete: false, upTo: { slot: slotOf("a"), key: keys[KEY_PAGE_KEYS_MAX - 1] } });
@@ -293,7 +293,7 @@ test("the size of a key page does not grow with the number of keys in memory", (
 test("concurrent key pages are read a few at a time, each as of its start, and not after the keyspace is dropped", () => {
   for (const goes of [false, true]) {
     const { world, keyspace } = filled();
-    const range = { behind: FIRST_SLOT, toSlot: slot(3), keysMax: 10, endings: false };
+    const range = { after: FIRST_SLOT, toSlot: slot(3), keysMax: 10, withExpiries: false };
     const pages: (KeyPage | undefined)[] = [];
     let open = 0;
     const { engine } = world;
@@ -312,7 +312,7 @@ test("concurrent key pages are read a few at a time, each as of its start, and n
     for (let n = 0; n < 5 * KEY_PAGES_AT_ONCE_MAX; n += 1) {
       world.store?.keys(databaseZero(keyspace), range, (page) => pages.push(page));
     }
-    if (goes) world.store?.dropSpace(keyspace, () => undefined);
+    if (goes) world.store?.dropKeyspace(keyspace, () => undefined);
     else put(keyspace, 2, { k1: null, late: "v" });
     world.settle();
     const shown = pages.map((page) => page?.keys.map(({ key }) => key).toSorted());
@@ -338,9 +338,13 @@ test("a corrupt row in a key page stops the replica instead of hiding a key", ()
   const keyspace = keyspaceOf(again, GROUP);
   const owner = new Owner();
   keyspace.setOwner(owner);
-  again.store?.keys(databaseZero(keyspace), { behind: FIRST_SLOT, toSlot: slot(3), keysMax: 10, endings: true }, () => {
-    throw new Error("a page with a hole was given");
-  });
+  again.store?.keys(
+    databaseZero(keyspace),
+    { after: FIRST_SLOT, toSlot: slot(3), keysMax: 10, withExpiries: true },
+    () => {
+      throw new Error("a page with a hole was given");
+    },
+  );
   again.settle();
   expect(owner.damaged.map(({ code }) => code)).toEqual(["SHERD_ROW_DAMAGED"]);
 });

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { groupId, index, latin1, latin1Bytes } from "../base/index.ts";
-import type { Space } from "./index.ts";
+import type { Keyspace } from "./index.ts";
 import { RowClass, rowKey } from "./layout.ts";
 import { FLUSH_MARKERS_KEPT } from "./limits.ts";
 import { fatalOf, flush, keyspaceOf, makeKeyspace, Owner, put, read } from "./testing/steps.ts";
@@ -46,7 +46,7 @@ describe("corruption", () => {
     expect(owner.damaged.map(({ code }) => code)).toEqual(["SHERD_ROW_DAMAGED"]);
     expect(owner.damaged[0]?.detail).toContain(`Group 7, slot ${slotOf("victim")}, key "victim"`);
     expect(answered).toBe(false);
-    const untouched = after.store?.spaces.find(({ group }) => group === 8) as Space;
+    const untouched = after.store?.keyspaces.find(({ group }) => group === 8) as Keyspace;
     expect(read(after, untouched, "victim")).toEqual(["other"]);
   });
 
@@ -116,14 +116,16 @@ describe("corruption", () => {
     flush(world);
     const after = damage(world, (key) => key.charCodeAt(3) === keyspace.id && key.charCodeAt(6) === rowClass, harm);
     after.open();
-    const [lost, sound] = [7, 8].map((group) => after.store?.spaces.find((each) => each.group === group) as Space);
-    expect(lost?.damage).toMatchObject({ code: "SHERD_STORE_DAMAGED", detail: expect.stringContaining(reason) });
-    expect(sound?.damage).toBeUndefined();
-    expect(read(after, sound as Space, "b")).toEqual(["2"]);
+    const [lost, sound] = [7, 8].map(
+      (group) => after.store?.keyspaces.find((each) => each.group === group) as Keyspace,
+    );
+    expect(lost?.corruption).toMatchObject({ code: "SHERD_STORE_DAMAGED", detail: expect.stringContaining(reason) });
+    expect(sound?.corruption).toBeUndefined();
+    expect(read(after, sound as Keyspace, "b")).toEqual(["2"]);
   });
 
   /** Makes the whole keyspace unreadable, so that a compaction pauses on it. */
-  function loseRowsOf(world: World, { id }: Space): void {
+  function loseRowsOf(world: World, { id }: Keyspace): void {
     world.engine.damage(String.fromCharCode(0, 0, 0, id), String.fromCharCode(0, 0, 0, id + 1));
     world.settle();
   }
@@ -139,10 +141,9 @@ describe("corruption", () => {
     flush(world);
     const again = world.crash();
     again.open();
-    const [hit, sound] = [7, 8].map((group) => again.store?.spaces.find((each) => each.group === group) as Space) as [
-      Space,
-      Space,
-    ];
+    const [hit, sound] = [7, 8].map(
+      (group) => again.store?.keyspaces.find((each) => each.group === group) as Keyspace,
+    ) as [Keyspace, Keyspace];
     const owners = [new Owner(), new Owner()] as const;
     hit.setOwner(owners[0]);
     sound.setOwner(owners[1]);
@@ -157,8 +158,8 @@ describe("corruption", () => {
     const { rows } = again.engine.crash();
     // The compaction has skipped the newest version. The older one has reappeared, under an id that is no longer read.
     expect([...rows].some(([name, value]) => name.endsWith("a") && latin1(value).includes("old"))).toBe(true);
-    const found = new World(undefined, { rows }).open().spaces.find(({ group }) => group === 7);
-    expect(found?.damage).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
+    const found = new World(undefined, { rows }).open().keyspaces.find(({ group }) => group === 7);
+    expect(found?.corruption).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
     expect(found?.appliedIndex).toBe(2);
   });
 
@@ -183,7 +184,7 @@ describe("corruption", () => {
     after.open();
     expect(keyspaceOf(after).appliedIndex).toBe(3);
     expect(latin1(keyspaceOf(after).system("state") as Uint8Array)).toBe("3");
-    expect(keyspaceOf(after).damage).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
+    expect(keyspaceOf(after).corruption).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
   });
 
   test("rows that a compaction has skipped stay discarded even if the engine loses its WAL", () => {
@@ -200,8 +201,8 @@ describe("corruption", () => {
     loseRowsOf(after, hit);
     after.store?.tick();
     after.settle();
-    const found = new World(undefined, after.engine.crash(100)).open().spaces[0];
-    expect(found?.damage).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
+    const found = new World(undefined, after.engine.crash(100)).open().keyspaces[0];
+    expect(found?.corruption).toMatchObject({ code: "SHERD_STORE_DAMAGED" });
   });
 
   test("a keyspace without keys is rewritten from memory", () => {
@@ -218,7 +219,7 @@ describe("corruption", () => {
     world.settle();
     expect(owner.damaged).toEqual([]);
     const after = keyspaceOf(world.crash());
-    expect(after.damage).toBeUndefined();
+    expect(after.corruption).toBeUndefined();
     expect(latin1(after.system("map") as Uint8Array)).toBe("all there is");
   });
 
@@ -244,7 +245,7 @@ describe("corruption", () => {
     only.fetch([{ slot: slotOf("bad"), key: "bad" }], () => expect.unreachable("it cannot be read"));
     again.settle();
     expect(owner.damaged).toHaveLength(1);
-    expect(only.damage).toBeUndefined();
+    expect(only.corruption).toBeUndefined();
     const next = again.crash();
     expect(read(next, keyspaceOf(next), "good")).toEqual(["2"]);
   });

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
 import { compareBytes, inDatabase, index, latin1Bytes } from "../base/index.ts";
-import type { SnapshotReader, Space, Stage } from "./index.ts";
-import { spaceStart } from "./layout.ts";
+import type { Keyspace, SnapshotReader, Stage } from "./index.ts";
+import { keyspaceStart } from "./layout.ts";
 import { chunksOf, flush, keyspaceOf, makeKeyspace, Owner, peek, put, read } from "./testing/steps.ts";
 import { OTHER_DATABASE, row, slotOf, World } from "./testing/world.ts";
 
 /** Keys that begin with `@` are in another database. */
 const BOTH = ["a", "@a", "@b"];
 
-function filled(): { world: World; keyspace: Space } {
+function filled(): { world: World; keyspace: Keyspace } {
   const world = new World();
   const keyspace = makeKeyspace(world);
   keyspace.setOwner(new Owner());
@@ -21,7 +21,7 @@ function keyspacesLeft(world: World): number {
   world.elapse(1_000);
   const { rows } = world.get<{ rows: readonly (readonly [Uint8Array, Uint8Array])[] }>((done) =>
     world.engine.range(
-      { from: spaceStart(1), to: spaceStart(1_000), rowsMax: 1_000, bytesMax: 1 << 20, values: false },
+      { from: keyspaceStart(1), to: keyspaceStart(1_000), rowsMax: 1_000, bytesMax: 1 << 20, values: false },
       done,
     ),
   );
@@ -87,8 +87,8 @@ test("a snapshot includes and replaces all databases, and leaves nothing when it
   const stage = receiver.get<Stage>((done) => receiver.store?.stage(old, "snapshot", done));
   for (const chunk of chunks) expect(receiver.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
   receiver.done((done) => stage.commit(done));
-  stage.space.setOwner(new Owner());
-  expect(read(receiver, stage.space, ...BOTH, "@c")).toEqual(["zero", "other", "more", null]);
+  stage.keyspace.setOwner(new Owner());
+  expect(read(receiver, stage.keyspace, ...BOTH, "@c")).toEqual(["zero", "other", "more", null]);
   expect(keyspacesLeft(receiver)).toBe(2);
   const next = receiver.crash();
   expect(read(next, keyspaceOf(next), ...BOTH, "@c")).toEqual(["zero", "other", "more", null]);
@@ -128,7 +128,7 @@ test("replicas with the same rows produce the same snapshot, regardless of flush
   const next = restless.crash();
   const again = keyspaceOf(next);
   again.setOwner(new Owner());
-  const chunks = chunksOf(steady, keyspaces[0] as Space);
+  const chunks = chunksOf(steady, keyspaces[0] as Keyspace);
   expect(chunks.length).toBe(4);
   expect(chunksOf(next, again)).toEqual(chunks);
 });
@@ -136,6 +136,6 @@ test("replicas with the same rows produce the same snapshot, regardless of flush
 test("dropping a keyspace drops its databases", () => {
   const { world, keyspace } = filled();
   flush(world);
-  world.done((done) => world.store?.dropSpace(keyspace, done));
+  world.done((done) => world.store?.dropKeyspace(keyspace, done));
   expect(keyspacesLeft(world)).toBe(0);
 });

@@ -1,4 +1,4 @@
-import { databaseOf, SLOT_COUNT, type Slot, type SpaceId } from "../base/index.ts";
+import { databaseOf, type KeyspaceId, SLOT_COUNT, type Slot } from "../base/index.ts";
 import { type DatabaseDependencies, MemoryDatabase, type StoredState } from "./memory-database.ts";
 
 /**
@@ -10,7 +10,7 @@ export class Databases {
   readonly #others: Map<number, MemoryDatabase> = new Map();
   readonly #dependencies: DatabaseDependencies;
 
-  constructor(dependencies: DatabaseDependencies, id: SpaceId, stored: StoredState) {
+  constructor(dependencies: DatabaseDependencies, id: KeyspaceId, stored: StoredState) {
     this.#dependencies = dependencies;
     this.zero = new MemoryDatabase(dependencies, 0, id, stored);
   }
@@ -38,7 +38,7 @@ export class Databases {
     return slot < SLOT_COUNT ? this.zero : this.getOrCreate(databaseOf(slot));
   }
 
-  add(number: number, id: SpaceId, stored: StoredState): MemoryDatabase {
+  add(number: number, id: KeyspaceId, stored: StoredState): MemoryDatabase {
     const database = new MemoryDatabase(this.#dependencies, number, id, stored);
     this.#others.set(number, database);
     return database;

@@ -1,24 +1,24 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { index, latin1Bytes } from "../base/index.ts";
-import type { Ending, Space, Stage } from "./index.ts";
+import type { Expiry, Keyspace, Stage } from "./index.ts";
 import { expiryName, RowClass, readExpiry, rowKey, SYSTEM_SLOT } from "./layout.ts";
 import { chunksOf, flush, GROUP, keyspaceOf, makeKeyspace, Owner, read } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
 const ended = (
   world: World,
-  keyspace: Space,
+  keyspace: Keyspace,
   untilMs: number,
-  from: number | Ending = 0,
+  from: number | Expiry = 0,
   keysMax = 100,
-): readonly Ending[] =>
-  world.get<readonly Ending[]>((done) => world.store?.ended(keyspace, "keys", from, untilMs, keysMax, done));
+): readonly Expiry[] =>
+  world.get<readonly Expiry[]>((done) => world.store?.findExpired(keyspace, "keys", from, untilMs, keysMax, done));
 
-const shown = (expiries: readonly Ending[]): string[] =>
-  expiries.map(({ key, endsAtMs: expiresAtMs }) => `${key}@${expiresAtMs}`);
+const shown = (expiries: readonly Expiry[]): string[] =>
+  expiries.map(({ key, expiresAtMs: expiresAtMs }) => `${key}@${expiresAtMs}`);
 
-function put(keyspace: Space, at: number, ends: Record<string, number | null>): void {
+function put(keyspace: Keyspace, at: number, ends: Record<string, number | null>): void {
   for (const [key, expiresAtMs] of Object.entries(ends)) {
     if (expiresAtMs === null) keyspace.delete(slotOf(key), latin1Bytes(key));
     else keyspace.put(slotOf(key), latin1Bytes(key), row("v", at, expiresAtMs));
@@ -58,11 +58,11 @@ test("hashes are found by their earliest field expiry, also before the flush", (
   const keyspace = makeKeyspace(world);
   const change = (at: number, key: string, beforeMs: number, afterMs: number): void => {
     keyspace.put(slotOf(key), latin1Bytes(key), row("v", at, 0));
-    keyspace.memberEnds(slotOf(key), latin1Bytes(key), beforeMs, afterMs);
+    keyspace.setFieldExpiry(slotOf(key), latin1Bytes(key), beforeMs, afterMs);
     keyspace.applied(index(at));
   };
-  const found = (from: number | Ending = 0, keysMax = 9): readonly Ending[] =>
-    world.get<readonly Ending[]>((done) => world.store?.ended(keyspace, "members", from, 500, keysMax, done));
+  const found = (from: number | Expiry = 0, keysMax = 9): readonly Expiry[] =>
+    world.get<readonly Expiry[]>((done) => world.store?.findExpired(keyspace, "members", from, 500, keysMax, done));
   change(1, "a", 0, 100);
   change(2, "b", 0, 300);
   change(3, "late", 0, 900);
@@ -85,16 +85,16 @@ test("each of many hashes with unflushed expired fields is found once, page by p
   const keyspace = makeKeyspace(world);
   // The keys are written in neither ascending nor descending order, and several share an expiry.
   const ends = new Map(Array.from({ length: 1_000 }, (_, n) => [`k${n}`, 1 + (((n * 617) % 1_000) >> 2)]));
-  for (const [key, expiresAtMs] of ends) keyspace.memberEnds(slotOf(key), latin1Bytes(key), 0, expiresAtMs);
+  for (const [key, expiresAtMs] of ends) keyspace.setFieldExpiry(slotOf(key), latin1Bytes(key), 0, expiresAtMs);
   keyspace.applied(index(1));
-  const found: Ending[] = [];
-  for (let page: readonly Ending[] = [], from: number | Ending = 0; found.length === 0 || page.length === 30; ) {
-    page = world.get<readonly Ending[]>((done) => world.store?.ended(keyspace, "members", from, 500, 30, done));
+  const found: Expiry[] = [];
+  for (let page: readonly Expiry[] = [], from: number | Expiry = 0; found.length === 0 || page.length === 30; ) {
+    page = world.get<readonly Expiry[]>((done) => world.store?.findExpired(keyspace, "members", from, 500, 30, done));
     found.push(...page);
-    from = found.at(-1) as Ending;
+    from = found.at(-1) as Expiry;
   }
-  expect(new Map(found.map(({ key, endsAtMs: expiresAtMs }) => [key, expiresAtMs]))).toEqual(ends);
-  expect(found.map(({ endsAtMs: expiresAtMs }) => expiresAtMs)).toEqual(
+  expect(new Map(found.map(({ key, expiresAtMs: expiresAtMs }) => [key, expiresAtMs]))).toEqual(ends);
+  expect(found.map(({ expiresAtMs: expiresAtMs }) => expiresAtMs)).toEqual(
     [...ends.values()].sort((left, right) => left - right),
   );
 });
@@ -102,13 +102,13 @@ test("each of many hashes with unflushed expired fields is found once, page by p
 test("the average expiry is estimated from the keys that have a TTL", () => {
   const world = new World();
   const keyspace = makeKeyspace(world);
-  expect(world.store?.averageEndMs).toBeUndefined();
+  expect(world.store?.averageExpiryMs).toBeUndefined();
   const ends = Array.from({ length: 5_000 }, (_, n) => [`k${n}`, n % 2 === 0 ? 0 : 1_000 + n]);
   put(keyspace, 1, Object.fromEntries(ends) as Record<string, number>);
-  expect(world.store?.averageEndMs).toBeGreaterThan(3_300);
-  expect(world.store?.averageEndMs).toBeLessThan(3_700);
+  expect(world.store?.averageExpiryMs).toBeGreaterThan(3_300);
+  expect(world.store?.averageExpiryMs).toBeLessThan(3_700);
   put(keyspace, 2, Object.fromEntries(ends.map(([key]) => [key, null])) as Record<string, null>);
-  expect(world.store?.averageEndMs).toBeUndefined();
+  expect(world.store?.averageExpiryMs).toBeUndefined();
 });
 
 test("a snapshot includes the expiry index", () => {
@@ -122,7 +122,7 @@ test("a snapshot includes the expiry index", () => {
   const stage = other.get<Stage>((done) => other.store?.stage(old, "snapshot", done));
   for (const chunk of chunks) expect(other.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
   other.done((done) => stage.commit(done));
-  expect(shown(ended(other, stage.space, 100))).toEqual(["a@100"]);
+  expect(shown(ended(other, stage.keyspace, 100))).toEqual(["a@100"]);
 });
 
 test("a corrupt index row stops its replica", () => {
@@ -139,7 +139,7 @@ test("a corrupt index row stops its replica", () => {
   const damaged = keyspaceOf(after, GROUP);
   const owner = new Owner();
   damaged.setOwner(owner);
-  after.store?.ended(damaged, "keys", 0, 100, 10, () => expect.unreachable());
+  after.store?.findExpired(damaged, "keys", 0, 100, 10, () => expect.unreachable());
   after.settle();
   expect(owner.damaged.map(({ code }) => code)).toEqual(["SHERD_ROW_DAMAGED"]);
 });
@@ -172,7 +172,7 @@ test("after each flush the index matches the rows exactly", () => {
           put(keyspace, at, { [what.key]: what.ends });
           ends.set(what.key, what.ends);
         } else if (what.do === "event") {
-          world.store?.pass();
+          world.store?.runIteration();
         } else {
           flush(world);
           const expected = [...ends].flatMap(([key, expiresAtMs]) => (expiresAtMs ? [`${key}@${expiresAtMs}`] : []));

@@ -6,7 +6,7 @@ import type { Lifecycle } from "./lifecycle.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { successor } from "./range-reader.ts";
-import type { Ending, Ends } from "./types.ts";
+import type { Expiry, ExpiryKind } from "./types.ts";
 
 /** The byte limit of one engine read. It is enough for a full result of the longest keys. */
 const PAGE_BYTES_MAX = 1 << 20;
@@ -26,15 +26,15 @@ export class ExpiryIndex {
   /** Searches all databases of the keyspace, and merges the results. */
   find(
     keyspace: MemoryKeyspace,
-    what: Ends,
-    from: number | Ending,
+    what: ExpiryKind,
+    from: number | Expiry,
     untilMs: number,
     keysMax: number,
-    done: (expiries: readonly Ending[]) => void,
+    done: (expiries: readonly Expiry[]) => void,
   ): void {
     const { all, zero } = keyspace.databases;
     if (all.length === 1) return this.#findIn(keyspace, zero, what, from, untilMs, keysMax, done);
-    const found: Ending[] = [];
+    const found: Expiry[] = [];
     let open = all.length;
     for (const database of all) {
       this.#findIn(keyspace, database, what, from, untilMs, keysMax, (expiries) => {
@@ -48,13 +48,13 @@ export class ExpiryIndex {
   #findIn(
     { lifecycle }: MemoryKeyspace,
     database: MemoryDatabase,
-    what: Ends,
-    from: number | Ending,
+    what: ExpiryKind,
+    from: number | Expiry,
     untilMs: number,
     keysMax: number,
-    done: (expiries: readonly Ending[]) => void,
+    done: (expiries: readonly Expiry[]) => void,
   ): void {
-    const rowClass = what === "keys" ? RowClass.expiry : RowClass.memberEnding;
+    const rowClass = what === "keys" ? RowClass.expiry : RowClass.fieldExpiry;
     const rowOf = (name: string): Uint8Array => rowKey(database.id, SYSTEM_SLOT, rowClass, name);
     const begin =
       typeof from === "number"
@@ -67,12 +67,12 @@ export class ExpiryIndex {
       if (lifecycle.state !== "live") return;
       // The generation that was read has been replaced because of corruption. The new one has no keys.
       if (lifecycle.corruptionCount !== corruptionCount) return done([]);
-      const expiries: Ending[] = [];
+      const expiries: Expiry[] = [];
       for (const [key, value] of rows) {
         const expiry = this.#codec.isValid(key, value) ? readExpiry(key) : undefined;
         if (expiry === undefined) return this.#reportCorruption(lifecycle, database, done);
         expiries.push({
-          endsAtMs: expiry.expiresAtMs,
+          expiresAtMs: expiry.expiresAtMs,
           key: expiry.key,
           slot: inDatabase(database.number, expiry.slot),
         });
@@ -86,7 +86,7 @@ export class ExpiryIndex {
   #reportCorruption(
     lifecycle: Lifecycle,
     { group, id }: MemoryDatabase,
-    done: (expiries: readonly Ending[]) => void,
+    done: (expiries: readonly Expiry[]) => void,
     where?: string,
   ): void {
     const what = `The expiry index of group ${group} (keyspace ${id}) cannot be read`;
@@ -104,18 +104,18 @@ export class ExpiryIndex {
  */
 function withChanges(
   { changedFieldExpiries, number }: MemoryDatabase,
-  found: readonly Ending[],
-  from: number | Ending,
+  found: readonly Expiry[],
+  from: number | Expiry,
   untilMs: number,
   keysMax: number,
-): readonly Ending[] {
+): readonly Expiry[] {
   if (changedFieldExpiries.size === 0) return found;
   let first = [...found];
   /** The last of the first `keysMax` so far. Anything later can be skipped. */
-  let last: Ending | undefined;
+  let last: Expiry | undefined;
   for (const [key, { slot, expiresAtMs }] of changedFieldExpiries) {
-    if (expiresAtMs === 0 || expiresAtMs > (last?.endsAtMs ?? untilMs)) continue;
-    const expiry = { slot: inDatabase(number, slot), key, endsAtMs: expiresAtMs };
+    if (expiresAtMs === 0 || expiresAtMs > (last?.expiresAtMs ?? untilMs)) continue;
+    const expiry = { slot: inDatabase(number, slot), key, expiresAtMs: expiresAtMs };
     if (typeof from === "number" ? expiresAtMs < from : inOrder(from, expiry) >= 0) continue;
     if (last !== undefined && inOrder(last, expiry) < 0) continue;
     first.push(expiry);
@@ -128,7 +128,7 @@ function withChanges(
 
 /** Returns the index key at which to resume after an earlier result. Equal expiries are ordered by database. */
 function keyAfter(
-  { endsAtMs: expiresAtMs, slot, key }: Ending,
+  { expiresAtMs: expiresAtMs, slot, key }: Expiry,
   database: number,
   rowOf: (expiresAtMs: number, slot: number, key: string) => Uint8Array,
 ): Uint8Array {
@@ -137,5 +137,5 @@ function keyAfter(
   return rowOf(database < last ? expiresAtMs + 1 : expiresAtMs, 0, "");
 }
 
-const inOrder = (left: Ending, right: Ending): number =>
-  left.endsAtMs - right.endsAtMs || left.slot - right.slot || (left.key < right.key ? -1 : 1);
+const inOrder = (left: Expiry, right: Expiry): number =>
+  left.expiresAtMs - right.expiresAtMs || left.slot - right.slot || (left.key < right.key ? -1 : 1);

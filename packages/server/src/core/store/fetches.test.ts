@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { HEAD_VALUE_BYTES_MAX, index, latin1Bytes } from "../base/index.ts";
 import { FETCH_KEYS_PER_BATCH_MAX } from "./fetches.ts";
-import type { FetchUrgency, Pins, RowNeed, Space, StoreOptions } from "./index.ts";
+import type { FetchUrgency, Keyspace, Pins, RowNeed, StoreOptions } from "./index.ts";
 import { ENGINE_READ_BYTES } from "./limits.ts";
 import { flush, makeKeyspace, peek, put } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
@@ -11,17 +11,17 @@ const LARGE = "x".repeat(HEAD_VALUE_BYTES_MAX + 1);
 const SMALL = "y".repeat(HEAD_VALUE_BYTES_MAX);
 
 const need = (key: string, more: Partial<RowNeed> = {}): RowNeed => ({ slot: slotOf(key), key, ...more });
-const head = (keyspace: Space, key: string): number | null | undefined => {
+const head = (keyspace: Keyspace, key: string): number | null | undefined => {
   const found = keyspace.head(slotOf(key), latin1Bytes(key));
   return found === null || found === undefined ? found : found.payload.length;
 };
 
-const isWhole = (keyspace: Space, key: string): boolean => keyspace.get(slotOf(key), latin1Bytes(key)) !== undefined;
+const isWhole = (keyspace: Keyspace, key: string): boolean => keyspace.get(slotOf(key), latin1Bytes(key)) !== undefined;
 
 /** A store whose rows are all in the engine and not in memory. */
 class Cold {
   readonly world: World;
-  readonly keyspace: Space;
+  readonly keyspace: Keyspace;
   /** The number of keys requested by each engine read, and the number of bytes returned. */
   readonly reads: { readonly keys: number; bytes: number }[] = [];
   inflight = 0;
@@ -38,7 +38,7 @@ class Cold {
     flush(before);
     this.world = before.crash();
     this.world.open(options.cacheBytesMax, this.world.engine, options);
-    this.keyspace = this.world.store?.spaces[0] as Space;
+    this.keyspace = this.world.store?.keyspaces[0] as Keyspace;
     this.#watch();
   }
 

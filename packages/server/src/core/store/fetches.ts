@@ -199,7 +199,7 @@ export class Fetches {
         this.#request(fetch, database, local, urgency);
     }
     if (fetch.waiting === 0) this.#ready.push(fetch);
-    this.#env.requestPass();
+    this.#env.requestIteration();
   }
 
   /** Pins the row if it is in memory. Returns false if the row has to be read from the engine. */
@@ -249,7 +249,7 @@ export class Fetches {
     this.pinnedBlocks -= blocks.length;
     const { now, ahead, background } = this.#queues;
     const wait = now.length + ahead.length + background.length;
-    if (wait > 0 || this.#rows.arena.cacheBytes > this.#cacheBytesMax) this.#env.requestPass();
+    if (wait > 0 || this.#rows.arena.cacheBytes > this.#cacheBytesMax) this.#env.requestIteration();
   }
 
   /** Starts engine reads and completes fetches. `evicting` says that eviction may still free memory. */
@@ -322,7 +322,7 @@ export class Fetches {
       complete.sort((one, other) => one.number - other.number);
       for (const fetch of complete) notify(fetch);
       // The next read can start, and this read may have filled the cache beyond its limit.
-      this.#env.requestPass();
+      this.#env.requestIteration();
     };
     this.#engine.getMany(keys, take, this.#readBytes);
   }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { FLUSH_AGE_MS, FLUSH_APPLIED_MS, FLUSH_ENDED_AGE_MS, index, latin1, latin1Bytes } from "../base/index.ts";
-import type { Ending } from "./index.ts";
+import { FLUSH_AGE_MS, FLUSH_APPLIED_MS, FLUSH_EXPIRED_AGE_MS, index, latin1, latin1Bytes } from "../base/index.ts";
+import type { Expiry } from "./index.ts";
 import { MEMTABLE_BYTES_MAX } from "./limits.ts";
 import { flush, keyspaceOf, makeKeyspace, Owner, peek, put, read } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
@@ -28,18 +28,20 @@ describe("flushing", () => {
     const owner = new Owner();
     const keyspace = makeKeyspace(world);
     keyspace.setOwner(owner);
-    const expiresAtMs = world.nowMs + 2 * FLUSH_ENDED_AGE_MS;
+    const expiresAtMs = world.nowMs + 2 * FLUSH_EXPIRED_AGE_MS;
     keyspace.put(slotOf("a"), latin1Bytes("a"), row("1", 1, expiresAtMs));
     keyspace.applied(index(1));
-    world.elapse(2 * FLUSH_ENDED_AGE_MS - 100);
+    world.elapse(2 * FLUSH_EXPIRED_AGE_MS - 100);
     expect(owner.durable).toEqual([]);
     world.elapse(200);
     expect(owner.durable).toEqual([1]);
-    const ended = world.get<readonly Ending[]>((done) => world.store?.ended(keyspace, "keys", 0, world.nowMs, 9, done));
-    expect(ended).toMatchObject([{ key: "a", endsAtMs: expiresAtMs }]);
+    const ended = world.get<readonly Expiry[]>((done) =>
+      world.store?.findExpired(keyspace, "keys", 0, world.nowMs, 9, done),
+    );
+    expect(ended).toMatchObject([{ key: "a", expiresAtMs: expiresAtMs }]);
     // The expired key stays until it is removed, and does not trigger another flush.
     put(keyspace, 2, { b: "2" });
-    world.elapse(2 * FLUSH_ENDED_AGE_MS);
+    world.elapse(2 * FLUSH_EXPIRED_AGE_MS);
     expect(owner.durable).toEqual([1]);
   });
 

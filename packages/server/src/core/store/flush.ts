@@ -1,4 +1,4 @@
-import { ByteWriter, type Slot, type SpaceId } from "../base/index.ts";
+import { ByteWriter, type KeyspaceId, type Slot } from "../base/index.ts";
 import { type FrozenDatabase, freeze, needsFlush } from "./freeze.ts";
 import { RowClass, type RowCodec, SYSTEM_SLOT } from "./layout.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
@@ -13,7 +13,7 @@ export interface Generations {
   /** Writes the record of the new id, and marks the previous id as garbage. */
   put(batch: BatchWriter, frozen: FrozenDatabase): void;
   /** Called when the record that marks this id as garbage is durable. */
-  replaced(keyspace: SpaceId): void;
+  replaced(keyspace: KeyspaceId): void;
 }
 
 /**
@@ -141,11 +141,11 @@ export class FlushJob implements WriteJob {
       const [key, { slot, writtenMs, expiresAtMs }] = next.value;
       if (writtenMs === expiresAtMs) continue;
       if (writtenMs !== 0) {
-        this.#codec.buildExpiryKey(id, slot, key, writtenMs, RowClass.memberEnding);
+        this.#codec.buildExpiryKey(id, slot, key, writtenMs, RowClass.fieldExpiry);
         batch.delete(this.#codec.key);
       }
       if (expiresAtMs !== 0) {
-        this.#codec.buildExpiry(id, slot, key, expiresAtMs, RowClass.memberEnding);
+        this.#codec.buildExpiry(id, slot, key, expiresAtMs, RowClass.fieldExpiry);
         batch.put(this.#codec.key, this.#codec.value);
       }
     }
@@ -180,7 +180,7 @@ export function putFrozenSystem(codec: RowCodec, batch: BatchWriter, frozen: Fro
 function putSystemRow(
   codec: RowCodec,
   batch: BatchWriter,
-  keyspace: SpaceId,
+  keyspace: KeyspaceId,
   name: string,
   bytes: Uint8Array | undefined,
 ): void {

@@ -24,7 +24,7 @@ export const needsFlush = ({ flushState, systemRows, databases }: MemoryKeyspace
 export function freeze(keyspace: MemoryKeyspace, which: "all" | "changed"): FrozenDatabase[] {
   const { databases } = keyspace;
   const applied = keyspace.flushState.freeze();
-  const status = keyspace.damage === undefined ? KeyspaceStatus.live : KeyspaceStatus.corrupt;
+  const status = keyspace.corruption === undefined ? KeyspaceStatus.live : KeyspaceStatus.corrupt;
   const frozen: FrozenDatabase[] = [
     { ...databases.zero.freeze(), keyspace, status, applied, systemRows: keyspace.systemRows.freeze() },
   ];

@@ -23,7 +23,7 @@
  */
 export { MemoryEngine, type MemoryImage } from "./memory-engine.ts";
 export { newRow } from "./row.ts";
-export { WARMED_KEYS_MAX } from "./rows/cache-prefetcher.ts";
+export { PREFETCH_KEYS_MAX } from "./rows/cache-prefetcher.ts";
 export { openStore } from "./store.ts";
-export { type StoredPart, type StoredRow, StoredRows, type StoredSpace } from "./stored-rows.ts";
+export { type StoredKeyspace, type StoredPart, type StoredRow, StoredRows } from "./stored-rows.ts";
 export * from "./types.ts";

@@ -59,7 +59,7 @@ export class KeyIndexScan {
         for (const database of keyspace.databases.all) if (database.keyIndex.incomplete) this.add(keyspace, database);
       }
     }
-    if (this.#waiting.length > 0) this.#env.requestPass();
+    if (this.#waiting.length > 0) this.#env.requestIteration();
   }
 
   stop(): void {
@@ -84,7 +84,8 @@ export class KeyIndexScan {
     this.#waiting.shift();
     const { keyIndex } = next.database;
     // Skip a keyspace that no longer serves, and a database that was cleared meanwhile.
-    if (next.keyspace.lifecycle.state !== "live" || keyIndex.knownBelow === SLOT_COUNT) return this.#env.requestPass();
+    if (next.keyspace.lifecycle.state !== "live" || keyIndex.knownBelow === SLOT_COUNT)
+      return this.#env.requestIteration();
     keyIndex.scanning = true;
     keyIndex.incomplete = false;
     this.#scan = { keyIndex, snapshot: this.#engine.snapshot() };
@@ -137,7 +138,7 @@ export class KeyIndexScan {
       // Corruption only stops the scan. The first fetch of an affected row reports it.
       if (!scan.keyIndex.scanning || result.damage !== undefined) this.#finish(scan, 0);
       else take(result);
-      this.#env.requestPass();
+      this.#env.requestIteration();
     });
   }
 

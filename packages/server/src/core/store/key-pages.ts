@@ -8,7 +8,7 @@ import type { MemoryDatabase } from "./memory-database.ts";
 import { successor } from "./range-reader.ts";
 import { At, DELETED, expiryAt, keyAt, kindIn, slotIn } from "./rows/row-layout.ts";
 import type { Rows } from "./rows/rows.ts";
-import type { FoundKey, KeyPage, KeyPlace, KeyRange } from "./types.ts";
+import type { FoundKey, KeyCursor, KeyPage, KeyRange } from "./types.ts";
 
 /** The first unflushed rows of a range. */
 interface Unflushed {
@@ -69,7 +69,7 @@ export class KeyPages {
 
   #start(request: PageRequest): void {
     const { lifecycle, database, range, done } = request;
-    const { behind: after, toSlot, keysMax, endings: withExpiries } = range;
+    const { after: after, toSlot, keysMax, withExpiries: withExpiries } = range;
     const { id } = database;
     const { corruptionCount } = lifecycle;
     const start = rowKey(id, after.slot, RowClass.primary, after.key ?? "");
@@ -102,7 +102,7 @@ export class KeyPages {
   /** Scans the memtable, whose size is bounded, and never holds more than twice `keysMax` rows. */
   #unflushed({ keyIndex }: MemoryDatabase, range: KeyRange, from: string, to: string): Unflushed {
     const { keysMax, toSlot } = range;
-    const fromSlot = range.behind.slot;
+    const fromSlot = range.after.slot;
     const rows = new Map<string, number | undefined>();
     let end = to;
     let endSlot: number = toSlot;
@@ -183,7 +183,7 @@ function keyOf(like: Uint8Array, name: string): Uint8Array {
 
 const slotOf = (name: string): FoundKey["slot"] => ((name.charCodeAt(0) << 8) | name.charCodeAt(1)) as FoundKey["slot"];
 
-const cursorOf = (name: string): KeyPlace => ({ slot: slotOf(name), key: name.slice(NAME_PREFIX_LENGTH) });
+const cursorOf = (name: string): KeyCursor => ({ slot: slotOf(name), key: name.slice(NAME_PREFIX_LENGTH) });
 
 const found = (name: string, expiresAtMs: number): FoundKey => ({
   slot: slotOf(name),

@@ -1,7 +1,7 @@
-import { BatchSize, type SpaceId } from "../base/index.ts";
+import { BatchSize, type KeyspaceId } from "../base/index.ts";
 import type { Engine, Env } from "../env/index.ts";
 import { deleteKeyspaceRecord } from "./keyspace-records.ts";
-import { type RowCodec, spaceStart } from "./layout.ts";
+import { keyspaceStart, type RowCodec } from "./layout.ts";
 import { RangeReader } from "./range-reader.ts";
 import type { BatchWriter, WriteJob, WriteQueue } from "./write-queue.ts";
 
@@ -26,7 +26,7 @@ export class KeyspaceGc {
   readonly #engine: Engine;
   readonly #codec: RowCodec;
   readonly #writes: WriteQueue;
-  readonly #keyspaces: SpaceId[] = [];
+  readonly #keyspaces: KeyspaceId[] = [];
   readonly #batchRows: BatchSize = new BatchSize(
     GC_ROWS_PER_BATCH_MIN,
     GC_ROWS_PER_BATCH_MAX,
@@ -44,7 +44,7 @@ export class KeyspaceGc {
     this.#writes = writes;
   }
 
-  add(keyspace: SpaceId): void {
+  add(keyspace: KeyspaceId): void {
     this.#keyspaces.push(keyspace);
   }
 
@@ -58,8 +58,8 @@ export class KeyspaceGc {
     this.#busy = true;
     // Keep one cursor for the whole range. Starting over each time would scan all earlier tombstones.
     this.#reader ??= new RangeReader(this.#engine, {
-      from: spaceStart(keyspace),
-      to: spaceStart(keyspace + 1),
+      from: keyspaceStart(keyspace),
+      to: keyspaceStart(keyspace + 1),
       rowsMax: GC_ROWS_PER_READ,
       bytesMax: Number.MAX_SAFE_INTEGER,
       values: false,
@@ -68,7 +68,7 @@ export class KeyspaceGc {
   }
 
   /** Reads keys until they fill a batch or the range ends. */
-  #gather(keyspace: SpaceId, reader: RangeReader, keys: Uint8Array[], sinceMs: number): void {
+  #gather(keyspace: KeyspaceId, reader: RangeReader, keys: Uint8Array[], sinceMs: number): void {
     reader.next(({ rows, complete }) => {
       for (const [key] of rows) keys.push(key);
       if (!complete && !this.#stopped && keys.length < this.#batchRows.size) {
@@ -84,7 +84,7 @@ export class KeyspaceGc {
 
   #batchWritten(complete: boolean, sinceMs: number): void {
     this.#busy = false;
-    this.#batchRows.took(this.#env.monotonicMs() - sinceMs, !complete);
+    this.#batchRows.record(this.#env.monotonicMs() - sinceMs, !complete);
     if (!complete) return;
     this.#reader = undefined;
     this.#keyspaces.shift();
@@ -95,11 +95,11 @@ class GcJob implements WriteJob {
   readonly #codec: RowCodec;
   readonly #keys: readonly Uint8Array[];
   /** The id whose record to delete, if these are its last rows. */
-  readonly #finishes: SpaceId | undefined;
+  readonly #finishes: KeyspaceId | undefined;
   readonly #done: () => void;
   #next = 0;
 
-  constructor(codec: RowCodec, keys: readonly Uint8Array[], finishes: SpaceId | undefined, done: () => void) {
+  constructor(codec: RowCodec, keys: readonly Uint8Array[], finishes: KeyspaceId | undefined, done: () => void) {
     this.#codec = codec;
     this.#keys = keys;
     this.#finishes = finishes;

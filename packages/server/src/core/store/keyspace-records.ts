@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, type GroupId, type ReplicaId, type SpaceId } from "../base/index.ts";
+import { ByteReader, ByteWriter, type GroupId, type KeyspaceId, type ReplicaId } from "../base/index.ts";
 import type { Databases } from "./databases.ts";
 import { RowClass, type RowCodec, STORE_KEYSPACE, SYSTEM_SLOT } from "./layout.ts";
 import type { MemoryDatabase } from "./memory-database.ts";
@@ -18,7 +18,7 @@ export const KeyspaceStatus = {
 export type KeyspaceStatus = (typeof KeyspaceStatus)[keyof typeof KeyspaceStatus];
 
 export interface KeyspaceRecord {
-  readonly keyspace: SpaceId;
+  readonly keyspace: KeyspaceId;
   readonly status: KeyspaceStatus;
   readonly group: GroupId;
   readonly replica: ReplicaId;
@@ -54,7 +54,7 @@ export function putDropped(codec: RowCodec, batch: BatchWriter, dropped: Databas
   }
 }
 
-export function deleteKeyspaceRecord(codec: RowCodec, batch: BatchWriter, keyspace: SpaceId): void {
+export function deleteKeyspaceRecord(codec: RowCodec, batch: BatchWriter, keyspace: KeyspaceId): void {
   codec.buildKey(STORE_KEYSPACE, SYSTEM_SLOT, RowClass.keyspace, keyspaceName(keyspace));
   batch.delete(codec.key);
 }
@@ -62,7 +62,7 @@ export function deleteKeyspaceRecord(codec: RowCodec, batch: BatchWriter, keyspa
 export function readKeyspaceRecord(name: Uint8Array, bytes: Uint8Array): KeyspaceRecord {
   const fields = new ByteReader(bytes);
   return {
-    keyspace: new DataView(name.buffer, name.byteOffset).getUint32(0) as SpaceId,
+    keyspace: new DataView(name.buffer, name.byteOffset).getUint32(0) as KeyspaceId,
     status: fields.u8() as KeyspaceStatus,
     group: fields.u32() as GroupId,
     replica: fields.u64() as ReplicaId,
@@ -71,7 +71,7 @@ export function readKeyspaceRecord(name: Uint8Array, bytes: Uint8Array): Keyspac
 }
 
 /** Writes the next free id. Every batch that records a new id does this, so that no id is ever reused. */
-export function putNextKeyspace(codec: RowCodec, batch: BatchWriter, next: SpaceId): void {
+export function putNextKeyspace(codec: RowCodec, batch: BatchWriter, next: KeyspaceId): void {
   putNumber(codec, batch, RowClass.nextKeyspace, next);
 }
 
@@ -86,5 +86,5 @@ function putNumber(codec: RowCodec, batch: BatchWriter, rowClass: RowClass, valu
   batch.put(codec.key, codec.value);
 }
 
-const keyspaceName = (keyspace: SpaceId): string =>
+const keyspaceName = (keyspace: KeyspaceId): string =>
   String.fromCharCode(keyspace >>> 24, (keyspace >>> 16) & 0xff, (keyspace >>> 8) & 0xff, keyspace & 0xff);

@@ -1,4 +1,4 @@
-import { ByteWriter, latin1, SLOT_COUNT, type Slot, type SpaceId, u32At, u64At } from "../base/index.ts";
+import { ByteWriter, type KeyspaceId, latin1, SLOT_COUNT, type Slot, u32At, u64At } from "../base/index.ts";
 import type { Env } from "../env/index.ts";
 import { newRow } from "./row.ts";
 import type { Block } from "./rows/arena.ts";
@@ -32,7 +32,7 @@ export const RowClass = {
   /** A row of the expiry index. These rows sort by time, so expired keys are found without a scan. */
   expiry: 0x42,
   /** Like `expiry`, for the earliest field expiry of a hash. */
-  memberEnding: 0x43,
+  fieldExpiry: 0x43,
   // --- the store's own rows, in keyspace 0
   format: 0x50,
   /** The next free keyspace id. */
@@ -41,10 +41,10 @@ export const RowClass = {
   marker: 0x53,
 } as const;
 export type RowClass = (typeof RowClass)[keyof typeof RowClass];
-export type ExpiryClass = typeof RowClass.expiry | typeof RowClass.memberEnding;
+export type ExpiryClass = typeof RowClass.expiry | typeof RowClass.fieldExpiry;
 
 /** The keyspace id of the store's own rows. */
-export const STORE_KEYSPACE: SpaceId = 0 as SpaceId;
+export const STORE_KEYSPACE: KeyspaceId = 0 as KeyspaceId;
 /** The slot field of rows that belong to no slot. It sorts after all real slots. */
 export const SYSTEM_SLOT: Slot = 0xffff as Slot;
 /** The offset added to the slot of a page, so that a key scan over several slots meets no pages. */
@@ -60,7 +60,7 @@ const FLAG_EXPIRES = 0x01;
 const ROW_HEADER_BYTES = 10;
 
 /** Builds an engine key. The prefix is big-endian, so rows sort by keyspace, slot, class and then key. */
-export function rowKey(keyspace: SpaceId, slot: Slot, rowClass: RowClass, key: string): Uint8Array {
+export function rowKey(keyspace: KeyspaceId, slot: Slot, rowClass: RowClass, key: string): Uint8Array {
   const bytes = new Uint8Array(KEY_PREFIX_BYTES + key.length);
   fillKey(bytes, 0, keyspace, slot, rowClass, key);
   return bytes;
@@ -70,7 +70,7 @@ export function rowKey(keyspace: SpaceId, slot: Slot, rowClass: RowClass, key: s
 export function fillKey(
   bytes: Uint8Array,
   at: number,
-  keyspace: SpaceId,
+  keyspace: KeyspaceId,
   slot: Slot,
   rowClass: RowClass,
   key: string,
@@ -91,14 +91,14 @@ export function fillStoredKey(
   else fillKey(bytes, at, keyspaceId, slot, RowClass.primary, name);
 }
 
-function fillPrefix(bytes: Uint8Array, at: number, keyspace: SpaceId, slot: number, rowClass: RowClass): void {
+function fillPrefix(bytes: Uint8Array, at: number, keyspace: KeyspaceId, slot: number, rowClass: RowClass): void {
   fillKeyspace(bytes, at, keyspace);
   bytes[at + 4] = slot >>> 8;
   bytes[at + 5] = slot;
   bytes[at + 6] = rowClass;
 }
 
-export function fillKeyspace(bytes: Uint8Array, at: number, keyspace: SpaceId): void {
+export function fillKeyspace(bytes: Uint8Array, at: number, keyspace: KeyspaceId): void {
   bytes[at] = keyspace >>> 24;
   bytes[at + 1] = keyspace >>> 16;
   bytes[at + 2] = keyspace >>> 8;
@@ -106,14 +106,14 @@ export function fillKeyspace(bytes: Uint8Array, at: number, keyspace: SpaceId): 
 }
 
 /** Returns the lower bound of a keyspace's key range. The upper bound is the start of the next id. */
-export function spaceStart(keyspace: number): Uint8Array {
+export function keyspaceStart(keyspace: number): Uint8Array {
   const bytes = new Uint8Array(KEYSPACE_PREFIX_BYTES);
-  fillKeyspace(bytes, 0, keyspace as SpaceId);
+  fillKeyspace(bytes, 0, keyspace as KeyspaceId);
   return bytes;
 }
 
 /** Returns the lower bound of a class of rows without a slot. The upper bound is the start of the next class. */
-export const systemStart = (keyspace: SpaceId, rowClass: number): Uint8Array =>
+export const systemStart = (keyspace: KeyspaceId, rowClass: number): Uint8Array =>
   rowKey(keyspace, SYSTEM_SLOT, rowClass as RowClass, "");
 
 export const keyClass = (key: Uint8Array): number => key[6] ?? -1;
@@ -144,7 +144,7 @@ export class RowCodec {
     return this.#writer.view(this.#keyLength);
   }
 
-  buildKey(keyspace: SpaceId, slot: Slot, rowClass: RowClass, key: string): void {
+  buildKey(keyspace: KeyspaceId, slot: Slot, rowClass: RowClass, key: string): void {
     this.#writer.reset();
     this.#keyLength = KEY_PREFIX_BYTES + key.length;
     this.#writer.skip(this.#keyLength);
@@ -177,7 +177,7 @@ export class RowCodec {
   }
 
   /** Encodes a row without a slot. Its value is `bytes` followed by the checksum. */
-  buildPlain(keyspace: SpaceId, rowClass: RowClass, name: string, bytes: Uint8Array): void {
+  buildPlain(keyspace: KeyspaceId, rowClass: RowClass, name: string, bytes: Uint8Array): void {
     this.buildKey(keyspace, SYSTEM_SLOT, rowClass, name);
     this.#writer.bytes(bytes);
     this.#seal();
@@ -185,7 +185,7 @@ export class RowCodec {
 
   /** Encodes a row of the key expiry index or the field expiry index. */
   buildExpiry(
-    keyspace: SpaceId,
+    keyspace: KeyspaceId,
     slot: Slot,
     key: string,
     expiresAtMs: number,
@@ -195,7 +195,7 @@ export class RowCodec {
   }
 
   buildExpiryKey(
-    keyspace: SpaceId,
+    keyspace: KeyspaceId,
     slot: Slot,
     key: string,
     expiresAtMs: number,
@@ -259,7 +259,7 @@ export function expiryName(expiresAtMs: number, slot: number, key: string): stri
 export function readExpiry(rowKey: Uint8Array): { expiresAtMs: number; slot: Slot; key: string } | undefined {
   if (rowKey.length < KEY_PREFIX_BYTES + EXPIRY_HEADER_BYTES) return undefined;
   const rowClass = keyClass(rowKey);
-  if (rowClass !== RowClass.expiry && rowClass !== RowClass.memberEnding) return undefined;
+  if (rowClass !== RowClass.expiry && rowClass !== RowClass.fieldExpiry) return undefined;
   const view = new DataView(rowKey.buffer, rowKey.byteOffset + KEY_PREFIX_BYTES, EXPIRY_HEADER_BYTES);
   return {
     expiresAtMs: view.getUint32(0) * 2 ** 32 + view.getUint32(4),

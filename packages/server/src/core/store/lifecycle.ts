@@ -4,7 +4,7 @@ import { CORRUPTION_ROW, decodeCorruption, encodeCorruption } from "./corruption
 import type { Databases } from "./databases.ts";
 import type { FlushState } from "./flush-state.ts";
 import type { SystemRows } from "./system-rows.ts";
-import type { SpaceOwner } from "./types.ts";
+import type { KeyspaceOwner } from "./types.ts";
 
 /**
  * - `staged`: the keyspace receives a snapshot and accepts no other writes.
@@ -17,7 +17,7 @@ export type LifecycleState = "staged" | "live" | "corrupt" | "dropped";
 /** The state of one keyspace, and what happens to the keyspace when the engine returns corrupt data for it. */
 export class Lifecycle {
   state: LifecycleState = "live";
-  owner: SpaceOwner | undefined;
+  owner: KeyspaceOwner | undefined;
   #corruption: SherdError | undefined;
   #corruptionCount = 0;
   readonly #databases: Databases;
@@ -54,7 +54,7 @@ export class Lifecycle {
     if (this.owner.hasRows) {
       if (!this.owner.isOnlyCopy) return this.discardRows(error);
       this.state = "corrupt";
-      return this.owner.onDamaged(error);
+      return this.owner.onCorruption(error);
     }
     mark("store: corrupt keyspace rewritten from memory");
     const { group } = this.#databases.zero;
@@ -69,7 +69,7 @@ export class Lifecycle {
     this.#corruption = error;
     this.renew();
     this.#systemRows.put(CORRUPTION_ROW, encodeCorruption(error));
-    this.owner?.onDamaged(error);
+    this.owner?.onCorruption(error);
   }
 
   /** Starts a new generation of every database, without keys but with all system rows. */

@@ -1,4 +1,4 @@
-import { type GroupId, latin1, type ReplicaId, type Slot, type SpaceId } from "../base/index.ts";
+import { type GroupId, type KeyspaceId, latin1, type ReplicaId, type Slot } from "../base/index.ts";
 import { newRow } from "./row.ts";
 import type { KeyIndex } from "./rows/key-index.ts";
 import { ABSENT, type Rows } from "./rows/rows.ts";
@@ -10,7 +10,7 @@ export interface DatabaseDependencies {
   readonly replica: ReplicaId;
   readonly rows: Rows;
   /** Allocates the id of a new generation. */
-  readonly newId: () => SpaceId;
+  readonly newId: () => KeyspaceId;
 }
 
 /** Whether the engine may already hold rows under an id. */
@@ -20,9 +20,9 @@ export type StoredState = "none" | "some";
 export interface FrozenGeneration {
   readonly database: MemoryDatabase;
   /** The id under which the flush writes the rows. The database may have a newer id before the flush completes. */
-  readonly id: SpaceId;
+  readonly id: KeyspaceId;
   /** The id that the previous flush used, if it differs. The rows under that id become garbage. */
-  readonly replaces: SpaceId | undefined;
+  readonly replaces: KeyspaceId | undefined;
   /** True if the engine has no record of this database yet. */
   readonly isNew: boolean;
   /** The changes to the index of field expiries, by key (latin1). */
@@ -41,21 +41,26 @@ export class MemoryDatabase implements Database {
   readonly group: GroupId;
   readonly replica: ReplicaId;
   readonly #rows: Rows;
-  readonly #newId: () => SpaceId;
+  readonly #newId: () => KeyspaceId;
   #keyIndex: KeyIndex;
   #pageIndex: KeyIndex;
   /** The field expiries that changed since the last freeze. */
   #fieldExpiries: Map<string, FieldExpiry> = new Map();
   #changed = false;
-  #id: SpaceId;
+  #id: KeyspaceId;
   /** The id that the most recent flush used. That flush may still be in flight. */
-  #frozenId: SpaceId;
+  #frozenId: KeyspaceId;
   /** The id under which the engine durably holds the rows. */
-  durableId: SpaceId;
+  durableId: KeyspaceId;
   /** True once a write batch, durable or in flight, contains the record of this database. */
   isRecorded: boolean;
 
-  constructor({ group, replica, rows, newId }: DatabaseDependencies, number: number, id: SpaceId, stored: StoredState) {
+  constructor(
+    { group, replica, rows, newId }: DatabaseDependencies,
+    number: number,
+    id: KeyspaceId,
+    stored: StoredState,
+  ) {
     this.number = number;
     this.group = group;
     this.replica = replica;
@@ -70,7 +75,7 @@ export class MemoryDatabase implements Database {
     this.isRecorded = number === 0 || stored === "some";
   }
 
-  get id(): SpaceId {
+  get id(): KeyspaceId {
     return this.#id;
   }
 

@@ -69,7 +69,7 @@ export class MemoryEngine implements Engine {
     this.#compact();
   }
 
-  settle(done: () => void): void {
+  flushMemtable(done: () => void): void {
     this.#request(
       () => undefined,
       () => {
@@ -82,7 +82,7 @@ export class MemoryEngine implements Engine {
   #beginLog(): void {
     this.#undoLog.length = 0;
     this.#log += 1;
-    this.#watcher?.onSettled(this.#log - 1);
+    this.#watcher?.onFlushedToTables(this.#log - 1);
   }
 
   /** Flips one bit of a random value. Returns false if there is no value to corrupt. */
@@ -127,7 +127,7 @@ export class MemoryEngine implements Engine {
     if (damages.length === 0 || watcher === undefined || this.#compacting) return;
     this.#compacting = true;
     this.#schedule(() => {
-      if (!this.#dead) watcher.onDamage(damages, () => this.#leaveOut(damages.length));
+      if (!this.#dead) watcher.onCorruption(damages, () => this.#leaveOut(damages.length));
     });
   }
 

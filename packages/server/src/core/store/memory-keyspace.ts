@@ -5,11 +5,11 @@ import {
   hashSlotOf,
   type Index,
   KEY_BYTES_MAX,
+  type KeyspaceId,
   mark,
   type ReplicaId,
   type SherdError,
   type Slot,
-  type SpaceId,
 } from "../base/index.ts";
 import { Databases } from "./databases.ts";
 import type { Fetches } from "./fetches.ts";
@@ -20,21 +20,21 @@ import type { Rows } from "./rows/rows.ts";
 import { SystemRows } from "./system-rows.ts";
 import {
   type FetchUrgency,
+  type Keyspace,
+  type KeyspaceOwner,
   NO_ROW,
   type Pins,
   type Row,
   type RowHead,
   type RowKind,
   type RowNeed,
-  type Space,
-  type SpaceOwner,
 } from "./types.ts";
 
 /**
  * Implements `Keyspace` by routing each call to one of four parts: the databases, the system rows, the flush state and
  * the lifecycle. The rest of the store uses these parts directly.
  */
-export class MemoryKeyspace implements Space {
+export class MemoryKeyspace implements Keyspace {
   readonly group: GroupId;
   readonly replica: ReplicaId;
   readonly databases: Databases;
@@ -44,7 +44,7 @@ export class MemoryKeyspace implements Space {
   readonly #rows: Rows;
   readonly #fetches: Fetches;
 
-  constructor(dependencies: DatabaseDependencies, fetches: Fetches, id: SpaceId, stored: StoredState) {
+  constructor(dependencies: DatabaseDependencies, fetches: Fetches, id: KeyspaceId, stored: StoredState) {
     this.group = dependencies.group;
     this.replica = dependencies.replica;
     this.databases = new Databases(dependencies, id, stored);
@@ -53,7 +53,7 @@ export class MemoryKeyspace implements Space {
     this.#fetches = fetches;
   }
 
-  get id(): SpaceId {
+  get id(): KeyspaceId {
     return this.databases.zero.id;
   }
 
@@ -73,7 +73,7 @@ export class MemoryKeyspace implements Space {
     return database === undefined ? null : database.head(hashSlotOf(slot), key);
   }
 
-  endOf(slot: Slot, key: Uint8Array): number | undefined {
+  expiryOf(slot: Slot, key: Uint8Array): number | undefined {
     const database = this.databases.forRead(slot);
     return database === undefined ? NO_ROW : database.expiryOf(hashSlotOf(slot), key);
   }
@@ -87,23 +87,23 @@ export class MemoryKeyspace implements Space {
     return database === undefined ? null : database.page(hashSlotOf(slot), name, isShared);
   }
 
-  get place(): number {
+  get lastAddress(): number {
     return this.#rows.address;
   }
 
-  usesOf(key: Uint8Array): number {
+  accessCountOf(key: Uint8Array): number {
     this.#rows.key.read(key);
     return this.#rows.frequencies.estimate(this.#rows.key.tag);
   }
 
-  expect(slot: Slot, bytes: Uint8Array, from: number, to: number): void {
+  addPrefetchKey(slot: Slot, bytes: Uint8Array, from: number, to: number): void {
     const database = this.databases.get(databaseOf(slot));
     if (database === undefined || to - from > KEY_BYTES_MAX) return;
     this.#rows.key.read(bytes, from, to);
     this.#rows.prefetcher.add(database.keyIndex, hashSlotOf(slot), this.#rows.key.tag);
   }
 
-  warm(): void {
+  prefetchKeys(): void {
     this.#rows.prefetcher.run();
   }
 
@@ -130,14 +130,14 @@ export class MemoryKeyspace implements Space {
     this.databases.forWrite(slot).putPage(hashSlotOf(slot), name, page);
   }
 
-  roomIn(slot: Slot, name: Uint8Array, length: number, version?: number, address = 0): Uint8Array | undefined {
+  editInPlace(slot: Slot, name: Uint8Array, length: number, version?: number, address = 0): Uint8Array | undefined {
     const database = this.databases.forRead(slot);
     if (database === undefined) return undefined;
     this.#beginWrite();
     return database.editInPlace(hashSlotOf(slot), name, length, version, address);
   }
 
-  memberEnds(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
+  setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void {
     this.databases.forWrite(slot).setFieldExpiry(hashSlotOf(slot), key, beforeMs, afterMs);
   }
 
@@ -184,15 +184,15 @@ export class MemoryKeyspace implements Space {
 
   // --- lifecycle
 
-  setOwner(owner: SpaceOwner): void {
+  setOwner(owner: KeyspaceOwner): void {
     this.lifecycle.owner = owner;
   }
 
-  get damage(): SherdError | undefined {
+  get corruption(): SherdError | undefined {
     return this.lifecycle.corruption;
   }
 
-  giveUp(error: SherdError): void {
+  discardRows(error: SherdError): void {
     this.lifecycle.discardRows(error);
   }
 }

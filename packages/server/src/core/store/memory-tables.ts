@@ -1,5 +1,5 @@
 import { latin1Bytes } from "../base/index.ts";
-import type { Damage } from "../env/index.ts";
+import type { Corruption } from "../env/index.ts";
 
 interface Unreadable {
   readonly from: string;
@@ -24,7 +24,7 @@ export class MemoryTables {
     if (this.#unreadable.length > 0) this.#rewritten.add(name);
   }
 
-  get damages(): readonly Damage[] {
+  get damages(): readonly Corruption[] {
     return this.#unreadable.map(({ from, to }) => ({ from: latin1Bytes(from), to: latin1Bytes(to), where: WHERE }));
   }
 

@@ -2,12 +2,12 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { groupId, index, latin1, latin1Bytes, replicaId, slot } from "../base/index.ts";
 import {
-  type Ending,
+  type Expiry,
   type FetchUrgency,
-  type KeyPlace,
+  type KeyCursor,
+  type Keyspace,
   NO_ROW,
   type Pins,
-  type Space,
   type Store,
   type StoreOptions,
 } from "./index.ts";
@@ -121,7 +121,7 @@ class Run {
   world: World;
   readonly sizes: StoreOptions;
   readonly models: Model[] = GROUPS.map(() => new Model());
-  keyspaces: Space[] = [];
+  keyspaces: Keyspace[] = [];
   #pins: Pins[] = [];
   /** Fetches complete in any order. Those of a crashed store never complete. */
   #generation = 0;
@@ -132,9 +132,9 @@ class Run {
     this.world = new World(choose, undefined, batchesPerLog);
     const store = this.#open();
     for (const id of GROUPS) {
-      this.world.get<Space>((done) => store.createSpace(id, replicaId(id), new Map(), done));
+      this.world.get<Keyspace>((done) => store.createKeyspace(id, replicaId(id), new Map(), done));
     }
-    this.world.done((done) => store.settle(done));
+    this.world.done((done) => store.flushToTables(done));
     this.#adopt();
   }
 
@@ -143,7 +143,9 @@ class Run {
   }
 
   #adopt(): void {
-    this.keyspaces = GROUPS.map((id) => this.world.store?.spaces.find((keyspace) => keyspace.group === id) as Space);
+    this.keyspaces = GROUPS.map(
+      (id) => this.world.store?.keyspaces.find((keyspace) => keyspace.group === id) as Keyspace,
+    );
     for (const [i, keyspace] of this.keyspaces.entries()) {
       const model = this.models[i] as Model;
       keyspace.setOwner({
@@ -154,12 +156,12 @@ class Run {
           expect(applied).toBeGreaterThanOrEqual(model.durable);
           model.durable = applied;
         },
-        onSettled: (applied) => {
+        onFlushedToTables: (applied) => {
           expect(applied).toBeGreaterThanOrEqual(model.settled);
           expect(applied).toBeLessThanOrEqual(model.durable);
           model.settled = applied;
         },
-        onDamaged: (error) => {
+        onCorruption: (error) => {
           throw error;
         },
       });
@@ -196,7 +198,7 @@ class Run {
   }
 
   #entry(group: number, clear: boolean, changes: readonly (readonly [string, string | null])[]): void {
-    const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
+    const [keyspace, model] = [this.keyspaces[group] as Keyspace, this.models[group] as Model];
     const state = new Map(clear ? [] : model.now);
     if (clear) {
       model.clears += 1;
@@ -205,7 +207,7 @@ class Run {
     }
     for (const [key, value] of changes) {
       // A row can be changed only if its expiry is known. A real entry would wait for the fetch.
-      if (keyspace.endOf(slotOf(key), latin1Bytes(key)) === undefined) continue;
+      if (keyspace.expiryOf(slotOf(key), latin1Bytes(key)) === undefined) continue;
       state.set(key, value);
       if (value === null) keyspace.delete(slotOf(key), latin1Bytes(key));
       else keyspace.put(slotOf(key), latin1Bytes(key), row(value, model.applied + 1, expiryOf(value)));
@@ -217,7 +219,7 @@ class Run {
 
   #fetch({ group, needs, urgency, hold }: Extract<Step, { readonly do: "fetch" }>): void {
     const generation = this.#generation;
-    const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
+    const [keyspace, model] = [this.keyspaces[group] as Keyspace, this.models[group] as Model];
     const { clears } = model;
     keyspace.fetch(
       needs.map(([key, headOnly]) => ({ slot: slotOf(key), key, headOnly })),
@@ -227,7 +229,7 @@ class Run {
         for (const [key, headOnly] of clears === model.clears ? needs : []) {
           const head = keyspace.head(slotOf(key), latin1Bytes(key));
           // While the key index is full, a key's absence can be forgotten. The caller then fetches again.
-          if (head === undefined && model.value(key) === null && this.sizes.directoryBytesMax !== PLENTY) continue;
+          if (head === undefined && model.value(key) === null && this.sizes.keyIndexBytesMax !== PLENTY) continue;
           expect(head).toBeDefined();
           if (!headOnly) expect(peek(keyspace, key)).toBe(model.value(key));
         }
@@ -242,16 +244,16 @@ class Run {
   /** Reads one key page, which must show the state at the call or at the start of its read. */
   #keys(group: number, behind: string, keysMax: number): void {
     const generation = this.#generation;
-    const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
+    const [keyspace, model] = [this.keyspaces[group] as Keyspace, this.models[group] as Model];
     const place = { slot: slotOf(behind), key: behind === "" ? undefined : behind };
-    const isBehind = (key: string, { slot, key: other }: KeyPlace): boolean =>
+    const isBehind = (key: string, { slot, key: other }: KeyCursor): boolean =>
       slotOf(key) > slot || (slotOf(key) === slot && (other === undefined || key > other));
     const asked = model.applied;
     const atOnce = this.#pagesOpen < KEY_PAGES_AT_ONCE_MAX;
     this.#pagesOpen += 1;
     this.world.store?.keys(
       databaseZero(keyspace),
-      { behind: place, toSlot: LAST_SLOT, keysMax, endings: false },
+      { after: place, toSlot: LAST_SLOT, keysMax, withExpiries: false },
       (page) => {
         expect(generation).toBe(this.#generation);
         this.#pagesOpen -= 1;
@@ -272,14 +274,14 @@ class Run {
 
   /** Checks that every row in memory is the newest version. */
   check(group: number): void {
-    const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
+    const [keyspace, model] = [this.keyspaces[group] as Keyspace, this.models[group] as Model];
     for (const key of KEYS) {
       const found = peek(keyspace, key);
       if (found !== undefined) expect(found).toBe(model.value(key));
       const head = keyspace.head(slotOf(key), latin1Bytes(key));
       if (head !== undefined) expect(head?.payload.length).toBe(model.value(key)?.length);
       if (head === undefined) expect(found).toBeUndefined();
-      const end = keyspace.endOf(slotOf(key), latin1Bytes(key));
+      const end = keyspace.expiryOf(slotOf(key), latin1Bytes(key));
       if (end !== undefined) expect(end).toBe(model.end(key));
     }
   }
@@ -292,7 +294,7 @@ class Run {
     this.#open();
     for (const [i, id] of GROUPS.entries()) {
       const model = this.models[i] as Model;
-      const keyspace = this.world.store?.spaces.find((candidate) => candidate.group === id) as Space;
+      const keyspace = this.world.store?.keyspaces.find((candidate) => candidate.group === id) as Keyspace;
       const applied = keyspace.appliedIndex;
       // The store must have everything that was reported durable, as one complete state between two entries.
       expect(applied).toBeGreaterThanOrEqual(lost === 0 ? model.durable : model.settled);
@@ -312,17 +314,17 @@ class Run {
     this.world.settle();
     this.world.done((done) => this.world.store?.flush(done));
     for (const group of this.keyspaces.keys()) {
-      const [keyspace, model] = [this.keyspaces[group] as Space, this.models[group] as Model];
-      const expiries: Ending[] = [];
-      for (let from: number | Ending | undefined = 0; from !== undefined; from = expiries.at(-1)) {
-        const next = this.world.get<readonly Ending[]>((done) =>
-          this.world.store?.ended(keyspace, "keys", from ?? 0, 3_000, 2, done),
+      const [keyspace, model] = [this.keyspaces[group] as Keyspace, this.models[group] as Model];
+      const expiries: Expiry[] = [];
+      for (let from: number | Expiry | undefined = 0; from !== undefined; from = expiries.at(-1)) {
+        const next = this.world.get<readonly Expiry[]>((done) =>
+          this.world.store?.findExpired(keyspace, "keys", from ?? 0, 3_000, 2, done),
         );
         expiries.push(...next);
         if (next.length < 2) break;
       }
       expect(expiries.map(({ key }) => key).sort()).toEqual(KEYS.filter((key) => model.end(key) > 0).sort());
-      for (const { key, endsAtMs: expiresAtMs } of expiries) expect(expiresAtMs).toBe(model.end(key));
+      for (const { key, expiresAtMs: expiresAtMs } of expiries) expect(expiresAtMs).toBe(model.end(key));
       expect(read(this.world, keyspace, ...KEYS)).toEqual(KEYS.map((key) => model.value(key)));
     }
     this.crash();
@@ -346,7 +348,7 @@ test("in any order of requests, completions and crashes, reads return the newest
     fetchedBytesMax: fc.constantFrom(0, 1_000, 100_000),
     headValueBytesMax: fc.constantFrom(0, 100),
     // The key index has no capacity (so absences are read from the engine), too little at times, or plenty.
-    directoryBytesMax: fc.constantFrom(0, 300_000, PLENTY),
+    keyIndexBytesMax: fc.constantFrom(0, 300_000, PLENTY),
   });
   fc.assert(
     fc.property(

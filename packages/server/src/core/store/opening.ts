@@ -1,14 +1,14 @@
-import { ByteReader, type Index, index, latin1, SherdError, type SpaceId, spaceId } from "../base/index.ts";
+import { ByteReader, type Index, index, type KeyspaceId, keyspaceId, latin1, SherdError } from "../base/index.ts";
 import type { Engine, Env, RangeResult } from "../env/index.ts";
 import { corruptionError } from "./corruption.ts";
 import { type KeyspaceRecord, readKeyspaceRecord, STORE_FORMAT } from "./keyspace-records.ts";
 import {
   KEY_PREFIX_BYTES,
   keyClass,
+  keyspaceStart,
   RowClass,
   type RowCodec,
   STORE_KEYSPACE,
-  spaceStart,
   systemStart,
 } from "./layout.ts";
 import { FLUSH_MARKERS_KEPT } from "./limits.ts";
@@ -20,7 +20,7 @@ export interface StoreState {
   /** False if the engine is empty and does not even have the format row. */
   readonly used: boolean;
   readonly records: KeyspaceRecord[];
-  readonly nextKeyspace: SpaceId;
+  readonly nextKeyspace: KeyspaceId;
   readonly lastMarker: number;
 }
 
@@ -31,7 +31,7 @@ export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (
   const records: KeyspaceRecord[] = [];
   const markers = new Map<string, number>();
   let format: number | undefined;
-  let nextKeyspace = spaceId(1);
+  let nextKeyspace = keyspaceId(1);
 
   const take = (key: Uint8Array, value: Uint8Array): void => {
     const bytes = plainOrFatal(env, codec, key, value, "the store's own rows");
@@ -45,7 +45,7 @@ export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (
         }
         break;
       case RowClass.nextKeyspace:
-        nextKeyspace = spaceId(new ByteReader(bytes).u32());
+        nextKeyspace = keyspaceId(new ByteReader(bytes).u32());
         break;
       case RowClass.keyspace:
         records.push(readKeyspaceRecord(name, bytes));
@@ -64,17 +64,17 @@ export function readStoreRows(env: Env, engine: Engine, codec: RowCodec, done: (
     if (format === undefined) return refuseForeign(env, engine, records.length + markers.size, done);
     done({ used: true, records, nextKeyspace, lastMarker: checkMarkers(env, markers) });
   };
-  eachRow(engine, spaceStart(STORE_KEYSPACE), spaceStart(STORE_KEYSPACE + 1), take, validate);
+  eachRow(engine, keyspaceStart(STORE_KEYSPACE), keyspaceStart(STORE_KEYSPACE + 1), take, validate);
 }
 
 /** Checks that an engine without a format row is empty. */
 function refuseForeign(env: Env, engine: Engine, ownRows: number, done: (found: StoreState) => void): void {
-  const everything = { ...READ_LIMITS, from: new Uint8Array(0), to: spaceStart(0xffff_ffff), rowsMax: 1 };
+  const everything = { ...READ_LIMITS, from: new Uint8Array(0), to: keyspaceStart(0xffff_ffff), rowsMax: 1 };
   engine.range(everything, ({ rows, damage }) => {
     if (rows.length > 0 || damage !== undefined || ownRows > 0) {
       env.fatal(new SherdError("SHERD_STORE_DAMAGED", "The store has rows, but its format row is missing."));
     }
-    done({ used: false, records: [], nextKeyspace: spaceId(1), lastMarker: 0 });
+    done({ used: false, records: [], nextKeyspace: keyspaceId(1), lastMarker: 0 });
   });
 }
 
@@ -117,7 +117,7 @@ export function readSystemRows(
 export function readSystem(
   engine: Engine,
   codec: RowCodec,
-  keyspace: SpaceId,
+  keyspace: KeyspaceId,
   done: (found: {
     readonly rows: Map<string, Uint8Array>;
     readonly applied: Index | undefined;

@@ -1,12 +1,12 @@
-import type { SpaceId } from "../base/index.ts";
-import type { Damage, Env } from "../env/index.ts";
+import type { KeyspaceId } from "../base/index.ts";
+import type { Corruption, Env } from "../env/index.ts";
 import { corruptionError, isBefore } from "./corruption.ts";
-import { STORE_KEYSPACE, spaceStart } from "./layout.ts";
+import { keyspaceStart, STORE_KEYSPACE } from "./layout.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 
 /** A compaction that has met corrupt SSTable data. `resume` lets it continue and skip the unreadable ranges. */
 export interface PausedCompaction {
-  readonly damages: readonly Damage[];
+  readonly damages: readonly Corruption[];
   readonly resume: () => void;
 }
 
@@ -18,8 +18,8 @@ const keepsRows = ({ lifecycle: { state, corruption, owner } }: MemoryKeyspace):
   owner === undefined ? state === "live" : owner.isOnlyCopy && corruption === undefined;
 
 /** Returns the unreadable range that overlaps the rows under this id, if there is one. */
-const corruptionIn = ({ damages }: PausedCompaction, keyspace: SpaceId): Damage | undefined =>
-  damages.find(({ from, to }) => isBefore(from, spaceStart(keyspace + 1)) && isBefore(spaceStart(keyspace), to));
+const corruptionIn = ({ damages }: PausedCompaction, keyspace: KeyspaceId): Corruption | undefined =>
+  damages.find(({ from, to }) => isBefore(from, keyspaceStart(keyspace + 1)) && isBefore(keyspaceStart(keyspace), to));
 
 const isAffected = (compaction: PausedCompaction, { databases }: MemoryKeyspace): boolean =>
   databases.all.some(

@@ -1,7 +1,7 @@
-import { assert, ByteWriter, type Index, type SpaceId } from "../base/index.ts";
+import { assert, ByteWriter, type Index, type KeyspaceId } from "../base/index.ts";
 import type { EngineSnapshot, Env, RangeResult } from "../env/index.ts";
 import { corruptionError } from "./corruption.ts";
-import { KEYSPACE_PREFIX_BYTES, type RowCodec, spaceStart } from "./layout.ts";
+import { KEYSPACE_PREFIX_BYTES, keyspaceStart, type RowCodec } from "./layout.ts";
 import { SNAPSHOT_ROWS_PER_READ } from "./limits.ts";
 import type { MemoryKeyspace } from "./memory-keyspace.ts";
 import { successor } from "./range-reader.ts";
@@ -22,7 +22,7 @@ interface ChunkStart {
 /** The rows of one database in the engine. A chunk never spans two sections. */
 interface Section {
   readonly database: number;
-  readonly id: SpaceId;
+  readonly id: KeyspaceId;
 }
 
 /** Reads a keyspace from an engine snapshot, so that writes can continue during the transfer. */
@@ -66,7 +66,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
       .map(({ number, durableId }) => ({ database: number, id: durableId }))
       // Sort by number, because the order of creation does not survive a restart.
       .sort((left, right) => left.database - right.database);
-    this.#starts = [{ from: spaceStart(keyspace.databases.zero.durableId), section: 0, rows: 0, digest: 0 }];
+    this.#starts = [{ from: keyspaceStart(keyspace.databases.zero.durableId), section: 0, rows: 0, digest: 0 }];
   }
 
   get isLost(): boolean {
@@ -110,7 +110,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     rows: number,
     done: (chunk: Uint8Array | undefined) => void,
   ): void {
-    const to = spaceStart((this.#sections[start.section] as Section).id + 1);
+    const to = keyspaceStart((this.#sections[start.section] as Section).id + 1);
     const limits = { rowsMax: SNAPSHOT_ROWS_PER_READ, bytesMax: this.#chunkBytes - body.length, values: true };
     this.#snapshot.range({ from, to, ...limits }, (result) => {
       // Data from a corrupt keyspace must not reach another replica. The silent transfer times out.
@@ -155,7 +155,7 @@ export class KeyspaceSnapshotReader implements SnapshotReader {
     const { database } = this.#sections[start.section] as Section;
     const following = complete ? this.#sections[start.section + 1] : undefined;
     const section = following === undefined ? start.section : start.section + 1;
-    const from = following === undefined ? next : spaceStart(following.id);
+    const from = following === undefined ? next : keyspaceStart(following.id);
     this.#env.deflate(plain, (body) => {
       const chunk = encodeChunk(this.#env, {
         sequence,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { crc32, index, latin1, latin1Bytes, SNAPSHOT_KEPT_MS } from "../base/index.ts";
-import type { Pins, SnapshotReader, Space, Stage } from "./index.ts";
+import type { Keyspace, Pins, SnapshotReader, Stage } from "./index.ts";
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_BYTES_MAX } from "./limits.ts";
 import { chunksOf, flush, keyspaceOf, makeKeyspace, Owner, peek, put, read, restOf } from "./testing/steps.ts";
 import { slotOf, World } from "./testing/world.ts";
@@ -19,7 +19,7 @@ const KEYS = 25;
 const VALUE_BYTES = 100_000;
 
 /** Creates a keyspace with about four chunks of rows, in its own world. */
-function sender(): { world: World; keyspace: Space } {
+function sender(): { world: World; keyspace: Keyspace } {
   const world = new World();
   const keyspace = makeKeyspace(world);
   for (let i = 0; i < KEYS; i += 1) put(keyspace, i + 1, { [`k${i}`]: noise(VALUE_BYTES, i) });
@@ -28,13 +28,13 @@ function sender(): { world: World; keyspace: Space } {
   return { world, keyspace };
 }
 
-const stageOf = (world: World, old: Space): Stage =>
+const stageOf = (world: World, old: Keyspace): Stage =>
   world.get<Stage>((done) => world.store?.stage(old, "snapshot", done));
 const add = (world: World, stage: Stage, chunk: Uint8Array): boolean =>
   world.get<boolean>((done) => stage.add(chunk, done));
 
 /** A receiver whose old generation holds `k0` and `old`. */
-function receiver(world = new World()): { world: World; old: Space } {
+function receiver(world = new World()): { world: World; old: Keyspace } {
   const old = makeKeyspace(world);
   put(old, 5, { k0: "old value", old: "only here" });
   flush(world);
@@ -56,8 +56,8 @@ describe("reading a snapshot", () => {
     const stage = stageOf(other, old);
     for (const chunk of chunks) expect(add(other, stage, chunk)).toBe(true);
     other.done((done) => stage.commit(done));
-    expect(read(other, stage.space, "k0", "added")).toEqual([noise(VALUE_BYTES, 0), null]);
-    expect(stage.space.appliedIndex).toBe(100);
+    expect(read(other, stage.keyspace, "k0", "added")).toEqual([noise(VALUE_BYTES, 0), null]);
+    expect(stage.keyspace.appliedIndex).toBe(100);
   });
 
   test("B+tree pages arrive with the keys", () => {
@@ -70,11 +70,11 @@ describe("reading a snapshot", () => {
     const stage = stageOf(other, old);
     for (const chunk of chunksOf(world, keyspace)) expect(add(other, stage, chunk)).toBe(true);
     other.done((done) => stage.commit(done));
-    expect(stage.space.page(slotOf("k"), page, false)).toBeUndefined();
+    expect(stage.keyspace.page(slotOf("k"), page, false)).toBeUndefined();
     const need = { slot: slotOf("k"), key: "page", isPage: true };
-    other.get<Pins>((done) => stage.space.fetch([need], done)).release();
-    expect(latin1(stage.space.page(slotOf("k"), page, false) as Uint8Array)).toBe("its bytes");
-    expect(read(other, stage.space, "page")).toEqual([null]);
+    other.get<Pins>((done) => stage.keyspace.fetch([need], done)).release();
+    expect(latin1(stage.keyspace.page(slotOf("k"), page, false) as Uint8Array)).toBe("its bytes");
+    expect(read(other, stage.keyspace, "page")).toEqual([null]);
   });
 
   test("a reader seeks back and reproduces the same bytes", () => {
@@ -111,7 +111,7 @@ describe("reading a snapshot", () => {
     const stage = stageOf(other, old);
     for (const chunk of chunks) expect(add(other, stage, chunk)).toBe(true);
     other.done((done) => stage.commit(done));
-    expect(read(other, stage.space, "a", "c")).toEqual(["1", "3"]);
+    expect(read(other, stage.keyspace, "a", "c")).toEqual(["1", "3"]);
   });
 
   test("an empty keyspace has a snapshot too", () => {
@@ -121,7 +121,7 @@ describe("reading a snapshot", () => {
     const stage = stageOf(other, old);
     for (const chunk of chunks) expect(add(other, stage, chunk)).toBe(true);
     other.done((done) => stage.commit(done));
-    expect(read(other, stage.space, "k0", "old")).toEqual([null, null]);
+    expect(read(other, stage.keyspace, "k0", "old")).toEqual([null, null]);
   });
 
   test("a corrupt row stops the sending replica instead of spreading", () => {
@@ -163,15 +163,15 @@ describe("receiving a snapshot", () => {
       expect(add(world, stage, chunk)).toBe(true);
     }
     expect(stage.chunks).toBe(chunks.length);
-    stage.space.putSystem("conf", latin1Bytes("of the receiver"));
-    let inTheEvent: readonly Space[] = [];
+    stage.keyspace.putSystem("conf", latin1Bytes("of the receiver"));
+    let inTheEvent: readonly Keyspace[] = [];
     stage.commit(() => {
-      inTheEvent = world.store?.spaces ?? [];
+      inTheEvent = world.store?.keyspaces ?? [];
     });
     world.settle();
-    expect(inTheEvent).toEqual([stage.space]);
-    expect(read(world, stage.space, "k0", "old")).toEqual([noise(VALUE_BYTES, 0), null]);
-    put(stage.space, 101, { k0: "written behind the snapshot" });
+    expect(inTheEvent).toEqual([stage.keyspace]);
+    expect(read(world, stage.keyspace, "k0", "old")).toEqual([noise(VALUE_BYTES, 0), null]);
+    put(stage.keyspace, 101, { k0: "written behind the snapshot" });
     flush(world);
 
     const after = world.crash();
@@ -196,7 +196,7 @@ describe("receiving a snapshot", () => {
     put(old, 7, { k1: "nor this" });
     world.settle();
     world.elapse(1_000);
-    expect(read(world, stage.space, "k0", "k1")).toEqual([noise(VALUE_BYTES, 0), noise(VALUE_BYTES, 1)]);
+    expect(read(world, stage.keyspace, "k0", "k1")).toEqual([noise(VALUE_BYTES, 0), noise(VALUE_BYTES, 1)]);
     expect(world.store?.stats.memtableBytes).toBe(0);
   });
 
@@ -205,9 +205,13 @@ describe("receiving a snapshot", () => {
     const stage = stageOf(world, old);
     for (const chunk of chunks) add(world, stage, chunk);
     world.done((done) => stage.commit(done));
-    expect([peek(stage.space, "k0"), peek(stage.space, "k1")]).toEqual([undefined, undefined]);
-    expect([peek(stage.space, "old"), peek(stage.space, "absent")]).toEqual([null, null]);
-    expect(read(world, stage.space, "k0", "k1", "old")).toEqual([noise(VALUE_BYTES, 0), noise(VALUE_BYTES, 1), null]);
+    expect([peek(stage.keyspace, "k0"), peek(stage.keyspace, "k1")]).toEqual([undefined, undefined]);
+    expect([peek(stage.keyspace, "old"), peek(stage.keyspace, "absent")]).toEqual([null, null]);
+    expect(read(world, stage.keyspace, "k0", "k1", "old")).toEqual([
+      noise(VALUE_BYTES, 0),
+      noise(VALUE_BYTES, 1),
+      null,
+    ]);
     expect(world.store?.stats.cacheMisses).toBe(2);
   });
 
@@ -239,7 +243,7 @@ describe("receiving a snapshot", () => {
     expect(seen).toBe(undefined);
     world.engine.getMany = getMany;
     expect(() => old.fetch([], () => undefined)).toThrow("dropped");
-    expect(read(world, stage.space, "evicted", "absent", "k1")).toEqual([null, null, noise(VALUE_BYTES, 1)]);
+    expect(read(world, stage.keyspace, "evicted", "absent", "k1")).toEqual([null, null, noise(VALUE_BYTES, 1)]);
     expect(world.store?.stats.memtableBytes).toBe(0);
   });
 
@@ -269,7 +273,7 @@ describe("receiving a snapshot", () => {
     expect(() => stage.commit(() => undefined)).toThrow("complete snapshot");
     stage.drop();
     world.elapse(1_000);
-    expect([...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === stage.space.id)).toEqual([]);
+    expect([...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === stage.keyspace.id)).toEqual([]);
     const after = world.crash();
     expect(read(after, keyspaceOf(after), "k0", "k1")).toEqual(["old value", null]);
   });
@@ -350,9 +354,9 @@ describe("receiving a snapshot", () => {
       for (const went of script()) if (!went) break;
 
       const after = world.crash();
-      const [first, second] = after.open().spaces;
+      const [first, second] = after.open().keyspaces;
       expect(second).toBe(undefined);
-      const survivor = first as Space;
+      const survivor = first as Keyspace;
       const isNew = survivor.id !== old.id;
       if (committedAt !== undefined && steps > committedAt) expect(isNew).toBe(true);
       newSeen += isNew ? 1 : 0;
@@ -384,9 +388,9 @@ describe("receiving a snapshot", () => {
     after.done((done) => rest.commit(done));
     const keys = Array.from({ length: KEYS }, (_, at) => `k${at}`);
     const values = keys.map((_, at) => noise(VALUE_BYTES, at));
-    expect(read(after, rest.space, ...keys, "old")).toEqual([...values, null]);
-    expect(rest.space.systemNames("")).toEqual(["conf"]);
-    expect([rest.space.system("conf"), rest.space.appliedIndex]).toEqual([latin1Bytes("of the sender"), 100]);
+    expect(read(after, rest.keyspace, ...keys, "old")).toEqual([...values, null]);
+    expect(rest.keyspace.systemNames("")).toEqual(["conf"]);
+    expect([rest.keyspace.system("conf"), rest.keyspace.appliedIndex]).toEqual([latin1Bytes("of the sender"), 100]);
     after.elapse(1_000);
     const last = after.crash();
     expect(read(last, keyspaceOf(last), ...keys, "old")).toEqual([...values, null]);

@@ -1,4 +1,4 @@
-import { ByteReader, ByteWriter, latin1, latin1Bytes, type SpaceId } from "../base/index.ts";
+import { ByteReader, ByteWriter, type KeyspaceId, latin1, latin1Bytes } from "../base/index.ts";
 import { RowClass, type RowCodec, SYSTEM_SLOT } from "./layout.ts";
 import type { BatchWriter } from "./write-queue.ts";
 
@@ -18,7 +18,7 @@ export interface StageProgress {
 }
 
 /** Writes the progress. Call this for the batch that contains the chunk's rows. */
-export function putProgress(codec: RowCodec, batch: BatchWriter, keyspace: SpaceId, progress: StageProgress): void {
+export function putProgress(codec: RowCodec, batch: BatchWriter, keyspace: KeyspaceId, progress: StageProgress): void {
   const out = new ByteWriter(64);
   out.u32(progress.chunks);
   out.u64(progress.rows);
@@ -35,7 +35,7 @@ export function readProgress(bytes: Uint8Array | undefined): StageProgress | und
   return { snapshot: latin1(input.block()), chunks, rows, digest };
 }
 
-export function deleteProgress(codec: RowCodec, batch: BatchWriter, keyspace: SpaceId): void {
+export function deleteProgress(codec: RowCodec, batch: BatchWriter, keyspace: KeyspaceId): void {
   codec.buildKey(keyspace, SYSTEM_SLOT, RowClass.system, PROGRESS_ROW);
   batch.delete(codec.key);
 }

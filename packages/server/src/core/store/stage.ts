@@ -33,7 +33,7 @@ export interface StageHandler {
 
 /** Writes the chunks of a snapshot into a new keyspace. Each chunk is durable before it is acknowledged. */
 export class KeyspaceStage implements Stage {
-  readonly space: MemoryKeyspace;
+  readonly keyspace: MemoryKeyspace;
   readonly #env: Env;
   readonly #codec: RowCodec;
   readonly #writes: WriteQueue;
@@ -58,7 +58,7 @@ export class KeyspaceStage implements Stage {
     this.#env = env;
     this.#codec = codec;
     this.#writes = writes;
-    this.space = keyspace;
+    this.keyspace = keyspace;
     this.#old = old;
     this.#handler = handler;
     this.#progress = progress;
@@ -74,7 +74,7 @@ export class KeyspaceStage implements Stage {
 
   /** True if all acknowledged chunks are still intact. */
   get canResume(): boolean {
-    return (this.#state === "open" || this.#state === "whole") && this.space.lifecycle.state === "staged";
+    return (this.#state === "open" || this.#state === "whole") && this.keyspace.lifecycle.state === "staged";
   }
 
   /** Calls `then` in a later event, when every added chunk is durable or rejected. */
@@ -97,8 +97,8 @@ export class KeyspaceStage implements Stage {
     this.#writes.addSmall(
       (batch) => {
         if (this.#old.lifecycle.state !== "dropped") putDropped(this.#codec, batch, this.#old.databases);
-        deleteProgress(this.#codec, batch, this.space.id);
-        frozen = freeze(this.space, "all");
+        deleteProgress(this.#codec, batch, this.keyspace.id);
+        frozen = freeze(this.keyspace, "all");
         for (const part of frozen) {
           this.#handler.put(batch, part);
           putFrozenSystem(this.#codec, batch, part);
@@ -121,9 +121,9 @@ export class KeyspaceStage implements Stage {
     if (this.#state === "ended") return;
     this.#state = "ended";
     mark("store: stage dropped");
-    this.space.lifecycle.drop();
+    this.keyspace.lifecycle.drop();
     this.#writes.addSmall(
-      (batch) => putDropped(this.#codec, batch, this.space.databases),
+      (batch) => putDropped(this.#codec, batch, this.keyspace.databases),
       () => this.#handler.onDropped(),
     );
   }
@@ -150,9 +150,9 @@ export class KeyspaceStage implements Stage {
         rows: rows + chunk.rows,
         digest: addToDigest(this.#env, digest, waiting.bytes),
       };
-      const database = this.space.databases.getOrCreate(chunk.database);
+      const database = this.keyspace.databases.getOrCreate(chunk.database);
       this.#writes.add(
-        new RowsJob(this.#codec, this.space, database, this.#handler, plain, chunk.rows, progress, (valid) => {
+        new RowsJob(this.#codec, this.keyspace, database, this.#handler, plain, chunk.rows, progress, (valid) => {
           if (valid) this.#progress = progress;
           this.#finishChunk(valid);
         }),
@@ -163,7 +163,7 @@ export class KeyspaceStage implements Stage {
   #checkTotals(chunk: Chunk): boolean {
     const totals = decodeTotals(chunk.body);
     if (totals.rows !== this.#progress.rows || totals.digest !== this.#progress.digest) return false;
-    if (totals.applied !== this.space.appliedIndex) return false;
+    if (totals.applied !== this.keyspace.appliedIndex) return false;
     this.#state = "whole";
     // This progress is not stored, so the sender repeats the final chunk after a restart.
     this.#progress = { ...this.#progress, chunks: this.chunks + 1 };

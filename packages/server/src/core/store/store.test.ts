@@ -1,16 +1,16 @@
 import { describe, expect, test } from "vitest";
 import { groupId, index, latin1, latin1Bytes } from "../base/index.ts";
-import type { Pins, Space, Store } from "./index.ts";
+import type { Keyspace, Pins, Store } from "./index.ts";
 import { flush, GROUP, keyspaceOf, makeKeyspace, NO_SYSTEM, peek, put, REPLICA, read } from "./testing/steps.ts";
 import { row, slotOf, World } from "./testing/world.ts";
 
 /** Creates a keyspace whose key index is incomplete. A newly created keyspace would be known to be empty. */
-function restarted(cacheBytesMax?: number): { world: World; store: Store; keyspace: Space } {
+function restarted(cacheBytesMax?: number): { world: World; store: Store; keyspace: Keyspace } {
   const before = new World();
   makeKeyspace(before);
   const world = before.crash();
   const store = world.open(cacheBytesMax);
-  return { world, store, keyspace: store.spaces[0] as Space };
+  return { world, store, keyspace: store.keyspaces[0] as Keyspace };
 }
 
 describe("rows", () => {
@@ -51,13 +51,13 @@ describe("rows", () => {
     keyspace.putPage(slot, name, latin1Bytes("1234"));
     keyspace.putPage(slot, large, new Uint8Array(100_000));
     const before = keyspace.page(slot, name, false) as Uint8Array;
-    (keyspace.roomIn(slot, name, 3) as Uint8Array)[0] = 0x78;
+    (keyspace.editInPlace(slot, name, 3) as Uint8Array)[0] = 0x78;
     expect([latin1(before), latin1(keyspace.page(slot, name, true) as Uint8Array)]).toEqual(["x234", "x23"]);
-    expect(keyspace.roomIn(slot, large, 100_000), "its buffer may be another row's, too").toBe(undefined);
+    expect(keyspace.editInPlace(slot, large, 100_000), "its buffer may be another row's, too").toBe(undefined);
     const shown = keyspace.page(slot, name, false) as Uint8Array;
-    (keyspace.roomIn(slot, name, 3) as Uint8Array)[0] = 0x79;
+    (keyspace.editInPlace(slot, name, 3) as Uint8Array)[0] = 0x79;
     expect(latin1(shown), "a reply may point there").toBe("x23");
-    (keyspace.roomIn(slot, name, 5) as Uint8Array).set(latin1Bytes("45"), 3);
+    (keyspace.editInPlace(slot, name, 5) as Uint8Array).set(latin1Bytes("45"), 3);
     expect(latin1(keyspace.page(slot, name, false) as Uint8Array)).toBe("y2345");
     keyspace.applied(index(1));
     let isFlushed = false;
@@ -66,7 +66,7 @@ describe("rows", () => {
     });
     world.step();
     const carried = keyspace.page(slot, name, false) as Uint8Array;
-    (keyspace.roomIn(slot, name, 1) as Uint8Array)[0] = 0x7a;
+    (keyspace.editInPlace(slot, name, 1) as Uint8Array)[0] = 0x7a;
     keyspace.applied(index(2));
     expect([latin1(carried), isFlushed]).toEqual(["y2345", false]);
     world.settle();
@@ -76,7 +76,7 @@ describe("rows", () => {
     after.get<Pins>((done) => again.fetch([{ slot, key: "page", isPage: true }], done));
     const clean = again.page(slot, name, false) as Uint8Array;
     expect(latin1(clean)).toBe("y2345");
-    (again.roomIn(slot, name, 5) as Uint8Array)[0] = 0x7a;
+    (again.editInPlace(slot, name, 5) as Uint8Array)[0] = 0x7a;
     expect([latin1(clean), latin1(again.page(slot, name, false) as Uint8Array)]).toEqual(["y2345", "z2345"]);
   });
 
@@ -86,15 +86,15 @@ describe("rows", () => {
     const [slot, name] = [slotOf("a"), latin1Bytes("page")];
     keyspace.putPage(slot, name, latin1Bytes("1234"));
     keyspace.page(slot, name, false);
-    const { place } = keyspace;
+    const { lastAddress: place } = keyspace;
     const change = (length: number, byte: number): string => {
-      (keyspace.roomIn(slot, name, length, undefined, place) as Uint8Array)[0] = byte;
+      (keyspace.editInPlace(slot, name, length, undefined, place) as Uint8Array)[0] = byte;
       return latin1(keyspace.page(slot, name, false) as Uint8Array);
     };
     expect(change(4, 0x78)).toBe("x234");
-    expect(keyspace.place).toBe(place);
+    expect(keyspace.lastAddress).toBe(place);
     expect(change(40, 0x79)).toMatch(/^y234/);
-    expect(keyspace.place).not.toBe(place);
+    expect(keyspace.lastAddress).not.toBe(place);
     expect(change(2, 0x7a)).toBe("z2");
   });
 
@@ -234,7 +234,7 @@ describe("system rows", () => {
     const world = new World();
     const store = world.open();
     const system = new Map([["conf", latin1Bytes("c")]]);
-    const keyspace = world.get<Space>((done) => store.createSpace(GROUP, REPLICA, system, done));
+    const keyspace = world.get<Keyspace>((done) => store.createKeyspace(GROUP, REPLICA, system, done));
     for (let i = 0; i < 2_500; i += 1) keyspace.putSystem(`session.${i}`, latin1Bytes(`${i}`));
     keyspace.applied(index(1));
     flush(world);
@@ -259,16 +259,16 @@ describe("keyspaces", () => {
     put(first, 1, changes);
     put(other, 1, { k0: "kept" });
     flush(world);
-    world.done((done) => world.store?.dropSpace(first, done));
+    world.done((done) => world.store?.dropKeyspace(first, done));
     world.elapse(100);
     const rowsLeft = (): number =>
       [...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === first.id).length;
     expect(rowsLeft()).toBeGreaterThan(0);
 
     world = world.crash();
-    expect(world.open().spaces.map(({ group }) => group)).toEqual([8]);
+    expect(world.open().keyspaces.map(({ group }) => group)).toEqual([8]);
     world.elapse(1_000);
-    const kept = world.store?.spaces[0] as Space;
+    const kept = world.store?.keyspaces[0] as Keyspace;
     expect(read(world, kept, "k0")).toEqual(["kept"]);
     const next = makeKeyspace(world);
     expect(next.id).toBeGreaterThan(Math.max(first.id, other.id));
@@ -284,7 +284,7 @@ describe("keyspaces", () => {
     put(keyspace, 1, changes);
     world.store?.flush(() => undefined);
     world.step();
-    world.done((done) => world.store?.dropSpace(keyspace, done));
+    world.done((done) => world.store?.dropKeyspace(keyspace, done));
     world.elapse(2_000);
     const left = [...world.engine.crash().rows.keys()].filter((key) => key.charCodeAt(3) === keyspace.id);
     expect(left).toEqual([]);
@@ -294,8 +294,8 @@ describe("keyspaces", () => {
   test("a keyspace does not exist after a crash before its creation was durable", () => {
     const world = new World();
     world.open();
-    world.store?.createSpace(GROUP, REPLICA, NO_SYSTEM, () => undefined);
+    world.store?.createKeyspace(GROUP, REPLICA, NO_SYSTEM, () => undefined);
     world.step();
-    expect(world.crash().open().spaces).toEqual([]);
+    expect(world.crash().open().keyspaces).toEqual([]);
   });
 });

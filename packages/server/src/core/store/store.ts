@@ -4,16 +4,16 @@ import {
   FLUSH_AGE_MS,
   FLUSH_APPLIED_MS,
   FLUSH_BYTES,
-  FLUSH_ENDED_AGE_MS,
+  FLUSH_EXPIRED_AGE_MS,
   type GroupId,
   HEAD_VALUE_BYTES_MAX,
+  type KeyspaceId,
+  keyspaceId,
   mark,
   type ReplicaId,
   ROW_CACHE_BYTES_MAX,
   SherdError,
   SLOT_COUNT,
-  type SpaceId,
-  spaceId,
 } from "../base/index.ts";
 import type { Engine, Env } from "../env/index.ts";
 import { ExpiryIndex } from "./expiry-index.ts";
@@ -45,13 +45,13 @@ import { KeyspaceSnapshotReader } from "./snapshot-reader.ts";
 import { Stages } from "./stages.ts";
 import {
   type Database,
-  type Ending,
-  type Ends,
+  type Expiry,
+  type ExpiryKind,
   type KeyPage,
   type KeyRange,
+  type Keyspace,
   NEVER_MS,
   type SnapshotReader,
-  type Space,
   type Stage,
   type Store,
   type StoreOptions,
@@ -100,7 +100,7 @@ class NodeStore implements Store {
   readonly #compactions: PausedCompactions;
   readonly #stages: Stages;
   readonly #keyPages: KeyPages;
-  #nextKeyspace: SpaceId;
+  #nextKeyspace: KeyspaceId;
   /** The latest flush. Until it has started, it also serves further flush requests. */
   #flush: FlushJob | undefined;
   /** The time at which a tick first saw an unflushed change. */
@@ -123,8 +123,8 @@ class NodeStore implements Store {
     this.#rows = new Rows({
       seeds: [env.random32(), env.random32()],
       headValueBytesMax: options.headValueBytesMax ?? HEAD_VALUE_BYTES_MAX,
-      keyIndexBytesMax: options.directoryBytesMax ?? KEY_INDEX_BYTES_MAX,
-      ...(options.pageWords !== undefined && { blockWords: options.pageWords }),
+      keyIndexBytesMax: options.keyIndexBytesMax ?? KEY_INDEX_BYTES_MAX,
+      ...(options.blockWords !== undefined && { blockWords: options.blockWords }),
     });
     this.#memtableBytesMax = options.memtableBytesMax ?? MEMTABLE_BYTES_MAX;
     this.#flushBytes = options.flushBytes ?? FLUSH_BYTES;
@@ -157,15 +157,15 @@ class NodeStore implements Store {
       replaced: (old, next, frozen) => this.#switch(old, next, frozen),
       dropped: (keyspace) => this.#collect(keyspace),
     });
-    this.#compactions = new PausedCompactions(env, (done) => this.settle(() => this.#writes.addEvent(done)));
+    this.#compactions = new PausedCompactions(env, (done) => this.flushToTables(() => this.#writes.addEvent(done)));
     engine.watch({
-      onSettled: (log) => {
+      onFlushedToTables: (log) => {
         for (const { flushState, lifecycle } of this.#keyspaces) {
           const applied = flushState.movedToTables(log);
-          if (applied !== undefined) lifecycle.owner?.onSettled(applied);
+          if (applied !== undefined) lifecycle.owner?.onFlushedToTables(applied);
         }
       },
-      onDamage: (damages, resume) => {
+      onCorruption: (damages, resume) => {
         const places = damages.map(({ where }) => where);
         this.#env.log("error", "a compaction is paused because it met corrupt data in an SSTable", { places });
         this.#compactions.add({ damages, resume });
@@ -173,7 +173,7 @@ class NodeStore implements Store {
     });
   }
 
-  get spaces(): readonly Space[] {
+  get keyspaces(): readonly Keyspace[] {
     return this.#keyspaces;
   }
 
@@ -185,7 +185,7 @@ class NodeStore implements Store {
     return this.#rows.arena.unflushedBytes;
   }
 
-  get averageEndMs(): number | undefined {
+  get averageExpiryMs(): number | undefined {
     let count = 0;
     let sumMs = 0;
     this.#rows.sample(EXPIRY_SAMPLES_MAX, (_keyIndex, block, at) => {
@@ -268,11 +268,11 @@ class NodeStore implements Store {
     this.#writes.runIteration();
   }
 
-  createSpace(
+  createKeyspace(
     group: GroupId,
     replica: ReplicaId,
     system: ReadonlyMap<string, Uint8Array>,
-    done: (keyspace: Space) => void,
+    done: (keyspace: Keyspace) => void,
   ): void {
     const keyspace = this.#newKeyspace(group, replica, "live");
     for (const [name, bytes] of system) keyspace.putSystem(name, bytes);
@@ -288,7 +288,7 @@ class NodeStore implements Store {
     );
   }
 
-  dropSpace(keyspace: Space, done: () => void): void {
+  dropKeyspace(keyspace: Keyspace, done: () => void): void {
     const dropped = this.#checkLive(keyspace);
     this.#keyspaces = this.#keyspaces.filter((other) => other !== dropped);
     this.#stages.dropKept(dropped);
@@ -307,13 +307,13 @@ class NodeStore implements Store {
     for (const { isRecorded, durableId } of dropped.databases.all) if (isRecorded) this.#gc.add(durableId);
   }
 
-  ended(
-    keyspace: Space,
-    what: Ends,
-    from: number | Ending,
+  findExpired(
+    keyspace: Keyspace,
+    what: ExpiryKind,
+    from: number | Expiry,
     untilMs: number,
     keysMax: number,
-    done: (expiries: readonly Ending[]) => void,
+    done: (expiries: readonly Expiry[]) => void,
   ): void {
     this.#expiryIndex.find(this.#checkLive(keyspace), what, from, untilMs, keysMax, done);
   }
@@ -325,7 +325,7 @@ class NodeStore implements Store {
     this.#keyPages.read({ lifecycle: keyspace.lifecycle, database, range, done });
   }
 
-  openSnapshot(keyspace: Space, done: (reader: SnapshotReader) => void): void {
+  openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void {
     const source = this.#checkLive(keyspace);
     this.flush(() => {
       if (source.lifecycle.state === "dropped") return;
@@ -337,11 +337,11 @@ class NodeStore implements Store {
     });
   }
 
-  stage(old: Space, snapshot: string, done: (stage: Stage) => void): void {
+  stage(old: Keyspace, snapshot: string, done: (stage: Stage) => void): void {
     this.#stages.begin(this.#checkLive(old), snapshot, done);
   }
 
-  keptChunks(old: Space, snapshot: string): number | undefined {
+  keptChunks(old: Keyspace, snapshot: string): number | undefined {
     return this.#stages.kept(this.#checkLive(old), snapshot);
   }
 
@@ -367,8 +367,8 @@ class NodeStore implements Store {
     this.#requestFlush().waiters.push(done);
   }
 
-  settle(done: () => void): void {
-    this.flush(() => this.#engine.settle(done));
+  flushToTables(done: () => void): void {
+    this.flush(() => this.#engine.flushMemtable(done));
   }
 
   #requestFlush(): FlushJob {
@@ -388,10 +388,10 @@ class NodeStore implements Store {
     this.#appliedMs += ms;
   }
 
-  pass(): void {
+  runIteration(): void {
     if (this.#closed) return;
     const evicting = this.#rows.evict(EVICT_STEPS_PER_ITERATION, this.#cacheBytesMax);
-    if (evicting) this.#env.requestPass();
+    if (evicting) this.#env.requestIteration();
     this.#fetches.runIteration(evicting);
     this.#keyIndexScan.runIteration();
     if (isFlushSize(this.#rows.arena, this.#flushBytes)) this.#requestFlush();
@@ -414,7 +414,7 @@ class NodeStore implements Store {
     this.#changedSinceMs ??= now;
     const ageMs = now - this.#changedSinceMs;
     const isDue = ageMs >= this.#flushAgeMs || this.#appliedMs >= FLUSH_APPLIED_MS;
-    if (!isDue && !(ageMs >= FLUSH_ENDED_AGE_MS && (this.#hasExpiredKeys || this.#wasCleared))) return;
+    if (!isDue && !(ageMs >= FLUSH_EXPIRED_AGE_MS && (this.#hasExpiredKeys || this.#wasCleared))) return;
     this.#changedSinceMs = undefined;
     this.#requestFlush();
   }
@@ -446,10 +446,10 @@ class NodeStore implements Store {
     return keyspace;
   }
 
-  #newId(): SpaceId {
+  #newId(): KeyspaceId {
     const id = this.#nextKeyspace;
     assert(id < KEYSPACE_ID_MAX, "keyspace ids do not run out");
-    this.#nextKeyspace = spaceId(id + 1);
+    this.#nextKeyspace = keyspaceId(id + 1);
     return id;
   }
 
@@ -467,12 +467,12 @@ class NodeStore implements Store {
     putNextKeyspace(this.#codec, batch, this.#nextKeyspace);
   }
 
-  #memoryKeyspace(id: SpaceId, stored: StoredState, group: GroupId, replica: ReplicaId): MemoryKeyspace {
-    const newId = (): SpaceId => this.#newId();
+  #memoryKeyspace(id: KeyspaceId, stored: StoredState, group: GroupId, replica: ReplicaId): MemoryKeyspace {
+    const newId = (): KeyspaceId => this.#newId();
     return new MemoryKeyspace({ group, replica, rows: this.#rows, newId }, this.#fetches, id, stored);
   }
 
-  #checkLive(keyspace: Space): MemoryKeyspace {
+  #checkLive(keyspace: Keyspace): MemoryKeyspace {
     assert(
       keyspace instanceof MemoryKeyspace && this.#keyspaces.includes(keyspace),
       "the keyspace is live and belongs to this store",

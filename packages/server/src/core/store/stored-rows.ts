@@ -1,4 +1,4 @@
-import { type GroupId, SLOT_COUNT, type Slot, type SpaceId } from "../base/index.ts";
+import { type GroupId, type KeyspaceId, SLOT_COUNT, type Slot } from "../base/index.ts";
 import type { Engine, Env } from "../env/index.ts";
 import { KeyspaceStatus } from "./keyspace-records.ts";
 import { fillStoredKey, KEY_PREFIX_BYTES, RowClass, RowCodec, rowKey, SYSTEM_SLOT } from "./layout.ts";
@@ -8,8 +8,8 @@ import { successor } from "./range-reader.ts";
 import type { Row } from "./types.ts";
 
 /** One database of a replica. */
-export interface StoredSpace {
-  readonly space: SpaceId;
+export interface StoredKeyspace {
+  readonly keyspace: KeyspaceId;
   readonly group: GroupId;
   readonly database: number;
 }
@@ -27,7 +27,7 @@ export interface StoredPart {
   /** The key at which to continue, or undefined at the end. */
   readonly next: Uint8Array | undefined;
   /** The file and offset, if the engine could not read some rows. */
-  readonly damage: string | undefined;
+  readonly corruption: string | undefined;
 }
 
 const PART = { rowsMax: 1_000, bytesMax: 1 << 20 };
@@ -46,18 +46,18 @@ export class StoredRows {
   }
 
   /** Lists the databases of all live keyspaces. */
-  spaces(done: (keyspaces: readonly StoredSpace[]) => void): void {
+  keyspaces(done: (keyspaces: readonly StoredKeyspace[]) => void): void {
     readStoreRows(this.#env, this.#engine, this.#codec, ({ records }) =>
       done(
         records
           .filter(({ status }) => status === KeyspaceStatus.live)
-          .map(({ keyspace, group, database }) => ({ space: keyspace, group, database })),
+          .map(({ keyspace, group, database }) => ({ keyspace, group, database })),
       ),
     );
   }
 
   /** Reads a system row, given the id of database 0. The result is undefined if the row is missing or corrupt. */
-  system(keyspace: SpaceId, name: string, done: (row: Uint8Array | undefined) => void): void {
+  system(keyspace: KeyspaceId, name: string, done: (row: Uint8Array | undefined) => void): void {
     const key = rowKey(keyspace, SYSTEM_SLOT, RowClass.system, name);
     this.#engine.getMany(
       [key],
@@ -68,7 +68,7 @@ export class StoredRows {
 
   /** Reads a bounded number of keys or page names, ordered by slot and name. */
   part(
-    keyspace: SpaceId,
+    keyspace: KeyspaceId,
     what: "keys" | "pages",
     from: Uint8Array | undefined,
     done: (part: StoredPart) => void,
@@ -85,14 +85,14 @@ export class StoredRows {
           row: isKeys ? this.#codec.readRow(key, value) : undefined,
         })),
         next: complete || last === undefined ? undefined : successor(last[0]),
-        damage,
+        corruption: damage,
       });
     });
   }
 
   /** Reads B+tree pages. A missing or corrupt page is undefined. */
   pages(
-    keyspaceId: SpaceId,
+    keyspaceId: KeyspaceId,
     slot: Slot,
     names: readonly string[],
     done: (pages: readonly (Uint8Array | undefined)[]) => void,

@@ -1,4 +1,4 @@
-import type { DurationHistogram, GroupId, Index, ReplicaId, SherdError, Slot, SpaceId } from "../base/index.ts";
+import type { DurationHistogram, GroupId, Index, KeyspaceId, ReplicaId, SherdError, Slot } from "../base/index.ts";
 
 /** The type of a key's primary row. These numbers are stored on disk: never change or reuse one. */
 export const RowKind = { string: 1, hash: 2, sortedSet: 3, list: 4, set: 5, stream: 6, page: 16 } as const;
@@ -60,27 +60,27 @@ export interface RowNeed extends RowKey {
 export type FetchUrgency = "now" | "ahead" | "background";
 
 /** Selects an expiry index: that of keys, or that of hash fields. The latter has the earliest expiry of each hash. */
-export type Ends = "keys" | "members";
+export type ExpiryKind = "keys" | "members";
 
 /** A key, and the log time at which the key or one of its fields expires. */
-export interface Ending extends RowKey {
-  readonly endsAtMs: number;
+export interface Expiry extends RowKey {
+  readonly expiresAtMs: number;
 }
 
 /** The position of a key scan: after `key`, or at the start of `slot` if `key` is undefined. */
-export interface KeyPlace {
+export interface KeyCursor {
   readonly slot: Slot;
   readonly key: string | undefined;
 }
 
 export interface KeyRange {
-  readonly behind: KeyPlace;
+  readonly after: KeyCursor;
   /** The last slot of the range, inclusive. */
   readonly toSlot: Slot;
   /** The number of keys to aim for. A page has at most twice as many. */
   readonly keysMax: number;
   /** Set this to false if the expiries are not needed. The store then reads keys without their values. */
-  readonly endings: boolean;
+  readonly withExpiries: boolean;
 }
 
 export interface FoundKey extends RowKey {
@@ -94,7 +94,7 @@ export interface KeyPage {
   /** True if the range has no further keys. */
   readonly complete: boolean;
   /** The position up to which the page covers the range. It is the end of the range if `complete` is true. */
-  readonly upTo: KeyPlace;
+  readonly upTo: KeyCursor;
 }
 
 /** Keeps fetched rows in memory. Call `release` once the entry or read that needs the rows has run. */
@@ -103,7 +103,7 @@ export interface Pins {
 }
 
 /** The store's callbacks for one keyspace. The replica implements them. */
-export interface SpaceOwner {
+export interface KeyspaceOwner {
   /**
    * Called just before a flush captures the keyspace. The owner must put the system rows (applied position, sessions,
    * key counts) that match the current state, and must not change other rows. The call comes from `Store.runIteration`,
@@ -113,7 +113,7 @@ export interface SpaceOwner {
   /** Called when all changes up to `applied` are durable in the engine, possibly only in the engine's own WAL. */
   onDurable(applied: Index): void;
   /** Called when all changes up to `applied` are in SSTables. Only then may the node's WAL drop those entries. */
-  onSettled(applied: Index): void;
+  onFlushedToTables(applied: Index): void;
   /**
    * True if the keyspace has keys or B+tree pages. Otherwise all of its content is in memory, and corruption in the
    * engine loses nothing.
@@ -126,14 +126,14 @@ export interface SpaceOwner {
    * affected. If other replicas have the rows, the store has discarded them all (see `Keyspace.corruption`). Otherwise
    * they stay in the engine, and the next start serves what is readable.
    */
-  onDamaged(error: SherdError): void;
+  onCorruption(error: SherdError): void;
 }
 
 /** One of the numbered databases of a keyspace. */
 export interface Database {
   readonly number: number;
   /** The id under which the engine stores the database's rows. */
-  readonly id: SpaceId;
+  readonly id: KeyspaceId;
 }
 
 /**
@@ -143,17 +143,17 @@ export interface Database {
  * The upper bits of a `Slot` select the database (`base/slots.ts`). The owner maps the database numbers that clients
  * see to the numbers used here.
  */
-export interface Space {
+export interface Keyspace {
   /** The id under which the engine stores database 0 and the system rows. `clear` can change it. */
-  readonly id: SpaceId;
+  readonly id: KeyspaceId;
   /**
    * The reason why the rows were discarded, if they were. Such a keyspace has no rows, accepts no writes and completes
    * no fetch. Its system rows and applied index still work, so that the replica can vote without serving. The state
    * becomes durable with the next flush.
    */
-  readonly damage: SherdError | undefined;
+  readonly corruption: SherdError | undefined;
   /** Discards all rows because the owner has found corruption. Call this between commands. */
-  giveUp(error: SherdError): void;
+  discardRows(error: SherdError): void;
   readonly group: GroupId;
   readonly replica: ReplicaId;
   /**
@@ -168,15 +168,15 @@ export interface Space {
    * be fetched first. This is all that a command needs to overwrite or delete a key. For a key without a TTL, the key
    * index answers without reading the engine.
    */
-  endOf(slot: Slot, key: Uint8Array): number | undefined;
+  expiryOf(slot: Slot, key: Uint8Array): number | undefined;
   /** Returns the key's type, or undefined if the key does not exist or its row is not in memory. */
   kindOf(slot: Slot, key: Uint8Array): RowKind | undefined;
   /** Queues the key in `bytes[from, to)` for `prefetchKeys`. Keys beyond PREFETCH_KEYS_MAX are ignored. */
-  expect(slot: Slot, bytes: Uint8Array, from: number, to: number): void;
+  addPrefetchKey(slot: Slot, bytes: Uint8Array, from: number, to: number): void;
   /** Loads the rows of the queued keys into the CPU cache. This affects only the speed of later lookups. */
-  warm(): void;
+  prefetchKeys(): void;
   /** Estimates how often the key was accessed recently. The result differs between replicas. */
-  usesOf(key: Uint8Array): number;
+  accessCountOf(key: Uint8Array): number;
   /** Like `get`, but returns only the metadata, which stays in memory longer than a large value does. */
   head(slot: Slot, key: Uint8Array): RowHead | null | undefined;
   /**
@@ -200,16 +200,16 @@ export interface Space {
    * Returns undefined if the payload is so large that it has its own buffer, which may be shared. The caller must then
    * put a new row or page.
    */
-  roomIn(slot: Slot, name: Uint8Array, length: number, version?: number, address?: number): Uint8Array | undefined;
+  editInPlace(slot: Slot, name: Uint8Array, length: number, version?: number, address?: number): Uint8Array | undefined;
   /** The memory address of the row that `get` or `page` returned last. It saves `editInPlace` a lookup. */
-  readonly place: number;
+  readonly lastAddress: number;
   /** Writes a B+tree page, or deletes it if `page` is null. The old page need not be in memory. */
   putPage(slot: Slot, name: Uint8Array, page: Uint8Array | null): void;
   /**
    * Records that the earliest field expiry of a hash changed from `beforeMs` to `afterMs`, where 0 means none. The
    * change is flushed with the rows of the same command, and `Store.findExpired` sees it at once.
    */
-  memberEnds(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void;
+  setFieldExpiry(slot: Slot, key: Uint8Array, beforeMs: number, afterMs: number): void;
   /**
    * Removes all keys, or those of one database, in constant time. System rows stay. Afterwards every key is known to be
    * absent without a fetch.
@@ -245,7 +245,7 @@ export interface Space {
   applied(index: Index): void;
   /** The index last passed to `applied`. It starts as the index in the engine or in the snapshot, or as 0. */
   readonly appliedIndex: Index;
-  setOwner(owner: SpaceOwner): void;
+  setOwner(owner: KeyspaceOwner): void;
 }
 
 /** A point-in-time view of a keyspace, as chunks to send to another replica. */
@@ -270,7 +270,7 @@ export interface SnapshotReader {
 
 /** Receives a snapshot into a new keyspace while the old keyspace keeps serving. */
 export interface Stage {
-  readonly space: Space;
+  readonly keyspace: Keyspace;
   /** The number of durable chunks. A sender resumes from here. */
   readonly chunks: number;
   /**
@@ -294,29 +294,29 @@ export interface Stage {
 /** The keyspaces of all replicas on a node. */
 export interface Store {
   /** All keyspaces that are neither staged nor dropped. */
-  readonly spaces: readonly Space[];
+  readonly keyspaces: readonly Keyspace[];
   /** Creates a keyspace with the given system rows. The keyspace is durable when `done` is called. */
-  createSpace(
+  createKeyspace(
     group: GroupId,
     replica: ReplicaId,
     system: ReadonlyMap<string, Uint8Array>,
-    done: (keyspace: Space) => void,
+    done: (keyspace: Keyspace) => void,
   ): void;
   /**
    * Drops the keyspace at once, so its owner gets no further callbacks, and garbage-collects its rows in the
    * background. The drop is durable when `done` is called. After a crash before that, the keyspace is as it was last
    * flushed.
    */
-  dropSpace(keyspace: Space, done: () => void): void;
+  dropKeyspace(keyspace: Keyspace, done: () => void): void;
   /** Flushes, then opens an engine snapshot of the keyspace. `done` is not called if the keyspace is dropped first. */
-  openSnapshot(keyspace: Space, done: (reader: SnapshotReader) => void): void;
+  openSnapshot(keyspace: Keyspace, done: (reader: SnapshotReader) => void): void;
   /**
    * Starts to receive a snapshot that will replace `old`. `snapshot` must identify the snapshot uniquely. Kept chunks
    * of the same snapshot are reused, and those of another snapshot are dropped.
    */
-  stage(old: Space, snapshot: string, done: (stage: Stage) => void): void;
+  stage(old: Keyspace, snapshot: string, done: (stage: Stage) => void): void;
   /** Returns the number of durable chunks that were kept of this snapshot, or undefined if none were kept. */
-  keptChunks(old: Space, snapshot: string): number | undefined;
+  keptChunks(old: Keyspace, snapshot: string): number | undefined;
   /**
    * Finds keys that expire, or have a field that expires, at or before `untilMs`, earliest first. The search starts at
    * a time, or after an earlier result. It returns fewer than `keysMax` only if there are no more.
@@ -324,13 +324,13 @@ export interface Store {
    * Key expiries are as of the last flush, while field expiries include unflushed changes. Either can be outdated, so
    * the caller must check the rows. `done` is not called if the keyspace is dropped or becomes corrupt.
    */
-  ended(
-    keyspace: Space,
-    what: Ends,
-    from: number | Ending,
+  findExpired(
+    keyspace: Keyspace,
+    what: ExpiryKind,
+    from: number | Expiry,
     untilMs: number,
     keysMax: number,
-    done: (expiries: readonly Ending[]) => void,
+    done: (expiries: readonly Expiry[]) => void,
   ): void;
   /**
    * Reads a page of keys from one database. The slots in `range` are plain hash slots. The page shows the state at the
@@ -345,13 +345,13 @@ export interface Store {
   /** The same as in `stats`, but cheap enough to read for every write. */
   readonly memtableBytes: number;
   /** The average expiry of a sample of the rows in memory, or undefined if none of them has a TTL. */
-  readonly averageEndMs: number | undefined;
+  readonly averageExpiryMs: number | undefined;
   /** Queues a flush. `done` is called when everything that was applied before this call is durable. */
   flush(done: () => void): void;
   /** Like `flush`, but also waits until the data is in SSTables (see `KeyspaceOwner.onFlushedToTables`). */
-  settle(done: () => void): void;
+  flushToTables(done: () => void): void;
   /** Does a bounded amount of eviction, fetching and batch writing, and requests another iteration if work remains. */
-  pass(): void;
+  runIteration(): void;
   /** Reports time spent applying entries. Recovery would spend that time again, so enough of it triggers a flush. */
   appliedFor(ms: number): void;
   /** Must be called every TICK_MS. It drives background work, and starts a flush when the changes are old enough. */
@@ -376,14 +376,14 @@ export interface StoreOptions {
   readonly engineReadBytes?: number;
   readonly headValueBytesMax?: number;
   /** Defaults to KEY_INDEX_BYTES_MAX. With 0, the key index holds only keys whose rows are in memory. */
-  readonly directoryBytesMax?: number;
+  readonly keyIndexBytesMax?: number;
   /**
    * How long after opening the store starts to load the key index. The delay leaves the engine to the replay of the
    * WAL. Defaults to 0.
    */
   readonly scanAfterMs?: number;
   /** The size of an arena block in 32-bit words. Tests use small blocks. */
-  readonly pageWords?: number;
+  readonly blockWords?: number;
   /** Defaults to SNAPSHOT_CHUNK_BYTES. */
   readonly snapshotChunkBytes?: number;
 }

@@ -90,7 +90,7 @@ export class WriteQueue {
 
   add(job: WriteJob): void {
     this.#queue.push(job);
-    this.#env.requestPass();
+    this.#env.requestIteration();
   }
 
   /** Queues a batch that is small enough to fill in one step. */
@@ -131,11 +131,11 @@ export class WriteQueue {
     const writer = new BatchWriter(running.batch);
     const complete = running.job.fill(writer);
     this.writtenBytes += writer.putBytes;
-    if (!complete) return this.#env.requestPass();
+    if (!complete) return this.#env.requestIteration();
     running.filled = true;
     this.#putMarker(running.batch);
     running.batch.write((log) => {
-      if (running.job.needsTable === true) this.#engine.settle(() => this.#finish(running, log));
+      if (running.job.needsTable === true) this.#engine.flushMemtable(() => this.#finish(running, log));
       else this.#finish(running, log);
     });
   }
@@ -146,7 +146,7 @@ export class WriteQueue {
     this.durations.recordMs(this.#env.monotonicMs() - running.sinceMs);
     running.job.written(log);
     // The next job can start, and a flush may have filled the cache beyond its limit.
-    this.#env.requestPass();
+    this.#env.requestIteration();
   }
 
   #putMarker(batch: EngineBatch): void {

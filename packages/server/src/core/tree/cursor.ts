@@ -45,7 +45,7 @@ export const INNER_BYTES = 4096;
 const LEAVES_AHEAD_MIN = 4;
 
 /** A cursor over a B+tree. The `seek` methods position the cursor. A change to the tree invalidates the position. */
-export abstract class Places<From extends Pages = Pages> {
+export abstract class Cursor<From extends Pages = Pages> {
   protected readonly pages: From;
   protected readonly shape: Shape;
   /**
@@ -123,11 +123,11 @@ export abstract class Places<From extends Pages = Pages> {
   }
 
   /** Compares the current element with that of another cursor, whose tree must have the same ordering. */
-  compareWith(other: Places): number {
+  compareWith(other: Cursor): number {
     return this.#compareWith(this.path[this.depth] as Uint8Array, this.at[this.depth] as number, other);
   }
 
-  #compareWith(page: Uint8Array, entry: number, other: Places): number {
+  #compareWith(page: Uint8Array, entry: number, other: Cursor): number {
     const otherPage = other.path[other.depth] as Uint8Array;
     const slot = slotAt(page, entry);
     const otherSlot = slotAt(otherPage, other.at[other.depth] as number);
@@ -195,7 +195,7 @@ export abstract class Places<From extends Pages = Pages> {
    * ordering. Returns true if the elements are equal. The tree must not have changed since the cursor was last
    * positioned.
    */
-  follow(other: Places): boolean {
+  follow(other: Cursor): boolean {
     const leaf = this.path[this.depth];
     const entries = leaf === undefined ? 0 : entriesOf(leaf);
     if (leaf === undefined || entries === 0 || this.#compareWith(leaf, entries - 1, other) < 0) {
@@ -287,7 +287,7 @@ export abstract class Places<From extends Pages = Pages> {
   /**
    * If the cursor is past the end of a leaf, moves to the next leaf. Returns true if the cursor is then on an element.
    */
-  settle(): boolean {
+  moveToElement(): boolean {
     const page = this.path[this.depth] as Uint8Array;
     return (this.at[this.depth] as number) < entriesOf(page) || this.#toLeaf(1);
   }

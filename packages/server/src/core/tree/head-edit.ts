@@ -57,7 +57,7 @@ export class HeadEdit {
   }
 
   /** Applies the change in place. `buffer` must start with the payload and be large enough for the result. */
-  makeIn(buffer: Uint8Array): void {
+  applyInPlace(buffer: Uint8Array): void {
     let length = this.before;
     if (this.#added.length > 0) buffer.set(this.#added, this.#addedAt);
     // Go from last to first, so that the offsets of earlier trees stay valid.
@@ -86,7 +86,7 @@ function makeRoot(buffer: Uint8Array, start: number, edit: PageEdit, length: num
   const following = from + before;
   const hasMore = following < length && before !== after;
   if (hasMore && after > before) buffer.copyWithin(from + after, following, length);
-  edit.makeIn(buffer, from);
+  edit.applyInPlace(buffer, from);
   if (hasMore && after < before) buffer.copyWithin(from + after, following, length);
   putU16(buffer, start, after);
 }

@@ -12,12 +12,12 @@
  * It does not: know about rows, commands, or the meaning of elements.
  */
 
-export type { Places, Shape } from "./cursor.ts";
+export type { Cursor, Shape } from "./cursor.ts";
 export type { HeadEdit } from "./head-edit.ts";
-export { type EntryPlace, inspectPage, isBehind, type PageContent } from "./inspection.ts";
+export { type EntrySortKey, inspectPage, mayFollow, type PageContent } from "./inspection.ts";
 export { hashMember } from "./member-hash.ts";
-export { MemberList } from "./member-list.ts";
-export { eachTogether } from "./merge-iterator.ts";
+export { ElementBatch } from "./member-list.ts";
+export { forEachMerged } from "./merge-iterator.ts";
 export type { PageEdit } from "./page-edit.ts";
 export { type StoredPages, StoredTree, StoredValue } from "./stored-value.ts";
 export { Tree } from "./tree.ts";
@@ -25,7 +25,7 @@ export {
   CLAIM_PAGE,
   hasClaimPage,
   idOf,
-  nextEndOf,
+  nextExpiryOf,
   type Root,
   rootNumber,
   rootsOf,
@@ -36,4 +36,4 @@ export {
   withNextPage,
 } from "./tree-value.ts";
 export { exclusiveIdOf, FIRST_EXCLUSIVE_PAGE, hasLegacyId, isRootOf, markIdExclusive } from "./value-id.ts";
-export { type CutPage, missPage, NO_STORE, PageMissing, type PageStore, pagesBelow } from "./value-pages.ts";
+export { missPage, NO_STORE, PageMissing, type PageStore, pagesBelow, type UnlinkedPage } from "./value-pages.ts";

@@ -12,11 +12,11 @@ import {
 } from "./page.ts";
 
 /** An entry's key and the inline part of its tail. */
-export interface EntryPlace {
+export interface EntrySortKey {
   readonly key: Uint8Array;
   readonly tail: Uint8Array;
   /** True if the tail continues in an overflow page. */
-  readonly isCut: boolean;
+  readonly isTruncated: boolean;
 }
 
 /** The decoded structure of a page, for integrity checks. */
@@ -27,9 +27,9 @@ export interface PageContent {
   /** For an inner page: its children and the element count that it records for each. */
   readonly children: readonly { readonly page: number; readonly members: number }[];
   /** The overflow pages of its entries. */
-  readonly rests: readonly number[];
+  readonly overflowPages: readonly number[];
   /** The sort keys of the entries. In an inner page, the first one is meaningless. */
-  readonly places: readonly EntryPlace[];
+  readonly sortKeys: readonly EntrySortKey[];
 }
 
 export function inspectPage(page: Uint8Array): PageContent {
@@ -41,12 +41,12 @@ export function inspectPage(page: Uint8Array): PageContent {
     level,
     entries,
     children: level === 0 ? [] : numbers.map((at) => ({ page: childAt(page, at), members: subtreeCountAt(page, at) })),
-    rests: numbers.map((at) => overflowPageAt(page, at)).filter((rest) => rest !== 0),
-    places: numbers.map((at) => {
+    overflowPages: numbers.map((at) => overflowPageAt(page, at)).filter((rest) => rest !== 0),
+    sortKeys: numbers.map((at) => {
       const body = bodyAt(page, at);
       const tail = inlineTail(page, body);
       const slot = slotAt(page, at);
-      return { key: page.subarray(slot, slot + keyBytes), tail, isCut: tail.length < tailLengthAt(page, body) };
+      return { key: page.subarray(slot, slot + keyBytes), tail, isTruncated: tail.length < tailLengthAt(page, body) };
     }),
   };
 }
@@ -55,9 +55,11 @@ export function inspectPage(page: Uint8Array): PageContent {
  * True if `one` may follow `before` in a page. List entries have no key or tail. Long tails are compared by their
  * inline prefix.
  */
-export function isBehind(one: EntryPlace, before: EntryPlace): boolean {
+export function mayFollow(one: EntrySortKey, before: EntrySortKey): boolean {
   const byKey = compareBytes(one.key, before.key);
   if (byKey !== 0) return byKey > 0;
   const byTail = compareBytes(one.tail, before.tail);
-  return byTail !== 0 ? byTail > 0 : one.isCut || before.isCut || (one.key.length === 0 && one.tail.length === 0);
+  return byTail !== 0
+    ? byTail > 0
+    : one.isTruncated || before.isTruncated || (one.key.length === 0 && one.tail.length === 0);
 }

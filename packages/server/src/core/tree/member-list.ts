@@ -9,7 +9,7 @@ const TAIL_BYTES = 24;
  * A batch of elements to insert into a tree or remove from it, so that each page is written once. The elements are
  * packed into byte arrays, because one object each would dominate the cost for hundreds of thousands of them.
  */
-export class MemberList {
+export class ElementBatch {
   readonly keyBytes: number;
   /** The fixed length of every element's value. */
   readonly valueBytes: number;

@@ -1,14 +1,14 @@
-import type { Places } from "./cursor.ts";
+import type { Cursor } from "./cursor.ts";
 
 /**
  * Iterates in order over the union of trees that have the same ordering (a k-way merge). For each distinct element,
  * `give` receives the ascending indexes of the trees that contain it. Their cursors are positioned on that element.
  */
-export function eachTogether(trees: readonly Places[], give: (having: readonly number[]) => void): void {
+export function forEachMerged(trees: readonly Cursor[], give: (having: readonly number[]) => void): void {
   // A binary min-heap of tree indexes, ordered by current element.
   const heap: number[] = [];
   const isBefore = (one: number, other: number): boolean => {
-    const order = (trees[one] as Places).compareWith(trees[other] as Places);
+    const order = (trees[one] as Cursor).compareWith(trees[other] as Cursor);
     return order === 0 ? one < other : order < 0;
   };
   const push = (tree: number): void => {
@@ -38,9 +38,9 @@ export function eachTogether(trees: readonly Places[], give: (having: readonly n
     having.length = 0;
     const first = pop();
     having.push(first);
-    while (heap.length > 0 && (trees[heap[0] as number] as Places).compareWith(trees[first] as Places) === 0)
+    while (heap.length > 0 && (trees[heap[0] as number] as Cursor).compareWith(trees[first] as Cursor) === 0)
       having.push(pop());
     give(having);
-    for (const tree of having) if ((trees[tree] as Places).next()) push(tree);
+    for (const tree of having) if ((trees[tree] as Cursor).next()) push(tree);
   }
 }

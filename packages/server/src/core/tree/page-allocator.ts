@@ -1,7 +1,7 @@
-import { Pieces } from "../base/index.ts";
+import { BumpAllocator } from "../base/index.ts";
 
 /** Pages share buffers, because allocating a buffer for each page would cost more than filling it. */
-const pieces = new Pieces(64 * 1024);
+const pieces = new BumpAllocator(64 * 1024);
 
 /** Allocates a zeroed page. Memory is never reused, so a view of a page stays valid. */
 export const allocatePage = (bytes: number): Uint8Array => pieces.take(bytes);

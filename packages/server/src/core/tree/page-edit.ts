@@ -122,7 +122,7 @@ export class PageEdit {
    * Applies the edit in place. `buffer` holds the page at offset `start`, which must be 0 for an inner page, and must be
    * large enough for the result.
    */
-  makeIn(buffer: Uint8Array, start = 0): void {
+  applyInPlace(buffer: Uint8Array, start = 0): void {
     const { before, at, counts } = this;
     switch (this.#kind) {
       case "value":
@@ -141,11 +141,11 @@ export class PageEdit {
   }
 
   /** Returns a copy of the page with the edit applied. */
-  madeOf(page: Uint8Array): Uint8Array {
+  applyToCopy(page: Uint8Array): Uint8Array {
     const { after } = this;
     const out = allocatePage(Math.max(page.length, after));
     out.set(page);
-    this.makeIn(out);
+    this.applyInPlace(out);
     return out.length === after ? out : out.subarray(0, after);
   }
 }

@@ -1,5 +1,5 @@
-import { INNER_BYTES, Places, type Shape } from "./cursor.ts";
-import type { MemberList } from "./member-list.ts";
+import { Cursor, INNER_BYTES, type Shape } from "./cursor.ts";
+import type { ElementBatch } from "./member-list.ts";
 import {
   addSubtreeCount,
   bodyAt,
@@ -29,7 +29,7 @@ const EDITS_MAX = 8;
 type Left = "nothing" | "little" | "enough";
 
 /** The removal operations of a B+tree: one element, a range, or a batch. */
-export abstract class TreeWithRemoval extends Places<ValuePages> {
+export abstract class TreeWithRemoval extends Cursor<ValuePages> {
   /** True if this command created the current root page, and so may modify it in place. */
   #ownsRoot = false;
 
@@ -119,7 +119,7 @@ export abstract class TreeWithRemoval extends Places<ValuePages> {
 
   protected editLeaf(edit: PageEdit): void {
     const { number, page } = edit;
-    if (number === this.rootNumber || this.pages.isOwn(number)) return this.put(number, edit.madeOf(page));
+    if (number === this.rootNumber || this.pages.isOwn(number)) return this.put(number, edit.applyToCopy(page));
     edit.keep();
     this.edit(edit);
   }
@@ -163,7 +163,7 @@ export abstract class TreeWithRemoval extends Places<ValuePages> {
    * Removes a batch of distinct elements, which must all exist. `order` lists their indexes in tree order. Only
    * affected pages are read.
    */
-  removeAll(members: MemberList, order: Uint32Array): void {
+  removeAll(members: ElementBatch, order: Uint32Array): void {
     if (order.length === 0) return;
     if (order.length === this.count) return this.clear();
     this.#removeBelow(this.rootNumber, members, order);
@@ -171,7 +171,7 @@ export abstract class TreeWithRemoval extends Places<ValuePages> {
     this.#shrinkRoot();
   }
 
-  #removeBelow(number: number, members: MemberList, order: Uint32Array): Left {
+  #removeBelow(number: number, members: ElementBatch, order: Uint32Array): Left {
     const page = this.pageOf(number);
     if (levelOf(page) > 0) return this.#removeFromChildren(number, page, members, order);
     const entries: number[] = [];
@@ -188,7 +188,7 @@ export abstract class TreeWithRemoval extends Places<ValuePages> {
     return left.length < this.shape.leafBytes / UNDERFULL_DIVISOR ? "little" : "enough";
   }
 
-  #removeFromChildren(number: number, page: Uint8Array, members: MemberList, order: Uint32Array): Left {
+  #removeFromChildren(number: number, page: Uint8Array, members: ElementBatch, order: Uint32Array): Left {
     const entries = entriesOf(page);
     const changed = copyOf(page);
     const left = new Array<Left>(entries).fill("enough");
@@ -221,13 +221,13 @@ export abstract class TreeWithRemoval extends Places<ValuePages> {
   }
 
   /** Returns the entry of an inner page whose subtree contains the element. */
-  #childWith(page: Uint8Array, members: MemberList, member: number): number {
+  #childWith(page: Uint8Array, members: ElementBatch, member: number): number {
     const entry = this.lower(page, members.keyOf(member), members.tailOf(member));
     return this.found || entry === 0 ? entry : entry - 1;
   }
 
   /** Returns the first position in `order`, starting at `from`, whose element is not less than the entry. */
-  #firstFrom(page: Uint8Array, entry: number, members: MemberList, order: Uint32Array, from: number): number {
+  #firstFrom(page: Uint8Array, entry: number, members: ElementBatch, order: Uint32Array, from: number): number {
     let low = from;
     let high = order.length;
     while (low < high) {

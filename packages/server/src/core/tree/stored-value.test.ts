@@ -100,7 +100,7 @@ class Kept {
   }
 
   edit(edit: PageEdit): void {
-    this.pages.set(edit.number, edit.madeOf(this.page(edit.number)));
+    this.pages.set(edit.number, edit.applyToCopy(this.page(edit.number)));
   }
 
   removeLong(at: number): void {
@@ -134,7 +134,7 @@ class Kept {
     const { headEdit } = stored;
     const buffer = new Uint8Array(Math.max(headEdit.before, headEdit.after));
     buffer.set(this.head);
-    headEdit.makeIn(buffer);
+    headEdit.applyInPlace(buffer);
     this.head = buffer.slice(0, headEdit.after);
   }
 }

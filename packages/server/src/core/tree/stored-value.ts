@@ -1,10 +1,10 @@
 import { assert, EMPTY_BYTES, type Slot, u16At, u32At, u64At } from "../base/index.ts";
-import { INNER_BYTES, type Pages, Places, type Shape } from "./cursor.ts";
+import { Cursor, INNER_BYTES, type Pages, type Shape } from "./cursor.ts";
 import { HeadEdit } from "./head-edit.ts";
 import { childAt, emptyPage, entriesOf } from "./page.ts";
 import { PageEdit } from "./page-edit.ts";
 import { inserting, removing, replacing, shouldMerge, UNDERFULL_DIVISOR } from "./small-edits.ts";
-import { HAS_ENDS, HAS_PAGES, ID_BYTES, rootNumber } from "./tree-value.ts";
+import { HAS_EXPIRIES, HAS_PAGES, ID_BYTES, rootNumber } from "./tree-value.ts";
 import { missPage } from "./value-pages.ts";
 
 /** Returns the count changes of the pending edit of an inner page, if the page has one. */
@@ -28,7 +28,7 @@ export interface StoredPages {
  * A tree for reads and small in-place edits. A root page is read lazily, because many commands need only the element
  * count.
  */
-export class StoredTree extends Places {
+export class StoredTree extends Cursor {
   #isUnread = false;
   readonly #empty: Uint8Array;
 
@@ -152,7 +152,7 @@ export class StoredValue implements Pages {
   readonly trees: readonly StoredTree[];
   head: Uint8Array = EMPTY_BYTES;
   /** The earliest expiry of any element, in log time, or 0 if no element has a TTL. */
-  nextEndMs = 0;
+  nextExpiryMs = 0;
   /** The offset of the type-specific data in `head`. */
   addedAt = 0;
   /** The pending change to the head row. */
@@ -177,9 +177,9 @@ export class StoredValue implements Pages {
     this.#slot = slot;
     this.#id = hasPages ? u64At(head, 1) : 0;
     let at = hasPages ? 1 + ID_BYTES : 1;
-    this.nextEndMs = 0;
-    if ((flags & HAS_ENDS) !== 0) {
-      this.nextEndMs = u64At(head, at);
+    this.nextExpiryMs = 0;
+    if ((flags & HAS_EXPIRIES) !== 0) {
+      this.nextExpiryMs = u64At(head, at);
       at += 8;
     }
     const { trees } = this;

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from "../base/index.ts";
 import { INNER_BYTES, type Shape } from "./cursor.ts";
-import type { MemberList } from "./member-list.ts";
+import type { ElementBatch } from "./member-list.ts";
 import { bodyBytes, type EntryShape, needsOverflowPage, pageOfEntries } from "./page.ts";
 import type { ValuePages } from "./value-pages.ts";
 
@@ -42,7 +42,7 @@ class OpenPage {
     return (this.entries + 1) * this.#slotBytes + this.#bodyBytes + bytes <= this.#bytesMax;
   }
 
-  addMember(list: MemberList, member: number, pages: ValuePages, limit: number): void {
+  addMember(list: ElementBatch, member: number, pages: ValuePages, limit: number): void {
     const tailBytes = list.tailBytesOf(member);
     list.copyKey(member, this.#slots, this.#beginEntry());
     this.members += 1;
@@ -112,7 +112,7 @@ export class TreeBuilder {
   }
 
   /** Builds the tree and returns its root. `order` lists the element indexes in tree order. */
-  build(list: MemberList, order: Uint32Array): Uint8Array {
+  build(list: ElementBatch, order: Uint32Array): Uint8Array {
     const { keyBytes, leafBytes } = this.#shape;
     const [leaf] = this.#open as [OpenPage];
     for (let i = 0; i < order.length; i += 1) {

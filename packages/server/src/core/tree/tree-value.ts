@@ -3,7 +3,7 @@ import type { Shape } from "./cursor.ts";
 import { entriesOf } from "./page.ts";
 import type { PageEdit } from "./page-edit.ts";
 import { Tree } from "./tree.ts";
-import { type CutPage, type PageStore, pagesBelow, ValuePages } from "./value-pages.ts";
+import { type PageStore, pagesBelow, type UnlinkedPage, ValuePages } from "./value-pages.ts";
 
 /**
  * The layout of a collection's head row (docs/formats/values.md):
@@ -16,7 +16,7 @@ import { type CutPage, type PageStore, pagesBelow, ValuePages } from "./value-pa
  */
 export const HAS_PAGES = 1;
 const HAS_OVERFLOW_PAGES = 2;
-export const HAS_ENDS = 4;
+export const HAS_EXPIRIES = 4;
 /**
  * No other collection in the slot has pages under this id. `TreeValue.save` does not write this flag: see
  * `value-id.ts`.
@@ -40,7 +40,7 @@ export interface Saved {
   readonly pages: ReadonlyMap<number, Uint8Array | null>;
   /** In-place edits of pages that are not in `pages`. */
   readonly edits: readonly PageEdit[];
-  readonly cut: readonly CutPage[];
+  readonly unlinked: readonly UnlinkedPage[];
 }
 
 export const rootNumber = (tree: number): number => tree + 1;
@@ -52,7 +52,7 @@ export class TreeValue {
   readonly id: number;
   readonly pages: ValuePages;
   /** The earliest expiry of any element, in log time, or 0 if no element has a TTL. */
-  nextEndMs = 0;
+  nextExpiryMs = 0;
   /** The type-specific data. */
   added: Uint8Array = EMPTY_BYTES;
   readonly #store: PageStore;
@@ -79,8 +79,8 @@ export class TreeValue {
       next = u32At(this.#payload, 9);
       at += ID_BYTES;
     }
-    if ((flags & HAS_ENDS) !== 0) {
-      this.nextEndMs = u64At(this.#payload, at);
+    if ((flags & HAS_EXPIRIES) !== 0) {
+      this.nextExpiryMs = u64At(this.#payload, at);
       at += 8;
     }
     this.pages = new ValuePages(store, slot, this.id, next, (flags & HAS_OVERFLOW_PAGES) !== 0);
@@ -154,20 +154,22 @@ export class TreeValue {
     while (trees > 1 && this.countOf(trees - 1) === 0) trees -= 1;
     out.reset();
     out.u8(
-      (id === 0 ? 0 : HAS_PAGES) | (pages.hasRests ? HAS_OVERFLOW_PAGES : 0) | (this.nextEndMs === 0 ? 0 : HAS_ENDS),
+      (id === 0 ? 0 : HAS_PAGES) |
+        (pages.hasOverflowPages ? HAS_OVERFLOW_PAGES : 0) |
+        (this.nextExpiryMs === 0 ? 0 : HAS_EXPIRIES),
     );
     if (id !== 0) {
       out.u64(id);
       out.u32(pages.next);
     }
-    if (this.nextEndMs !== 0) out.u64(this.nextEndMs);
+    if (this.nextExpiryMs !== 0) out.u64(this.nextExpiryMs);
     out.u8(trees);
     for (let i = 0; i < trees; i += 1) this.#writeTree(i);
     out.bytes(this.added);
     // Copy a payload that fills `out` exactly: a view of an entire buffer would be assumed to own it, and be kept
     // without a copy.
     const payload = out.length === out.raw.length ? out.copy() : out.view();
-    return { payload, id, pages: pages.changes, edits: pages.edits, cut: pages.cut };
+    return { payload, id, pages: pages.changes, edits: pages.edits, unlinked: pages.unlinked };
   }
 
   #writeTree(number: number): void {
@@ -188,9 +190,9 @@ export const idOf = (payload: Uint8Array): number =>
   ((payload[0] as number) & HAS_PAGES) === 0 ? 0 : u64At(payload, 1);
 
 /** Returns the earliest element expiry in a head row, or 0 if no element has a TTL. */
-export function nextEndOf(payload: Uint8Array): number {
+export function nextExpiryOf(payload: Uint8Array): number {
   const flags = payload[0] as number;
-  if ((flags & HAS_ENDS) === 0) return 0;
+  if ((flags & HAS_EXPIRIES) === 0) return 0;
   return u64At(payload, (flags & HAS_PAGES) === 0 ? 1 : 1 + ID_BYTES);
 }
 
@@ -216,7 +218,7 @@ export function rootsOf(payload: Uint8Array): Root[] {
   const input = new ByteReader(payload);
   const flags = input.u8();
   if ((flags & HAS_PAGES) !== 0) input.take(ID_BYTES);
-  if ((flags & HAS_ENDS) !== 0) input.u64();
+  if ((flags & HAS_EXPIRIES) !== 0) input.u64();
   const roots: Root[] = [];
   for (let i = 0, trees = input.u8(); i < trees; i += 1) {
     const length = input.u16();
@@ -236,13 +238,15 @@ export function withNextPage(payload: Uint8Array, next: number): Uint8Array {
 export const hasClaimPage = (payload: Uint8Array): boolean => ((payload[0] as number) & HAS_CLAIM_PAGE) !== 0;
 
 /** Returns the pages that a head row references directly. All other pages of the collection are reachable from them. */
-export function valuePages(payload: Uint8Array): CutPage[] {
+export function valuePages(payload: Uint8Array): UnlinkedPage[] {
   const flags = payload[0] as number;
   if ((flags & HAS_PAGES) === 0) return [];
   // Garbage collection deletes the first page last, so the id stays claimed until all other pages are gone.
-  const pages: CutPage[] = hasClaimPage(payload) ? [{ page: CLAIM_PAGE, hasMore: false, hasRests: false }] : [];
+  const pages: UnlinkedPage[] = hasClaimPage(payload)
+    ? [{ page: CLAIM_PAGE, hasMore: false, hasOverflowPages: false }]
+    : [];
   for (const { page, leaf } of rootsOf(payload)) {
-    if (leaf === undefined) pages.push({ page, hasMore: true, hasRests: (flags & HAS_OVERFLOW_PAGES) !== 0 });
+    if (leaf === undefined) pages.push({ page, hasMore: true, hasOverflowPages: (flags & HAS_OVERFLOW_PAGES) !== 0 });
     else pages.push(...pagesBelow(leaf, false));
   }
   return pages;

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { bytesEqual, latin1, latin1Bytes, slot } from "../base/index.ts";
 import {
-  eachTogether,
+  ElementBatch,
+  forEachMerged,
   hashMember,
-  MemberList,
   type PageStore,
   pagesBelow,
   type Shape,
@@ -37,7 +37,7 @@ class Stored {
     const result = run(value.tree(0), value);
     const isSame = before.every(([page, copy]) => bytesEqual(page, copy));
     expect(isSame, "pages that others have seen stay as they are").toBe(true);
-    const { payload, pages, edits, cut } = value.save();
+    const { payload, pages, edits, unlinked: cut } = value.save();
     this.#payload = payload.slice();
     for (const [number, page] of pages) {
       if (page === null) this.pages.delete(number);
@@ -48,8 +48,8 @@ class Stored {
       // Apply the edit in place, between other bytes.
       const buffer = new Uint8Array(Math.max(edit.before, edit.after) + 7).fill(0xee);
       buffer.set(page);
-      edit.makeIn(buffer);
-      const made = edit.madeOf(page);
+      edit.applyInPlace(buffer);
+      const made = edit.applyToCopy(page);
       expect([made.length, bytesEqual(buffer.subarray(0, edit.after), made)]).toEqual([edit.after, true]);
       this.pages.set(edit.number, made);
     }
@@ -57,9 +57,9 @@ class Stored {
     return result;
   }
 
-  #clear(cut: readonly { page: number; hasMore: boolean; hasRests: boolean }[]): void {
-    for (const { page, hasMore, hasRests } of cut) {
-      if (hasMore) this.#clear(pagesBelow(this.pages.get(page) as Uint8Array, hasRests));
+  #clear(cut: readonly { page: number; hasMore: boolean; hasOverflowPages: boolean }[]): void {
+    for (const { page, hasMore, hasOverflowPages } of cut) {
+      if (hasMore) this.#clear(pagesBelow(this.pages.get(page) as Uint8Array, hasOverflowPages));
       expect(this.pages.delete(page), "a page is cleared once").toBe(true);
     }
   }
@@ -172,8 +172,8 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("a tree ordered by key matches a map (seed %
 const VALUE_LENGTH = 5;
 
 /** Builds elements from text: a one-byte key, followed by the tail. */
-function listedFrom(members: readonly string[], values?: ReadonlyMap<string, string>): MemberList {
-  const list = new MemberList(1, 8, VALUE_LENGTH);
+function listedFrom(members: readonly string[], values?: ReadonlyMap<string, string>): ElementBatch {
+  const list = new ElementBatch(1, 8, VALUE_LENGTH);
   for (const member of members)
     list.add(latin1Bytes(member.slice(0, 1)), latin1Bytes(member.slice(1)), latin1Bytes(values?.get(member) ?? ""));
   return list;
@@ -228,7 +228,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])("batch inserts and removals match a map (see
           if (tree.follow(otherTree)) found.push(latin1(tree.key) + latin1(tree.tail));
         expect(found).toEqual(others.filter((one) => model.has(one)).sort());
         const all: string[] = [];
-        eachTogether([tree, otherTree], (having) => {
+        forEachMerged([tree, otherTree], (having) => {
           const at = [tree, otherTree][having[0] as number] as Tree;
           all.push(`${having.length}${latin1(at.key)}${latin1(at.tail)}`);
         });

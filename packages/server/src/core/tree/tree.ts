@@ -1,6 +1,6 @@
 import { assert, EMPTY_BYTES } from "../base/index.ts";
 import { INNER_BYTES } from "./cursor.ts";
-import type { MemberList } from "./member-list.ts";
+import type { ElementBatch } from "./member-list.ts";
 import {
   bodyAt,
   emptyPage,
@@ -57,7 +57,7 @@ export class Tree extends TreeWithRemoval {
   }
 
   /** Bulk-loads the tree, which must be empty. `order` lists the element indexes in tree order. */
-  fill(members: MemberList, order: Uint32Array): void {
+  fill(members: ElementBatch, order: Uint32Array): void {
     assert(this.count === 0, "only an empty tree is filled");
     this.put(this.rootNumber, new TreeBuilder(this.pages, this.shape).build(members, order));
     this.count = members.count;

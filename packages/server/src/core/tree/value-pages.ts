@@ -29,19 +29,19 @@ const MISSING = new PageMissing("a page is not in memory");
 /**
  * The root of an unlinked subtree. It is garbage-collected later, because finding its descendants requires reading it.
  */
-export interface CutPage {
+export interface UnlinkedPage {
   readonly page: number;
   /** True if the page may reference children or overflow pages, so that it must be read before it is deleted. */
   readonly hasMore: boolean;
   /** True if leaves of the subtree may have overflow pages. */
-  readonly hasRests: boolean;
+  readonly hasOverflowPages: boolean;
 }
 
 export function missPage(): never {
   throw MISSING;
 }
 
-const NO_PAGES: readonly CutPage[] = [];
+const NO_PAGES: readonly UnlinkedPage[] = [];
 const NO_CHANGES: ReadonlyMap<number, Uint8Array | null> = new Map();
 
 /**
@@ -56,9 +56,9 @@ export class ValuePages {
   /** The number of the next new page. */
   next: number;
   /** True if some leaves may have overflow pages, so that leaves must be read before they are deleted. */
-  hasRests: boolean;
+  hasOverflowPages: boolean;
   #changes: Map<number, Uint8Array | null> | undefined = undefined;
-  cut: readonly CutPage[] = NO_PAGES;
+  unlinked: readonly UnlinkedPage[] = NO_PAGES;
   /**
    * Pending edits of pages that are not in `changes`. Reading such a page again yields a copy with the edits applied.
    */
@@ -66,12 +66,12 @@ export class ValuePages {
   /** True if a pending edit adds an entry to an inner page. */
   hasNewEntries = false;
 
-  constructor(store: PageStore, slot: Slot, id: number, next: number, hasRests: boolean) {
+  constructor(store: PageStore, slot: Slot, id: number, next: number, hasOverflowPages: boolean) {
     this.#store = store;
     this.#slot = slot;
     this.#id = id;
     this.next = next;
-    this.hasRests = hasRests;
+    this.hasOverflowPages = hasOverflowPages;
   }
 
   /** New and rewritten pages. Null marks a deleted page. */
@@ -120,7 +120,7 @@ export class ValuePages {
   /** Returns a copy of the page with its pending edits applied, or undefined if it has none. */
   edited(number: number, page: Uint8Array): Uint8Array | undefined {
     let changed: Uint8Array | undefined;
-    for (const edit of this.edits) if (edit.number === number) changed = edit.madeOf(changed ?? page);
+    for (const edit of this.edits) if (edit.number === number) changed = edit.applyToCopy(changed ?? page);
     return changed;
   }
 
@@ -141,7 +141,7 @@ export class ValuePages {
   }
 
   addOverflowPage(rest: Uint8Array): number {
-    this.hasRests = true;
+    this.hasOverflowPages = true;
     return this.add(rest);
   }
 
@@ -171,14 +171,14 @@ export class ValuePages {
 
   /** Unlinks the subtree with this root, for later garbage collection. */
   unlink(number: number, level: number): void {
-    const { hasRests } = this;
-    if (this.cut === NO_PAGES) this.cut = [];
-    (this.cut as CutPage[]).push({ page: number, hasMore: level > 0 || hasRests, hasRests });
+    const { hasOverflowPages } = this;
+    if (this.unlinked === NO_PAGES) this.unlinked = [];
+    (this.unlinked as UnlinkedPage[]).push({ page: number, hasMore: level > 0 || hasOverflowPages, hasOverflowPages });
   }
 
   /** Deletes the overflow pages of a range of entries that are being removed. */
   deleteOverflowPages(page: Uint8Array, first: number, end: number): void {
-    if (!this.hasRests) return;
+    if (!this.hasOverflowPages) return;
     for (let i = first; i < end; i += 1) {
       const rest = overflowPageAt(page, i);
       if (rest !== 0) this.delete(rest);
@@ -187,13 +187,13 @@ export class ValuePages {
 }
 
 /** Returns the children and overflow pages that an unlinked page references, for garbage collection. */
-export function pagesBelow(page: Uint8Array, hasRests: boolean): CutPage[] {
+export function pagesBelow(page: Uint8Array, hasOverflowPages: boolean): UnlinkedPage[] {
   const level = levelOf(page);
-  const below: CutPage[] = [];
+  const below: UnlinkedPage[] = [];
   for (let i = 0, entries = entriesOf(page); i < entries; i += 1) {
     const rest = overflowPageAt(page, i);
-    if (rest !== 0) below.push({ page: rest, hasMore: false, hasRests: false });
-    if (level > 0) below.push({ page: childAt(page, i), hasMore: level > 1 || hasRests, hasRests });
+    if (rest !== 0) below.push({ page: rest, hasMore: false, hasOverflowPages: false });
+    if (level > 0) below.push({ page: childAt(page, i), hasMore: level > 1 || hasOverflowPages, hasOverflowPages });
   }
   return below;
 }

@@ -2,9 +2,9 @@ import { expect, test } from "vitest";
 import {
   type GroupId,
   groupId,
+  LEVEL_1,
   LEVEL_2,
   LEVEL_3,
-  LEVEL_FIRST,
   LEVEL_NEWEST,
   META_GROUP,
   type NodeId,
@@ -35,7 +35,7 @@ class Side {
       group,
       leads: name === "a",
       accepts: true,
-      machine: { level: LEVEL_FIRST },
+      machine: { level: LEVEL_1 },
     }));
     const submitWrite = (request: Request): number => this.raised.push(request);
     const replicas = new Map(
@@ -43,14 +43,14 @@ class Side {
     );
     const nodes = new Map(["a", "b", "c"].map((each) => [idOf(each), { id: idOf(each), name: each }]));
     const current = { nodes, shards: [{ group: groupId(1) }] } as unknown as ClusterMap;
-    const site = {
+    const dependencies = {
       env: { random32: () => 7, monotonicMs: () => this.nowMs },
       self: idOf(name),
       links: { isUp: (node: NodeId) => this.up.has(node) },
       map: { current },
       replicas: replicas as unknown as ReadonlyMap<GroupId, Replica>,
     };
-    this.upgrade = new Upgrade(site, new DirectoryLevels(marks, (next) => this.marks.push(next), newest));
+    this.upgrade = new Upgrade(dependencies, new DirectoryLevels(marks, (next) => this.marks.push(next), newest));
   }
 
   finish(...without: string[]): string | undefined {

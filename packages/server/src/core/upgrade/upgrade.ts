@@ -1,11 +1,11 @@
-import { ByteWriter, type GroupId, LEVEL_FIRST, type Level, META_GROUP, mark, type NodeId } from "../base/index.ts";
+import { ByteWriter, type GroupId, LEVEL_1, type Level, META_GROUP, mark, type NodeId } from "../base/index.ts";
 import type { CurrentMap, DirectoryLevels, NodeInfo, NodeLevels } from "../cluster/index.ts";
 import type { Env, PeerLinks } from "../env/index.ts";
 import { encodeLevel, InternalRequest, RAISE_LEVEL } from "../machine/index.ts";
 import type { Replica } from "../replica/index.ts";
 
 /** The parts of the node that `Upgrade` depends on. */
-export interface Surroundings {
+export interface UpgradeDependencies {
   readonly self: NodeId;
   readonly links: Pick<PeerLinks, "isUp">;
   readonly map: CurrentMap;
@@ -31,7 +31,7 @@ const AWAY_MS = 3_000;
  * it (`peer/levels.ts`). If it returns with this version, it marks its directory before it receives any message.
  */
 export class Upgrade {
-  readonly #at: Surroundings;
+  readonly #at: UpgradeDependencies;
   readonly #directory: DirectoryLevels;
   /** The levels that each node last reported. The value is undefined for a running node that predates format levels. */
   readonly #said: Map<NodeId, NodeLevels | undefined> = new Map();
@@ -41,7 +41,7 @@ export class Upgrade {
   /** When the link to each previously connected node last went down. */
   readonly #missedMs: Map<NodeId, number> = new Map();
 
-  constructor(at: Surroundings, directory: DirectoryLevels) {
+  constructor(at: UpgradeDependencies, directory: DirectoryLevels) {
     this.#at = at;
     this.#directory = directory;
     this.#startedMs = at.env.monotonicMs();
@@ -54,14 +54,14 @@ export class Upgrade {
   }
 
   #inForce(): Level {
-    let level = LEVEL_FIRST;
+    let level = LEVEL_1;
     for (const { machine } of this.#at.replicas.values()) level = Math.max(level, machine.level);
     return level;
   }
 
   /** Returns a level that the node is known to support, or undefined until the node has reported its version. */
   levelOf(node: NodeId): Level | undefined {
-    if (this.#said.has(node)) return this.#said.get(node)?.newest ?? LEVEL_FIRST;
+    if (this.#said.has(node)) return this.#said.get(node)?.newest ?? LEVEL_1;
     const { newest, marks } = this.#directory;
     // Nodes below `least` are refused when they connect.
     return marks.least >= newest ? newest : undefined;
@@ -117,7 +117,7 @@ export class Upgrade {
       return `${name} cannot be reached: start it, or, if it will never come back, add --without ${name}`;
     }
     if (!this.#said.has(id)) return `${name} has only just connected: try again`;
-    const newest = this.#said.get(id)?.newest ?? LEVEL_FIRST;
+    const newest = this.#said.get(id)?.newest ?? LEVEL_1;
     if (newest >= this.#directory.newest) return undefined;
     return `${name} runs an older version of sherd: start this one there`;
   }
@@ -128,7 +128,7 @@ export class Upgrade {
    */
   obstacleTo(level: Level): string | undefined {
     const others = [...this.#at.map.current.nodes.values()].filter(({ id }) => id !== this.#at.self);
-    const old = others.find(({ id }) => this.#said.has(id) && (this.#said.get(id)?.newest ?? LEVEL_FIRST) < level);
+    const old = others.find(({ id }) => this.#said.has(id) && (this.#said.get(id)?.newest ?? LEVEL_1) < level);
     if (old !== undefined) {
       return `${old.name} runs an older version of sherd: start this one there, then run \`sherd cluster upgrade --finish\``;
     }
@@ -137,8 +137,7 @@ export class Upgrade {
       const { name } = away;
       return `${name} has not been seen for a while and may run an older version of sherd: start it, or, if it will never come back, run \`sherd cluster upgrade --finish --without ${name}\``;
     }
-    const isMarked = (id: NodeId): boolean =>
-      !this.#said.has(id) || (this.#said.get(id)?.marked ?? LEVEL_FIRST) >= level;
+    const isMarked = (id: NodeId): boolean => !this.#said.has(id) || (this.#said.get(id)?.marked ?? LEVEL_1) >= level;
     if (this.#directory.marks.marked >= level && others.every(({ id }) => isMarked(id))) return undefined;
     return "the cluster's upgrade is not finished: run `sherd cluster upgrade --finish`";
   }
@@ -174,12 +173,12 @@ export class Upgrade {
     const { self } = this.#at;
     const { newest, marks } = this.#directory;
     let marked = newest;
-    let inForce = LEVEL_FIRST;
+    let inForce = LEVEL_1;
     for (const node of this.#at.map.current.nodes.keys()) {
-      const said = node === self ? { ...marks, inForce: LEVEL_FIRST } : this.#said.get(node);
-      inForce = Math.max(inForce, said?.inForce ?? LEVEL_FIRST);
+      const said = node === self ? { ...marks, inForce: LEVEL_1 } : this.#said.get(node);
+      inForce = Math.max(inForce, said?.inForce ?? LEVEL_1);
       const isLeftOut = marks.without.includes(node) && !this.#at.links.isUp(node);
-      marked = Math.min(marked, Math.max(said?.marked ?? LEVEL_FIRST, isLeftOut ? marks.least : LEVEL_FIRST));
+      marked = Math.min(marked, Math.max(said?.marked ?? LEVEL_1, isLeftOut ? marks.least : LEVEL_1));
     }
     return Math.min(newest, Math.max(marked, inForce));
   }

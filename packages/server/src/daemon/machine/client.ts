@@ -1,6 +1,6 @@
 import type { SecureContextOptions } from "node:tls";
 import { type ErrorCode, errorCatalogue, SherdError } from "../../core/base/index.ts";
-import { askHttp, type HttpAnswer } from "../http-request.ts";
+import { type HttpReply, sendHttpRequest } from "../http-request.ts";
 import { STOP_MS_MAX } from "../limits.ts";
 import { socketText } from "../ports.ts";
 import { type AgentCall, type AgentCalls, REPLY_BYTES_MAX } from "./protocol.ts";
@@ -26,16 +26,16 @@ export async function requestAgent<Call extends AgentCall>(
   tls?: SecureContextOptions,
 ): Promise<AgentCalls[Call]["reply"]> {
   const where = formatAgentAddress(machine);
-  let reply: HttpAnswer;
+  let reply: HttpReply;
   try {
-    reply = await askHttp({
+    reply = await sendHttpRequest({
       ...machine,
       path: `/${call}`,
       headers: { "content-type": "application/json" },
       post: JSON.stringify(request),
       tls,
       timeoutMs: call === "list" ? LIST_MS_MAX : REPLY_MS_MAX,
-      answerBytesMax: REPLY_BYTES_MAX,
+      replyBytesMax: REPLY_BYTES_MAX,
     });
   } catch (cause) {
     throw new SherdError("SHERD_MACHINE_UNREACHABLE", `${where}: ${(cause as Error).message}.`, { cause });

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { addressesOf, type ClusterFileNode } from "../cluster-file.ts";
 import type { RunFile } from "../data-directory.ts";
-import { hasBegun, wasRemoved } from "../identity.ts";
+import { isBootstrapped, wasRemoved } from "../identity.ts";
 import { STOP_MS_MAX } from "../limits.ts";
 import { describeExit, EXIT_REFUSED, Supervision, type SupervisionLimits } from "../supervision.ts";
 import { HostedProcess, type ProcessOptions } from "./hosted-process.ts";
@@ -122,7 +122,7 @@ export class HostedNode {
       addresses: addressesOf(node),
       state: this.#stateWith(run),
       pid: this.#process.pid,
-      begun: hasBegun(directory),
+      begun: isBootstrapped(directory),
       ...(!this.running && wasRemoved(directory) && { removed: true }),
       failures: this.#supervision.failures(performance.now()),
       problem: run?.waitsFor ?? this.#problem,

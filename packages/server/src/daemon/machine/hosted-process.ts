@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { SherdError } from "../../core/base/index.ts";
-import { askLockHolder, type LockHolder, usesDirectory } from "../../platform/disk/index.ts";
+import { type LockHolder, probeLockHolder, usesDirectory } from "../../platform/disk/index.ts";
 import type { RunFile } from "../data-directory.ts";
 import { dataPaths } from "../identity.ts";
 import { WATCH_MS } from "../limits.ts";
@@ -64,7 +64,7 @@ export class HostedProcess {
    */
   async poll(): Promise<boolean> {
     const child = this.#child;
-    const holder = await askLockHolder(this.#options.directory, REPLY_MS_MAX);
+    const holder = await probeLockHolder(this.#options.directory, REPLY_MS_MAX);
     if (child !== this.#child) return false;
     const before = this.#holder;
     this.#holder = holder;

@@ -13,7 +13,7 @@ export interface CandidateHost {
 /** A node, and the index of the host that it is placed on. */
 export interface PlacedNode {
   readonly node: ClusterFileNode;
-  readonly site: number;
+  readonly dependencies: number;
 }
 
 /**
@@ -27,12 +27,12 @@ export function placeNodes(
   ports: Readonly<Record<PortName, number>>,
 ): PlacedNode[] {
   const taken = new Map(sites.map(({ host }) => [host, new Set<number>()]));
-  for (const site of sites) for (const port of site.taken) taken.get(site.host)?.add(port);
+  for (const dependencies of sites) for (const port of dependencies.taken) taken.get(dependencies.host)?.add(port);
   return Array.from({ length: Math.max(sites.length, replicas) }, (_, at) => {
-    const site = at % sites.length;
-    const { host } = sites[site] as CandidateHost;
+    const dependencies = at % sites.length;
+    const { host } = sites[dependencies] as CandidateHost;
     const free = freePorts(ports, taken.get(host) as Set<number>);
-    return { node: { name: `node-${at + 1}`, host, ...free }, site };
+    return { node: { name: `node-${at + 1}`, host, ...free }, dependencies };
   });
 }
 

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { TlsIdentity, type TlsPort } from "../../platform/tls/index.ts";
 import { type IssuedFiles, TestAuthority } from "../../platform/tls/testing/authority.ts";
 import { checkClusterFile } from "../cluster-file.ts";
-import { askHttp } from "../http-request.ts";
+import { sendHttpRequest } from "../http-request.ts";
 import { type AgentAddress, requestAgent } from "./client.ts";
 import { HostAgent } from "./host-agent.ts";
 import { type AgentCalls, REQUEST_BYTES_MAX } from "./protocol.ts";
@@ -46,7 +46,7 @@ async function service(tls?: TlsPort): Promise<{ address: AgentAddress; storage:
 }
 
 const post = (address: AgentAddress, path: string, body: string, headers: Record<string, string> = {}) =>
-  askHttp({ ...address, path, post: body, headers, timeoutMs: 20_000, answerBytesMax: 10_000 });
+  sendHttpRequest({ ...address, path, post: body, headers, timeoutMs: 20_000, replyBytesMax: 10_000 });
 
 test("names that would escape the storage directory are rejected", async () => {
   const { address, storage } = await service();
@@ -74,8 +74,8 @@ test("browser, oversized, truncated and unknown requests are rejected", async ()
     status: 400,
   });
   expect(await post(address, "/constructor", "{}")).toMatchObject({ status: 404 });
-  const get = { ...address, path: "/list", timeoutMs: 20_000, answerBytesMax: 10_000 };
-  expect(await askHttp(get)).toMatchObject({ status: 405 });
+  const get = { ...address, path: "/list", timeoutMs: 20_000, replyBytesMax: 10_000 };
+  expect(await sendHttpRequest(get)).toMatchObject({ status: 405 });
   expect(said).toEqual([]);
 });
 

@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
 import { type Document, isMap, isScalar, type ParsedNode } from "yaml";
 import { readTextFile } from "../../platform/text-file.ts";
-import { oddityOf } from "../../platform/unseen.ts";
+import { hiddenDifferenceOf } from "../../platform/unseen.ts";
 import { YamlText } from "../yaml-text.ts";
 import { nearest } from "./nearest.ts";
 import { fromText, isValue, resolvePath, type Validated, validate } from "./schema.ts";
@@ -78,7 +78,7 @@ function validateNode(name: SettingName, node: ParsedNode | null, document: Docu
 }
 
 export function unknownSetting(text: string, command: CommandName): string {
-  const oddity = oddityOf(text);
+  const oddity = hiddenDifferenceOf(text);
   if (oddity !== undefined) return `unknown setting ${JSON.stringify(text)}: ${oddity}`;
   const meant = nearest(text, settingNames(command));
   return `unknown setting ${JSON.stringify(text)}${meant === undefined ? "" : `; did you mean ${meant}?`}`;

@@ -1,5 +1,5 @@
 import { SherdError } from "../../core/base/index.ts";
-import { oddityOf } from "../../platform/unseen.ts";
+import { hiddenDifferenceOf } from "../../platform/unseen.ts";
 import { userPath } from "../../platform/user-path.ts";
 import { PASSWORD_VARIABLE, SIDE_VARIABLES, USER_VARIABLE } from "../credential-variables.ts";
 import { type ConfigFile, readConfigFile, unknownSetting } from "./file.ts";
@@ -101,7 +101,7 @@ export function resolveSettings(given: Given): Resolved {
 
 /** Warns about suspicious characters in a secret. Secrets are never printed, so the user could not see them later. */
 function secretWarnings({ name, value, source }: EffectiveSetting): string[] {
-  const oddity = SETTINGS[name].secret === true && typeof value === "string" ? oddityOf(value) : undefined;
+  const oddity = SETTINGS[name].secret === true && typeof value === "string" ? hiddenDifferenceOf(value) : undefined;
   return oddity === undefined ? [] : [`${sourceText(source)}: ${name} may contain an unintended character: ${oddity}`];
 }
 

@@ -28,7 +28,7 @@ export const GRPC_CONNECTIONS_MAX = 4_096;
 export const STREAMS_PER_CONNECTION_MAX = 256;
 /** The keepalive interval. A connection whose client does not answer the ping is closed. */
 export const KEEPALIVE_MS = 20_000;
-export const KEEPALIVE_ANSWER_MS = 10_000;
+export const KEEPALIVE_REPLY_MS = 10_000;
 /**
  * A value slightly over the limit is received and gets a clear error. grpc-js itself rejects messages above this size.
  */

@@ -10,8 +10,8 @@ import { Health } from "./health.ts";
 import { addKvStore } from "./kvstore.ts";
 import {
   GRPC_CONNECTIONS_MAX,
-  KEEPALIVE_ANSWER_MS,
   KEEPALIVE_MS,
+  KEEPALIVE_REPLY_MS,
   RECEIVE_BYTES_MAX,
   STREAMS_PER_CONNECTION_MAX,
 } from "./limits.ts";
@@ -39,7 +39,7 @@ export async function startGrpc(node: NodeApi, options: GrpcOptions): Promise<Fr
     "grpc.max_send_message_length": -1,
     "grpc.max_concurrent_streams": STREAMS_PER_CONNECTION_MAX,
     "grpc.keepalive_time_ms": KEEPALIVE_MS,
-    "grpc.keepalive_timeout_ms": KEEPALIVE_ANSWER_MS,
+    "grpc.keepalive_timeout_ms": KEEPALIVE_REPLY_MS,
   });
   const calls = new Calls(node, options);
   addKvStore(server, calls);

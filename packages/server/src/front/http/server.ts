@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Access } from "../../core/access/index.ts";
 import { utf8Bytes } from "../../core/base/index.ts";
-import { firstIdOf } from "../../core/cluster/index.ts";
+import { originalIdOf } from "../../core/cluster/index.ts";
 import { type CommandSpec, commandByName } from "../../core/command/index.ts";
 import { type NodeApi, type StatusModel, toNodeStatus } from "../../core/node/index.ts";
 import { refusalOf } from "../credentials.ts";
@@ -111,7 +111,7 @@ function serveMetrics(node: NodeApi, metrics: NonNullable<HttpOptions["metrics"]
     },
     (error: unknown) => {
       // A failure of monitoring must not crash the node.
-      node.complain("metrics", "the metrics could not be collected", { path: "/metrics", error: String(error) });
+      node.warnRateLimited("metrics", "the metrics could not be collected", { path: "/metrics", error: String(error) });
       send(response, 500, "text/plain", "the metrics could not be collected; see the node's log\n");
     },
   );
@@ -124,7 +124,7 @@ function statusBody(node: NodeApi): Record<string, unknown> {
   return {
     ...toNodeStatus(model),
     keys: model.keysLed,
-    firstClusterId: firstIdOf(node.map),
+    firstClusterId: originalIdOf(node.map),
     map: {
       clusterId,
       version,

@@ -51,6 +51,6 @@ export const TLS: readonly MetricDefinition[] = [
     help: "TLS handshakes in progress.",
     labels: ["ports"],
     collect: (scrape) =>
-      perCertificate(scrape, ({ handshakesUnderWay }, ports) => [{ labels: { ports }, value: handshakesUnderWay }]),
+      perCertificate(scrape, ({ handshakesInFlight }, ports) => [{ labels: { ports }, value: handshakesInFlight }]),
   },
 ];

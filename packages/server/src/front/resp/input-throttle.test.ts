@@ -1,7 +1,7 @@
 import { Socket } from "node:net";
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { INPUT_TURN_BYTES_MAX, INPUT_TURN_SOCKETS_MAX } from "../../core/base/index.ts";
+import { INPUT_ITERATION_BYTES_MAX, INPUT_ITERATION_SOCKETS_MAX } from "../../core/base/index.ts";
 import { InputThrottle, type ThrottledSocket } from "./input-throttle.ts";
 import { TcpClientSocket } from "./socket.ts";
 
@@ -24,9 +24,9 @@ const sockets = (count: number): FakeSocket[] => Array.from({ length: count }, (
 
 test("above the input limit of an iteration, sockets are paused, and later resumed in FIFO order", async () => {
   const inflow = new InputThrottle();
-  const fit = sockets(INPUT_TURN_BYTES_MAX / CHUNK_BYTES);
+  const fit = sockets(INPUT_ITERATION_BYTES_MAX / CHUNK_BYTES);
   for (const socket of fit) inflow.arrived(socket, CHUNK_BYTES);
-  const late = sockets(2 * INPUT_TURN_SOCKETS_MAX + 1);
+  const late = sockets(2 * INPUT_ITERATION_SOCKETS_MAX + 1);
   for (const socket of late) {
     inflow.arrived(socket, CHUNK_BYTES);
     // One more chunk had already been read.
@@ -36,7 +36,7 @@ test("above the input limit of an iteration, sockets are paused, and later resum
   const waiting = (): number => late.filter(({ waits }) => waits).length;
   expect(waiting()).toBe(late.length);
   await setImmediate();
-  expect(late.findIndex(({ waits }) => waits)).toBe(INPUT_TURN_SOCKETS_MAX);
+  expect(late.findIndex(({ waits }) => waits)).toBe(INPUT_ITERATION_SOCKETS_MAX);
   await setImmediate();
   expect(waiting()).toBe(1);
   await setImmediate();
@@ -46,7 +46,7 @@ test("above the input limit of an iteration, sockets are paused, and later resum
 test("small commands are never kept waiting", () => {
   const inflow = new InputThrottle();
   const [large, small] = sockets(2) as [FakeSocket, FakeSocket];
-  inflow.arrived(large, INPUT_TURN_BYTES_MAX + 1);
+  inflow.arrived(large, INPUT_ITERATION_BYTES_MAX + 1);
   inflow.arrived(small, 100);
   expect([large.waits, small.waits]).toEqual([true, false]);
 });

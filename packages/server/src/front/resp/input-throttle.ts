@@ -1,4 +1,4 @@
-import { INPUT_TURN_BYTES_MAX, INPUT_TURN_SOCKETS_MAX } from "../../core/base/index.ts";
+import { INPUT_ITERATION_BYTES_MAX, INPUT_ITERATION_SOCKETS_MAX } from "../../core/base/index.ts";
 
 /** Chunks below this size hold small commands, and are not counted. */
 const COUNTED_CHUNK_BYTES_MIN = 8 * 1024;
@@ -23,7 +23,7 @@ export class InputThrottle {
     if (bytes < COUNTED_CHUNK_BYTES_MIN) return;
     this.#iterationBytes += bytes;
     this.#scheduleReset();
-    if (this.#iterationBytes <= INPUT_TURN_BYTES_MAX || this.#deferred.has(socket)) return;
+    if (this.#iterationBytes <= INPUT_ITERATION_BYTES_MAX || this.#deferred.has(socket)) return;
     this.#deferred.add(socket);
     socket.defer();
   }
@@ -39,7 +39,7 @@ export class InputThrottle {
     this.#iterationBytes = 0;
     let count = 0;
     for (const socket of this.#deferred) {
-      if (count === INPUT_TURN_SOCKETS_MAX) break;
+      if (count === INPUT_ITERATION_SOCKETS_MAX) break;
       count += 1;
       this.#deferred.delete(socket);
       socket.undefer();

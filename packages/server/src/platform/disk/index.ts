@@ -11,10 +11,10 @@
  */
 export { openPlatformDisk } from "./disk.ts";
 export {
-  askLockHolder,
   type DirectoryLock,
   type LockHolder,
   lockDirectory,
   lockHolder,
+  probeLockHolder,
   usesDirectory,
 } from "./lock.ts";

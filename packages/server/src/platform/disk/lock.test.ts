@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
-import { askLockHolder, lockDirectory, lockHolder, usesDirectory } from "./index.ts";
+import { lockDirectory, lockHolder, probeLockHolder, usesDirectory } from "./index.ts";
 import { bundle } from "./testing/bundle.ts";
 
 let built: string;
@@ -75,15 +75,15 @@ test("kill -9 of the holder releases the lock immediately, and its socket is del
 test("a stopped process still holds its lock, and is reported as unresponsive", async () => {
   const first = await start();
   const { pid } = first.child;
-  expect(await askLockHolder(directory, 20_000)).toEqual({ pid, responds: true });
+  expect(await probeLockHolder(directory, 20_000)).toEqual({ pid, responds: true });
   first.child.kill("SIGSTOP");
   await expect(lockDirectory(directory)).rejects.toThrow("SHERD_DATA_IN_USE");
-  expect(await askLockHolder(directory, 100)).toEqual({ pid, responds: false });
+  expect(await probeLockHolder(directory, 100)).toEqual({ pid, responds: false });
   first.child.kill("SIGCONT");
-  expect(await askLockHolder(directory, 20_000)).toEqual({ pid, responds: true });
+  expect(await probeLockHolder(directory, 20_000)).toEqual({ pid, responds: true });
   first.child.kill("SIGKILL");
   await once(first.child, "exit");
-  expect(await askLockHolder(directory, 20_000)).toBeUndefined();
+  expect(await probeLockHolder(directory, 20_000)).toBeUndefined();
 });
 
 test("the holder is distinguished from another process with the same id", async () => {

@@ -67,7 +67,7 @@ export interface LockHolder {
 }
 
 /** Returns the lock holder, and whether it accepted a connection in time. A stopped or hung process does not. */
-export const askLockHolder = (root: string, withinMs: number): Promise<LockHolder | undefined> =>
+export const probeLockHolder = (root: string, withinMs: number): Promise<LockHolder | undefined> =>
   findHolder(root, platformSockets, async (address, pid) => {
     const answer = await probe(address, withinMs);
     return answer === "refused" ? undefined : { pid, responds: answer === "taken" };

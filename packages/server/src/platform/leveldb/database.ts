@@ -1,5 +1,5 @@
 import { assert, type ErrorCode, SherdError } from "../../core/base/index.ts";
-import type { Damage } from "../../core/env/index.ts";
+import type { Corruption } from "../../core/env/index.ts";
 import type { CompactionPolicy } from "./compaction-policy.ts";
 import type { Files } from "./files.ts";
 
@@ -209,7 +209,7 @@ export class Database {
   }
 
   /** The ranges that compactions could not read. Compactions are paused until `resume`. */
-  unreadable(): Damage[] {
+  unreadable(): Corruption[] {
     const count = this.#exports.unreadable();
     if (count === 0) return [];
     const out = this.#out();

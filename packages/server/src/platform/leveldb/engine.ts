@@ -1,6 +1,6 @@
 import { assert, SherdError } from "../../core/base/index.ts";
 import type {
-  Damage,
+  Corruption,
   Engine,
   EngineBatch,
   EngineSnapshot,
@@ -48,7 +48,7 @@ export class LevelEngine implements Engine {
   #watcher: EngineWatcher | undefined;
   /** Notifications that arrived before `watch` was called. */
   #settled = 0;
-  #damages: readonly Damage[] | undefined;
+  #damages: readonly Corruption[] | undefined;
 
   constructor(env: Pick<Env, "fatal">, path: string, transport: Transport) {
     this.#env = env;
@@ -61,7 +61,7 @@ export class LevelEngine implements Engine {
     switch (reply.kind) {
       case "settled":
         this.#settled = reply.log;
-        return this.#watcher?.onSettled(reply.log);
+        return this.#watcher?.onFlushedToTables(reply.log);
       case "damages":
         this.#damages = reply.damages;
         return this.#reportDamages();
@@ -130,7 +130,7 @@ export class LevelEngine implements Engine {
 
   watch(watcher: EngineWatcher): void {
     this.#watcher = watcher;
-    if (this.#settled > 0) watcher.onSettled(this.#settled);
+    if (this.#settled > 0) watcher.onFlushedToTables(this.#settled);
     this.#reportDamages();
   }
 
@@ -138,10 +138,10 @@ export class LevelEngine implements Engine {
     const damages = this.#damages;
     if (this.#watcher === undefined || damages === undefined) return;
     this.#damages = undefined;
-    this.#watcher.onDamage(damages, () => this.#send({ kind: "resume" }));
+    this.#watcher.onCorruption(damages, () => this.#send({ kind: "resume" }));
   }
 
-  settle(done: () => void): void {
+  flushMemtable(done: () => void): void {
     this.#request({ kind: "settle" }, () => done());
   }
 

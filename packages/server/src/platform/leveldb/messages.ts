@@ -1,5 +1,5 @@
 import type { ErrorCode } from "../../core/base/index.ts";
-import type { Damage } from "../../core/env/index.ts";
+import type { Corruption } from "../../core/env/index.ts";
 
 /** A request to the engine's thread. A snapshot is identified by the id of the request that created it. */
 export type Request = { readonly id: number } & (
@@ -37,4 +37,4 @@ export type Reply =
   | { readonly kind: "done"; readonly id: number; readonly lost?: string }
   | { readonly kind: "failed"; readonly id: number; readonly failure: Failure }
   | { readonly kind: "settled"; readonly log: number }
-  | { readonly kind: "damages"; readonly damages: readonly Damage[] };
+  | { readonly kind: "damages"; readonly damages: readonly Corruption[] };

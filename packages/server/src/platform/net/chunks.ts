@@ -15,14 +15,14 @@ const arrivals = new ArrayBuffer(READ_BYTES);
  * relies on `slice` copying, and creating views of them is twice as fast as for a Buffer. With TLS, up to READ_BYTES
  * may still be delivered after the socket is paused.
  */
-export function onLentChunk(socket: Socket, take: (chunk: Uint8Array) => void): void {
+export function onBorrowedChunk(socket: Socket, take: (chunk: Uint8Array) => void): void {
   if (readInto(Buffer.from(arrivals), socket, (count) => take(new Uint8Array(arrivals, 0, count)))) socket.resume();
   else socket.on("data", (chunk) => take(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)));
 }
 
-/** Like `onLentChunk`, but passes copies that the receiver may keep. */
+/** Like `onBorrowedChunk`, but passes copies that the receiver may keep. */
 export function onChunk(socket: Socket, take: (chunk: Uint8Array) => void): void {
-  onLentChunk(socket, (chunk) => take(smallCopy(chunk)));
+  onBorrowedChunk(socket, (chunk) => take(smallCopy(chunk)));
 }
 
 /**

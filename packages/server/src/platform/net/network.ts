@@ -1,8 +1,8 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
-import { Complaints, SherdError } from "../../core/base/index.ts";
+import { RateLimitedLog, SherdError } from "../../core/base/index.ts";
 import type { CloseReason, Connection, ConnectionHandler, Env, Network } from "../../core/env/index.ts";
 import { createTlsServer, dialTls, type TlsIdentity, tlsFailureText } from "../tls/index.ts";
-import { onLentChunk } from "./chunks.ts";
+import { onBorrowedChunk } from "./chunks.ts";
 import { SocketWriter } from "./socket-writer.ts";
 
 export interface PlatformNetworkOptions {
@@ -35,14 +35,14 @@ class NodeNetwork implements PlatformNetwork {
   readonly #server: Server;
   readonly #endHandshakes: () => void;
   readonly #tls: TlsIdentity | undefined;
-  readonly #failures: Complaints;
+  readonly #failures: RateLimitedLog;
   readonly #sockets = new Set<Socket>();
   #accept: ((connection: Connection) => ConnectionHandler) | undefined;
   #port = 0;
 
   constructor(log: Env["log"], tls: TlsIdentity | undefined) {
     this.#tls = tls;
-    this.#failures = new Complaints({ log });
+    this.#failures = new RateLimitedLog({ log });
     // Half-open sockets stay disabled: closing one direction closes the connection.
     const options = { noDelay: true };
     const onSocket = (socket: Socket): void => {
@@ -159,7 +159,7 @@ class NodeConnection implements Connection {
         if (!this.#done) this.#handler.onOpen();
       });
     }
-    onLentChunk(socket, (chunk) => {
+    onBorrowedChunk(socket, (chunk) => {
       if (!this.#done) this.#handler.onData(chunk);
     });
     socket.on("error", (error: NodeJS.ErrnoException) => {

@@ -76,7 +76,7 @@ test("two nodes of one authority: bytes of all sizes, drain, and the end of one 
   await here.until(() => here.reason !== undefined);
   expect(here.received).toEqual([new Uint8Array([3])]);
   expect([here.reason, there.reason]).toEqual(["ended", undefined]);
-  expect(server.tls?.facts).toMatchObject({ handshakes: 1, failedHandshakes: 0, handshakesUnderWay: 0 });
+  expect(server.tls?.facts).toMatchObject({ handshakes: 1, failedHandshakes: 0, handshakesInFlight: 0 });
 });
 
 test("peers find each other over TLS; a node that is gone is noticed at once", async () => {
@@ -138,7 +138,7 @@ test("a client-only, expired or missing certificate is refused; one without key 
     expect(accepted).toBe(0);
   }
   expect(node.lines.some(({ message }) => message.includes("it is for clients only"))).toBe(true);
-  expect(node.tls?.facts).toMatchObject({ handshakes: 0, failedHandshakes: 3, handshakesUnderWay: 0 });
+  expect(node.tls?.facts).toMatchObject({ handshakes: 0, failedHandshakes: 3, handshakesInFlight: 0 });
 
   const unspecified = await place(authority, "u", { usage: "none" });
   const good = new Events();

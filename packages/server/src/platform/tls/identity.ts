@@ -28,7 +28,7 @@ export interface CertificateFacts {
   readonly failedReloads: number;
   readonly handshakes: number;
   readonly failedHandshakes: number;
-  readonly handshakesUnderWay: number;
+  readonly handshakesInFlight: number;
 }
 
 /** A certificate that this node presents, with the CAs that verify others. It is reloaded when its files change. */
@@ -36,13 +36,13 @@ export class TlsIdentity {
   readonly name: string;
   readonly log: TlsLog;
   /** Updated by the servers that use this identity. Their handshakes in flight share the limit TLS_HANDSHAKES_MAX. */
-  readonly counts: { handshakes: number; failedHandshakes: number; handshakesUnderWay: number } = {
+  readonly counts: { handshakes: number; failedHandshakes: number; handshakesInFlight: number } = {
     handshakes: 0,
     failedHandshakes: 0,
-    handshakesUnderWay: 0,
+    handshakesInFlight: 0,
   };
   /** Handshakes in flight by remote address, each limited to TLS_HANDSHAKES_PER_ADDRESS_MAX. */
-  readonly underWayFrom: Map<string, number> = new Map();
+  readonly inFlightByAddress: Map<string, number> = new Map();
   readonly #files: TlsFiles;
   readonly #use: CertificateUse;
   readonly #nowMs: () => number;

@@ -1,6 +1,6 @@
 import type { ServerOpts, Socket } from "node:net";
 import { createServer, type Server, type TLSSocket, type TlsOptions } from "node:tls";
-import { Complaints } from "../../core/base/index.ts";
+import { RateLimitedLog } from "../../core/base/index.ts";
 import { SERVER_AUTH, usagesOf } from "./certificate.ts";
 import type { TlsIdentity } from "./identity.ts";
 import { TLS_HANDSHAKE_MS_MAX, TLS_HANDSHAKES_MAX, TLS_HANDSHAKES_PER_ADDRESS_MAX } from "./limits.ts";
@@ -69,19 +69,19 @@ export function createTlsServer(
  * socket.
  */
 export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort, what: string): () => void {
-  const { counts, underWayFrom } = identity;
-  const complaints = new Complaints(identity);
+  const { counts, inFlightByAddress } = identity;
+  const complaints = new RateLimitedLog(identity);
   /**
    * Handshakes in flight, keyed by both addresses, because `secureConnection` reports another socket object than
    * `connection`.
    */
-  const underWay = new Map<string, Socket>();
+  const inFlight = new Map<string, Socket>();
   const ended = (key: string, address: string): void => {
-    if (!underWay.delete(key)) return;
-    counts.handshakesUnderWay -= 1;
-    const left = (underWayFrom.get(address) as number) - 1;
-    if (left === 0) underWayFrom.delete(address);
-    else underWayFrom.set(address, left);
+    if (!inFlight.delete(key)) return;
+    counts.handshakesInFlight -= 1;
+    const left = (inFlightByAddress.get(address) as number) - 1;
+    if (left === 0) inFlightByAddress.delete(address);
+    else inFlightByAddress.set(address, left);
   };
   const complain = (kind: string, why: string, remote: string | undefined): void => {
     const fields = { code: "SHERD_TLS_HANDSHAKE", remote, kind };
@@ -90,8 +90,8 @@ export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort
 
   server.on("connection", (socket: Socket) => {
     const address = addressOf(socket);
-    const ofAddress = underWayFrom.get(address) ?? 0;
-    const tooMany = tooManyUnderWay(counts.handshakesUnderWay, ofAddress);
+    const ofAddress = inFlightByAddress.get(address) ?? 0;
+    const tooMany = tooManyInFlight(counts.handshakesInFlight, ofAddress);
     if (tooMany !== undefined) {
       // The `tlsClientError` event counts this handshake as failed.
       complain("TOO_MANY", `a connection was closed, ${tooMany}`, socket.remoteAddress);
@@ -99,9 +99,9 @@ export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort
       return;
     }
     const key = ends(socket);
-    underWay.set(key, socket);
-    counts.handshakesUnderWay += 1;
-    underWayFrom.set(address, ofAddress + 1);
+    inFlight.set(key, socket);
+    counts.handshakesInFlight += 1;
+    inFlightByAddress.set(address, ofAddress + 1);
     socket.once("close", () => ended(key, address));
   });
   server.prependListener("secureConnection", (socket: TLSSocket) => {
@@ -125,11 +125,11 @@ export function guardTlsServer(server: Server, { identity, clientAuth }: TlsPort
   const unsubscribe = identity.onChange((certificate) => server.setSecureContext(certificate.options));
   server.once("close", unsubscribe);
   return () => {
-    for (const socket of underWay.values()) socket.destroy();
+    for (const socket of inFlight.values()) socket.destroy();
   };
 }
 
-function tooManyUnderWay(all: number, ofAddress: number): string | undefined {
+function tooManyInFlight(all: number, ofAddress: number): string | undefined {
   if (all >= TLS_HANDSHAKES_MAX) return `${TLS_HANDSHAKES_MAX} TLS handshakes are under way`;
   if (ofAddress < TLS_HANDSHAKES_PER_ADDRESS_MAX) return undefined;
   return `${TLS_HANDSHAKES_PER_ADDRESS_MAX} TLS handshakes from its address are under way`;

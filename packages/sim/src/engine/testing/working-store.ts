@@ -1,6 +1,6 @@
 import { groupId, index, latin1, latin1Bytes, replicaId, SherdError, slot } from "sherd/core/base";
 import type { Engine } from "sherd/core/env";
-import { openStore, type Pins, RowKind, type Space, type Store } from "sherd/core/store";
+import { type Keyspace, openStore, type Pins, RowKind, type Store } from "sherd/core/store";
 import { SimDisk } from "../../disk/index.ts";
 import { SimEnv } from "../../node/env.ts";
 import { SimProcess } from "../../node/process.ts";
@@ -29,7 +29,7 @@ export class WorkingStore {
   error: SherdError | Error | undefined;
   readonly #storage: LevelStorage;
   #store: Store | undefined;
-  #space: Space | undefined;
+  #space: Keyspace | undefined;
 
   /** Without `directTableBytesMin`, all batches go through LevelDB's log. */
   constructor(seed: bigint, directTableBytesMin: number = Number.POSITIVE_INFINITY) {
@@ -68,9 +68,9 @@ export class WorkingStore {
     const env = new SimEnv(world, process, clocks, this.random.stream(`env ${world.nowMs}`));
     process.run(() => {
       openStore(env, this.#engine(process), { cacheBytesMax: 10_000 }, (store) => {
-        env.pass = () => store.pass();
+        env.pass = () => store.runIteration();
         this.#store = store;
-        env.requestPass();
+        env.requestIteration();
       });
     });
     this.wait(() => this.#store !== undefined);
@@ -91,10 +91,12 @@ export class WorkingStore {
   #find(): void {
     const store = this.#store;
     if (store === undefined) return;
-    this.#space = store.spaces[0];
+    this.#space = store.keyspaces[0];
     if (this.#space === undefined) {
       this.process.run(() =>
-        store.createSpace(groupId(1), replicaId(1), new Map(), (space) => store.settle(() => (this.#space = space))),
+        store.createKeyspace(groupId(1), replicaId(1), new Map(), (space) =>
+          store.flushToTables(() => (this.#space = space)),
+        ),
       );
       this.wait(() => this.#space !== undefined);
     }
@@ -106,10 +108,10 @@ export class WorkingStore {
       onDurable: (applied) => {
         this.durable = applied;
       },
-      onSettled: (applied) => {
+      onFlushedToTables: (applied) => {
         this.settled = applied;
       },
-      onDamaged: (error) => this.process.fatal(error),
+      onCorruption: (error) => this.process.fatal(error),
     });
   }
 
@@ -145,7 +147,7 @@ export class WorkingStore {
     const state = new Map(this.states.at(-1));
     const version = this.states.length;
     this.process.run(() => {
-      const space = this.#space as Space;
+      const space = this.#space as Keyspace;
       for (let changes = 1 + random.below(8); changes > 0; changes -= 1) {
         const key = random.pick(KEYS);
         if (random.chance(0.2)) {

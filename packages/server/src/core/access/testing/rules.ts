@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { utf8Bytes } from "../../base/index.ts";
-import { hidePassword } from "../rules.ts";
+import { hashPasswordModifier } from "../rules.ts";
 import type { Secrets } from "../secrets.ts";
 import { changeRules } from "../user.ts";
 
@@ -14,7 +14,7 @@ export const testSecrets: Secrets = {
 export function rulesOf(text: string, before?: string): string {
   const changed = changeRules(
     before,
-    text.split(" ").map((word) => hidePassword(utf8Bytes(word), testSecrets)),
+    text.split(" ").map((word) => hashPasswordModifier(utf8Bytes(word), testSecrets)),
   );
   if ("problem" in changed) throw new Error(changed.problem);
   return changed.rules;

@@ -2,13 +2,13 @@ import { DEFAULT_USER, type User } from "../../access/index.ts";
 import { REDIS_COMPATIBLE_VERSION } from "../../admin/index.ts";
 import { latin1Bytes } from "../../base/index.ts";
 import {
-  type Answers,
   bulkText,
   type ErrorReply,
   err,
   errorReply,
   integer,
   mapOf,
+  type NodeHandlers,
   OK,
   parseInt64,
   quoted,
@@ -92,7 +92,7 @@ function auth(args: readonly Uint8Array[], client: Client, shared: SharedState):
   return OK;
 }
 
-export const authHandlers = (shared: SharedState): Answers<Client> => ({
+export const authHandlers = (shared: SharedState): NodeHandlers<Client> => ({
   auth: (args, client) => auth(args, client, shared),
   hello: (args, client) => hello(args, client, shared),
 });

@@ -1,13 +1,13 @@
 import { DEFAULT_USER } from "../../access/index.ts";
 import { latin1, utf8 } from "../../base/index.ts";
 import {
-  type Answers,
   bulkText,
   err,
   errorReply,
   integer,
   NIL,
   NOT_AN_INTEGER,
+  type NodeHandlers,
   OK,
   ONE,
   parseInt64,
@@ -194,7 +194,7 @@ function tracking([given, ...options]: readonly Uint8Array[]): Reply {
   return mode === "off" && options.every(isTrackingOption) ? OK : SYNTAX_ERROR;
 }
 
-export const clientHandlers = (shared: SharedState): Answers<Client> => ({
+export const clientHandlers = (shared: SharedState): NodeHandlers<Client> => ({
   "client|caching": () =>
     err("CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"),
   "client|getname": (_, { name }) => (name === "" ? NIL : bulkText(name)),

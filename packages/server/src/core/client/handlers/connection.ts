@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, utf8Bytes } from "../../base/index.ts";
-import { type Answers, err, OK, type Reply } from "../../command/index.ts";
+import { err, type NodeHandlers, OK, type Reply } from "../../command/index.ts";
 import { parseDatabase } from "../refusals/index.ts";
 import type { Client, SharedState } from "../state/index.ts";
 import { wait, waitaof } from "./wait.ts";
@@ -33,7 +33,7 @@ function reset(client: Client, { access, pubsub, monitors }: SharedState): Reply
   return RESET;
 }
 
-export const connectionHandlers = (shared: SharedState): Answers<Client> => ({
+export const connectionHandlers = (shared: SharedState): NodeHandlers<Client> => ({
   asking: () => OK,
   echo: ([text]) => ({ type: "bulk", bytes: text as Uint8Array }),
   monitor(_, client) {

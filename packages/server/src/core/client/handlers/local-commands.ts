@@ -1,12 +1,12 @@
-import { adminAnswers, type ClientFigures } from "../../admin/index.ts";
+import { adminHandlers, type ClientStatisticsSource } from "../../admin/index.ts";
 import { assert } from "../../base/index.ts";
 import {
-  type Answer,
-  type Answers,
   allCommands,
   type CommandSpec,
   findSubcommand,
   isDivisible,
+  type NodeHandler,
+  type NodeHandlers,
   type Reply,
 } from "../../command/index.ts";
 import { pubsubHandlers } from "../../pubsub/index.ts";
@@ -21,11 +21,11 @@ import { clusterCheckHandlers } from "./redis-cli-cluster-check.ts";
 /** Executes and times local commands: all commands without an opcode, multi-shard commands and blocking commands. */
 export class LocalCommands {
   readonly #shared: SharedState;
-  readonly #handlers: ReadonlyMap<CommandSpec, Answer<Client>>;
+  readonly #handlers: ReadonlyMap<CommandSpec, NodeHandler<Client>>;
 
-  constructor(shared: SharedState, clients: ClientFigures) {
+  constructor(shared: SharedState, clients: ClientStatisticsSource) {
     const { node, facts, access, settings, slow, sinceReset, pubsub } = shared;
-    const admin = adminAnswers({ node, facts, access, settings, slow, sinceReset, pubsub, clients });
+    const admin = adminHandlers({ node, facts, access, settings, slow, sinceReset, pubsub, clients });
     const keyspace = shared.dispatcher.handlers;
     this.#shared = shared;
     this.#handlers = bySpec({
@@ -55,10 +55,10 @@ export class LocalCommands {
     // `CommandIntake` recorded the container command, but CLIENT LIST shows the subcommand.
     client.lastCommand = spec;
     const fromUs = spec.flags.includes("fast") ? undefined : timer.nowUs();
-    const result = (this.#handlers.get(spec) as Answer<Client>)(args, client);
+    const result = (this.#handlers.get(spec) as NodeHandler<Client>)(args, client);
     const command = { spec, args, owner: client };
     if ("type" in result) {
-      timer.answeredLocally(command, result, fromUs === undefined ? 0 : timer.sinceUs(fromUs));
+      timer.completedLocally(command, result, fromUs === undefined ? 0 : timer.sinceUs(fromUs));
       return result;
     }
     if (result.reply === undefined) return new DeferredReply(result, command, fromUs ?? timer.nowUs());
@@ -68,8 +68,8 @@ export class LocalCommands {
 }
 
 /** Indexes the handlers by spec, and asserts that every local command in the command table has one. */
-function bySpec(byName: Answers<Client>): Map<CommandSpec, Answer<Client>> {
-  const found = new Map<CommandSpec, Answer<Client>>();
+function bySpec(byName: NodeHandlers<Client>): Map<CommandSpec, NodeHandler<Client>> {
+  const found = new Map<CommandSpec, NodeHandler<Client>>();
   for (const container of allCommands) {
     for (const spec of [container, ...(container.subcommands ?? [])]) {
       if (spec.opcode !== 0 && !isDivisible(spec) && spec.blocks === undefined) continue;

@@ -1,5 +1,5 @@
 import { assert } from "../../base/index.ts";
-import type { Answer, Answers } from "../../command/index.ts";
+import type { NodeHandler, NodeHandlers } from "../../command/index.ts";
 import type { KeyspaceClient } from "../../keyspace/index.ts";
 import type { Client } from "../state/index.ts";
 
@@ -33,7 +33,10 @@ class ClusterCheck {
  * the other nodes' keys would be counted twice. These wrappers detect the sequence, and make its DBSIZE count only this
  * node's keys.
  */
-export function clusterCheckHandlers(admin: Answers<Client>, keyspace: Answers<KeyspaceClient>): Answers<Client> {
+export function clusterCheckHandlers(
+  admin: NodeHandlers<Client>,
+  keyspace: NodeHandlers<KeyspaceClient>,
+): NodeHandlers<Client> {
   const checks = new WeakMap<Client, ClusterCheck>();
   const take = (step: Step, client: Client): boolean => checks.get(client)?.take(step, client.commands) === true;
   const [info, nodes, size] = [admin["info"], admin["cluster|nodes"], keyspace["dbsize"]];
@@ -41,7 +44,7 @@ export function clusterCheckHandlers(admin: Answers<Client>, keyspace: Answers<K
     info !== undefined && nodes !== undefined && size !== undefined,
     "INFO, CLUSTER NODES and DBSIZE have handlers",
   );
-  const first: Answer<Client> = (args, client) => {
+  const first: NodeHandler<Client> = (args, client) => {
     if (!checks.has(client)) checks.set(client, new ClusterCheck());
     take("info", client);
     return info(args, client);

@@ -1,9 +1,9 @@
 import { latin1 } from "../../base/index.ts";
 import {
+  AsyncReply,
   array,
   err,
   integer,
-  Later,
   NOT_AN_INTEGER,
   parseInt64,
   parseTimeoutMs,
@@ -37,14 +37,14 @@ function waitFor(
   wanted: WaitCondition,
   forMs: number,
   replyOf: (...known: Parameters<WaitDone>) => Reply,
-): Reply | Later {
+): Reply | AsyncReply {
   const { written } = order;
   if (written.length === 0) return replyOf(reachableReplicas(node), true);
   let started: ReplicaWait | undefined;
   const end = (): void => {
     if (started !== undefined) waits.end(started);
   };
-  const later = new Later(end, (reply) => {
+  const later = new AsyncReply(end, (reply) => {
     if (reply === undefined) started?.completeIfDue(Number.POSITIVE_INFINITY);
     else later.complete(reply);
     end();
@@ -53,7 +53,7 @@ function waitFor(
   return later;
 }
 
-export function wait(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply | Later {
+export function wait(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply | AsyncReply {
   const [replicas, time] = args as [Uint8Array, Uint8Array];
   const wanted = parseInt64(replicas);
   if (wanted === undefined) return NOT_AN_INTEGER;
@@ -66,7 +66,7 @@ export function wait(args: readonly Uint8Array[], client: Client, shared: Shared
  * The "local" disk is the leader's. An acknowledged write is on the disks of a majority, which may not include the
  * leader.
  */
-export function waitaof(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply | Later {
+export function waitaof(args: readonly Uint8Array[], client: Client, shared: SharedState): Reply | AsyncReply {
   const [local, replicas, time] = args as [Uint8Array, Uint8Array, Uint8Array];
   if (!/^[01]$/.test(latin1(local))) return err("value is out of range, must be between 0 and 1");
   const wanted = parseInt64(replicas);

@@ -1,6 +1,6 @@
 import type { User } from "../../access/index.ts";
 import type { GroupId } from "../../base/index.ts";
-import type { CommandSpec, Later, Reply } from "../../command/index.ts";
+import type { AsyncReply, CommandSpec, Reply } from "../../command/index.ts";
 import type { PubSubClient, PushedMessage, Subscriber } from "../../pubsub/index.ts";
 import { type AuthState, type InputBudget, RequestParser, type RespVersion } from "../../resp/index.ts";
 import {
@@ -83,7 +83,7 @@ export abstract class Client implements RequestOwner, PubSubClient {
    * The deferred reply that the client waits for. It is cleared on completion, because a reply may be large and the
    * client may then stay idle for a long time.
    */
-  deferredReply: Later | undefined;
+  deferredReply: AsyncReply | undefined;
   /** Undefined until the first subscription. */
   subscriber: Subscriber | undefined;
   /** Undefined until the first MULTI or WATCH. */
@@ -141,7 +141,7 @@ export abstract class Client implements RequestOwner, PubSubClient {
   }
 
   /** The deferred reply of the client's blocking command, if any. CLIENT UNBLOCK can end it. */
-  get blockedBy(): Later | undefined {
+  get blockedBy(): AsyncReply | undefined {
     return this.deferredReply?.unblock === undefined ? undefined : this.deferredReply;
   }
 

@@ -1,5 +1,5 @@
 import { type CommandSpec, findSubcommand, monitorLine, type Reply, scriptCallsOf } from "../../command/index.ts";
-import { shownCommand } from "../../statistics/index.ts";
+import { redactedCommand } from "../../statistics/index.ts";
 import type { Client } from "./client.ts";
 
 const MIB = 1024 * 1024;
@@ -27,7 +27,7 @@ export class Monitors {
     const [name] = args;
     const sub = spec.opcode > 0 || name === undefined ? undefined : findSubcommand(spec, name);
     if ((sub ?? spec).flags.includes("admin")) return;
-    const shown = sub === undefined ? shownCommand(spec, args) : shownCommand(sub, args.slice(1));
+    const shown = sub === undefined ? redactedCommand(spec, args) : redactedCommand(sub, args.slice(1));
     this.#send(monitorLine(from.database, from.socket.remoteAddress, shown), wallMs);
   }
 

@@ -6,7 +6,7 @@ import { Dispatcher } from "../../dispatch/index.ts";
 import type { NodeApi } from "../../node/index.ts";
 import { PubSub } from "../../pubsub/index.ts";
 import type { InputBudget } from "../../resp/index.ts";
-import { CommandStatistics, CommandTimer, SinceReset, SlowCommands } from "../../statistics/index.ts";
+import { CommandStatistics, CommandTimer, ResetBaseline, SlowCommands } from "../../statistics/index.ts";
 import type { Client } from "./client.ts";
 import { ClientPause } from "./client-pause.ts";
 import { Backlogs } from "./input-backlog.ts";
@@ -44,7 +44,7 @@ export class SharedState {
   readonly input: SharedInput = new SharedInput();
   readonly backlogs: Backlogs<Client>;
   readonly statistics: CommandStatistics = new CommandStatistics();
-  readonly sinceReset: SinceReset = new SinceReset(this.statistics);
+  readonly sinceReset: ResetBaseline = new ResetBaseline(this.statistics);
   readonly slow: SlowCommands;
   readonly timer: CommandTimer;
   readonly monitors: Monitors = new Monitors();
@@ -117,7 +117,7 @@ export class SharedState {
 
   wakeAll(): void {
     for (const client of this.clients.values()) client.wake();
-    this.node.requestPass();
+    this.node.requestIteration();
   }
 
   /** Counts a rejected command in the statistics, and returns `reply`. */

@@ -1,5 +1,5 @@
 import { keySlot } from "@sherd/client/protocol";
-import { databaseOf, hashSlotOf, latin1Bytes, saysAnySlots } from "../../base/index.ts";
+import { databaseOf, hashSlotOf, isInAnySlots, latin1Bytes } from "../../base/index.ts";
 import { array, bulk, integer, NIL, OK, type Reply } from "../../command/index.ts";
 import { databaseIn, keyIn, nameIn } from "../../command/testing/names.ts";
 import {
@@ -28,7 +28,7 @@ export function keysReply(node: NodeApi, rows: Map<string, Row>, request: Reques
   const nameOf = (key: string): string => nameIn(database, key);
   switch (request.spec) {
     case FLUSH:
-      for (const name of saysAnySlots(request.slot) ? keys.map(nameOf) : all) rows.delete(name);
+      for (const name of isInAnySlots(request.slot) ? keys.map(nameOf) : all) rows.delete(name);
       return OK;
     case SWAP: {
       const pair = [...(request.args[0] as Uint8Array)];

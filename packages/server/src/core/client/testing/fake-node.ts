@@ -23,7 +23,7 @@ import { type ClusterMap, type NodeInfo, type ShardInfo } from "../../cluster/in
 import { type CommandContext, movedReply, NOT_RESIDENT, OK, type Reply } from "../../command/index.ts";
 import { MapValues } from "../../command/testing/map-values.ts";
 import { databaseIn, keyIn, keysInMap, nameOf } from "../../command/testing/names.ts";
-import { Gate } from "../../gate/index.ts";
+import { AdmissionControl } from "../../gate/index.ts";
 import {
   type ChangeUsers,
   type LatencySource,
@@ -99,13 +99,13 @@ export class FakeNode implements NodeApi {
   nowMs = 0;
   /** The clock of admission control. */
   clockMs: () => number = () => this.nowMs;
-  readonly gate: Gate = new Gate({
-    env: { monotonicMs: () => this.clockMs(), requestPass: () => this.#askForPass() },
+  readonly admission: AdmissionControl = new AdmissionControl({
+    env: { monotonicMs: () => this.clockMs(), requestIteration: () => this.#askForPass() },
     store: { memtableBytes: 0, flush: (done) => done() },
   });
   readonly #writeCosts: WriteCosts = new WriteCosts({
     env: { monotonicMs: () => this.nowMs },
-    gate: this.gate,
+    admission: this.admission,
     shardOf: (slot) => this.shardOf(slot),
     replicaOf: () => ({
       machine: { keyspace: { lengthOf: (_slot, key) => this.rows.get(latin1(key))?.payload.length } },
@@ -142,15 +142,15 @@ export class FakeNode implements NodeApi {
           else rows.set(nameOf(slot, key), row);
         }
       },
-      lives: () => true,
+      isUnexpired: () => true,
       values: new MapValues(),
       slotIn: inDatabase,
       lastSwapOf: () => 0,
       keysOf: (slot) => keysInMap(rows, slot),
       keyCount: (slot) => keysInMap(rows, slot).length,
       lengthOf: (slot, key) => rows.get(nameOf(slot, key))?.payload.length ?? 0,
-      usesOf: () => 0,
-      walk: () => true,
+      accessCountOf: () => 0,
+      charge: () => true,
       latin1,
       workLeft: COMMAND_WORK_BYTES_MAX,
       scripts: this.#scripts,
@@ -211,7 +211,7 @@ export class FakeNode implements NodeApi {
     };
   }
 
-  abstains(): boolean {
+  isVoteOnly(): boolean {
     return false;
   }
   isUp(_node: NodeId): boolean {
@@ -248,7 +248,7 @@ export class FakeNode implements NodeApi {
   }
 
   pass(): void {
-    this.gate.pass();
+    this.admission.runIteration();
     for (const listener of this.#listeners) listener();
   }
 
@@ -256,7 +256,7 @@ export class FakeNode implements NodeApi {
     return toNodeStatus(this.inspect());
   }
 
-  onPassEnd(listener: () => void): void {
+  onIterationEnd(listener: () => void): void {
     this.#listeners.push(listener);
   }
 
@@ -301,7 +301,7 @@ export class FakeNode implements NodeApi {
     message.fill(0xcc);
   }
 
-  complain(key: string, message: string, fields: Readonly<Record<string, unknown>>): void {
+  warnRateLimited(key: string, message: string, fields: Readonly<Record<string, unknown>>): void {
     this.complaints.push({ key, message, ...fields });
   }
 
@@ -314,7 +314,7 @@ export class FakeNode implements NodeApi {
     return this.unfinished;
   }
 
-  requestPass(): void {
+  requestIteration(): void {
     this.#askForPass();
   }
 

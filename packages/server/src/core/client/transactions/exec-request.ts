@@ -8,7 +8,7 @@ import {
   transactions,
   withScriptCalls,
 } from "../../command/index.ts";
-import type { Gate, Turn } from "../../gate/index.ts";
+import type { AdmissionControl, ScheduledWork } from "../../gate/index.ts";
 import { type CommandStatistics, recordReply } from "../../statistics/index.ts";
 import { InFlightRequest, type RequestOwner } from "../requests/index.ts";
 import { isLocal, type Queued } from "./queued.ts";
@@ -20,11 +20,11 @@ const ONLY_LOCAL_RAN = errorReply(
 );
 
 /** An EXEC in flight. It runs the transaction's local commands, and merges their replies with those of the shard. */
-export class ExecRequest extends InFlightRequest implements Turn {
+export class ExecRequest extends InFlightRequest implements ScheduledWork {
   readonly #user: User;
   readonly #queue: readonly Queued[];
   /** Admission control. Undefined if the local commands are cheap. */
-  readonly #admission: Pick<Gate, "run"> | undefined;
+  readonly #admission: Pick<AdmissionControl, "run"> | undefined;
   /** The transaction contains SELECT, so the client's database changes when the request completes. */
   selects = false;
   #localReplies: readonly Reply[] | undefined;
@@ -40,7 +40,7 @@ export class ExecRequest extends InFlightRequest implements Turn {
     group: GroupId,
     arrivedUs: number,
     queue: readonly Queued[],
-    admission: Pick<Gate, "run"> | undefined,
+    admission: Pick<AdmissionControl, "run"> | undefined,
   ) {
     super(owner, spec, [argument], slot, group, spec !== transactions.read, arrivedUs);
     this.#user = user;
@@ -79,7 +79,7 @@ export class ExecRequest extends InFlightRequest implements Turn {
     return shardReplies.length === this.#queue.filter((queued) => !isLocal(queued)).length;
   }
 
-  takeTurn(): boolean {
+  runTimeSlice(): boolean {
     this.complete(this.#shardReply as Reply);
     return true;
   }

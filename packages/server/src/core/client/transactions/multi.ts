@@ -4,15 +4,15 @@ import {
   type GroupId,
   hashSlotOf,
   inAnySlots,
+  isInAnySlots,
   type Slot,
-  saysAnySlots,
   TRANSACTION_BYTES_MAX,
   TRANSACTION_COMMANDS_MAX,
 } from "../../base/index.ts";
 import {
-  apart,
   type CommandSpec,
-  CostsTogether,
+  CostAccumulator,
+  crossKeyError,
   type ErrorReply,
   err,
   type Reply,
@@ -49,7 +49,7 @@ export class Multi {
   database: number;
   encoder: TransactionEncoder = new TransactionEncoder();
   /** The estimated cost of the queued commands. */
-  costs: CostsTogether = new CostsTogether(true);
+  costs: CostAccumulator = new CostAccumulator(true);
   queue: Queued[] = [];
   readonly localBudget: LocalCommandBudget;
   /** SELECT is among the queued commands. */
@@ -87,7 +87,7 @@ export class Multi {
     this.end();
     this.aborted = true;
     this.encoder = new TransactionEncoder();
-    this.costs = new CostsTogether(true);
+    this.costs = new CostAccumulator(true);
     this.queue = [];
     this.expensiveLocalCount = 0;
   }
@@ -123,8 +123,8 @@ export class Multi {
     const { location: first } = this;
     if (first?.key === undefined) this.location = location;
     if (first?.key === undefined || location.key === undefined) return;
-    if (hashSlotOf(location.slot) === hashSlotOf(first.slot) && !saysAnySlots(location.slot)) return;
-    this.crossSlotError ??= apart(
+    if (hashSlotOf(location.slot) === hashSlotOf(first.slot) && !isInAnySlots(location.slot)) return;
+    this.crossSlotError ??= crossKeyError(
       { key: first.key, slot: first.slot },
       { key: location.key, slot: location.slot },
       this.#shardOf,

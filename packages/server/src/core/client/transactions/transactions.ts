@@ -235,7 +235,7 @@ export class Transactions implements HeldTransaction {
     if (this.#watches.isInFlight) return undefined;
     const { versions, untilMs, locations } = this.#watches;
     const evicted = this.#evicted;
-    const admission = this.hasExpensiveLocalCommands ? this.#shared.node.gate : undefined;
+    const admission = this.hasExpensiveLocalCommands ? this.#shared.node.admission : undefined;
     this.end();
     if (evicted) return EVICTED;
     if (multi.aborted) return ABORTED;

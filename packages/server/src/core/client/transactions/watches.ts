@@ -1,8 +1,8 @@
 import { assert, databaseOf, type GroupId, type Slot, TRANSACTION_WATCHED_MAX, utf8Bytes } from "../../base/index.ts";
 import {
-  apart,
   type CommandSpec,
   commandByName,
+  crossKeyError,
   type ErrorReply,
   err,
   type KeyPlace,
@@ -122,7 +122,8 @@ export class Watches {
   conflict(args: readonly Uint8Array[], slot: Slot): Reply | undefined {
     const { first } = this;
     const place = { key: args[0] as Uint8Array, slot };
-    const refusal = first && apart({ key: first.args[0] as Uint8Array, slot: first.slot }, place, this.#shardOf);
+    const refusal =
+      first && crossKeyError({ key: first.args[0] as Uint8Array, slot: first.slot }, place, this.#shardOf);
     if (refusal !== undefined) return refusal;
     return this.keys + args.length > TRANSACTION_WATCHED_MAX ? TOO_MANY_WATCHED : undefined;
   }

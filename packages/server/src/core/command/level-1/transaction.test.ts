@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import {
-  LEVEL_FIRST,
+  LEVEL_1,
   latin1Bytes,
   slot,
   TRANSACTION_COMMANDS_MAX,
@@ -20,7 +20,7 @@ import { Rows, shown } from "../testing/rows.ts";
 
 /** Level 1 must keep accepting and rejecting the same transactions, because later releases also apply its entries. */
 class OldRows extends Rows {
-  override level = LEVEL_FIRST;
+  override level = LEVEL_1;
 }
 
 function blob(lines: readonly string[]): Uint8Array {

@@ -2,7 +2,7 @@ import { compareBytes, type Slot } from "../../base/index.ts";
 import { defineCommands } from "../define.ts";
 import { err, quoted, SYNTAX_ERROR } from "../errors.ts";
 import { array } from "../replies.ts";
-import { CHANGES } from "../tips.ts";
+import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
 import { type CommandContext, type CommandSpec, ONE_KEY, type Reply } from "../types.ts";
 import { arg } from "../values/arguments.ts";
 import { parseIntegerAtLeast } from "../values/members.ts";
@@ -221,7 +221,7 @@ export const claimingCommands: readonly CommandSpec[] = defineCommands("stream",
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["array"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     run: claim,
   },
   {
@@ -239,7 +239,7 @@ export const claimingCommands: readonly CommandSpec[] = defineCommands("stream",
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["array"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: autoClaimOptions,
     run: autoClaim,
   },

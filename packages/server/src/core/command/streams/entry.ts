@@ -1,4 +1,4 @@
-import type { Places } from "../../tree/index.ts";
+import type { Cursor } from "../../tree/index.ts";
 import { array, bulk, REPLY_OVERHEAD_BYTES } from "../replies.ts";
 import type { Reply } from "../types.ts";
 import { packer } from "../values/packer.ts";
@@ -70,7 +70,7 @@ export const entryReply = (id: EntryId, value: Uint8Array): Reply => array([idRe
 const ENTRY_BYTES = 4 * REPLY_OVERHEAD_BYTES;
 
 /** Appends the entry at the cursor to the reply. Returns false if it does not fit into `batch`. */
-export function packEntry(entries: Places, batch?: Batch): boolean {
+export function packEntry(entries: Cursor, batch?: Batch): boolean {
   const isInline = entries.locate();
   const { page, keyFrom } = entries;
   const value = isInline ? page : entries.value;

@@ -1,5 +1,5 @@
 import { assert, ByteReader, ByteWriter, compareBytes, EMPTY_BYTES } from "../../base/index.ts";
-import { MemberList, type Tree } from "../../tree/index.ts";
+import { ElementBatch, type Tree } from "../../tree/index.ts";
 import { checkElementSize } from "../values/value.ts";
 import { type EntryId, ID_BYTES, ID_MAX, ID_ZERO } from "./id.ts";
 import type { Stream } from "./stream.ts";
@@ -92,7 +92,7 @@ function remove(tree: Tree, tail: Uint8Array): void {
 /** Calls `visit` for each record with the given prefix, starting at `from`, until `visit` returns false. */
 function eachFrom(tree: Tree, from: Uint8Array, prefix: Uint8Array, visit: (rest: Uint8Array) => boolean): void {
   tree.seek(EMPTY_BYTES, from);
-  for (let exists = tree.settle(); exists; exists = tree.next()) {
+  for (let exists = tree.moveToElement(); exists; exists = tree.next()) {
     const { tail } = tree;
     if (!startsWith(tail, prefix) || !visit(tail.subarray(prefix.length))) return;
   }
@@ -216,7 +216,7 @@ export class Group {
     const tree = this.#tree;
     const ids = this.pendingOf(number, ID_ZERO, Number.POSITIVE_INFINITY);
     // A consumer can have hundreds of thousands of pending entries. Removing them in bulk writes each page once.
-    const removals = new MemberList(0, ids.length);
+    const removals = new ElementBatch(0, ids.length);
     for (const id of ids) removals.add(EMPTY_BYTES, inGroup(this.number, Part.pending, undefined, id));
     tree.removeAll(removals, removals.asGiven());
     const first = rankOf(tree, inGroup(this.number, Part.owned, number));

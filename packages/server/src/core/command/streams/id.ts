@@ -1,4 +1,4 @@
-import { digitsOf, latin1, latin1Bytes, putDigits, putWord } from "../../base/index.ts";
+import { digitsOf, latin1, latin1Bytes, putDigits, putU32BigEndian } from "../../base/index.ts";
 import { err } from "../errors.ts";
 import { bulk } from "../replies.ts";
 import type { Reply } from "../types.ts";
@@ -33,8 +33,8 @@ export const isZero = (id: EntryId): boolean => id.every((byte) => byte === 0);
 
 /** Writes a safe integer into one half of an ID. */
 function putNumber(id: Uint8Array, at: number, value: number): void {
-  putWord(id, at, Math.floor(value / TWO_32));
-  putWord(id, at + 4, value >>> 0);
+  putU32BigEndian(id, at, Math.floor(value / TWO_32));
+  putU32BigEndian(id, at + 4, value >>> 0);
 }
 
 const wordAt = (id: EntryId, at: number): number =>
@@ -54,8 +54,8 @@ function putText(id: Uint8Array, at: number, text: string): boolean {
   }
   const value = digits.length > DIGITS_MAX ? TWO_64 : BigInt(digits);
   if (value >= TWO_64) return false;
-  putWord(id, at, Number(value >> 32n));
-  putWord(id, at + 4, Number(value & 0xffff_ffffn));
+  putU32BigEndian(id, at, Number(value >> 32n));
+  putU32BigEndian(id, at + 4, Number(value & 0xffff_ffffn));
   return true;
 }
 

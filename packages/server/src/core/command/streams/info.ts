@@ -1,7 +1,7 @@
 import { defineCommand, helpCommand } from "../define.ts";
 import { err, quoted, wrongForm } from "../errors.ts";
 import { array, bulk, integer, mapOf } from "../replies.ts";
-import { CHANGES } from "../tips.ts";
+import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
 import { type CommandSpec, type Handler, NIL, type Reply, SUBCOMMAND_KEY } from "../types.ts";
 import { arg } from "../values/arguments.ts";
 import { parseInteger } from "../values/members.ts";
@@ -182,7 +182,7 @@ export const infoContainer: CommandSpec = defineCommand("stream", {
       keys: SUBCOMMAND_KEY,
       keyUses: ["RO access"],
       replies: ["array"],
-      tips: [CHANGES],
+      tips: [NONDETERMINISTIC_OUTPUT],
       run: onStream(consumers),
     },
     {

@@ -2,7 +2,7 @@ import { compareBytes, type Slot } from "../../base/index.ts";
 import { defineCommands } from "../define.ts";
 import { errorReply, quoted, SYNTAX_ERROR } from "../errors.ts";
 import { array, bulk, bulkText, integer } from "../replies.ts";
-import { CHANGES } from "../tips.ts";
+import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
 import { type CommandContext, type CommandSpec, NIL, NIL_ARRAY, ONE_KEY, type Reply } from "../types.ts";
 import { arg } from "../values/arguments.ts";
 import { parseInteger } from "../values/members.ts";
@@ -125,7 +125,7 @@ export const pendingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: parseFilter,
     run: pending,
   },

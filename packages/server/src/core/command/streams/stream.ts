@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter, EMPTY_BYTES, type Slot } from "../../base/index.ts";
 import { RowKind } from "../../store/index.ts";
-import { PageMissing, type Places, type Tree } from "../../tree/index.ts";
+import { type Cursor, PageMissing, type Tree } from "../../tree/index.ts";
 import type { CommandContext } from "../types.ts";
 import { InPlaceEditor } from "../values/in-place-editor.ts";
 import {
@@ -56,13 +56,13 @@ export function eachWithPrefetch<T>(items: readonly T[], step: (item: T) => void
 }
 
 /** Calls `visit` with the cursor at each entry in the ID range [from, to], until `visit` returns false. */
-export function eachEntry(entries: Places, from: EntryId, to: EntryId, isReverse: boolean, visit: () => boolean): void {
+export function eachEntry(entries: Cursor, from: EntryId, to: EntryId, isReverse: boolean, visit: () => boolean): void {
   if (isReverse) {
     let exists = entries.seekLast(to, EMPTY_BYTES);
     while (exists && entries.compareKey(from) >= 0 && visit()) exists = entries.previous();
   } else {
     entries.seek(from, EMPTY_BYTES);
-    let exists = entries.settle();
+    let exists = entries.moveToElement();
     while (exists && entries.compareKey(to) <= 0 && visit()) exists = entries.next();
   }
 }

@@ -1,4 +1,4 @@
-import type { Places } from "../../tree/index.ts";
+import type { Cursor } from "../../tree/index.ts";
 import { err, SYNTAX_ERROR } from "../errors.ts";
 import { parseInteger, parseIntegerAtLeast } from "../values/members.ts";
 import { ReplyError } from "../values/value.ts";
@@ -94,19 +94,19 @@ export function trimOptions(args: readonly Uint8Array[], isAdding: boolean): Tri
 }
 
 /** Returns the number of entries per chunk, assuming that all entries are as large as the first. */
-function entriesPerChunk(entries: Places): number {
+function entriesPerChunk(entries: Cursor): number {
   entries.seekAt(0);
   return Math.max(1, Math.min(CHUNK_ENTRIES, Math.floor(CHUNK_BYTES / (ID_BYTES + entries.valueLength))));
 }
 
 /** Returns how many of `count` entries to remove if `excess` of them are beyond the threshold. */
-function countToRemove(entries: Places, count: number, excess: number, { isApproximate, limit }: TrimPolicy): number {
+function countToRemove(entries: Cursor, count: number, excess: number, { isApproximate, limit }: TrimPolicy): number {
   const most = limit === 0 ? excess : Math.min(excess, limit);
   return isApproximate && most > 0 && most < count ? most - (most % entriesPerChunk(entries)) : most;
 }
 
 /** Returns true if a stream with `count` entries certainly needs no trimming. With MINID, the count cannot tell. */
-export const needsNoTrimming = (entries: Places, count: number, trimming: TrimPolicy | undefined): boolean =>
+export const needsNoTrimming = (entries: Cursor, count: number, trimming: TrimPolicy | undefined): boolean =>
   trimming === undefined ||
   (typeof trimming.threshold === "number" &&
     countToRemove(entries, count, Math.max(0, count - trimming.threshold), trimming) === 0);

@@ -4,7 +4,7 @@ import { defineInternalCommand, type KeyLayout, type ShardCommand } from "../def
 import { array, integer } from "../replies.ts";
 import {
   ALL_KEYS,
-  type Blocking,
+  type BlockingRequest,
   type CommandSpec,
   type Handler,
   type KeyPositions,
@@ -14,7 +14,7 @@ import {
   ZERO,
 } from "../types.ts";
 import { arg } from "../values/arguments.ts";
-import { checked, onValues } from "../values/value.ts";
+import { abortable, toCheck } from "../values/value.ts";
 import { Group } from "./groups.ts";
 import { type EntryId, ID_ZERO, idOf, idReply, nextId } from "./id.ts";
 import { type ReadOptions, readOptions } from "./read-options.ts";
@@ -37,7 +37,7 @@ function waitCondition(kind: number, rest: Uint8Array): Uint8Array {
 }
 
 /** Returns whether a new entry serves all clients with this wait condition. In a group, only one consumer gets it. */
-export const isForAll = (given: Uint8Array): boolean => given[0] === AFTER_ID;
+export const servesAllWaiters = (given: Uint8Array): boolean => given[0] === AFTER_ID;
 
 /** Declares a read on streams that nodes send and clients cannot. */
 const internal = (name: string, opcode: number, arity: number, keys: KeyPositions, run: Handler): CommandSpec =>
@@ -49,7 +49,7 @@ const internal = (name: string, opcode: number, arity: number, keys: KeyPosition
     flags: ["readonly"],
     keys,
     isOnCollection: true,
-    run: onValues(run),
+    run: abortable(run),
   });
 
 /**
@@ -60,7 +60,7 @@ export const entriesReady: CommandSpec = internal("streams.ready", 0, 3, ONE_KEY
   const given = arg(args, 1);
   const stream = Stream.find(context, slot, arg(args, 0));
   const rest = given.subarray(1);
-  const after = isForAll(given) ? rest : stream && Group.find(stream, rest)?.lastId;
+  const after = servesAllWaiters(given) ? rest : stream && Group.find(stream, rest)?.lastId;
   if (after === undefined) return NIL;
   const next = nextId(after);
   return stream === undefined || next === undefined ? ZERO : integer(stream.entries.count - stream.rankOf(next));
@@ -91,7 +91,7 @@ function argsForOneKey(args: Args, { keys, ids }: ReadOptions, at: number, most:
   return [...options, COUNT, latin1Bytes(`${most}`), STREAMS, arg(keys, at), arg(ids, at)];
 }
 
-function blockingRequestOf(args: Args, isOfGroup: boolean): Blocking | undefined {
+function blockingRequestOf(args: Args, isOfGroup: boolean): BlockingRequest | undefined {
   const options = readOptions(args, isOfGroup);
   const { keys, ids, group, blockMs, count } = options;
   if (blockMs === undefined) return undefined;
@@ -116,6 +116,6 @@ export const streamReadHooks = (
   keysIn: (args) => readOptions(args, isOfGroup).keys,
   keyWord: { word: "STREAMS", from: isOfGroup ? 4 : 1 },
   parse: (args) => readOptions(args, isOfGroup),
-  checkFromLevel3: checked((args) => readOptions(args, isOfGroup, true)),
+  checkFromLevel3: toCheck((args) => readOptions(args, isOfGroup, true)),
   blocks: (args) => blockingRequestOf(args, isOfGroup),
 });

@@ -2,7 +2,7 @@ import { compareBytes } from "../../base/index.ts";
 import { defineCommands } from "../define.ts";
 import { err, SYNTAX_ERROR, wrongArity } from "../errors.ts";
 import { integer } from "../replies.ts";
-import { CHANGES } from "../tips.ts";
+import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
 import { type CommandSpec, type Handler, NIL, OK, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { arg } from "../values/arguments.ts";
 import { parseInteger, parseIntegerAtLeast } from "../values/members.ts";
@@ -153,7 +153,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keys: ONE_KEY,
     keyUses: ["RW update"],
     replies: ["bulk", "nil"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     isReplyOwn: true,
     parse: addOptions,
     run: add,
@@ -171,7 +171,7 @@ export const writingCommands: readonly CommandSpec[] = defineCommands("stream", 
     keys: ONE_KEY,
     keyUses: ["RW delete"],
     replies: ["integer"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: (args) => trimOptions(args, false),
     run: trimNow,
   },

@@ -1,12 +1,12 @@
 import type { Slot } from "../../base/index.ts";
-import { type CutPage, type PageEdit, pagesBelow } from "../../tree/index.ts";
-import type { ValueRows } from "../index.ts";
+import { type PageEdit, pagesBelow, type UnlinkedPage } from "../../tree/index.ts";
+import type { CollectionPages } from "../index.ts";
 
 /**
  * Stores collection pages in a map. Unlinked pages are collected at once, so every remaining page must belong to a
  * collection.
  */
-export class MapValues implements ValueRows {
+export class MapValues implements CollectionPages {
   readonly pages: Map<string, Uint8Array> = new Map();
   /** The pages that the test treats as not in memory. */
   readonly absent: Set<string> = new Set();
@@ -36,12 +36,12 @@ export class MapValues implements ValueRows {
   }
 
   editPage(slot: Slot, value: number, edit: PageEdit): void {
-    this.putPage(slot, value, edit.number, edit.madeOf(this.page(slot, value, edit.number) as Uint8Array));
+    this.putPage(slot, value, edit.number, edit.applyToCopy(this.page(slot, value, edit.number) as Uint8Array));
   }
 
-  cut(slot: Slot, value: number, pages: readonly CutPage[]): void {
-    for (const { page, hasMore, hasRests } of pages) {
-      if (hasMore) this.cut(slot, value, pagesBelow(this.page(slot, value, page) as Uint8Array, hasRests));
+  unlink(slot: Slot, value: number, pages: readonly UnlinkedPage[]): void {
+    for (const { page, hasMore, hasOverflowPages } of pages) {
+      if (hasMore) this.unlink(slot, value, pagesBelow(this.page(slot, value, page) as Uint8Array, hasOverflowPages));
       this.putPage(slot, value, page, null);
     }
   }

@@ -13,7 +13,6 @@ import { testScripts } from "../../script/testing/scripts.ts";
 import { type FoundKey, type Row, RowKind } from "../../store/index.ts";
 import { idOf, valuePages } from "../../tree/index.ts";
 import {
-  admit,
   array,
   type CommandContext,
   type CommandSpec,
@@ -23,6 +22,7 @@ import {
   type RowChange,
   type RowEdit,
   shardCommandOf,
+  validateCommand,
   valueKeysOf,
 } from "../index.ts";
 import { MapValues } from "./map-values.ts";
@@ -56,7 +56,7 @@ export class Rows implements CommandContext {
     return row === undefined || (row.expiresAtMs !== 0 && row.expiresAtMs <= this.nowMs) ? null : row;
   }
 
-  usesOf(key: Uint8Array): number {
+  accessCountOf(key: Uint8Array): number {
     return this.uses.get(latin1(key)) ?? 0;
   }
 
@@ -74,7 +74,7 @@ export class Rows implements CommandContext {
     if (row.payload.length !== edit.before) throw new Error("a change is of the row as it is");
     const room = new Uint8Array(Math.max(edit.before, edit.after));
     room.set(row.payload);
-    edit.makeIn(room);
+    edit.applyInPlace(room);
     this.rows.set(nameOf(at, key), { ...row, version: this.version, payload: room.slice(0, edit.after) });
   }
 
@@ -85,14 +85,14 @@ export class Rows implements CommandContext {
     for (const { slot: at, key, row } of changes) {
       const before = this.rows.get(nameOf(at, key));
       const id = idOfRow(before);
-      if (id !== 0 && !stay.has(id)) this.values.cut(slot(0), id, valuePages((before as Row).payload));
+      if (id !== 0 && !stay.has(id)) this.values.unlink(slot(0), id, valuePages((before as Row).payload));
       if (row === null) this.rows.delete(nameOf(at, key));
       else this.rows.set(nameOf(at, key), { ...row, payload: row.payload.slice() });
     }
   }
 
-  lives(endsAtMs: number): boolean {
-    return endsAtMs === 0 || endsAtMs > this.nowMs;
+  isUnexpired(expiresAtMs: number): boolean {
+    return expiresAtMs === 0 || expiresAtMs > this.nowMs;
   }
 
   slotIn(database: number, at: Slot): Slot {
@@ -115,14 +115,14 @@ export class Rows implements CommandContext {
   }
 
   keysOf(at: Slot): readonly FoundKey[] {
-    return keysInMap(this.rows, at).filter(({ expiresAtMs }) => this.lives(expiresAtMs));
+    return keysInMap(this.rows, at).filter(({ expiresAtMs }) => this.isUnexpired(expiresAtMs));
   }
 
   keyCount(at: Slot): number {
     return this.keysOf(at).length;
   }
 
-  walk(): boolean {
+  charge(): boolean {
     return true;
   }
 
@@ -130,7 +130,7 @@ export class Rows implements CommandContext {
   run(name: string, ...args: readonly (string | Uint8Array)[]): Reply | typeof NOT_RESIDENT {
     const bytes = args.map((arg) => (typeof arg === "string" ? latin1Bytes(arg) : arg));
     const spec = shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, bytes);
-    const admitted = admit(spec, bytes);
+    const admitted = validateCommand(spec, bytes);
     if (typeof admitted !== "number" && !(admitted.type === "error" && admitted.kind === "CROSSSLOT")) return admitted;
     this.#values = spec.keysIn !== undefined ? undefined : new Set(valueKeysOf(spec, bytes).map(latin1));
     this.scripts.begin(false);

@@ -3,7 +3,7 @@ import { RowKind } from "../../store/index.ts";
 import { defineCommands, type KeyLayout, type ShardCommand } from "../define.ts";
 import { array } from "../replies.ts";
 import { secondsOutOfRange, TIMEOUT_NEGATIVE, TIMEOUT_NOT_A_FLOAT, TIMEOUT_TEXT_BYTES_MAX } from "../timeouts.ts";
-import { type Blocking, type CommandSpec, type Handler, NIL_ARRAY, type Reply, TWO_KEYS } from "../types.ts";
+import { type BlockingRequest, type CommandSpec, type Handler, NIL_ARRAY, type Reply, TWO_KEYS } from "../types.ts";
 import { arg } from "./arguments.ts";
 import {
   parseMultiPop as manyElements,
@@ -15,7 +15,7 @@ import {
 } from "./list-push-pop.ts";
 import { numkeysLayout } from "./numkeys.ts";
 import { parseMultiPop as manyMembers, popFromMany } from "./sorted-set-pop.ts";
-import { checked, ReplyError } from "./value.ts";
+import { ReplyError, toCheck } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -59,21 +59,21 @@ const itemsOf = (reply: Reply): readonly Reply[] => (reply.type === "array" ? re
 /** Describes how a command of the form `key [key ...] timeout` blocks until it can pop one element. */
 const blocksForOne =
   (kind: RowKind) =>
-  (args: Args): Blocking => {
+  (args: Args): BlockingRequest => {
     const keys = keysBefore(args);
     return { kind, keys, timeoutMs: parseTimeout(last(args)), most: 1, from: (at) => [arg(keys, at), last(args)] };
   };
 
 const LIST_KEYS = blocksForOne(RowKind.list);
 const SORTED_KEYS = blocksForOne(RowKind.sortedSet);
-const FIRST_KEY = (args: Args): Blocking => ({ ...LIST_KEYS([arg(args, 0), last(args)]), from: () => args });
+const FIRST_KEY = (args: Args): BlockingRequest => ({ ...LIST_KEYS([arg(args, 0), last(args)]), from: () => args });
 
 type Blocks = NonNullable<CommandSpec["blocks"]>;
 type BlockingHooks = Pick<ShardCommand, "blocks" | "parse" | "checkFromLevel3">;
 
 /** The hooks of a blocking command. From level 3 on, the timeout must be in range. As in Valkey, it is checked last. */
 function blockingHooks(blocks: Blocks, parse: (args: Args) => unknown = blocks, timeoutOf = last): BlockingHooks {
-  const check = checked(parse);
+  const check = toCheck(parse);
   const checkFromLevel3 = (args: Args): Reply | undefined => {
     const failure = check(args);
     if (failure !== undefined && failure !== TIMEOUT_NOT_A_FLOAT) return failure;

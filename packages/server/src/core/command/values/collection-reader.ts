@@ -1,5 +1,5 @@
 import type { Slot } from "../../base/index.ts";
-import { hashMember, type Places, type StoredTree, StoredValue } from "../../tree/index.ts";
+import { type Cursor, hashMember, type StoredTree, StoredValue } from "../../tree/index.ts";
 import { slotFor } from "../slots.ts";
 import type { CommandContext } from "../types.ts";
 import { type CollectionType, rowOf } from "./value.ts";
@@ -44,13 +44,13 @@ export abstract class CollectionReader extends StoredValue {
   }
 
   /** Moves the cursor of a tree in hash order to a member. Returns false if the member does not exist. */
-  seek(member: Uint8Array, tree: Places = this.tree): boolean {
+  seek(member: Uint8Array, tree: Cursor = this.tree): boolean {
     hashMember(member, this.hashed, this.context.values.seeds);
     return tree.seek(this.hashed, member);
   }
 
   /** Seeks a member only so that the pages on its path are fetched. See `eachMember`. */
-  prefetch(member: Uint8Array, tree: Places): void {
+  prefetch(member: Uint8Array, tree: Cursor): void {
     this.seek(member, tree);
   }
 }

@@ -14,13 +14,13 @@ export function allPages(
   const pages = new Map<number, Uint8Array>();
   let isComplete = true;
   for (const unread = valuePages(payload); unread.length > 0; ) {
-    const { page, hasMore, hasRests } = unread.pop() as (typeof unread)[number];
+    const { page, hasMore, hasOverflowPages } = unread.pop() as (typeof unread)[number];
     if (pages.has(page)) continue;
     const bytes = read(page);
     if (bytes === undefined) isComplete = false;
     else {
       pages.set(page, bytes);
-      if (hasMore) unread.push(...pagesBelow(bytes, hasRests));
+      if (hasMore) unread.push(...pagesBelow(bytes, hasOverflowPages));
     }
   }
   return isComplete ? pages : undefined;
@@ -31,14 +31,14 @@ export function allPages(
  * undefined if pages are not in memory. This is the command's first effect, so the caller must already have read all
  * other rows.
  */
-export function copied(context: CommandContext, from: Slot, row: Row, to: Slot): Row | undefined {
+export function copyValue(context: CommandContext, from: Slot, row: Row, to: Slot): Row | undefined {
   const id = row.kind === RowKind.string ? 0 : idOf(row.payload);
   if (id === 0) return row;
   const pages = allPages(row.payload, (page) => context.values.page(from, id, page));
   if (pages === undefined) return undefined;
   let bytes = 0;
   for (const page of pages.values()) bytes += page.length;
-  if (!context.walk(bytes)) return undefined;
+  if (!context.charge(bytes)) return undefined;
   const copy = context.values.newValue();
   for (const [page, found] of pages) context.values.putPage(to, copy, page, found);
   const payload = withId(row.payload, copy);

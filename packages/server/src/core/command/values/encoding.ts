@@ -1,6 +1,6 @@
 import type { Slot } from "../../base/index.ts";
 import { type Row, RowKind } from "../../store/index.ts";
-import { nextEndOf, type Tree } from "../../tree/index.ts";
+import { nextExpiryOf, type Tree } from "../../tree/index.ts";
 import { parseInt64 } from "../integer-text.ts";
 import type { CommandContext } from "../types.ts";
 import { HASH, LIST, SET, SORTED_SET } from "./types.ts";
@@ -19,7 +19,7 @@ const LIST_BYTES = 8192;
 export function valueEncoding(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): string {
   const open = (type: CollectionType): Tree => new Collection(context, slot, key, type, row).tree;
   // A hash with field TTLs is always reported as a hash table.
-  if (nextEndOf(row.payload) !== 0) return "hashtable";
+  if (nextExpiryOf(row.payload) !== 0) return "hashtable";
   switch (row.kind) {
     case RowKind.hash:
       return isShort(open(HASH), HASH_ENTRIES, 1) ? "listpack" : "hashtable";

@@ -18,7 +18,7 @@ import {
   withNextPage,
 } from "../../tree/index.ts";
 import type { CommandContext } from "../types.ts";
-import { allPages, copied } from "./copied.ts";
+import { allPages, copyValue } from "./copied.ts";
 
 // Level 3 makes sure that no value overwrites the pages of another one with the same legacy id (`tree/value-id.ts`).
 
@@ -63,11 +63,11 @@ export function withExclusiveId(value: Original, saved: Saved, earlier: readonly
 }
 
 /** The head row for another key of the same slot, with the contract of `copied`. A legacy id never moves to another key. */
-export function renamed(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Row | undefined {
+export function moveValue(context: CommandContext, slot: Slot, key: Uint8Array, row: Row): Row | undefined {
   if (context.level < LEVEL_3 || row.kind === RowKind.string || !hasLegacyId(row.payload)) return row;
   const isClaimable = mayClaim(context, slot, row.payload);
   if (isClaimable === undefined) return undefined;
-  if (!isClaimable) return copied(context, slot, row, slot);
+  if (!isClaimable) return copyValue(context, slot, row, slot);
   context.values.putPage(slot, idOf(row.payload), CLAIM_PAGE, claimOf(key));
   const payload = withNextPage(row.payload, FIRST_EXCLUSIVE_PAGE);
   markIdExclusive(payload, true);
@@ -95,14 +95,14 @@ function underNewId({ context, slot }: Original, { id, payload, pages, edits }: 
   const all =
     allPages(payload, (number) => {
       let page = pages.get(number) ?? context.values.page(slot, id, number);
-      for (const edit of edits) if (page !== undefined && edit.number === number) page = edit.madeOf(page);
+      for (const edit of edits) if (page !== undefined && edit.number === number) page = edit.applyToCopy(page);
       return page;
     }) ?? missPage();
   let bytes = 0;
   for (const page of all.values()) bytes += page.length;
-  if (!context.walk(bytes)) missPage();
+  if (!context.charge(bytes)) missPage();
   const newId = context.values.newValue();
   const head = withId(payload, newId);
   markIdExclusive(head, false);
-  return { id: newId, payload: head, pages: all, edits: [], cut: [] };
+  return { id: newId, payload: head, pages: all, edits: [], unlinked: [] };
 }

@@ -6,13 +6,13 @@ import { EX, EXAT, type ExpireForm, expireMoment, invalidExpireTime, PX, PXAT } 
 import { type Conditions, conditionsOf, holds } from "../expiry.ts";
 import { parseInt64 } from "../integer-text.ts";
 import { array, bulk, integer } from "../replies.ts";
-import { CHANGES } from "../tips.ts";
+import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
 import { type CommandContext, type CommandSpec, type Handler, NIL, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { word } from "../words.ts";
 import { arg, throwSyntaxError } from "./arguments.ts";
 import { Hash } from "./hash-value.ts";
 import { HASH } from "./types.ts";
-import { type Answer, eachMember, onValues, ReplyError, ReplyItems } from "./value.ts";
+import { abortable, eachMember, type HandlerResult, ReplyError, ReplyItems } from "./value.ts";
 
 type Args = readonly Uint8Array[];
 
@@ -212,8 +212,13 @@ function hashWithExpiredFields(context: CommandContext, slot: Slot, key: Uint8Ar
  * Deletes up to `fieldsMax` expired fields, the earliest first, and replies 1 if more remain. Deleting the last field
  * deletes the key.
  */
-export const removeEndedFields = (context: CommandContext, slot: Slot, key: Uint8Array, fieldsMax: number): Answer =>
-  onValues(() => {
+export const deleteExpiredFields = (
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  fieldsMax: number,
+): HandlerResult =>
+  abortable(() => {
     const hash = hashWithExpiredFields(context, slot, key);
     if (hash === undefined) return ZERO;
     // The hash's pages are garbage-collected later, so this command need not read them.
@@ -227,15 +232,20 @@ export const removeEndedFields = (context: CommandContext, slot: Slot, key: Uint
   })(context, slot, []);
 
 /** Fetches the rows that `deleteExpiredFields` will need, without changing anything. */
-export const lookForEndedFields = (context: CommandContext, slot: Slot, key: Uint8Array, fieldsMax: number): Answer =>
-  onValues(() => {
+export const prefetchExpiredFields = (
+  context: CommandContext,
+  slot: Slot,
+  key: Uint8Array,
+  fieldsMax: number,
+): HandlerResult =>
+  abortable(() => {
     const hash = hashWithExpiredFields(context, slot, key);
     if (hash !== undefined && !hash.isFullyExpired)
       eachMember(hash, hash.expiredFields(fieldsMax), (field) => hash.seek(field));
     return ZERO;
   })(context, slot, []);
 
-export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
+export const hashFieldTtlCommands: readonly CommandSpec[] = defineCommands("hash", [
   {
     name: "hexpire",
     syntax: "HEXPIRE key seconds [NX | XX | GT | LT] FIELDS numfields field [field ...]",
@@ -311,7 +321,7 @@ export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: timedFields,
     run: getExpiry(EX),
   },
@@ -328,7 +338,7 @@ export const hashEndCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: timedFields,
     run: getExpiry(PX),
   },

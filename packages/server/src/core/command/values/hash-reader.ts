@@ -21,8 +21,10 @@ class HashReader extends HashEditor {
    * expired.
    */
   get isLive(): boolean {
-    const { nextEndMs, context } = this;
-    return nextEndMs === 0 || nextEndMs > context.nowMs || context.lives(expiryOfField(this.tree.valueStart));
+    const { nextExpiryMs, context } = this;
+    return (
+      nextExpiryMs === 0 || nextExpiryMs > context.nowMs || context.isUnexpired(expiryOfField(this.tree.valueStart))
+    );
   }
 
   /** The value of the field at the cursor. */

@@ -46,7 +46,7 @@ const { buffer: scratchBuffer } = scratch;
 /** The fast path for changing one field. It applies only to hashes in which no field has a TTL. */
 export abstract class HashEditor extends InPlaceEditor {
   override begin(context: CommandContext, slot: Slot, key: Uint8Array): boolean {
-    return super.begin(context, slot, key) && this.nextEndMs === 0;
+    return super.begin(context, slot, key) && this.nextExpiryMs === 0;
   }
 
   /** Returns whether the field is new, or undefined if nothing was changed and the caller must use the slow path. */
@@ -123,8 +123,8 @@ export class Hash extends Collection {
 
   /** True if the tree may contain expired fields. Otherwise, the expiry times of fields need not be checked. */
   get mayHaveExpiredFields(): boolean {
-    const { nextEndMs } = this.stored;
-    return nextEndMs !== 0 && nextEndMs <= this.context.nowMs;
+    const { nextExpiryMs } = this.stored;
+    return nextExpiryMs !== 0 && nextExpiryMs <= this.context.nowMs;
   }
 
   /** Moves the cursor to a field. Returns false if the field does not exist or has expired. */
@@ -134,7 +134,7 @@ export class Hash extends Collection {
 
   /** True if the field at the cursor has not expired. */
   get isLive(): boolean {
-    return !this.mayHaveExpiredFields || this.context.lives(this.expiresAtMs);
+    return !this.mayHaveExpiredFields || this.context.isUnexpired(this.expiresAtMs);
   }
 
   // --- The field at the cursor
@@ -223,7 +223,7 @@ export class Hash extends Collection {
     expiries.seek(expiryKey(this.context.nowMs + 1), EMPTY_BYTES);
     const expired = expiries.rank();
     // A read that relies on its leader's clock has to wait until log time has passed the last expiry, too.
-    if (expired > 0 && expiries.seekAt(expired - 1)) this.context.lives(expiryAt(expiries.key, 0));
+    if (expired > 0 && expiries.seekAt(expired - 1)) this.context.isUnexpired(expiryAt(expiries.key, 0));
     return expiries.seekAt(expired) ? expiryAt(expiries.key, 0) : 0;
   }
 
@@ -242,7 +242,7 @@ export class Hash extends Collection {
 
   override save(expiresAtMs?: number): void {
     if (this.#expiriesChanged)
-      this.stored.nextEndMs = this.#expiryIndex().seekAt(0) ? expiryAt(this.#expiryIndex().key, 0) : 0;
+      this.stored.nextExpiryMs = this.#expiryIndex().seekAt(0) ? expiryAt(this.#expiryIndex().key, 0) : 0;
     super.save(expiresAtMs);
   }
 }

@@ -4,7 +4,7 @@ import { defineCommands } from "../define.ts";
 import { err, NOT_AN_INTEGER, wrongArity } from "../errors.ts";
 import { exact, isInt64, parseInt64, parseShortInteger } from "../integer-text.ts";
 import { bulk, integer } from "../replies.ts";
-import { CHANGES, UNORDERED } from "../tips.ts";
+import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../tips.ts";
 import { type CommandContext, type CommandSpec, OK, ONE, ONE_KEY, type Reply, ZERO } from "../types.ts";
 import { arg } from "./arguments.ts";
 import { randomFields, randomOptions } from "./hash-random.ts";
@@ -351,7 +351,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["bulk", "nil", "array", "pairs"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: randomOptions,
     run: randomFields,
   },
@@ -368,7 +368,7 @@ export const hashCommands: readonly CommandSpec[] = defineCommands("hash", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: scanOptions,
     run(context, slot, args) {
       const hash = Hash.find(context, slot, arg(args, 0));

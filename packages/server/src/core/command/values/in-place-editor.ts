@@ -44,7 +44,7 @@ export class InPlaceEditor extends CollectionReader {
 
   /** Charges for the recorded edits and applies them. This is the command's first effect. */
   save(): void {
-    if (!this.context.walk(this.changedBytes)) throw new PageMissing("the command changes too much");
+    if (!this.context.charge(this.changedBytes)) throw new PageMissing("the command changes too much");
     this.changePages();
     this.context.editRow?.(this.#slot, this.#key, this.headEdit);
   }

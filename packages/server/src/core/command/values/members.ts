@@ -76,14 +76,14 @@ export function scanMembers(
   if (value === undefined || tree === undefined || cursor >= CURSOR_END) return array([bulkText("0"), array([])]);
   const glob = pattern === undefined ? undefined : new Glob(latin1(pattern));
   tree.seek(cursorKey(cursor), new Uint8Array(0));
-  let exists = tree.settle();
+  let exists = tree.moveToElement();
   let last = -1;
   for (let examined = 0; exists; examined += 1) {
     const hash = hashAt(tree.key);
     if (examined >= count && hash !== last) return array([bulkText(String(hash)), array(found.items)]);
     last = hash;
     if (glob === undefined || glob.matches(latin1(tree.tail))) visit(tree, found);
-    if (glob !== undefined) value.context.walk(glob.steps);
+    if (glob !== undefined) value.context.charge(glob.steps);
     if (glob !== undefined) glob.steps = 0;
     exists = tree.next();
   }
@@ -103,7 +103,7 @@ export function scanWhole(
   for (let exists = tree?.seekAt(0); tree !== undefined && exists; exists = tree.next()) {
     if (glob === undefined || glob.matches(latin1(tree.tail))) visit(tree, found);
   }
-  if (glob !== undefined) value?.context.walk(glob.steps);
+  if (glob !== undefined) value?.context.charge(glob.steps);
   return array([bulkText("0"), array(found.items)]);
 }
 

@@ -1,5 +1,5 @@
 import { copyPart, digitsOf, putDigits, REPLY_BYTES_MAX } from "../../base/index.ts";
-import type { Places } from "../../tree/index.ts";
+import type { Cursor } from "../../tree/index.ts";
 import { PackedEntries, PackedItems } from "../packed.ts";
 import { REPLY_OVERHEAD_BYTES } from "../replies.ts";
 import type { Reply } from "../types.ts";
@@ -155,13 +155,13 @@ class Packer {
   }
 
   /** Writes the member or field name at the cursor. */
-  tail(tree: Places): void {
+  tail(tree: Cursor): void {
     if (tree.locate()) this.from(tree.page, tree.tailFrom, tree.valueFrom);
     else this.bulk(tree.tail);
   }
 
   /** Writes the value at the cursor. */
-  value(tree: Places): void {
+  value(tree: Cursor): void {
     if (tree.locate()) this.from(tree.page, tree.valueFrom, tree.end);
     else this.bulk(tree.value);
   }

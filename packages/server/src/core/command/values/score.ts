@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, latin1, putWord } from "../../base/index.ts";
+import { EMPTY_BYTES, latin1, putU32BigEndian } from "../../base/index.ts";
 import { err } from "../errors.ts";
 import type { Reply } from "../types.ts";
 import { ReplyError } from "./value.ts";
@@ -53,8 +53,8 @@ export function scoreKey(score: number, key: Uint8Array = new Uint8Array(SCORE_K
   view.setFloat64(0, score === 0 ? 0 : score);
   const high = view.getInt32(0);
   const low = view.getInt32(4);
-  putWord(key, 0, high < 0 ? ~high : high ^ 0x8000_0000);
-  putWord(key, 4, high < 0 ? ~low : low);
+  putU32BigEndian(key, 0, high < 0 ? ~high : high ^ 0x8000_0000);
+  putU32BigEndian(key, 4, high < 0 ? ~low : low);
   return key;
 }
 

@@ -1,8 +1,8 @@
 import { bytesEqual, EMPTY_BYTES, type Slot } from "../../base/index.ts";
-import { eachTogether, MemberList, missPage, type Tree } from "../../tree/index.ts";
+import { ElementBatch, forEachMerged, missPage, type Tree } from "../../tree/index.ts";
 import { defineCommands } from "../define.ts";
 import { array, integer } from "../replies.ts";
-import { CHANGES, UNORDERED } from "../tips.ts";
+import { NONDETERMINISTIC_OUTPUT, UNORDERED } from "../tips.ts";
 import {
   ALL_KEYS,
   type CommandContext,
@@ -122,7 +122,7 @@ function pop(context: CommandContext, slot: Slot, args: Args): Reply {
   if (set === undefined) return count === undefined ? NIL : { type: "set", items: [] };
   const found = new ReplyItems();
   const { tree } = set;
-  const removedMembers = new MemberList(HASH_BYTES);
+  const removedMembers = new ElementBatch(HASH_BYTES);
   eachRandom(set, tree, count ?? 1, () => {
     found.bulk(tree.tail);
     removedMembers.add(tree.key, tree.tail);
@@ -156,11 +156,11 @@ function setsOf(context: CommandContext, slot: Slot, keys: Args): (Collection | 
 }
 
 /** Returns the resulting members in hash order. An intersection stops after `limit` members, unless `limit` is 0. */
-function combine(sets: readonly (Collection | undefined)[], operation: Operation, limit = 0): MemberList {
-  const found = new MemberList(HASH_BYTES);
+function combine(sets: readonly (Collection | undefined)[], operation: Operation, limit = 0): ElementBatch {
+  const found = new ElementBatch(HASH_BYTES);
   const trees = sets.flatMap((set) => (set === undefined ? [] : [set.tree]));
   if (operation === "union") {
-    eachTogether(trees, ([at]) => {
+    forEachMerged(trees, ([at]) => {
       const tree = trees[at as number] as Tree;
       found.add(tree.key, tree.tail);
     });
@@ -318,7 +318,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ONE_KEY,
     keyUses: ["RW access delete"],
     replies: ["bulk", "nil", "set"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: popCount,
     run: pop,
   },
@@ -335,7 +335,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["bulk", "nil", "array"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: randomCount,
     run: randomMembers,
   },
@@ -352,7 +352,7 @@ export const setCommands: readonly CommandSpec[] = defineCommands("set", [
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: scanOptions,
     run: (context, slot, args) => {
       const set = findCollection(context, slot, arg(args, 0), SET);

@@ -2,7 +2,7 @@ import type { Slot } from "../../base/index.ts";
 import { defineCommands } from "../define.ts";
 import { err, SYNTAX_ERROR } from "../errors.ts";
 import { array, bulk, integer } from "../replies.ts";
-import { CHANGES } from "../tips.ts";
+import { NONDETERMINISTIC_OUTPUT } from "../tips.ts";
 import {
   type CommandContext,
   type CommandSpec,
@@ -365,7 +365,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["bulk", "nil", "array", "pairs"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: randomOptions,
     run: randomMembers,
   },
@@ -382,7 +382,7 @@ export const basicCommands: readonly CommandSpec[] = defineCommands("sorted-set"
     keys: ONE_KEY,
     keyUses: ["RO access"],
     replies: ["array"],
-    tips: [CHANGES],
+    tips: [NONDETERMINISTIC_OUTPUT],
     parse: scanOptions,
     run: scan,
   },

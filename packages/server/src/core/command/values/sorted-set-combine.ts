@@ -1,6 +1,6 @@
 import { LEVEL_3, type Level, type Slot } from "../../base/index.ts";
 import { RowKind } from "../../store/index.ts";
-import { eachTogether, MemberList, missPage, NO_STORE, type Tree, TreeValue } from "../../tree/index.ts";
+import { ElementBatch, forEachMerged, missPage, NO_STORE, type Tree, TreeValue } from "../../tree/index.ts";
 import { defineCommands } from "../define.ts";
 import { err, NOT_AN_INTEGER } from "../errors.ts";
 import { array, integer } from "../replies.ts";
@@ -97,7 +97,7 @@ function combined(one: number, other: number, how: Aggregate): number {
 }
 
 /** Creates an empty result batch. Results are in hash order and have score keys as values. */
-const found = (): MemberList => new MemberList(HASH_BYTES, 8, SCORE_KEY_BYTES);
+const found = (): ElementBatch => new ElementBatch(HASH_BYTES, 8, SCORE_KEY_BYTES);
 
 interface WeightedSource {
   readonly source: Source;
@@ -111,13 +111,13 @@ const withWeights = (sources: readonly Source[], weights: readonly number[]): We
 const smallestFirst = (one: WeightedSource, other: WeightedSource): number =>
   one.source.tree.count - other.source.tree.count;
 
-function union(sources: readonly Source[], { weights, aggregate }: Combination, level: Level): MemberList {
+function union(sources: readonly Source[], { weights, aggregate }: Combination, level: Level): ElementBatch {
   const members = found();
   const order = withWeights(sources, weights);
   // Level 2 is frozen: it adds scores in the order of the keys.
   if (level >= LEVEL_3) order.sort(smallestFirst);
   const trees = order.map(({ source }) => source.tree);
-  eachTogether(trees, (having) => {
+  forEachMerged(trees, (having) => {
     let sum: number | undefined;
     for (const at of having) {
       const { source, weight } = order[at] as WeightedSource;
@@ -131,7 +131,7 @@ function union(sources: readonly Source[], { weights, aggregate }: Combination, 
 }
 
 /** Stops after `limit` members, unless `limit` is 0. */
-function intersect(sources: readonly Source[], { weights, aggregate }: Combination, limit = 0): MemberList {
+function intersect(sources: readonly Source[], { weights, aggregate }: Combination, limit = 0): ElementBatch {
   const members = found();
   const [first, ...others] = withWeights(sources, weights).sort(smallestFirst) as [WeightedSource, ...WeightedSource[]];
   const { tree } = first.source;
@@ -145,7 +145,7 @@ function intersect(sources: readonly Source[], { weights, aggregate }: Combinati
   return members;
 }
 
-function subtract([first, ...others]: readonly Source[]): MemberList {
+function subtract([first, ...others]: readonly Source[]): ElementBatch {
   const members = found();
   const { tree, score } = first as Source;
   for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
@@ -154,7 +154,7 @@ function subtract([first, ...others]: readonly Source[]): MemberList {
   return members;
 }
 
-function combine(context: CommandContext, slot: Slot, operation: Operation, given: Combination): MemberList {
+function combine(context: CommandContext, slot: Slot, operation: Operation, given: Combination): ElementBatch {
   const sources = sourcesOf(context, slot, given.keys);
   if (operation === "union") return union(sources, given, context.level);
   return operation === "inter" ? intersect(sources, given) : subtract(sources);

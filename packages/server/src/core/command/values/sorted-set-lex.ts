@@ -1,5 +1,5 @@
 import { compareBytes, LEVEL_3, type Level } from "../../base/index.ts";
-import type { Places } from "../../tree/index.ts";
+import type { Cursor } from "../../tree/index.ts";
 import type { MemberBound } from "./score.ts";
 
 /**
@@ -12,7 +12,7 @@ export interface LexRange {
 }
 
 /** Whether the members of the range may not be adjacent. If they are, `indexOfMember` finds both ends in O(log N). */
-export function needsScan(tree: Places, { from, to }: LexRange, level: Level): boolean {
+export function needsScan(tree: Cursor, { from, to }: LexRange, level: Level): boolean {
   // Format level 2 is frozen: it seeks both bounds among the members with the lowest score, and so includes members
   // outside the range.
   if (level < LEVEL_3) return false;
@@ -31,7 +31,7 @@ function isWithin(member: Uint8Array, bound: MemberBound, side: 1 | -1): boolean
 }
 
 /** Calls `visit` at each member of the range, in the set's order or its reverse, until it returns false. */
-export function scanLexRange(tree: Places, { from, to }: LexRange, isReverse: boolean, visit: () => boolean): void {
+export function scanLexRange(tree: Cursor, { from, to }: LexRange, isReverse: boolean, visit: () => boolean): void {
   let exists = tree.seekAt(isReverse ? tree.count - 1 : 0);
   for (; exists; exists = isReverse ? tree.previous() : tree.next()) {
     const member = tree.tail;

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type Level, type Slot } from "../../base/index.ts";
-import { MemberList, type Places } from "../../tree/index.ts";
+import { type Cursor, ElementBatch } from "../../tree/index.ts";
 import { defineCommands, type ShardCommand } from "../define.ts";
 import { err } from "../errors.ts";
 import { integer } from "../replies.ts";
@@ -41,7 +41,7 @@ interface Interval {
 }
 
 /** Converts bounds to an interval of ranks. If `isReverse`, rank bounds count from the highest score. */
-function intervalOf(tree: Places, bounds: Bounds, isReverse: boolean): Interval {
+function intervalOf(tree: Cursor, bounds: Bounds, isReverse: boolean): Interval {
   const { count } = tree;
   if (bounds.by === "score")
     return { from: indexOfScore(tree, bounds.from, false), to: indexOfScore(tree, bounds.to, true) };
@@ -103,7 +103,7 @@ function rangeOf(
 }
 
 /** Calls `visit` with the cursor at each member of a range, in the range's order. */
-function eachInRange(tree: Places, range: Range, level: Level, visit: () => void): void {
+function eachInRange(tree: Cursor, range: Range, level: Level, visit: () => void): void {
   const { bounds, isReverse, offset, limit } = range;
   if (offset < 0) return;
   if (bounds.by === "score") return eachBetween(tree, range, bounds.from, bounds.to, visit);
@@ -116,12 +116,12 @@ function eachInRange(tree: Places, range: Range, level: Level, visit: () => void
 }
 
 /** Implements `eachInRange` for score bounds. It detects the end of the range while iterating, which saves a seek. */
-function eachBetween(tree: Places, range: Range, low: ScoreBound, high: ScoreBound, visit: () => void): void {
+function eachBetween(tree: Cursor, range: Range, low: ScoreBound, high: ScoreBound, visit: () => void): void {
   const { isReverse, offset, limit } = range;
   const first = boundaryKey(low, false);
   const end = boundaryKey(high, true);
   tree.seek(isReverse ? end : first, EMPTY_BYTES);
-  let exists = isReverse ? tree.previous() : tree.settle();
+  let exists = isReverse ? tree.previous() : tree.moveToElement();
   if (exists && offset > 0) exists = isReverse ? skipBackwards(tree, offset) : tree.skip(offset);
   for (let left = limit; exists && left !== 0; left -= 1) {
     if (isReverse ? tree.compareKey(first) < 0 : tree.compareKey(end) >= 0) return;
@@ -131,7 +131,7 @@ function eachBetween(tree: Places, range: Range, low: ScoreBound, high: ScoreBou
 }
 
 /** Implements `eachInRange` for a lexicographical range whose members are not adjacent. */
-function eachScanned(tree: Places, { isReverse, offset, limit }: Range, bounds: LexRange, visit: () => void): void {
+function eachScanned(tree: Cursor, { isReverse, offset, limit }: Range, bounds: LexRange, visit: () => void): void {
   if (limit === 0) return;
   let seen = 0;
   scanLexRange(tree, bounds, isReverse, () => {
@@ -141,7 +141,7 @@ function eachScanned(tree: Places, { isReverse, offset, limit }: Range, bounds: 
   });
 }
 
-function skipBackwards(tree: Places, members: number): boolean {
+function skipBackwards(tree: Cursor, members: number): boolean {
   const index = tree.rank() - members;
   return index >= 0 && tree.seekAt(index);
 }
@@ -167,12 +167,12 @@ const GENERIC: Form = { acceptsRangeOptions: true };
 function storeRange(context: CommandContext, slot: Slot, args: Args): Reply {
   const range = rangeOf(args.slice(2), { ...GENERIC, withScores: false });
   const set = SortedSet.find(context, slot, arg(args, 1));
-  const found = new MemberList(SCORE_KEY_BYTES);
+  const found = new ElementBatch(SCORE_KEY_BYTES);
   if (set !== undefined) eachInRange(set.tree, range, context.level, () => found.add(set.tree.key, set.tree.tail));
   return storeSet(context, slot, arg(args, 0), (stored) => stored.fillByScore(found));
 }
 
-function countIn(tree: Places, bounds: Bounds, level: Level): number {
+function countIn(tree: Cursor, bounds: Bounds, level: Level): number {
   if (bounds.by === "member" && needsScan(tree, bounds, level)) {
     let count = 0;
     scanLexRange(tree, bounds, false, () => {
@@ -196,7 +196,7 @@ const countHandler =
 function removeIn(set: SortedSet, bounds: Bounds, level: Level): number {
   const { tree } = set;
   if (bounds.by === "member" && needsScan(tree, bounds, level)) {
-    const found = new MemberList(SCORE_KEY_BYTES);
+    const found = new ElementBatch(SCORE_KEY_BYTES);
     scanLexRange(tree, bounds, false, () => {
       found.add(tree.key, tree.tail);
       return true;

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "../../base/index.ts";
-import type { Places } from "../../tree/index.ts";
+import type { Cursor } from "../../tree/index.ts";
 import { increment, type MemberBound, type ScoreBound, scoreKey } from "./score.ts";
 
 /** Range lookups in the score tree of a sorted set, which the fast path and the slow path share. */
@@ -15,13 +15,13 @@ export function boundaryKey({ score, inclusive }: ScoreBound, isEnd: boolean): U
 }
 
 /** Returns the rank at which a score range starts or, if `isEnd`, the rank just after its end. */
-export function indexOfScore(tree: Places, bound: ScoreBound, isEnd: boolean): number {
+export function indexOfScore(tree: Cursor, bound: ScoreBound, isEnd: boolean): number {
   tree.seek(boundaryKey(bound, isEnd), EMPTY_BYTES);
   return tree.rank();
 }
 
 /** Like `indexOfScore`, for a lexicographical bound in a set whose members all have the same score. */
-export function indexOfMember(tree: Places, bound: MemberBound, isEnd: boolean): number {
+export function indexOfMember(tree: Cursor, bound: MemberBound, isEnd: boolean): number {
   if (bound === "least" || tree.count === 0) return 0;
   if (bound === "most") return tree.count;
   tree.seekAt(0);
@@ -30,7 +30,7 @@ export function indexOfMember(tree: Places, bound: MemberBound, isEnd: boolean):
 }
 
 /** Calls `visit` with the cursor at each of up to `count` members, starting at rank `from` and moving by `step`. */
-export function eachFrom(tree: Places, from: number, count: number, step: 1 | -1, visit: () => void): void {
+export function eachFrom(tree: Cursor, from: number, count: number, step: 1 | -1, visit: () => void): void {
   if (count <= 0 || from < 0 || from >= tree.count) return;
   let exists = tree.seekAt(from);
   for (let left = count; exists && left > 0; left -= 1) {

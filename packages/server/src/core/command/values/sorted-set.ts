@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type Slot } from "../../base/index.ts";
-import { MemberList, NO_STORE, type Tree, TreeValue } from "../../tree/index.ts";
+import { ElementBatch, NO_STORE, type Tree, TreeValue } from "../../tree/index.ts";
 import { bulkText } from "../replies.ts";
 import type { CommandContext, Reply } from "../types.ts";
 import { SCORE_KEY_BYTES, scoreKey, scoreOfKey } from "./score.ts";
@@ -10,8 +10,8 @@ import { type Collection, findCollection, openCollection } from "./value.ts";
 export const HASH_BYTES = 6;
 
 /** Turns a batch whose values are score keys into a batch that is keyed by score. The result is not sorted yet. */
-export function inOrderOfScores(members: MemberList): MemberList {
-  const byScore = new MemberList(SCORE_KEY_BYTES, members.count);
+export function inOrderOfScores(members: ElementBatch): ElementBatch {
+  const byScore = new ElementBatch(SCORE_KEY_BYTES, members.count);
   for (let at = 0; at < members.count; at += 1) byScore.add(members.valueOf(at), members.tailOf(at));
   return byScore;
 }
@@ -89,7 +89,7 @@ export class SortedSet {
       // Rebuilding the member index from the remaining members is cheaper than removing the others from it.
       this.#memberIndex().clear();
     } else if (this.byMember !== undefined) {
-      const removedMembers = new MemberList(HASH_BYTES, count);
+      const removedMembers = new ElementBatch(HASH_BYTES, count);
       eachFrom(this.tree, from, count, 1, () => {
         const { tail } = this.tree;
         removedMembers.add(this.value.hash(tail), tail);
@@ -102,11 +102,11 @@ export class SortedSet {
   }
 
   /** Removes members, which must exist. The batch must be keyed by score and be in the set's order. */
-  removeAll(members: MemberList): void {
+  removeAll(members: ElementBatch): void {
     if (members.count === 0) return;
     const { byMember } = this;
     if (byMember !== undefined) {
-      const hashed = new MemberList(HASH_BYTES, members.count);
+      const hashed = new ElementBatch(HASH_BYTES, members.count);
       for (let at = 0; at < members.count; at += 1) {
         const member = members.tailOf(at);
         hashed.add(this.value.hash(member), member);
@@ -126,7 +126,7 @@ export class SortedSet {
 
   #fillMemberIndex(to: Tree): void {
     const { tree } = this;
-    const members = new MemberList(HASH_BYTES, tree.count, SCORE_KEY_BYTES);
+    const members = new ElementBatch(HASH_BYTES, tree.count, SCORE_KEY_BYTES);
     for (let exists = tree.seekAt(0); exists; exists = tree.next()) {
       const { tail } = tree;
       members.add(this.value.hash(tail), tail, tree.key);
@@ -143,14 +143,14 @@ export class SortedSet {
   }
 
   /** Fills an empty set from a batch that is in hash order and has scores as values. */
-  fill(members: MemberList): void {
+  fill(members: ElementBatch): void {
     const byScore = inOrderOfScores(members);
     this.tree.fill(byScore, byScore.sorted());
     if (!this.tree.isLeaf) this.#memberIndex().fill(members, members.asGiven());
   }
 
   /** Fills an empty set from a batch that is keyed by score and may be in any order. */
-  fillByScore(members: MemberList): void {
+  fillByScore(members: ElementBatch): void {
     this.tree.fill(members, members.sorted());
     this.#syncMemberIndex();
   }

@@ -18,7 +18,7 @@ import { WRONG_TYPE } from "../string-row.ts";
 import { type CommandContext, type CommandSpec, NOT_RESIDENT, type Reply } from "../types.ts";
 import { checkRoots, withExclusiveId } from "./exclusive-id.ts";
 
-export type Answer = Reply | typeof NOT_RESIDENT;
+export type HandlerResult = Reply | typeof NOT_RESIDENT;
 type Run = NonNullable<CommandSpec["run"]>;
 
 /** Thrown to abort a command without effect. The command returns `reply`. */
@@ -33,7 +33,7 @@ export class ReplyError extends Error {
 }
 
 /** Turns a parser that throws `ReplyError` into a `CommandSpec.check`, which returns the error reply. */
-export const checked =
+export const toCheck =
   (parse: (args: readonly Uint8Array[]) => unknown): NonNullable<CommandSpec["check"]> =>
   (args) => {
     try {
@@ -49,8 +49,8 @@ export const checked =
  * Wraps a handler so that it can abort at any point before its first effect. `PageMissing` becomes NOT_RESIDENT, and a
  * `ReplyError` becomes its reply.
  */
-export const onValues =
-  (run: (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => Answer): Run =>
+export const abortable =
+  (run: (context: CommandContext, slot: Slot, args: readonly Uint8Array[]) => HandlerResult): Run =>
   (context, slot, args) => {
     try {
       return run(context, slot, args);
@@ -212,7 +212,7 @@ function writtenBytes(saved: Saved | undefined): number {
 }
 
 function chargeForWrite(value: Collection | undefined, bytes: number): void {
-  if (value?.context.walk(bytes) === false) throw new PageMissing("the command changes too much");
+  if (value?.context.charge(bytes) === false) throw new PageMissing("the command changes too much");
 }
 
 function write(
@@ -225,10 +225,10 @@ function write(
     if (row !== null) context.delete(slot, key);
     return;
   }
-  const { id, pages, edits, cut, payload } = saved;
+  const { id, pages, edits, unlinked: cut, payload } = saved;
   if (pages.size > 0) for (const [page, bytes] of pages) context.values.putPage(slot, id, page, bytes);
   for (const edit of edits) context.values.editPage(slot, id, edit);
-  if (cut.length > 0) context.values.cut(slot, id, cut);
+  if (cut.length > 0) context.values.unlink(slot, id, cut);
   const end = expiresAtMs ?? (row === null ? 0 : row.expiresAtMs);
   context.put(slot, key, newRow(type.kind, end, context.version, payload));
 }

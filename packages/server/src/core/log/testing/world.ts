@@ -90,7 +90,7 @@ export class World {
       inflate: () => {
         throw new Error("the log does not compress");
       },
-      requestPass: () => {},
+      requestIteration: () => {},
       fatal: (error) => {
         throw new Fatal(error as SherdError);
       },
@@ -166,7 +166,7 @@ export const SMALL: LogOptions = {
   frameBytesMax: 4_096,
   retainedBytesMax: 65_536,
   pinnedBytesMax: 131_072,
-  carryBytesMax: 2_048,
+  rewriteBytesMax: 2_048,
 };
 
 export const G1: GroupId = groupId(1);

@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { groupId, latin1, type Slot, slot } from "../../base/index.ts";
-import { Gate, SMALL_REQUESTS_MIN } from "../../gate/index.ts";
-import type { Ending, Ends, FetchUrgency, Pins, RowNeed, Space } from "../../store/index.ts";
+import { AdmissionControl, SMALL_REQUESTS_MIN } from "../../gate/index.ts";
+import type { Expiry, ExpiryKind, FetchUrgency, Keyspace, Pins, RowNeed } from "../../store/index.ts";
 import type { InternalRequest, JobServices } from "../feature.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
 import {
   ActiveExpiry,
+  EXPIRY_BATCH_FIELDS,
   EXPIRY_BATCH_KEYS,
-  EXPIRY_BATCH_MEMBERS,
   EXPIRY_FULL_SWEEP_MS,
   EXPIRY_LATE_MS,
   EXPIRY_SWEEP_MS,
@@ -36,8 +36,8 @@ class World {
       if (this.rowsArrive) arrive();
       else this.fetches.push(arrive);
     },
-  } as Space;
-  readonly counts = { expiring: 1, withEnds: 1 };
+  } as Keyspace;
+  readonly counts = { expiring: 1, hashesWithTtls: 1 };
   readonly missingForFields = (at: Slot, key: Uint8Array, membersMax: number): readonly RowNeed[] => {
     this.looked.push(`${latin1(key)} ${membersMax}`);
     return this.pages.splice(0, 1).map((page) => ({ slot: at, key: page, isPage: true }));
@@ -47,38 +47,38 @@ class World {
   readonly pages: string[] = [];
   nowMs = 0;
   clockMs = 1_000_000;
-  index: Ending[] = [];
-  readonly asked: (number | Ending)[] = [];
+  index: Expiry[] = [];
+  readonly asked: (number | Expiry)[] = [];
   readonly proposed: InternalRequest[] = [];
-  readonly gate: Gate;
+  readonly admission: AdmissionControl;
   readonly expiry: ActiveExpiry;
 
-  readonly what: Ends;
+  readonly what: ExpiryKind;
 
-  constructor(gate?: Gate, what: Ends = "keys") {
+  constructor(admission?: AdmissionControl, what: ExpiryKind = "keys") {
     this.what = what;
-    const env = { wallMs: () => this.clockMs, monotonicMs: () => this.nowMs, requestPass: () => {} };
-    this.gate = gate ?? new Gate({ env, store: { memtableBytes: 0, flush: (done) => done() } });
+    const env = { wallMs: () => this.clockMs, monotonicMs: () => this.nowMs, requestIteration: () => {} };
+    this.admission = admission ?? new AdmissionControl({ env, store: { memtableBytes: 0, flush: (done) => done() } });
     const ended = (
-      _: Space,
-      _what: Ends,
-      from: number | Ending,
+      _: Keyspace,
+      _what: ExpiryKind,
+      from: number | Expiry,
       untilMs: number,
       keysMax: number,
-      done: (endings: readonly Ending[]) => void,
+      done: (endings: readonly Expiry[]) => void,
     ): void => {
       this.asked.push(from);
       const at = typeof from === "number" ? 0 : this.index.indexOf(from) + 1;
-      const due = this.index.slice(at).filter(({ endsAtMs }) => endsAtMs <= untilMs);
-      done((typeof from === "number" ? due.filter(({ endsAtMs }) => endsAtMs >= from) : due).slice(0, keysMax));
+      const due = this.index.slice(at).filter(({ expiresAtMs }) => expiresAtMs <= untilMs);
+      done((typeof from === "number" ? due.filter(({ expiresAtMs }) => expiresAtMs >= from) : due).slice(0, keysMax));
     };
-    const site = {
+    const dependencies = {
       env,
       store: { ended },
       activeExpiry: true,
-      gate: this.gate,
+      admission: this.admission,
     };
-    this.expiry = new ActiveExpiry(site as unknown as JobServices, this, this, what);
+    this.expiry = new ActiveExpiry(dependencies as unknown as JobServices, this, this, what);
   }
 
   submitWrite(request: InternalRequest): void {
@@ -86,8 +86,8 @@ class World {
   }
 
   add(...endings: [string, number][]): void {
-    for (const [key, endsAtMs] of endings) this.index.push({ key, slot: slot(1), endsAtMs });
-    this.index.sort((left, right) => left.endsAtMs - right.endsAtMs);
+    for (const [key, expiresAtMs] of endings) this.index.push({ key, slot: slot(1), expiresAtMs });
+    this.index.sort((left, right) => left.expiresAtMs - right.expiresAtMs);
   }
 
   tick(ms: number): string[] {
@@ -217,28 +217,28 @@ test("members of values are removed some at a time, with their pages in memory, 
   c.complete({ type: "integer", value: 0 });
   expect(members.pinned).toBe(0);
   expect(members.tick(0)).toEqual(["b"]);
-  expect(members.proposed[0]?.args[1]).toEqual(encodeFieldsMax(EXPIRY_BATCH_MEMBERS));
+  expect(members.proposed[0]?.args[1]).toEqual(encodeFieldsMax(EXPIRY_BATCH_FIELDS));
 });
 
 describe("the gate admits a batch like any write that costs much", () => {
   /** Of the same node. */
   let other: World;
   beforeEach(() => {
-    other = new World(world.gate);
+    other = new World(world.admission);
     world.add(["a", world.clockMs]);
     other.add(["b", other.clockMs]);
     expect([world.tick(EXPIRY_SWEEP_MS), other.tick(EXPIRY_SWEEP_MS)]).toEqual([["a"], []]);
   });
 
   const pass = (): string[] => {
-    world.gate.pass();
+    world.admission.runIteration();
     return other.tick(0);
   };
 
   test("one shard after the other, and while others ask for something with a rest in between", () => {
     expect(pass()).toEqual([]);
-    world.gate.others.reads = SMALL_REQUESTS_MIN;
-    world.gate.others.tick(world.nowMs);
+    world.admission.foregroundLoad.reads = SMALL_REQUESTS_MIN;
+    world.admission.foregroundLoad.tick(world.nowMs);
     world.applied();
     expect(pass()).toEqual([]);
     world.nowMs += 26;
@@ -255,7 +255,7 @@ describe("the gate admits a batch like any write that costs much", () => {
   });
 
   test("keys that ended long ago do not wait: more end than are removed otherwise", () => {
-    const late = new World(world.gate);
+    const late = new World(world.admission);
     late.add(["c", late.clockMs - EXPIRY_LATE_MS - 1]);
     expect(late.tick(EXPIRY_SWEEP_MS)).toEqual(["c"]);
   });

@@ -1,7 +1,7 @@
 import { latin1Bytes, mark, type Slot } from "../../base/index.ts";
 import type { Reply } from "../../command/index.ts";
-import type { Turn } from "../../gate/index.ts";
-import type { Ending, Ends, Pins, RowNeed, Space } from "../../store/index.ts";
+import type { ScheduledWork } from "../../gate/index.ts";
+import type { Expiry, ExpiryKind, Keyspace, Pins, RowNeed } from "../../store/index.ts";
 import type { KeyCounts } from "../counts.ts";
 import { InternalRequest, type JobReplica, type JobServices, type LeaderJob } from "../feature.ts";
 import { EXPIRE_FIELDS, EXPIRE_KEY, encodeFieldsMax } from "../internal-commands.ts";
@@ -13,7 +13,7 @@ export const EXPIRY_FULL_SWEEP_MS = 60_000;
 /** The keys in one batch. There is at most one batch per tick, so a shard deletes up to 10,000 keys a second. */
 export const EXPIRY_BATCH_KEYS = 512;
 /** The hash fields in one batch, for all its keys together. */
-export const EXPIRY_BATCH_MEMBERS = 1_000;
+export const EXPIRY_BATCH_FIELDS = 1_000;
 /**
  * The cost that admission control charges for a batch. One batch is in flight per node, and with the pauses between
  * batches its shards delete 20,000 keys a second together. At a higher rate the disk is so busy that a client's write
@@ -28,8 +28,8 @@ export const EXPIRY_LATE_MS: number = 15 * 60_000;
 
 /** What active expiry reads of the shard's state. */
 export interface ExpiryState {
-  readonly space: Space;
-  readonly counts: Pick<KeyCounts, "expiring" | "withEnds">;
+  readonly space: Keyspace;
+  readonly counts: Pick<KeyCounts, "expiring" | "hashesWithTtls">;
   /** A hint for prefetching: the rows that are not in memory and that deleting the hash's fields expired by `clockMs` will need. */
   missingForFields(slot: Slot, key: Uint8Array, fieldsMax: number, clockMs: number): readonly RowNeed[];
 }
@@ -46,13 +46,13 @@ export interface ExpiryState {
  * starting at the beginning of the index would step over all of them every time. Anything new in the index was written
  * after the last flush that the previous sweep saw, so it expires after that flush's log time.
  */
-export class ActiveExpiry implements LeaderJob, Turn {
+export class ActiveExpiry implements LeaderJob, ScheduledWork {
   readonly #node: JobServices;
   readonly #replica: JobReplica;
   readonly #state: ExpiryState;
-  readonly #what: Ends;
+  readonly #what: ExpiryKind;
   /** Where the running sweep continues. It is undefined between sweeps. */
-  #next: number | Ending | undefined;
+  #next: number | Expiry | undefined;
   #beginMs = 0;
   /** The log time of the durably flushed state, now and at the start of the running sweep. */
   #flushedMs = 0;
@@ -64,11 +64,11 @@ export class ActiveExpiry implements LeaderJob, Turn {
   /** The batch that waits for admission. */
   #batch: Batch | undefined;
   /** The hashes that have more expired fields than the last batch deleted. */
-  #unfinished: Ending[] = [];
+  #unfinished: Expiry[] = [];
   /** Counts the losses of leadership, so that callbacks from an earlier one are ignored. */
   #reign = 0;
 
-  constructor(node: JobServices, replica: JobReplica, state: ExpiryState, what: Ends) {
+  constructor(node: JobServices, replica: JobReplica, state: ExpiryState, what: ExpiryKind) {
     this.#what = what;
     this.#node = node;
     this.#state = state;
@@ -93,7 +93,7 @@ export class ActiveExpiry implements LeaderJob, Turn {
 
   get #mayRemove(): boolean {
     const { counts } = this.#state;
-    const count = this.#what === "keys" ? counts.expiring : counts.withEnds;
+    const count = this.#what === "keys" ? counts.expiring : counts.hashesWithTtls;
     return this.#node.activeExpiry && this.#replica.accepts && count > 0 && !this.#node.store.full;
   }
 
@@ -127,12 +127,12 @@ export class ActiveExpiry implements LeaderJob, Turn {
     const reign = this.#reign;
     const untilMs = Math.floor(this.#node.env.wallMs());
     const { space } = this.#state;
-    this.#node.store.ended(space, this.#what, this.#next ?? 0, untilMs, EXPIRY_BATCH_KEYS, (endings) => {
+    this.#node.store.findExpired(space, this.#what, this.#next ?? 0, untilMs, EXPIRY_BATCH_KEYS, (endings) => {
       if (this.#reign === reign) this.#found(space, endings);
     });
   }
 
-  #found(space: Space, endings: readonly Ending[]): void {
+  #found(space: Keyspace, endings: readonly Expiry[]): void {
     this.#next = endings.length < EXPIRY_BATCH_KEYS ? undefined : endings.at(-1);
     if (this.#next === undefined) {
       this.#beginMs = this.#flushedAtBeginMs;
@@ -171,7 +171,7 @@ export class ActiveExpiry implements LeaderJob, Turn {
           );
     if (missing.length > 0) return this.#fetch(batch, missing);
     this.#batch = batch;
-    this.takeTurn();
+    this.runTimeSlice();
   }
 
   get client(): this {
@@ -179,13 +179,13 @@ export class ActiveExpiry implements LeaderJob, Turn {
   }
 
   /** Proposes the batch if admission control lets it through now. */
-  takeTurn(): boolean {
+  runTimeSlice(): boolean {
     const batch = this.#batch;
     // The replica has lost its leadership since the batch was queued.
     if (batch === undefined) return true;
-    const { env, gate } = this.#node;
-    const isLate = env.wallMs() - (batch.endings[0] as Ending).endsAtMs > EXPIRY_LATE_MS;
-    if (!isLate && !gate.begin(this, BATCH_WORK_BYTES)) return true;
+    const { env, admission } = this.#node;
+    const isLate = env.wallMs() - (batch.endings[0] as Expiry).expiresAtMs > EXPIRY_LATE_MS;
+    if (!isLate && !admission.begin(this, BATCH_WORK_BYTES)) return true;
     this.#batch = undefined;
     this.#remove(batch, isLate ? 0 : BATCH_WORK_BYTES);
     return true;
@@ -203,7 +203,7 @@ export class ActiveExpiry implements LeaderJob, Turn {
       all &&= done;
       if (open > 0) return;
       release(batch);
-      if (workBytes > 0) this.#node.gate.end(workBytes);
+      if (workBytes > 0) this.#node.admission.end(workBytes);
       if (this.#reign !== reign) return;
       // Some keys may not have been deleted, so the next sweep starts at the beginning.
       if (!all) this.#fullSweepMs = Number.NEGATIVE_INFINITY;
@@ -226,7 +226,7 @@ export class ActiveExpiry implements LeaderJob, Turn {
 
 /** Expired keys, or hashes with expired fields, whose rows are pinned in memory. */
 interface Batch {
-  readonly endings: readonly Ending[];
+  readonly endings: readonly Expiry[];
   readonly pins: Pins[];
 }
 
@@ -235,4 +235,4 @@ function release({ pins }: Batch): void {
 }
 
 /** The number of fields that one batch deletes from each of these hashes. */
-const membersOfEach = ({ length }: readonly Ending[]): number => Math.floor(EXPIRY_BATCH_MEMBERS / length);
+const membersOfEach = ({ length }: readonly Expiry[]): number => Math.floor(EXPIRY_BATCH_FIELDS / length);

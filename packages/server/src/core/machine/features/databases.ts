@@ -1,4 +1,4 @@
-import { databaseOf, LEVEL_FIRST, saysAnySlots } from "../../base/index.ts";
+import { databaseOf, isInAnySlots, LEVEL_1 } from "../../base/index.ts";
 import { OK } from "../../command/index.ts";
 import type { Databases } from "../databases.ts";
 import type { ShardFeature, ShardState } from "../feature.ts";
@@ -17,7 +17,7 @@ export const databaseFeature = (
     },
     // Sessions survive a flush, so that a retry still finds its reply.
     flush({ slot }) {
-      const isAll = !saysAnySlots(slot) || context.level === LEVEL_FIRST;
+      const isAll = !isInAnySlots(slot) || context.level === LEVEL_1;
       const database = isAll ? undefined : databases.numberOf(databaseOf(slot));
       space.clear(database);
       counts.clear(database);

@@ -1,5 +1,5 @@
 import { ByteReader } from "../../base/index.ts";
-import { lookForEndedFields, NOT_RESIDENT, OK, removeEndedFields } from "../../command/index.ts";
+import { deleteExpiredFields, NOT_RESIDENT, OK, prefetchExpiredFields } from "../../command/index.ts";
 import type { ShardFeature, ShardState } from "../feature.ts";
 import { ActiveExpiry, type ExpiryState } from "./active-expiry.ts";
 
@@ -13,9 +13,9 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
     space,
     counts,
     missingForFields(slot, key, fieldsMax, clockMs) {
-      context.judgeBy(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
+      context.setClock(applied.logTimeMs, Math.max(applied.logTimeMs, clockMs));
       context.begin(limits);
-      lookForEndedFields(context, slot, key, fieldsMax);
+      prefetchExpiredFields(context, slot, key, fieldsMax);
       return context.missing;
     },
   };
@@ -24,13 +24,13 @@ export function expiryFeature(state: ShardState): ShardFeature<"time" | "expireK
       time: () => OK,
       expireKey({ slot, args }) {
         context.begin(limits);
-        return context.removeEnded(slot, args[0] as Uint8Array) ? OK : NOT_RESIDENT;
+        return context.deleteIfExpired(slot, args[0] as Uint8Array) ? OK : NOT_RESIDENT;
       },
       expireFields({ slot, args }, place) {
         const [key, fieldsMax] = args as [Uint8Array, Uint8Array];
         context.version = place;
         context.begin(limits);
-        const reply = removeEndedFields(context, slot, key, new ByteReader(fieldsMax).u32());
+        const reply = deleteExpiredFields(context, slot, key, new ByteReader(fieldsMax).u32());
         return reply === NOT_RESIDENT ? context.outcomeOfAbort() : reply;
       },
     },

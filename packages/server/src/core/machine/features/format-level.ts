@@ -1,4 +1,4 @@
-import { LEVEL_3, LEVEL_FIRST } from "../../base/index.ts";
+import { LEVEL_1, LEVEL_3 } from "../../base/index.ts";
 import { OK } from "../../command/index.ts";
 import type { ShardFeature, ShardState } from "../feature.ts";
 import { decodeLevel, type LevelState } from "../level-state.ts";
@@ -12,7 +12,7 @@ export const formatLevelFeature = (
     level({ args: [target, seeds] }) {
       const isRaised = level.raise(decodeLevel(target, `shard ${space.group}, index ${applied.index + 1}`));
       // Collections exist from level 2 on and are ordered by these hash seeds, so the seeds are set only when level 1 ends.
-      if (isRaised && context.level === LEVEL_FIRST && seeds !== undefined) context.values.setSeeds(seeds);
+      if (isRaised && context.level === LEVEL_1 && seeds !== undefined) context.values.setSeeds(seeds);
       return OK;
     },
   },

@@ -20,7 +20,7 @@ export const pageGcFeature = ({ context }: ShardState): ShardFeature<"collectPag
   operations: {
     collectPages() {
       context.begin(NO_LIMITS);
-      return context.values.clearSome() ? OK : NOT_RESIDENT;
+      return context.values.collectSome() ? OK : NOT_RESIDENT;
     },
   },
   save: ({ put }) => context.values.writeChanges(put),
@@ -32,7 +32,7 @@ function pageCollector(values: ShardValues, { store }: JobServices, replica: Job
   let inFlight: InternalRequest | undefined;
   return {
     tick() {
-      if (inFlight !== undefined || !replica.accepts || !values.hasCut || store.full) return;
+      if (inFlight !== undefined || !replica.accepts || !values.hasUnlinkedPages || store.full) return;
       mark("replica: pages of no value are cleared");
       // The outcome does not matter, because the next tick looks at the queue again.
       const request = new InternalRequest(COLLECT_PAGES, [], () => {

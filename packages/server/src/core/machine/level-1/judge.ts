@@ -7,7 +7,7 @@ import { Opcode } from "../opcodes.ts";
 import { NO_LIMITS, type RowContext } from "../row-context.ts";
 
 /** Checks an entry of level 1 before its first command runs. */
-export class FirstLevelJudge {
+export class Level1Check {
   readonly #context: RowContext;
   readonly #scout: EntryDecoder = new EntryDecoder();
   /** The positions of the commands that are refused because their values are too large together. */

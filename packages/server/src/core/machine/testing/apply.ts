@@ -1,11 +1,11 @@
 import type { Entry } from "../../raft/index.ts";
-import type { Pins, RowNeed, Space } from "../../store/index.ts";
+import type { Keyspace, Pins, RowNeed } from "../../store/index.ts";
 import type { ReplySink, StateMachine } from "../types.ts";
 
 /** As a replica does: what the next command misses is fetched and kept until the entry is in the state. */
 export function applyEntry(
   machine: StateMachine,
-  space: Space,
+  space: Keyspace,
   entry: Entry,
   replies: ReplySink | undefined,
   fetch: (rows: readonly RowNeed[]) => Pins,

@@ -4,12 +4,12 @@ import { commandByOpcode, type Reply } from "../../command/index.ts";
 import type { RangeResult } from "../../env/index.ts";
 import { BOOTSTRAP, EntryKind } from "../../raft/index.ts";
 import { testEngine } from "../../script/testing/engine.ts";
-import type { Pins, Space } from "../../store/index.ts";
-import { spaceStart } from "../../store/layout.ts";
+import type { Keyspace, Pins } from "../../store/index.ts";
+import { keyspaceStart } from "../../store/layout.ts";
 import { World } from "../../store/testing/world.ts";
 import { initialSystemRows } from "../applied.ts";
 import { encodeReply } from "../reply.ts";
-import { ShardMachine } from "../shard-machine.ts";
+import { ShardStateMachine } from "../shard-machine.ts";
 import type { ShardLimits } from "../types.ts";
 
 /** The stored rows are compared after this many entries. */
@@ -24,19 +24,19 @@ const REPLICATED_CLASSES: readonly number[] = [0x01, 0x02, 0x40, 0x42, 0x43];
 export function replay(entries: readonly Uint8Array[], limits: ShardLimits): string[] {
   const world = new World();
   const store = world.open(1 << 20);
-  const space = world.get<Space>((done) =>
-    store.createSpace(groupId(1), replicaId(1), initialSystemRows([replicaId(1)]), done),
+  const space = world.get<Keyspace>((done) =>
+    store.createKeyspace(groupId(1), replicaId(1), initialSystemRows([replicaId(1)]), done),
   );
-  const site = { engine: testEngine, shardOf: () => groupId(1), onEffect: () => undefined };
-  const machine = new ShardMachine(world.env, space, commandByOpcode, undefined, limits, site);
+  const dependencies = { engine: testEngine, shardOf: () => groupId(1), onEffect: () => undefined };
+  const machine = new ShardStateMachine(world.env, space, commandByOpcode, undefined, limits, dependencies);
   const ignore = (): void => undefined;
   space.setOwner({
     hasRows: true,
     isOnlyCopy: false,
     onFreeze: () => machine.freeze(),
     onDurable: ignore,
-    onSettled: ignore,
-    onDamaged: (error) => {
+    onFlushedToTables: ignore,
+    onCorruption: (error) => {
       throw error;
     },
   });
@@ -62,11 +62,11 @@ export function replay(entries: readonly Uint8Array[], limits: ShardLimits): str
 }
 
 /** The keys are returned without the id of their space, which each node chooses for itself. */
-function* storedRows(world: World, space: Space): Generator<Uint8Array> {
+function* storedRows(world: World, space: Keyspace): Generator<Uint8Array> {
   for (let database = 0; database < 16; database += 1) {
     const id = space.database(database)?.id;
     if (id === undefined) continue;
-    const all = { from: spaceStart(id), to: spaceStart(id + 1), rowsMax: 1e9, bytesMax: 1e12, values: true };
+    const all = { from: keyspaceStart(id), to: keyspaceStart(id + 1), rowsMax: 1e9, bytesMax: 1e12, values: true };
     for (const [key, value] of world.get<RangeResult>((done) => world.engine.range(all, done)).rows) {
       if (REPLICATED_CLASSES.includes(key[6] as number)) yield* [Uint8Array.of(database), key.subarray(4), value];
     }

@@ -1,7 +1,6 @@
 import { expect } from "vitest";
 import { groupId, index, LEVEL_NEWEST, latin1Bytes, replicaId, type Slot, slot } from "../../base/index.ts";
 import {
-  admit,
   type CommandSpec,
   commandByName,
   commandByOpcode,
@@ -9,12 +8,13 @@ import {
   shardCommandOf,
   TransactionEncoder,
   transactions,
+  validateCommand,
 } from "../../command/index.ts";
 import { shown } from "../../command/testing/rows.ts";
 import type { RangeResult } from "../../env/index.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../../raft/index.ts";
-import type { Pins, Space, Stage } from "../../store/index.ts";
-import { keyClass, spaceStart } from "../../store/layout.ts";
+import type { Keyspace, Pins, Stage } from "../../store/index.ts";
+import { keyClass, keyspaceStart } from "../../store/layout.ts";
 import { chunksOf } from "../../store/testing/steps.ts";
 import { World } from "../../store/testing/world.ts";
 import { initialSystemRows } from "../applied.ts";
@@ -22,7 +22,7 @@ import { EntryEncoder } from "../entry.ts";
 import { encodeFieldsMax } from "../internal-commands.ts";
 import { encodeLevel } from "../level-state.ts";
 import { Opcode } from "../opcodes.ts";
-import { ShardMachine } from "../shard-machine.ts";
+import { ShardStateMachine } from "../shard-machine.ts";
 import type { ShardLimits } from "../types.ts";
 
 export const SLOT: Slot = slot(3);
@@ -62,7 +62,7 @@ export class Entries {
 export function isAdmitted([name = "", ...args]: readonly string[]): boolean {
   const given = args.map(latin1Bytes);
   const spec = shardCommandOf(commandByName(latin1Bytes(name)) as CommandSpec, given);
-  return typeof admit(spec, given) === "number" && args.every((word) => !/^$| /.test(word));
+  return typeof validateCommand(spec, given) === "number" && args.every((word) => !/^$| /.test(word));
 }
 
 function parse(line: string): [opcode: number, args: Uint8Array[]] {
@@ -95,18 +95,18 @@ function exec(lines: readonly string[]): [opcode: number, args: Uint8Array[]] {
 /** One replica's state; it may have nothing in memory, pause behind each command, and lose its power there. */
 export class Replica {
   world: World = new World();
-  space!: Space;
-  machine!: ShardMachine;
+  space!: Keyspace;
+  machine!: ShardStateMachine;
   readonly replies: Map<string, string> = new Map();
   /** Replies as they were given, with what they said then: they are sent later. */
   readonly #given: { readonly reply: Reply; readonly said: string }[] = [];
   readonly #cacheBytes: number;
   readonly #limits: ShardLimits;
-  readonly #pageWords: number | undefined;
+  readonly #blockWords: number | undefined;
 
-  /** `pageWords`: of the store; more, and longer payloads stand in its pages. */
-  constructor(cacheBytes: number, limits: ShardLimits = {}, pageWords?: number) {
-    this.#pageWords = pageWords;
+  /** `blockWords`: of the store; more, and longer payloads stand in its pages. */
+  constructor(cacheBytes: number, limits: ShardLimits = {}, blockWords?: number) {
+    this.#blockWords = blockWords;
     this.#cacheBytes = cacheBytes;
     this.#limits = { lookBytes: 0, ...limits };
     this.#open();
@@ -116,17 +116,18 @@ export class Replica {
     const store = this.world.open(
       this.#cacheBytes,
       undefined,
-      this.#pageWords === undefined ? {} : { pageWords: this.#pageWords },
+      this.#blockWords === undefined ? {} : { blockWords: this.#blockWords },
     );
     const system = initialSystemRows([replicaId(1)]);
     this.#begin(
-      store.spaces[0] ?? this.world.get<Space>((done) => store.createSpace(groupId(1), replicaId(1), system, done)),
+      store.keyspaces[0] ??
+        this.world.get<Keyspace>((done) => store.createKeyspace(groupId(1), replicaId(1), system, done)),
     );
   }
 
-  #begin(space: Space): void {
+  #begin(space: Keyspace): void {
     this.space = space;
-    const machine = new ShardMachine(this.world.env, this.space, commandByOpcode, undefined, this.#limits);
+    const machine = new ShardStateMachine(this.world.env, this.space, commandByOpcode, undefined, this.#limits);
     this.machine = machine;
     this.space.setOwner({
       get hasRows() {
@@ -135,8 +136,8 @@ export class Replica {
       isOnlyCopy: false,
       onFreeze: () => machine.freeze(),
       onDurable: () => undefined,
-      onSettled: () => undefined,
-      onDamaged: (error) => {
+      onFlushedToTables: () => undefined,
+      onCorruption: (error) => {
         throw error;
       },
     });
@@ -162,7 +163,7 @@ export class Replica {
     const stage = world.get<Stage>((done) => world.store?.stage(this.space, "snapshot", done));
     for (const chunk of chunks) expect(world.get<boolean>((done) => stage.add(chunk, done))).toBe(true);
     world.done((done) => stage.commit(done));
-    this.#begin(stage.space);
+    this.#begin(stage.keyspace);
   }
 
   /**
@@ -229,7 +230,7 @@ export class Replica {
   rowsOf(rowClass: number): number {
     const spaces = [0, 1].flatMap((database) => this.space.database(database) ?? []);
     return spaces.reduce((sum, { id }) => {
-      const [from, to] = [0, 1].map((more) => spaceStart(id + more)) as [Uint8Array, Uint8Array];
+      const [from, to] = [0, 1].map((more) => keyspaceStart(id + more)) as [Uint8Array, Uint8Array];
       const all = { from, to, rowsMax: Number.MAX_SAFE_INTEGER, bytesMax: Number.MAX_SAFE_INTEGER, values: false };
       const { rows } = this.world.get<RangeResult>((done) => this.world.engine.range(all, done));
       return sum + rows.filter(([key]) => keyClass(key) === rowClass).length;

@@ -2,7 +2,7 @@ import { DATABASES, type DurationHistogram, type GroupId, META_GROUP, type NodeI
 import type { NodeInfo } from "../../cluster/index.ts";
 import { databasesOf, type LeaderHints } from "../../leadership/index.ts";
 import type { Log } from "../../log/index.ts";
-import { ShardMachine } from "../../machine/index.ts";
+import { ShardStateMachine } from "../../machine/index.ts";
 import type { DatabaseHint } from "../../messages/index.ts";
 import type { RaftCore } from "../../raft/index.ts";
 import type { Replica } from "../../replica/index.ts";
@@ -76,13 +76,13 @@ export class StatusCollector {
       map: map.current,
       mapIsCurrent: map.isCurrent,
       levels: upgrade.levels,
-      shuttingDown: hints.fitness.shuttingDown,
+      shuttingDown: hints.eligibility.shuttingDown,
       bootstrapWaitsFor: this.#deps.bootstrapBarrier.missingNodes,
       peers: peers.map(({ id, name }) => ({ node: id, name, up: hints.isUp(id) })),
       replicas: Array.from(replicas.values(), (replica) => this.#replicaState(replica)),
       leaderlessGroups: this.#leaderlessGroups(),
-      disk: { full: hints.fitness.diskFull, freeBytes: this.diskFreeBytes },
-      clock: { offsetMs: hints.clock.offsetMs, isSkewed: hints.clock.astray },
+      disk: { full: hints.eligibility.diskFull, freeBytes: this.diskFreeBytes },
+      clock: { offsetMs: hints.clock.offsetMs, isSkewed: hints.clock.isSkewed },
       iterations: this.#deps.loop.iterations,
       requests: requests.counts,
       wal: log.stats,
@@ -94,7 +94,7 @@ export class StatusCollector {
       keyspace: host.keyspaceCounts,
       keysLed: this.#shardsLed().reduce((sum, { machine }) => sum + machine.keyspace.keys, 0),
       keysByDatabase: (scope) => this.#keysByDatabase(scope),
-      averageExpiryMs: () => store.averageEndMs,
+      averageExpiryMs: () => store.averageExpiryMs,
       replicationOffsets: () => this.#replicationOffsets(),
     };
   }
@@ -118,7 +118,7 @@ export class StatusCollector {
       damaged: replica.damage?.message,
       isCatchingUp: machine.applied.confState.learners.includes(replica.id) || !hints.catchUp.isCaughtUp(replica),
       leaderChanges: replica.leaderChanges,
-      sessions: machine instanceof ShardMachine ? machine.sessions : 0,
+      sessions: machine instanceof ShardStateMachine ? machine.sessions : 0,
       snapshots: replica.transfers.counts,
     };
   }

@@ -1,7 +1,7 @@
 import type { DurationHistogram, GroupId, Index, Level, NodeId, ReplicaId, Term } from "../../base/index.ts";
 import type { ClusterMap, NodeLevels } from "../../cluster/index.ts";
 import type { LogStats } from "../../log/index.ts";
-import type { KeyspaceCounts } from "../../machine/index.ts";
+import type { KeyspaceStatistics } from "../../machine/index.ts";
 import type { Role } from "../../raft/index.ts";
 import type { RequestCounts } from "../../routing/index.ts";
 import type { StoreStats } from "../../store/index.ts";
@@ -53,7 +53,7 @@ export interface NodeObservations {
   /** The number of corrupt replicas that were removed from this node in order to be rebuilt. */
   readonly corruptReplicasRemoved: number;
   /** Keyspace hits, misses and expired keys. */
-  readonly keyspace: Readonly<KeyspaceCounts>;
+  readonly keyspace: Readonly<KeyspaceStatistics>;
   /** The number of keys in the shards that this node leads. */
   readonly keysLed: number;
   /**

@@ -1,4 +1,4 @@
-import { type GroupId, LEVEL_FIRST, META_GROUP } from "../../base/index.ts";
+import { type GroupId, LEVEL_1, META_GROUP } from "../../base/index.ts";
 import { membersOf, placementsOf } from "../../cluster/index.ts";
 import type { NodeObservations, Problem, ReplicaState } from "./model.ts";
 
@@ -89,7 +89,7 @@ function groupsNotCreated({ id, map, replicas }: NodeObservations): GroupId[] {
 
 /** Describes when a corrupt replica will be rebuilt. */
 function rebuildOutlook({ levels, map, peers }: NodeObservations, { group }: ReplicaState): string {
-  if (levels.least === LEVEL_FIRST) {
+  if (levels.least === LEVEL_1) {
     return "will be rebuilt when the upgrade is finished (`sherd cluster upgrade --finish`)";
   }
   const members = new Set(membersOf(map, group).map(({ node }) => node));

@@ -1,6 +1,6 @@
 import { DurationHistogram, LEVEL_NEWEST, type NodeId } from "../../base/index.ts";
 import { type ClusterMap, NEW_MARKS } from "../../cluster/index.ts";
-import { KeyspaceCounts } from "../../machine/index.ts";
+import { KeyspaceStatistics } from "../../machine/index.ts";
 import type { StatusModel } from "../status/model.ts";
 
 /** Returns the status model of a healthy node that has no replicas and has done no work. */
@@ -47,7 +47,7 @@ export function idleStatusModel(id: NodeId, map: ClusterMap): StatusModel {
     raftMemoryBytes: 0,
     snapshotSentBytes: 0,
     corruptReplicasRemoved: 0,
-    keyspace: new KeyspaceCounts(),
+    keyspace: new KeyspaceStatistics(),
     keysLed: 0,
     keysByDatabase: () => [],
     averageExpiryMs: () => undefined,

@@ -49,7 +49,7 @@ export function testEnv(random32: () => number, log: (line: string) => void): En
     latin1: absent,
     deflate: absent,
     inflate: absent,
-    requestPass: absent,
+    requestIteration: absent,
     fatal: absent,
     log: (_level, message) => log(message),
   };
@@ -176,7 +176,7 @@ export class TestNode {
   #handler(): PeersHandler {
     const nameOf = (id: NodeId): string => this.#cluster.nodes.find((node) => node.id === id)?.name ?? id;
     return {
-      hasBegun: () => this.begun,
+      isBootstrapped: () => this.begun,
       onMessage: (from, message) => {
         this.messages.push({ from: nameOf(from), bytes: message.slice() });
         this.onMessage?.(from, message);

@@ -272,7 +272,7 @@ export class Replica implements RaftEvents {
     this.#observer.note(this, `is ${ROLES[role]}, term ${at}, leader ${leader === 0 ? "unknown" : leader}`);
   }
 
-  onEntriesWanted(_group: GroupId, peer: ReplicaId, from: Index, to: Index): void {
+  onEntriesNeeded(_group: GroupId, peer: ReplicaId, from: Index, to: Index): void {
     this.#observer.note(this, `wants entries ${from} to ${to - 1} for ${peer}`);
     if (this.helps) this.provideEntries(peer, from, to);
   }
@@ -282,7 +282,7 @@ export class Replica implements RaftEvents {
     this.core.provideEntries(GROUP, peer, wanted[0]?.index === from ? wanted : []);
   }
 
-  onSnapshotWanted(_group: GroupId, peer: ReplicaId, atLeast: Index): void {
+  onSnapshotNeeded(_group: GroupId, peer: ReplicaId, atLeast: Index): void {
     this.#observer.note(this, `wants a snapshot at ${atLeast} or later for ${peer}`);
     if (this.helps) this.provideSnapshot(peer);
   }

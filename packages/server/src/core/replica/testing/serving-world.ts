@@ -12,7 +12,7 @@ import {
 } from "../../base/index.ts";
 import { type CommandSpec, commandByName, commandByOpcode, type Reply } from "../../command/index.ts";
 import type { Env } from "../../env/index.ts";
-import { Gate } from "../../gate/index.ts";
+import { AdmissionControl } from "../../gate/index.ts";
 import {
   decodeKeyPageReply,
   EntryEncoder,
@@ -20,13 +20,13 @@ import {
   encodeLevel,
   initialSystemRows,
   KEY_PAGE,
-  KeyspaceCounts,
+  KeyspaceStatistics,
   Opcode,
-  ShardMachine,
+  ShardStateMachine,
 } from "../../machine/index.ts";
 import { EntryKind } from "../../raft/index.ts";
-import { type KeyPage, NO_ROW, type Pins, type Row, type RowKey, type Space } from "../../store/index.ts";
-import { ReadServing } from "../read-serving.ts";
+import { type KeyPage, type Keyspace, NO_ROW, type Pins, type Row, type RowKey } from "../../store/index.ts";
+import { ReadServer } from "../read-serving.ts";
 import type { NodeServices, Request, Rerouted } from "../types.ts";
 
 const SLOT = slot(7);
@@ -46,19 +46,19 @@ export class ServingWorld {
   /** How far the clock goes between two looks at it. */
   clockStepMs = 0;
   /** The clock of the passes. */
-  passMs = 0;
+  iterationMs = 0;
   /** What answering a read takes of it. */
   answerMs = 0;
   /** How often a pass was asked for. */
   passes = 0;
   leads = true;
   readonly group = groupId(1);
-  readonly space: Space;
-  readonly keyspace: KeyspaceCounts = new KeyspaceCounts();
-  readonly machine: ShardMachine;
-  readonly serving: ReadServing;
-  readonly gate: Gate = new Gate({
-    env: { monotonicMs: () => this.passMs, requestPass: () => void (this.passes += 1) },
+  readonly space: Keyspace;
+  readonly keyspace: KeyspaceStatistics = new KeyspaceStatistics();
+  readonly machine: ShardStateMachine;
+  readonly serving: ReadServer;
+  readonly admission: AdmissionControl = new AdmissionControl({
+    env: { monotonicMs: () => this.iterationMs, requestIteration: () => void (this.passes += 1) },
     store: { memtableBytes: 0, flush: (done) => done() },
   });
   readonly proposed: Request[] = [];
@@ -83,13 +83,13 @@ export class ServingWorld {
       systemNames: () => [],
       get: (_: Slot, key: Uint8Array) => this.#rowOf(latin1(key)),
       head: (_: Slot, key: Uint8Array) => this.#rowOf(latin1(key)),
-      endOf: (_: Slot, key: Uint8Array) => {
+      expiryOf: (_: Slot, key: Uint8Array) => {
         const row = this.#rowOf(latin1(key));
         return row === null ? NO_ROW : row?.expiresAtMs;
       },
       put: (_: Slot, key: Uint8Array, row: Row) => void this.#rows.set(latin1(key), row),
       delete: (_: Slot, key: Uint8Array) => void this.#rows.delete(latin1(key)),
-      memberEnds: () => {},
+      setFieldExpiry: () => {},
       kindOf: (_: Slot, key: Uint8Array) => this.#rowOf(latin1(key))?.kind,
       fetch: (keys: readonly RowKey[], done: (pins: Pins) => void) => {
         this.pinned += 1;
@@ -99,11 +99,11 @@ export class ServingWorld {
         });
       },
     };
-    this.space = space as unknown as Space;
-    this.machine = new ShardMachine({ latin1 } as unknown as Env, this.space, commandByOpcode, this.keyspace);
-    const site = {
+    this.space = space as unknown as Keyspace;
+    this.machine = new ShardStateMachine({ latin1 } as unknown as Env, this.space, commandByOpcode, this.keyspace);
+    const dependencies = {
       env: {
-        monotonicMs: () => this.passMs,
+        monotonicMs: () => this.iterationMs,
         wallMs: () => {
           const nowMs = this.clockMs;
           this.clockMs += this.clockStepMs;
@@ -111,19 +111,19 @@ export class ServingWorld {
         },
       },
       store: {
-        keys: (_: Space, __: unknown, done: (page: KeyPage) => void) => {
+        keys: (_: Keyspace, __: unknown, done: (page: KeyPage) => void) => {
           const keys = [...this.#rows].map(([key, { expiresAtMs }]) => ({ slot: SLOT, key, expiresAtMs }));
           done({ keys, complete: true, upTo: { slot: SLOT, key: undefined } });
         },
       },
-      gate: this.gate,
+      admission: this.admission,
       reroute: (_: unknown, items: readonly Rerouted[]) =>
         this.rerouted.push(...items.map(({ args }) => latin1(args[0] as Uint8Array))),
     };
-    this.serving = new ReadServing(site as unknown as NodeServices, this, this);
+    this.serving = new ReadServer(dependencies as unknown as NodeServices, this, this);
   }
 
-  get applied(): ShardMachine["applied"]["index"] {
+  get applied(): ShardStateMachine["applied"]["index"] {
     return this.machine.applied.index;
   }
 
@@ -167,12 +167,12 @@ export class ServingWorld {
     const args = [latin1Bytes(key)];
     let late = "";
     const complete = (reply: Reply): void => {
-      this.passMs += this.answerMs;
+      this.iterationMs += this.answerMs;
       this.answered.push(`${late}${key}=${shown(reply)}`);
     };
     const retried = (): void => void (late = "!");
     const request = { spec: spec(command), args, slot: SLOT, redirect: false, stale, complete, retried, ...rest };
-    return { request, args, bornMs: 0 };
+    return { request, args, arrivedMs: 0 };
   }
 
   /** A page of all keys, of which only the number is noted. */
@@ -182,7 +182,7 @@ export class ServingWorld {
       this.answered.push(`page=${decodeKeyPageReply(reply)?.keys.length}`);
     };
     const request = { spec: KEY_PAGE, args, slot: slot(0), redirect: false, stale, complete };
-    this.serving.serve([{ request, args, bornMs: 0 }], stale);
+    this.serving.serve([{ request, args, arrivedMs: 0 }], stale);
   }
 
   /** What the leader proposed for its reads is applied. */

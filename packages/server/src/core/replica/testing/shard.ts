@@ -10,11 +10,11 @@ import {
   type KeyPageReply,
   type KeyPageRequest,
   Opcode,
-  ShardMachine,
+  ShardStateMachine,
 } from "../../machine/index.ts";
 import { applyEntry } from "../../machine/testing/apply.ts";
 import { BOOTSTRAP, type Entry, EntryKind } from "../../raft/index.ts";
-import type { Pins, Space } from "../../store/index.ts";
+import type { Keyspace, Pins } from "../../store/index.ts";
 import { World } from "../../store/testing/world.ts";
 import { KeyReads } from "../key-reads.ts";
 import type { NodeServices, Request } from "../types.ts";
@@ -50,8 +50,8 @@ export class ShardLog {
 /** One replica's state on a store that can crash, without Raft: its entries come from a `ShardLog`. */
 export class ShardReplica {
   world: World;
-  machine: ShardMachine;
-  space: Space;
+  machine: ShardStateMachine;
+  space: Keyspace;
   reads: KeyReads;
   clockMs = 0;
   readonly #id: ReplicaId;
@@ -63,15 +63,16 @@ export class ShardReplica {
     this.world = world;
     const store = world.open();
     const system = initialSystemRows([this.#id]);
-    this.space = store.spaces[0] ?? world.get<Space>((done) => store.createSpace(GROUP, this.#id, system, done));
-    this.machine = new ShardMachine(world.env, this.space, commandByOpcode);
+    this.space =
+      store.keyspaces[0] ?? world.get<Keyspace>((done) => store.createKeyspace(GROUP, this.#id, system, done));
+    this.machine = new ShardStateMachine(world.env, this.space, commandByOpcode);
     this.space.setOwner({
       hasRows: true,
       isOnlyCopy: false,
       onFreeze: () => this.machine.freeze(),
       onDurable: () => undefined,
-      onSettled: () => undefined,
-      onDamaged: (error) => {
+      onFlushedToTables: () => undefined,
+      onCorruption: (error) => {
         throw error;
       },
     });

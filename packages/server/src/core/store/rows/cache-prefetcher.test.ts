@@ -1,15 +1,15 @@
 import { expect, test, vi } from "vitest";
-import { spaceId } from "../../base/index.ts";
+import { keyspaceId } from "../../base/index.ts";
 import { RowKind } from "../types.ts";
 import { Arena } from "./arena.ts";
-import { WARMED_KEYS_MAX } from "./cache-prefetcher.ts";
+import { PREFETCH_KEYS_MAX } from "./cache-prefetcher.ts";
 import { Rows } from "./rows.ts";
 
 const ROW = { kind: RowKind.string, expiresAtMs: 0, version: 1, payload: new Uint8Array(80) };
 
 test("exactly the rows that lookups will find are prefetched", () => {
   const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 4_096, keyIndexBytesMax: 2 ** 30, blockWords: 1_024 });
-  const keyIndex = rows.addKeyIndex(spaceId(1), true);
+  const keyIndex = rows.addKeyIndex(keyspaceId(1), true);
   // Slot 0 has too many keys for one table, and slot 3 has none.
   const slotOf = (key: number): number => (key < 3_000 ? 0 : key % 4);
   for (let key = 0; key < 3_100; key += 1) {
@@ -23,7 +23,7 @@ test("exactly the rows that lookups will find are prefetched", () => {
     for (let key = first; key < first + 150; key += 1) {
       rows.key.readText(`${key}`);
       rows.prefetcher.add(keyIndex, slotOf(key), rows.key.tag);
-      if (key - first < WARMED_KEYS_MAX) addresses.push(rows.find(keyIndex, slotOf(key)));
+      if (key - first < PREFETCH_KEYS_MAX) addresses.push(rows.find(keyIndex, slotOf(key)));
     }
     rows.prefetcher.run();
     const [touched, count] = touch.mock.lastCall as [Int32Array, number];

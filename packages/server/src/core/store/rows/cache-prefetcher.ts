@@ -4,7 +4,7 @@ import type { KeyIndex } from "./key-index.ts";
 import type { TableMemory } from "./table-memory.ts";
 
 /** The number of keys that are prefetched together. Their rows must stay in the CPU cache until their commands run. */
-export const WARMED_KEYS_MAX = 128;
+export const PREFETCH_KEYS_MAX = 128;
 
 /**
  * Loads the memory that upcoming lookups will read into the CPU cache (group prefetching).
@@ -18,10 +18,10 @@ export class CachePrefetcher {
   readonly #arena: Arena;
   readonly #frequencies: FrequencySketch;
   readonly #keyIndexes: KeyIndex[] = [];
-  readonly #slots: Int32Array = new Int32Array(WARMED_KEYS_MAX);
-  readonly #tags: Int32Array = new Int32Array(WARMED_KEYS_MAX);
+  readonly #slots: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
+  readonly #tags: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
   /** The addresses that the next step reads. */
-  readonly #found: Int32Array = new Int32Array(WARMED_KEYS_MAX);
+  readonly #found: Int32Array = new Int32Array(PREFETCH_KEYS_MAX);
   /** A value derived from all reads, so that the compiler cannot eliminate them. */
   readonly #seen: Int32Array = new Int32Array(1);
   #count = 0;
@@ -35,7 +35,7 @@ export class CachePrefetcher {
   /** Queues a key. Keys beyond PREFETCH_KEYS_MAX are ignored. */
   add(keyIndex: KeyIndex, slot: number, tag: number): void {
     const at = this.#count;
-    if (at === WARMED_KEYS_MAX) return;
+    if (at === PREFETCH_KEYS_MAX) return;
     this.#keyIndexes[at] = keyIndex;
     this.#slots[at] = slot;
     this.#tags[at] = tag;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { spaceId } from "../../base/index.ts";
+import { keyspaceId } from "../../base/index.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { Rows } from "./rows.ts";
 
@@ -20,10 +20,10 @@ function put(rows: Rows, keyIndex: KeyIndex, count: number, bytes: number): void
 
 test("memory is freed even if keyspaces are cleared faster than all blocks can be swept", () => {
   const rows = rowsOf();
-  put(rows, rows.addKeyIndex(spaceId(1), true), 10_000, 50);
+  put(rows, rows.addKeyIndex(keyspaceId(1), true), 10_000, 50);
   const before = rows.arena.cacheBytes;
   for (let round = 0; round < 1_000; round += 1) {
-    const keyIndex = rows.addKeyIndex(spaceId(2), true);
+    const keyIndex = rows.addKeyIndex(keyspaceId(2), true);
     put(rows, keyIndex, 50, 50);
     rows.dropKeyIndex(keyIndex);
     rows.evict(50, PLENTY);
@@ -33,7 +33,7 @@ test("memory is freed even if keyspaces are cleared faster than all blocks can b
 
 test("the bytes that one iteration copies are bounded even for large rows", () => {
   const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY });
-  put(rows, rows.addKeyIndex(spaceId(1), true), 1_500, 8_000);
+  put(rows, rows.addKeyIndex(keyspaceId(1), true), 1_500, 8_000);
   // The iteration after the writes has a larger allowance, but nothing to do yet.
   expect(rows.evict(1, PLENTY)).toBe(false);
   let passes = 1;
@@ -44,10 +44,10 @@ test("the bytes that one iteration copies are bounded even for large rows", () =
 
 test("the cache keeps its limit even while keyspaces are cleared all the time", () => {
   const rows = rowsOf();
-  put(rows, rows.addKeyIndex(spaceId(1), true), 20_000, 50);
+  put(rows, rows.addKeyIndex(keyspaceId(1), true), 20_000, 50);
   const before = rows.arena.cacheBytes;
   for (let round = 0; round < 100; round += 1) {
-    rows.dropKeyIndex(rows.addKeyIndex(spaceId(2), true));
+    rows.dropKeyIndex(rows.addKeyIndex(keyspaceId(2), true));
     rows.evict(500, before / 2);
   }
   expect(rows.arena.cacheBytes).toBeLessThan(0.6 * before);
@@ -55,7 +55,7 @@ test("the cache keeps its limit even while keyspaces are cleared all the time", 
 
 test("memory keeps its limit even if an iteration writes many more rows than its base allowance moves", () => {
   const rows = rowsOf();
-  const keyIndex = rows.addKeyIndex(spaceId(1), true);
+  const keyIndex = rows.addKeyIndex(keyspaceId(1), true);
   let peak = 0;
   for (let round = 0; round < 300; round += 1) {
     for (let at = 0; at < 500; at += 1) {
@@ -73,7 +73,7 @@ test("memory keeps its limit even if an iteration writes many more rows than its
 
 test("the memory of a freed block is reused, unless a reply may reference it", () => {
   const rows = rowsOf();
-  const keyIndex = rows.addKeyIndex(spaceId(1), true);
+  const keyIndex = rows.addKeyIndex(keyspaceId(1), true);
   const addressOf = (key: string): number => {
     rows.key.readText(key);
     return rows.find(keyIndex, 1);

@@ -1,4 +1,4 @@
-import { SLOT_COUNT, type SpaceId } from "../../base/index.ts";
+import { type KeyspaceId, SLOT_COUNT } from "../../base/index.ts";
 import { KeyTable } from "./key-table.ts";
 import type { TableMemory } from "./table-memory.ts";
 
@@ -12,7 +12,7 @@ export class KeyIndex {
   /** Each row in memory refers to its index by this number. */
   readonly number: number;
   /** The id under which the engine stores the rows. */
-  readonly keyspaceId: SpaceId;
+  readonly keyspaceId: KeyspaceId;
   /** True if the rows are B+tree pages rather than keys. */
   readonly hasPages: boolean;
   readonly table: KeyTable;
@@ -26,7 +26,7 @@ export class KeyIndex {
   droppedIn: number = NOT_DROPPED;
 
   /** Pass `known` if the engine has no rows under this id, which makes the empty index complete. */
-  constructor(number: number, keyspaceId: SpaceId, memory: TableMemory, known: boolean, hasPages: boolean) {
+  constructor(number: number, keyspaceId: KeyspaceId, memory: TableMemory, known: boolean, hasPages: boolean) {
     this.number = number;
     this.keyspaceId = keyspaceId;
     this.hasPages = hasPages;

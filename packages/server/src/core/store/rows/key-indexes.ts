@@ -1,4 +1,4 @@
-import type { SpaceId } from "../../base/index.ts";
+import type { KeyspaceId } from "../../base/index.ts";
 import type { Block } from "./arena.ts";
 import { KeyIndex } from "./key-index.ts";
 import { At } from "./row-layout.ts";
@@ -14,7 +14,7 @@ export class KeyIndexes {
     this.#tables = tables;
   }
 
-  add(keyspaceId: SpaceId, known: boolean, hasPages: boolean): KeyIndex {
+  add(keyspaceId: KeyspaceId, known: boolean, hasPages: boolean): KeyIndex {
     this.#made += 1;
     const keyIndex = new KeyIndex(this.#made, keyspaceId, this.#tables, known, hasPages);
     this.#byNumber.set(keyIndex.number, keyIndex);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { SLOT_COUNT, slot, spaceId, utf8Bytes } from "../../base/index.ts";
+import { keyspaceId, SLOT_COUNT, slot, utf8Bytes } from "../../base/index.ts";
 import type { Row, RowHead } from "../types.ts";
 import type { KeyIndex } from "./key-index.ts";
 import { At, DELETED, expiryAt, Flag, keyAt, kindIn, payloadOf, sizeAt, versionAt } from "./row-layout.ts";
@@ -94,7 +94,7 @@ class Walk {
   }
 
   #add(): void {
-    this.#worlds.push({ keyIndex: this.rows.addKeyIndex(spaceId(1), true), truth: new Map(), engine: new Map() });
+    this.#worlds.push({ keyIndex: this.rows.addKeyIndex(keyspaceId(1), true), truth: new Map(), engine: new Map() });
   }
 
   #count(what: string): void {
@@ -254,7 +254,7 @@ class Walk {
   #reopen(old: World): void {
     if (this.#flush !== undefined || this.#changed.get(old) !== undefined || this.#scan !== undefined) return;
     this.rows.dropKeyIndex(old.keyIndex);
-    const keyIndex = this.rows.addKeyIndex(spaceId(1), false);
+    const keyIndex = this.rows.addKeyIndex(keyspaceId(1), false);
     keyIndex.scanning = true;
     const world = { keyIndex: keyIndex, truth: new Map(old.engine), engine: old.engine };
     this.#worlds = this.#worlds.map((other) => (other === old ? world : other));
@@ -339,7 +339,7 @@ test.each<[string, Settings]>([
 
 test("a row that changes during an engine read is not evicted until the read completes", () => {
   const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY, blockWords: 1_024 });
-  const keyIndex = rows.addKeyIndex(spaceId(1), false);
+  const keyIndex = rows.addKeyIndex(keyspaceId(1), false);
   const row = (version: number): Row => ({ kind: 1, version, expiresAtMs: 0, payload: utf8Bytes(`v${version}`) });
   const at = slot(1);
   const find = (): number => {
@@ -371,7 +371,7 @@ test("a row that changes during an engine read is not evicted until the read com
 
 test("an expiry is written to the index once, and deleted from it with its row", () => {
   const rows = new Rows({ seeds: [1, 2], headValueBytesMax: 100, keyIndexBytesMax: PLENTY });
-  const keyIndex = rows.addKeyIndex(spaceId(1), true);
+  const keyIndex = rows.addKeyIndex(keyspaceId(1), true);
   const at = slot(1);
   const put = (key: string, expiresAtMs: number | undefined): void => {
     const row: Row = { kind: 1, version: 1, expiresAtMs: expiresAtMs ?? 0, payload: utf8Bytes("v") };

@@ -1,4 +1,4 @@
-import { assert, type Slot, type SpaceId } from "../../base/index.ts";
+import { assert, type KeyspaceId, type Slot } from "../../base/index.ts";
 import { newRow } from "../row.ts";
 import { NO_ROW, type Row, type RowHead, type RowKind } from "../types.ts";
 import { Arena, BLOCK_WORDS, type Block, wordOf } from "./arena.ts";
@@ -128,7 +128,7 @@ export class Rows {
   }
 
   /** Creates a key index. Pass `known` if the engine has no rows under this id. */
-  addKeyIndex(keyspaceId: SpaceId, known: boolean, hasPages = false): KeyIndex {
+  addKeyIndex(keyspaceId: KeyspaceId, known: boolean, hasPages = false): KeyIndex {
     return this.#keyIndexes.add(keyspaceId, known, hasPages);
   }
 

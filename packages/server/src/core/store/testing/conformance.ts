@@ -173,15 +173,15 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
   check("it says when a log is not needed any more, and settles on demand", async ({ engine }) => {
     let settled = 0;
     engine.watch({
-      onSettled: (log) => {
+      onFlushedToTables: (log) => {
         settled = log;
       },
-      onDamage: () => expect.unreachable("nothing is damaged"),
+      onCorruption: () => expect.unreachable("nothing is damaged"),
     });
     const batch = engine.batch();
     batch.put(bytes("a"), bytes("1"));
     const log = await answer<number>((done) => batch.write(done));
-    await answer<void>((done) => engine.settle(done));
+    await answer<void>((done) => engine.flushMemtable(done));
     expect(settled).toBeGreaterThanOrEqual(log);
     expect(await getText(engine, "a")).toEqual(["1"]);
   });
@@ -213,7 +213,7 @@ export function conformance(open: () => Promise<EngineUnderTest>): void {
   check("it settles what was asked for before it closes", async ({ engine }) => {
     await write(engine, { a: "1" });
     const told: string[] = [];
-    engine.settle(() => told.push("settled"));
+    engine.flushMemtable(() => told.push("settled"));
     await answer<void>((done) => engine.close(done));
     expect(told).toEqual(["settled"]);
   });

@@ -1,17 +1,17 @@
 import { type GroupId, groupId, index, latin1Bytes, type ReplicaId, replicaId, SherdError } from "../../base/index.ts";
-import type { Database, Pins, SnapshotReader, Space, SpaceOwner } from "../index.ts";
+import type { Database, Keyspace, KeyspaceOwner, Pins, SnapshotReader } from "../index.ts";
 import { Fatal, row, slotOf, textOf, type World } from "./world.ts";
 
 export const GROUP: GroupId = groupId(7);
 export const REPLICA: ReplicaId = replicaId(70);
 export const NO_SYSTEM: ReadonlyMap<string, Uint8Array> = new Map();
 
-export function makeKeyspace(world: World, group = GROUP): Space {
+export function makeKeyspace(world: World, group = GROUP): Keyspace {
   const store = world.store ?? world.open();
-  return world.get<Space>((done) => store.createSpace(group, REPLICA, NO_SYSTEM, done));
+  return world.get<Keyspace>((done) => store.createKeyspace(group, REPLICA, NO_SYSTEM, done));
 }
 
-export function put(keyspace: Space, at: number, changes: Record<string, string | null>): void {
+export function put(keyspace: Keyspace, at: number, changes: Record<string, string | null>): void {
   for (const [key, value] of Object.entries(changes)) {
     if (value === null) keyspace.delete(slotOf(key), latin1Bytes(key));
     else keyspace.put(slotOf(key), latin1Bytes(key), row(value, at));
@@ -19,11 +19,11 @@ export function put(keyspace: Space, at: number, changes: Record<string, string 
   keyspace.applied(index(at));
 }
 
-export const peek = (keyspace: Space, key: string): string | null | undefined =>
+export const peek = (keyspace: Keyspace, key: string): string | null | undefined =>
   textOf(keyspace.get(slotOf(key), latin1Bytes(key)));
 
 /** Fetches the rows and reads them. */
-export function read(world: World, keyspace: Space, ...keys: string[]): (string | null | undefined)[] {
+export function read(world: World, keyspace: Keyspace, ...keys: string[]): (string | null | undefined)[] {
   const pins = world.get<Pins>((done) =>
     keyspace.fetch(
       keys.map((key) => ({ slot: slotOf(key), key })),
@@ -37,8 +37,8 @@ export function read(world: World, keyspace: Space, ...keys: string[]): (string 
 
 export const flush = (world: World): void => world.done((done) => world.store?.flush(done));
 
-export function keyspaceOf(world: World, group = GROUP): Space {
-  const keyspace = world.open().spaces.find((candidate) => candidate.group === group);
+export function keyspaceOf(world: World, group = GROUP): Keyspace {
+  const keyspace = world.open().keyspaces.find((candidate) => candidate.group === group);
   if (keyspace === undefined) throw new Error(`no keyspace of group ${group}`);
   return keyspace;
 }
@@ -53,7 +53,7 @@ export function fatalOf(body: () => void): SherdError {
   throw new Error("nothing fatal happened");
 }
 
-export class Owner implements SpaceOwner {
+export class Owner implements KeyspaceOwner {
   hasRows = true;
   isOnlyCopy = false;
   readonly durable: number[] = [];
@@ -66,16 +66,16 @@ export class Owner implements SpaceOwner {
   onDurable(applied: number): void {
     this.durable.push(applied);
   }
-  onSettled(applied: number): void {
+  onFlushedToTables(applied: number): void {
     this.settled.push(applied);
   }
-  onDamaged(error: SherdError): void {
+  onCorruption(error: SherdError): void {
     this.damaged.push(error);
   }
 }
 
 /** Returns all chunks of a snapshot of the keyspace's current state. */
-export function chunksOf(world: World, keyspace: Space): Uint8Array[] {
+export function chunksOf(world: World, keyspace: Keyspace): Uint8Array[] {
   const reader = world.get<SnapshotReader>((done) => world.store?.openSnapshot(keyspace, done));
   const chunks = restOf(world, reader);
   reader.close();
@@ -91,4 +91,4 @@ export function restOf(world: World, reader: SnapshotReader): Uint8Array[] {
   }
 }
 
-export const databaseZero = (keyspace: Space): Database => keyspace.database(0) as Database;
+export const databaseZero = (keyspace: Keyspace): Database => keyspace.database(0) as Database;

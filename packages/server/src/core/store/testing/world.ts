@@ -66,12 +66,12 @@ export class World {
         const plain = inflateOrUndefined(bytes, bytesMax);
         this.schedule(() => done(plain));
       },
-      requestPass: () => {
+      requestIteration: () => {
         if (this.#passWanted) return;
         this.#passWanted = true;
         this.schedule(() => {
           this.#passWanted = false;
-          this.store?.pass();
+          this.store?.runIteration();
         });
       },
       fatal: (error) => {
@@ -109,7 +109,7 @@ export class World {
     engine: Engine = this.engine,
     options: Partial<StoreOptions> = {},
   ): Store {
-    openStore(this.env, engine, { cacheBytesMax, pageWords: PAGE_WORDS_IN_TESTS, ...options }, (store) => {
+    openStore(this.env, engine, { cacheBytesMax, blockWords: PAGE_WORDS_IN_TESTS, ...options }, (store) => {
       this.store = store;
     });
     this.settle();
